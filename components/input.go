@@ -50,6 +50,8 @@ type Payload struct {
 	Binaries map[string]node.Binary // Path is filled in here, by the component that installs it
 	Images   map[string]node.Image
 	Added    []string // those of Images that are the user's, for all machines that run pods
+	// NoEnforcer is a bundle that is older than the enforcer of NetworkPolicies.
+	NoEnforcer bool
 }
 
 const (

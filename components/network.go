@@ -56,14 +56,18 @@ func (in *Input) network() ([]runtime.Object, error) {
 			hostPath("xtables-lock", "/run/xtables.lock", corev1.HostPathFileOrCreate),
 		},
 	}
+	role := clusterRole("flannel",
+		rule("", []string{"nodes"}, "get", "list", "watch"),
+		// Leases are annotations, written through the status. The nodes themselves, with their labels and
+		// taints, are none of its business.
+		rule("", []string{"nodes/status"}, "patch"),
+	)
+	if err := in.enforcePolicies(&pod, role); err != nil {
+		return nil, err
+	}
 	return []runtime.Object{
 		serviceAccount("flannel"),
-		clusterRole("flannel",
-			rule("", []string{"nodes"}, "get", "list", "watch"),
-			// Leases are annotations, written through the status. The nodes themselves, with their labels and
-			// taints, are none of its business.
-			rule("", []string{"nodes/status"}, "patch"),
-		),
+		role,
 		bind("flannel", "flannel", account("flannel")),
 		configMap("flannel", data),
 		daemonSet("flannel", map[string]string{"k8s-app": "flannel"}, pod, in.inputsOf("flannel", data)),

@@ -60,12 +60,6 @@ func (c *cluster) servicesAnswer(nodes []string) {
 	c.askFromEveryNode(nodes, service)
 }
 
-// answering are commands that answer every request on port 8080 with a word.
-func answering(word string) string {
-	return `printf 'defaults\n  mode http\n  timeout client 5s\n  timeout server 5s\n  timeout connect 1s\nfrontend f\n  bind :8080\n` +
-		`  http-request return status 200 content-type text/plain string %s\n' ` + word + ` >/tmp/c && exec haproxy -db -f /tmp/c`
-}
-
 // askFromEveryNode runs a prober pod on each node, whose readiness is that the Service answers by address and by name.
 func (c *cluster) askFromEveryNode(nodes []string, service *corev1.Service) {
 	t := c.t

@@ -51,6 +51,10 @@ func TestHighlyAvailableCluster(t *testing.T) {
 	c.part("status is healthy", func(t *testing.T) { c.becomesHealthy(file) })
 	c.part("services answer", func(t *testing.T) { c.servicesAnswer(all) })
 	c.part("Services get addresses", func(t *testing.T) { c.servicesHaveAddresses(file, all) })
+	c.part("NetworkPolicies are enforced", func(t *testing.T) {
+		c.policiesAreEnforced("cp-2", "cp-3")
+		c.inShop("delete", "pods", "--all") // the policies stay, so the other parts run with the rules in place
+	})
 	c.part("volumes keep their data", func(t *testing.T) { c.volumesKeepData(all) })
 	c.part("crictl shows each machine's pods", func(t *testing.T) { c.crictlAnswers(all) })
 	c.part("the CIS benchmark finds nothing", func(t *testing.T) {

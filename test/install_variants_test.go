@@ -33,6 +33,8 @@ func TestVariants(t *testing.T) {
 			c.comesUp(file, v.nodes)
 			logs.protects(c)
 			c.benchmarked("control-plane", "cp-1")
+			c.policiesAreEnforced("cp-1", "w-1")
+			c.enforcerFails(file)
 			c.must("destroy", "-f", file, "--yes", "--purge")
 			for m, was := range before {
 				if now := c.inventory(m); now != was {

@@ -36,6 +36,10 @@ func TestVirtualMachines(t *testing.T) {
 	part("a second apply changes nothing", func() { v.want(0, "plan", "-f", v.file) })
 	part("Services answer by ipvs on every machine", v.ipvsAnswers)
 	part("all traffic is on the private network", v.trafficIsPrivate) // now that there was some, from one machine to the other
+	part("NetworkPolicies are enforced with ipvs", func() {
+		v.policiesAreEnforced("cp-1", "cp-1")
+		v.inShop("delete", "pods", "--all")
+	})
 	part("swap is off", v.swapIsOff)
 	if !part("all machines are rebooted at once", v.rebootAtOnce) {
 		return

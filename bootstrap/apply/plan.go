@@ -22,8 +22,9 @@ import (
 type Apply struct {
 	*rollout.Rollout
 	*Options
-	removal   *scale.Removal
-	manifests *manifests.Manifests // nil if they are left alone
+	removal    *scale.Removal
+	manifests  *manifests.Manifests // nil if they are left alone
+	policyRisk string               // which NetworkPolicies gain or lose their effect; "" if none
 }
 
 // Options are what people say of an apply, beside the file.
@@ -76,6 +77,9 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		return nil, err
 	}
 	if err := install.ObserveObjects(ctx, r.Fleet, p); err != nil {
+		return nil, err
+	}
+	if err := r.comparePolicies(ctx, p); err != nil {
 		return nil, err
 	}
 	if err := takeover.ReplacedObjects(ctx, r.Fleet, p); err != nil {

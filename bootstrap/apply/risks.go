@@ -33,5 +33,8 @@ func (r *Apply) Risks(p *plan.Plan) (risks []string) {
 			risks = append(risks, "These objects left your manifests. They are deleted for good, with everything that is in them or belongs to them: "+strings.Join(lasting, ", "))
 		}
 	}
+	if r.policyRisk != "" {
+		risks = append(risks, r.policyRisk)
+	}
 	return risks
 }

@@ -112,6 +112,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	if err := client.SystemReady(ctx); err != nil {
 		s.Problems = append(s.Problems, status.Problem{What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
 	}
+	statusPolicies(ctx, f, client, s)
 	statusAddresses(ctx, f, client, s)
 }
 

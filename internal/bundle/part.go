@@ -42,6 +42,7 @@ const (
 	metricsServerVersion = "0.9.0"
 	localPathVersion     = "0.0.37"
 	metallbVersion       = "0.16.2"
+	policyPluginVersion  = "1.0.0"
 	pauseVersion         = "1.0.0"
 )
 
@@ -154,7 +155,7 @@ func cniParts() []Part {
 			Output:  name,
 		})
 	}
-	return parts
+	return append(parts, Part{Name: "slipway-policy", Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: "slipway-policy"})
 }
 
 func addonParts() []Part {

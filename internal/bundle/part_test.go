@@ -93,11 +93,11 @@ func checkPinned(t *testing.T, p Part) {
 			t.Errorf("no checksum of %s v%s", module, version)
 		}
 	}
-	if p.Package != "." && !strings.Contains(string(text), p.Package+"\n") {
+	if !strings.HasPrefix(p.Package, ".") && !strings.Contains(string(text), p.Package+"\n") {
 		t.Errorf("%s has no tool line for %s", modfile, p.Package)
 	}
-	if p.Package == "." {
-		if _, err := os.Stat(filepath.Join(dir, "main.go")); err != nil {
+	if strings.HasPrefix(p.Package, ".") {
+		if _, err := os.Stat(filepath.Join(dir, p.Package, "main.go")); err != nil {
 			t.Error(err)
 		}
 	}

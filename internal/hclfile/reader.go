@@ -56,6 +56,9 @@ func New(path string, schema *BlockType, opts Options) *Reader {
 	return r
 }
 
+// IsData reports whether NewData made r.
+func (r *Reader) IsData() bool { return r.data != nil }
+
 // NewData prepares to read a text that others may have written. It may hold literals only, and no attribute or block that the schema keeps for the
 // operator's own file. Nothing but the text is read.
 func NewData(name string, text []byte, schema *BlockType) *Reader {

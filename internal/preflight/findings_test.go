@@ -63,6 +63,11 @@ func TestFindings(t *testing.T) {
 			fails("w-1", "br_netfilter is missing", remedyKernel)},
 		"vxlan is needed": {"w-1", func(_ *spec.Cluster, m *Machine) { m.Facts.Missing = []string{"vxlan"} },
 			fails("w-1", "vxlan is missing", remedyModules+`, or write backend = "host-gw" in the network block, where all nodes share one link`)},
+		"policies need the kernel": {"w-1", func(_ *spec.Cluster, m *Machine) { m.Facts.Missing = []string{"nft_fib_inet"} },
+			fails("w-1", "nft_fib_inet is missing", remedyModules+", or write policies = false in the network block: NetworkPolicies then have no effect")},
+		"policies are off": {"w-1", func(c *spec.Cluster, m *Machine) {
+			c.Network.IgnorePolicies, m.Facts.Missing = true, []string{"nft_fib_inet"}
+		}, nil},
 		"vxlan is not needed": {"w-1", func(c *spec.Cluster, m *Machine) { c.Network.Backend, m.Facts.Missing = "host-gw", []string{"vxlan"} }, nil},
 		"nftables is needed": {"w-1", func(_ *spec.Cluster, m *Machine) { m.Facts.Missing = []string{"nft_masq"} },
 			fails("w-1", "nft_masq is missing", remedyModules+`, or write proxy = "iptables" in the network block`)},

@@ -30,6 +30,8 @@ func choices() []choice {
 			`, or write proxy = "nftables" in the network block`},
 		{[]string{"ip_vs", "ip_vs_rr", "ip_vs_wrr", "ip_vs_sh", "dummy", "ip_set", "xt_set"}, func(n spec.Network) bool { return n.Proxy == "ipvs" },
 			`, or write proxy = "nftables" in the network block`},
+		{[]string{"nft_ct", "nft_fib_inet", "nft_reject_inet", "nf_conntrack_netlink", "CONFIG_NF_TABLES_BRIDGE"}, spec.Network.EnforcesPolicies,
+			`, or write policies = false in the network block: NetworkPolicies then have no effect`},
 	}
 }
 

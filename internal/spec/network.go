@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/hashicorp/hcl/v2"
+	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/internal/hclfile"
@@ -19,7 +20,12 @@ type Network struct {
 	Backend   string // vxlan | host-gw
 	DNS       string // cluster domain, cluster.local
 	NodePorts string // "30000-32767"
+	// IgnorePolicies is policies = false: NetworkPolicies have no effect.
+	IgnorePolicies bool
 }
+
+// EnforcesPolicies reports whether Slipway's own enforcer of NetworkPolicies runs.
+func (n Network) EnforcesPolicies() bool { return !n.IgnorePolicies }
 
 // readNetwork comes after the nodes: the default ranges are of the family of their addresses.
 func (d *draft) readNetwork(s hclfile.Section) {
@@ -47,6 +53,11 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	if ports, ok := s.Text("node_ports"); ok {
 		n.NodePorts = ports
 		d.checkNodePorts(s.At("node_ports"), ports)
+	}
+	// A stored declaration always says it, unless it is older than the enforcer. Its cluster must not get one without a question.
+	n.IgnorePolicies = d.IsData()
+	if enforced, ok := s.Bool("policies"); ok {
+		n.IgnorePolicies = !enforced
 	}
 	d.Network = n
 }
@@ -123,5 +134,6 @@ func (w writer) network(n Network) {
 		b.text("backend", n.Backend)
 		b.text("dns", n.DNS)
 		b.text("node_ports", n.NodePorts)
+		b.body.SetAttributeValue("policies", cty.BoolVal(!n.IgnorePolicies))
 	})
 }

@@ -46,6 +46,7 @@ func fileType() *hclfile.BlockType {
 			optional("backend", cty.String),
 			optional("dns", cty.String),
 			optional("node_ports", cty.String),
+			optional("policies", cty.Bool),
 		}},
 		{Name: "dns", Once: true, Blocks: []*hclfile.BlockType{
 			{Name: "forward", Label: `a domain, such as "corp.example.com"`, Attrs: []hclfile.Attribute{

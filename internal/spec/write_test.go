@@ -101,6 +101,7 @@ network {
   backend    = "host-gw"
   dns        = "example.org"
   node_ports = "31000-32000"
+  policies   = false
 }
 dns {
   forward "corp.example.com" {

@@ -15,7 +15,7 @@ func TestConflist(t *testing.T) {
 	for name, nftables := range map[string]bool{"nftables": true, "iptables": false} {
 		t.Run(name, func(t *testing.T) {
 			dir := filepath.Join(t.TempDir(), "not", "there", "yet")
-			if err := writeConflist(dir, newConflist("10.244.3.0/24", 1450, nftables)); err != nil {
+			if err := writeConflist(dir, newConflist("10.244.3.0/24", 1450, nftables).withPolicies(nftables)); err != nil {
 				t.Fatal(err)
 			}
 			got, err := os.ReadFile(filepath.Join(dir, conflistName))

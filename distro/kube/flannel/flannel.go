@@ -27,6 +27,7 @@ type options struct {
 	subnetFile string
 	kubeconfig string // empty: the pod's service account
 	healthz    string // address to listen on; empty: none
+	policies   bool   // NetworkPolicies are enforced
 }
 
 // Main is the program; it returns its exit status.
@@ -76,6 +77,7 @@ func parse(flags *flag.FlagSet, args []string) (options, error) {
 	flags.StringVar(&o.subnetFile, "subnet-file", "/run/flannel/subnet.env", "`FILE` for this node's range, as flannel writes it")
 	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "`FILE` to reach the API server with; the pod's service account unless given")
 	flags.StringVar(&o.healthz, "healthz", "127.0.0.1:10246", "`ADDRESS:PORT` to serve /healthz and /readyz on; empty for none")
+	flags.BoolVar(&o.policies, "network-policies", false, "enforce NetworkPolicies; without this, the rules of an earlier run are removed")
 	showVersion := flags.Bool("version", false, "print the version and exit")
 	if err := flags.Parse(args); err != nil {
 		return o, err

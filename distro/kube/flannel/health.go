@@ -11,7 +11,10 @@ import (
 )
 
 // health answers /healthz while the process runs, and /readyz once pods of this node can start.
-type health struct{ ready atomic.Bool }
+type health struct {
+	ready    atomic.Bool
+	policies func() error // nil unless they are enforced; set before anything is served
+}
 
 // listen takes address at once, so that a taken port is an error before anything else is done.
 // Calling the function it returns serves until ctx ends.
@@ -26,6 +29,12 @@ func (h *health) listen(address string) (serve func(context.Context) error, err 
 		if !h.ready.Load() {
 			http.Error(w, "the pod network is not up yet", http.StatusServiceUnavailable)
 			return
+		}
+		if h.policies != nil {
+			if err := h.policies(); err != nil {
+				http.Error(w, err.Error(), http.StatusServiceUnavailable)
+				return
+			}
 		}
 		fmt.Fprintln(w, "ok")
 	})

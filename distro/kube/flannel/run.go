@@ -34,6 +34,11 @@ func run(ctx context.Context, o options) error {
 	}
 	group, ctx := errgroup.WithContext(ctx)
 	var state health
+	policies, err := preparePolicies(o, &state)
+	if err != nil {
+		return err
+	}
+	group.Go(func() error { return policies(ctx) })
 	if o.healthz != "" {
 		serve, err := state.listen(o.healthz)
 		if err != nil {
@@ -73,7 +78,7 @@ func connect(ctx context.Context, o options, config *subnet.Config, iface *backe
 	if err := leases.HandleSubnetFile(o.subnetFile, config, true, own.Subnet, own.IPv6Subnet, network.MTU()); err != nil {
 		return fmt.Errorf("write %s: %w", o.subnetFile, err)
 	}
-	if err := writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), network.MTU(), config.EnableNFTables)); err != nil {
+	if err := writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), network.MTU(), config.EnableNFTables).withPolicies(o.policies)); err != nil {
 		return err
 	}
 	state.ready.Store(true)

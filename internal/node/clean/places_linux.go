@@ -50,7 +50,7 @@ func removePlaces(p *resource.Pass) error {
 // removeOurs removes what bears our names in a place that others use, too.
 func removeOurs(p *resource.Pass, place string) error {
 	var errs []error
-	for _, pattern := range []string{"*slipway*", "net.d/*slipway*", "cni-*"} {
+	for _, pattern := range []string{"*slipway*", "net.d/*slipway*", "bin/*slipway*", "cni-*"} {
 		found, err := filepath.Glob(p.Path(place, pattern))
 		errs = append(errs, err)
 		for _, path := range found {

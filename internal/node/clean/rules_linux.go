@@ -28,7 +28,7 @@ func ourChain(name string) bool {
 
 // ourTable reports whether a table of nftables is wholly kube-proxy's, the pod network's, portmap's or a drill's.
 func ourTable(name string) bool {
-	return name == "kube-proxy" || name == fault.SeverTable || strings.HasPrefix(name, "flannel-") || name == "cni_hostport" || name == "cni_plugins_masquerade"
+	return name == "kube-proxy" || name == "slipway-policies" || name == fault.SeverTable || strings.HasPrefix(name, "flannel-") || name == "cni_hostport" || name == "cni_plugins_masquerade"
 }
 
 // removeRules removes packet filter rules without any program of the machine's, except for those

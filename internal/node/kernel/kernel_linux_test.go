@@ -39,3 +39,21 @@ func TestKernelModules(t *testing.T) {
 		t.Errorf("missing without lists: %v", got)
 	}
 }
+
+func TestKernelOptions(t *testing.T) {
+	const option = "CONFIG_NF_TABLES_BRIDGE"
+	for config, missing := range map[string]bool{"": false, "#\n" + option + "=m\n": false, "#\n# " + option + " is not set\n": true} {
+		m := nodetest.New(t)
+		nodetest.Write(t, m, "/proc/modules", "")
+		k, err := Running(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if config != "" {
+			nodetest.Write(t, m, "/boot/config-"+k.Release, config)
+		}
+		if got := k.Missing(); slices.Contains(got, option) != missing {
+			t.Errorf("with the configuration %q, these are missing: %v", config, got)
+		}
+	}
+}

@@ -1,6 +1,9 @@
 package kernel
 
 import (
+	"bytes"
+	"compress/gzip"
+	"io"
 	"os"
 	"slices"
 	"strings"
@@ -19,12 +22,36 @@ func (k Kernel) Missing() []string {
 			out = append(out, name)
 		}
 	}
+	if k.lacksOption("CONFIG_NF_TABLES_BRIDGE") { // part of the module nf_tables, if at all
+		out = append(out, "CONFIG_NF_TABLES_BRIDGE")
+	}
 	for _, name := range []string{"cpu", "cpuset", "memory", "pids"} {
 		if !slices.Contains(k.controllers(), name) {
 			out = append(out, "cgroup controller "+name)
 		}
 	}
 	return out
+}
+
+// lacksOption reports whether the kernel was compiled without an option. It is false if the kernel's configuration cannot be read.
+func (k Kernel) lacksOption(name string) bool {
+	config, err := os.ReadFile(k.m.Path("/boot", "config-"+k.Release))
+	if err != nil {
+		config, err = gunzip(k.m.Path("/proc/config.gz"))
+	}
+	return err == nil && !bytes.Contains(config, []byte("\n"+name+"="))
+}
+
+func gunzip(path string) ([]byte, error) {
+	packed, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	r, err := gzip.NewReader(bytes.NewReader(packed))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
 }
 
 // controllers lists the cgroup controllers that are enabled.
@@ -55,4 +82,5 @@ var onDemand = [...]string{
 	"nft_chain_nat", "nft_masq", "nft_numgen", // kube-proxy's nftables mode: translate, choose at random
 	"nft_compat", "xt_comment", "xt_conntrack", "xt_nat", "xt_statistic", // iptables in Debian's form, over nftables
 	"ip_set", "xt_set", // kube-proxy's ipvs mode
+	"nft_ct", "nft_fib_inet", "nft_reject_inet", "nf_conntrack_netlink", // NetworkPolicies
 }

@@ -1,0 +1,36 @@
+package apply
+
+import (
+	"context"
+	"strings"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// comparePolicies finds the NetworkPolicies that this apply starts or stops to enforce. Helm charts often bring some that nobody has ever tried.
+func (r *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
+	r.policyRisk = ""
+	if len(p.Objects) == 0 || r.Bare() { // also without an API, of which the plan has warned
+		return nil
+	}
+	client, err := r.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	enforced, err := client.DaemonSetHasFlag(ctx, components.PolicyDaemonSet, components.PolicyFlag)
+	if err != nil || enforced == r.Cluster.Network.EnforcesPolicies() {
+		return err
+	}
+	names, err := client.NetworkPolicies(ctx)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	effect := "take effect, and connections that they forbid are closed (to prevent this, write policies = false in the network block)"
+	if enforced {
+		effect = "are no longer enforced, so their pods are open to all"
+	}
+	r.policyRisk = "These NetworkPolicies " + effect + ": " + strings.Join(names, ", ")
+	p.Warnings = append(p.Warnings, r.policyRisk)
+	return nil
+}

@@ -1,0 +1,40 @@
+package components
+
+import (
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+)
+
+// The pods of this DaemonSet in kube-system enforce NetworkPolicies if their command has this flag.
+const (
+	PolicyDaemonSet = "flannel"
+	PolicyFlag      = "--network-policies"
+)
+
+// enforcePolicies gives flannel's pod and role what the enforcer of NetworkPolicies needs, unless the file turns it off.
+func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) error {
+	if !in.Cluster.Network.EnforcesPolicies() {
+		return nil
+	}
+	if in.Payload.NoEnforcer {
+		return errors.New("the bundle is too old to enforce NetworkPolicies: use a bundle of this version of slipway")
+	}
+	c := &pod.Containers[0]
+	c.Command = append(c.Command, PolicyFlag)
+	c.VolumeMounts = append(c.VolumeMounts,
+		corev1.VolumeMount{Name: "cni-plugins", MountPath: "/opt/cni/bin"},
+		corev1.VolumeMount{Name: "cni-results", MountPath: "/var/lib/cni", ReadOnly: true},
+	)
+	pod.Volumes = append(pod.Volumes,
+		hostPath("cni-plugins", "/opt/cni/bin", corev1.HostPathDirectoryOrCreate),
+		hostPath("cni-results", "/var/lib/cni", corev1.HostPathDirectoryOrCreate),
+	)
+	role.Rules = append(role.Rules,
+		rule("", []string{"pods"}, "get", "list", "watch"),
+		rule("", []string{"namespaces"}, "list", "watch"),
+		rule("networking.k8s.io", []string{"networkpolicies"}, "list", "watch"),
+	)
+	return nil
+}

@@ -1,0 +1,107 @@
+package policy
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/klog/v2"
+)
+
+const (
+	admitTimeout = 20 * time.Second // then the pod gets an event, and the kubelet tries again
+	admitPoll    = 500 * time.Millisecond
+)
+
+// request and answer are what the CNI plugin (distro/cni/policy) and the enforcer say to each other, once per connection, as JSON.
+type (
+	request struct {
+		Pod    identity
+		Result cniResult
+	}
+	answer struct {
+		Error string // empty: the pod's rules are in the kernel
+	}
+)
+
+// listen opens the socket for root alone: whoever can ask can give a pod another identity.
+func listen(socket string) (net.Listener, error) {
+	if err := os.MkdirAll(filepath.Dir(socket), 0o700); err != nil {
+		return nil, err
+	}
+	if err := os.Remove(socket); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	return net.Listen("unix", socket)
+}
+
+// serve answers the CNI plugin until the listener is closed.
+func (e *Enforcer) serve(ctx context.Context, listener net.Listener) error {
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return fmt.Errorf("wait for new pods: %w", err)
+		}
+		go func() {
+			defer conn.Close()
+			var asked request
+			var told answer
+			err := json.NewDecoder(conn).Decode(&asked)
+			if err == nil {
+				err = e.admit(ctx, asked)
+			}
+			if err != nil {
+				told.Error = err.Error()
+			}
+			if err := errors.Join(err, json.NewEncoder(conn).Encode(told)); err != nil {
+				klog.Warningf("the pod %s/%s cannot start yet: %v", asked.Pod.Namespace, asked.Pod.Name, err)
+			}
+		}()
+	}
+}
+
+// admit is nil once the kernel has a new pod's rules, by every policy that was created before the pod.
+func (e *Enforcer) admit(ctx context.Context, asked request) error {
+	a, err := asked.Result.attachment(asked.Pod)
+	if err != nil {
+		return err
+	}
+	var last error
+	err = wait.PollUntilContextTimeout(ctx, admitPoll, admitTimeout, true, func(ctx context.Context) (bool, error) {
+		last = e.lookUp(ctx, a)
+		return last == nil, nil
+	})
+	if err != nil {
+		return cmp.Or(last, err)
+	}
+	e.intact() // if not, the sync writes all rules again
+	return e.sync(ctx, a)
+}
+
+// lookUp asks the API itself for the pod of a, since the copy may not have it yet.
+func (e *Enforcer) lookUp(ctx context.Context, a *attachment) error {
+	if err := e.cluster.current(ctx, a.Namespace); err != nil {
+		return err
+	}
+	pod, err := e.cluster.client.CoreV1().Pods(a.Namespace).Get(ctx, a.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil // it was deleted meanwhile, or it is a static pod whose mirror comes later
+	}
+	if err != nil {
+		return err
+	}
+	if pod = trimmed(pod); identityOf(pod) == a.identity {
+		a.pod = pod
+	}
+	return nil
+}

@@ -1,0 +1,131 @@
+package policy
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+
+	"golang.org/x/sys/unix"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+	"k8s.io/utils/ptr"
+)
+
+// compiler resolves selectors and names of ports, each one once.
+type compiler struct {
+	namespaces []*corev1.Namespace
+	endpoints  map[string][]endpoint // by namespace
+	groups     map[string]group
+	named      map[string]namedPort
+}
+
+// compile cannot fail, or one user's policy would stop the rules of all. What cannot be understood allows nothing.
+func compile(now snapshot, all []endpoint) rules {
+	c := compiler{namespaces: now.namespaces, endpoints: map[string][]endpoint{}, groups: map[string]group{}, named: map[string]namedPort{}}
+	r := rules{isolated: map[direction]map[netip.Addr][]*policy{ingress: {}, egress: {}}}
+	local := map[string][]endpoint{}
+	for _, e := range all {
+		if e.pod != nil {
+			c.endpoints[e.namespace] = append(c.endpoints[e.namespace], e)
+		}
+		if e.local {
+			local[e.namespace], r.local = append(local[e.namespace], e), append(r.local, e.address)
+		}
+	}
+	byName := func(a, b *networkingv1.NetworkPolicy) int { return cmp.Compare(a.Name, b.Name) }
+	for _, np := range slices.SortedFunc(slices.Values(now.policies), byName) {
+		selector, err := metav1.LabelSelectorAsSelector(&np.Spec.PodSelector)
+		if err != nil {
+			klog.Warningf("NetworkPolicy %s/%s isolates all pods of its namespace: %v", np.Namespace, np.Name, err)
+		}
+		for _, kind := range np.Spec.PolicyTypes {
+			d := ingress
+			if kind == networkingv1.PolicyTypeEgress {
+				d = egress
+			}
+			var compiled *policy
+			for _, e := range local[np.Namespace] {
+				policies := r.isolated[d][e.address]
+				switch {
+				case err != nil || e.pod == nil: // the policy may be meant for this pod
+					r.isolated[d][e.address] = policies
+				case selector.Matches(labels.Set(e.pod.Labels)):
+					if compiled == nil {
+						compiled = c.policy(np, d)
+					}
+					r.isolated[d][e.address] = append(policies, compiled)
+				}
+			}
+		}
+	}
+	return r
+}
+
+func (c compiler) policy(np *networkingv1.NetworkPolicy, d direction) *policy {
+	p := &policy{name: np.Namespace + "/" + np.Name}
+	allow := func(peers []networkingv1.NetworkPolicyPeer, ports []networkingv1.NetworkPolicyPort) {
+		a := allowance{anyPeer: len(peers) == 0, anyPort: len(ports) == 0}
+		for _, peer := range peers {
+			if err := c.addPeer(&a, np.Namespace, peer); err != nil {
+				klog.Warningf("NetworkPolicy %s: a peer is left out: %v", p.name, err)
+			}
+		}
+		for _, port := range ports {
+			c.addPort(&a, d, port)
+		}
+		p.allowances = append(p.allowances, a)
+	}
+	if d == ingress {
+		for _, rule := range np.Spec.Ingress {
+			allow(rule.From, rule.Ports)
+		}
+		return p
+	}
+	for _, rule := range np.Spec.Egress {
+		allow(rule.To, rule.Ports)
+	}
+	return p
+}
+
+func (c compiler) addPort(a *allowance, d direction, port networkingv1.NetworkPolicyPort) {
+	name := ptr.Deref(port.Protocol, corev1.ProtocolTCP)
+	protocol, known := map[corev1.Protocol]uint8{
+		corev1.ProtocolTCP: unix.IPPROTO_TCP, corev1.ProtocolUDP: unix.IPPROTO_UDP, corev1.ProtocolSCTP: unix.IPPROTO_SCTP,
+	}[name]
+	switch {
+	case !known:
+		klog.Warningf("a port of a NetworkPolicy is left out: unknown protocol %q", name)
+	case port.Port == nil:
+		a.ranges = append(a.ranges, portRange{protocol, 0, math.MaxUint16})
+	case port.Port.Type == intstr.Int:
+		a.ranges = append(a.ranges, portRange{protocol, uint16(port.Port.IntVal), uint16(ptr.Deref(port.EndPort, port.Port.IntVal))})
+	default:
+		key := fmt.Sprintf("%s %s %s", d, name, port.Port.StrVal)
+		if _, done := c.named[key]; !done {
+			c.named[key] = namedPort{key, protocol, c.targets(d, name, port.Port.StrVal)}
+		}
+		a.named = append(a.named, c.named[key])
+	}
+}
+
+// targets finds the ports of one name. Only this node's pods matter for ingress.
+func (c compiler) targets(d direction, protocol corev1.Protocol, name string) sets.Set[netip.AddrPort] {
+	out := sets.New[netip.AddrPort]()
+	for _, endpoints := range c.endpoints {
+		for _, e := range endpoints {
+			for _, p := range e.pod.Spec.Containers[0].Ports {
+				if p.Name == name && p.Protocol == protocol && (e.local || d == egress) {
+					out.Insert(netip.AddrPortFrom(e.address, uint16(p.ContainerPort)))
+				}
+			}
+		}
+	}
+	return out
+}

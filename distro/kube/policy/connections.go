@@ -1,0 +1,59 @@
+package policy
+
+import (
+	"net"
+	"net/netip"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/klog/v2"
+)
+
+// closeForbidden makes the kernel forget the connections that r does not allow. Their next packet then meets the rules, which must be r's already.
+func closeForbidden(r rules) error {
+	families := sets.New[netlink.InetFamily]()
+	for _, pods := range r.isolated {
+		for address := range pods {
+			families.Insert(netlink.InetFamily(nl.GetIPFamily(address.AsSlice())))
+		}
+	}
+	own, err := wholeDump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
+	if err != nil {
+		return err
+	}
+	filter := forbidden{r, sets.New[netip.Addr]()}
+	for _, a := range own {
+		filter.node.Insert(addressOf(a.IP))
+	}
+	for family := range families {
+		closed, err := wholeDump(func() (uint, error) { return netlink.ConntrackDeleteFilters(netlink.ConntrackTable, family, filter) })
+		if err != nil {
+			return err
+		}
+		if closed > 0 {
+			klog.Infof("closed %d connections that NetworkPolicies do not allow", closed)
+		}
+	}
+	return nil
+}
+
+// forbidden chooses among the kernel's connections.
+type forbidden struct {
+	rules rules
+	node  sets.Set[netip.Addr]
+}
+
+// MatchConntrackFlow looks at who answers: the first packet may have gone to the address of a Service.
+func (f forbidden) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	from := addressOf(flow.Forward.SrcIP)
+	return !f.rules.allow(connection{
+		protocol: flow.Forward.Protocol, from: from, fromNode: f.node.Has(from),
+		to: netip.AddrPortFrom(addressOf(flow.Reverse.SrcIP), flow.Reverse.SrcPort),
+	})
+}
+
+func addressOf(ip net.IP) netip.Addr {
+	address, _ := netip.AddrFromSlice(ip) // without an address, it is no pod's
+	return address.Unmap()
+}

@@ -1,0 +1,139 @@
+// Package policy enforces NetworkPolicies for the pods of one node, with nftables, for IPv4 and IPv6.
+//
+// The API (cluster.go) and the container runtime (attachment.go) say which pods there are. compile.go turns them and the policies into rules.
+// filter.go and bridge.go write the rules as nftables tables, and table.go puts what differs into the kernel. connections.go then closes what
+// is no longer allowed. A new pod waits for all of this (admit.go). docs/decisions/0050-network-policies.md says why it is built this way.
+package policy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/klog/v2"
+	"sigs.k8s.io/knftables"
+)
+
+// checkPeriod is how soon rules come back that another program has removed, and how soon a failure is tried again.
+const checkPeriod = time.Second
+
+// Options say where an Enforcer finds the node's pods.
+type Options struct {
+	Node    string // name of this machine's Node object
+	Bridge  string // the device that all pods are attached to
+	Results string // folder in which the container runtime keeps the results of CNI plugins
+	Socket  string // where the CNI plugin asks whether a pod may start
+}
+
+// Enforcer keeps the kernel's rules as the cluster's NetworkPolicies say. While the cluster has no policy, it has no rules.
+type Enforcer struct {
+	options Options
+	cluster *cluster
+	failure atomic.Pointer[error] // of the last sync
+
+	mu             sync.Mutex // held during a sync, for all that follows
+	attachments    *attachments
+	filter, bridge kernelTable
+	narrowed       bool // the rules may forbid connections that are still open
+}
+
+// New returns an Enforcer that does nothing until Run is called.
+func New(client kubernetes.Interface, o Options) *Enforcer {
+	e := &Enforcer{
+		options: o, cluster: newCluster(client), attachments: &attachments{bridge: o.Bridge, results: o.Results, byPort: map[string]*attachment{}},
+		filter: kernelTable{family: knftables.InetFamily}, bridge: kernelTable{family: knftables.BridgeFamily},
+	}
+	starting := errors.New("the NetworkPolicies have not been read from the API yet")
+	e.failure.Store(&starting)
+	return e
+}
+
+// Ready is nil while the kernel has the rules for all that the API has told.
+func (e *Enforcer) Ready() error { return *e.failure.Load() }
+
+// Run enforces until ctx ends. The rules stay in the kernel afterwards.
+func (e *Enforcer) Run(ctx context.Context) error {
+	if err := e.cluster.follow(ctx); err != nil {
+		return err
+	}
+	listener, err := listen(e.options.Socket)
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	served := make(chan error, 1)
+	go func() { served <- e.serve(ctx, listener) }()
+	check := time.NewTicker(checkPeriod)
+	defer check.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-served:
+			return err
+		case <-e.cluster.changed:
+		case <-check.C:
+			if e.intact() && e.Ready() == nil {
+				continue
+			}
+		}
+		start := time.Now()
+		if err := e.sync(ctx); err != nil && ctx.Err() == nil {
+			klog.Errorf("NetworkPolicies: %v", err)
+		}
+		// Changes gather meanwhile, so a busy cluster takes at most half of a processor.
+		time.Sleep(min(time.Since(start), checkPeriod))
+	}
+}
+
+// intact reports whether the kernel still has the tables. A restart of Debian's nftables.service removes all tables.
+func (e *Enforcer) intact() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	err := errors.Join(e.filter.verify(), e.bridge.verify())
+	if err != nil {
+		klog.Warningf("putting the rules of NetworkPolicies back: %v", err)
+	}
+	return err == nil
+}
+
+// sync brings the kernel up to date, also for the pods that are arriving.
+func (e *Enforcer) sync(ctx context.Context, arriving ...*attachment) (err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	defer func() { e.failure.Store(&err) }()
+	attached, err := e.attachments.update(arriving)
+	if err != nil {
+		return err
+	}
+	now, err := e.cluster.snapshot(ctx)
+	if err != nil {
+		return err
+	}
+	if len(now.policies) == 0 {
+		return errors.Join(e.filter.remove(ctx), e.bridge.remove(ctx))
+	}
+	r := compile(now, endpoints(e.options.Node, now.pods, attached))
+	filter := filterTable(r)
+	e.narrowed = e.narrowed || !filter.onlyAddsPeersTo(e.filter.has)
+	if err := errors.Join(e.bridge.put(ctx, bridgeTable(r, attached)), e.filter.put(ctx, filter)); err != nil {
+		return err
+	}
+	if e.narrowed {
+		if err := closeForbidden(r); err != nil {
+			return fmt.Errorf("close forbidden connections: %w", err)
+		}
+		e.narrowed = false
+	}
+	return nil
+}
+
+// Remove takes the rules of an earlier Enforcer out of the kernel, if there are any.
+func Remove(ctx context.Context) error {
+	filter, bridge := kernelTable{family: knftables.InetFamily}, kernelTable{family: knftables.BridgeFamily}
+	return errors.Join(filter.remove(ctx), bridge.remove(ctx))
+}
