@@ -1,8 +1,13 @@
 package policy
 
 import (
+	"errors"
+	"fmt"
+	"slices"
 	"strconv"
 
+	"github.com/vishvananda/netlink/nl"
+	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 )
 
@@ -10,7 +15,9 @@ import (
 func bridgeTable(r rules, attached []*attachment) *table {
 	t := newTable()
 	t.declare("pods", "ifname")
-	t.declare("isolated", "ifname")
+	for d := range r.isolated {
+		t.declare(string(d), "ifname")
+	}
 	t.declare("own-mac", "ifname . ether_addr")
 	for _, f := range families() {
 		t.declare(f.set("own"), "ifname . "+f.addressType)
@@ -25,9 +32,9 @@ func bridgeTable(r rules, attached []*attachment) *table {
 		"icmpv6 type nd-neighbor-solicit ip6 saddr fe80::/10 accept",
 		"counter drop", // also all between link-local addresses, which pods have without IPv6, too
 	)
-	// A broadcast or multicast is not for the address by which the filter table finds a pod.
+	// The filter table takes the address in a packet for its receiver. That is wrong for a broadcast, and for a frame to the MAC address of another pod.
 	t.hook("to-pods", knftables.ForwardHook, "-200",
-		"oifname != @isolated accept",
+		"iifname != @egress oifname != @ingress accept",
 		"oifname . ip daddr @own-ip accept",
 		"oifname . ip6 daddr @own-ip6 accept",
 		"ether type arp accept",
@@ -40,10 +47,29 @@ func bridgeTable(r rules, attached []*attachment) *table {
 		t.insert("own-mac", port+" . "+a.mac.String(), "")
 		for _, address := range a.addresses {
 			t.insert(familyOf(address).set("own"), port+" . "+address.String(), "")
-			if _, isolated := r.isolated[ingress][address]; isolated {
-				t.insert("isolated", port, "")
+			for d, pods := range r.isolated {
+				if _, isolated := pods[address]; isolated {
+					t.insert(string(d), port, "")
+				}
 			}
 		}
 	}
 	return t
+}
+
+// ignoreLinkLocal keeps the bridge from learning MAC addresses from frames to 01:80:c2:00:00:0x. Those pass no hook of the bridge, so one of them
+// with another pod's MAC address would get a pod all of the other's traffic.
+func ignoreLinkLocal(bridge string) error {
+	const noLinkLocalLearn = 1 << 0 // BR_BOOLOPT_NO_LL_LEARN, as value and as mask
+	info := nl.NewRtAttr(unix.IFLA_LINKINFO, nil)
+	info.AddRtAttr(nl.IFLA_INFO_KIND, nl.NonZeroTerminated("bridge"))
+	info.AddRtAttr(nl.IFLA_INFO_DATA, nil).AddRtAttr(unix.IFLA_BR_MULTI_BOOLOPT, slices.Repeat(nl.Uint32Attr(noLinkLocalLearn), 2))
+	request := nl.NewNetlinkRequest(unix.RTM_NEWLINK, unix.NLM_F_ACK)
+	request.AddData(nl.NewIfInfomsg(unix.AF_UNSPEC))
+	request.AddData(nl.NewRtAttr(unix.IFLA_IFNAME, nl.ZeroTerminated(bridge)))
+	request.AddData(info)
+	if _, err := request.Execute(unix.NETLINK_ROUTE, 0); err != nil && !errors.Is(err, unix.ENODEV) { // the first pod makes the bridge
+		return fmt.Errorf("set no_linklocal_learn of %s: %w", bridge, err)
+	}
+	return nil
 }

@@ -6,11 +6,14 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+const linkLocal = "01:80:c2:00:00:0e"
 
 // TestForgedFrames tries what a pod with NET_RAW can do. Each frame arrives while there is no policy, so each is a real attack.
 func TestForgedFrames(t *testing.T) {
@@ -27,6 +30,7 @@ func TestForgedFrames(t *testing.T) {
 		"a VLAN tag":               {web, 92, frame(thief.mac, web.mac, []byte{0x81, 0, 0, 0}, own, target, 92)},
 		"a broadcast":              {web, 93, frame(thief.mac, web.mac, nil, own, netip.MustParseAddr("255.255.255.255"), 93)},
 		"another MAC address":      {db, 94, frame("02:00:00:00:00:99", db.mac, nil, own, db.addresses[0], 94)},
+		"past the bridge":          {n.host, 95, frame(thief.mac, linkLocal, nil, netip.IPv4Unspecified(), netip.MustParseAddr("255.255.255.255"), 95)},
 		"the tunnel":               {n.host, 8472, frame(thief.mac, "02:00:00:00:00:01", nil, own, n.addresses[0], 8472)},
 	}
 	for _, arrives := range []bool{true, false} {
@@ -44,6 +48,10 @@ func TestForgedFrames(t *testing.T) {
 		}
 		thief.expect(arrives, netip.MustParseAddr("fe80::ff:fe00:2").WithZone(strconv.Itoa(thief.index())), "tcp/80") // web's link-local address
 		n.enforce("test", onlyDB)
+	}
+	thief.send(frame("02:00:00:00:00:98", linkLocal, nil, own, target, 96))
+	if learned := shell(t, "bridge fdb show"); strings.Contains(learned, "02:00:00:00:00:98") {
+		t.Errorf("the bridge sends the frames of a forged MAC address to the thief:\n%s", learned)
 	}
 }
 

@@ -24,11 +24,12 @@ type compiler struct {
 	endpoints  map[string][]endpoint // by namespace
 	groups     map[string]group
 	named      map[string]namedPort
+	spent      map[string]int // of each namespace's budget
 }
 
 // compile cannot fail, or one user's policy would stop the rules of all. What cannot be understood allows nothing.
 func compile(now snapshot, all []endpoint) rules {
-	c := compiler{namespaces: now.namespaces, endpoints: map[string][]endpoint{}, groups: map[string]group{}, named: map[string]namedPort{}}
+	c := compiler{namespaces: now.namespaces, endpoints: map[string][]endpoint{}, groups: map[string]group{}, named: map[string]namedPort{}, spent: map[string]int{}}
 	r := rules{isolated: map[direction]map[netip.Addr][]*policy{ingress: {}, egress: {}}}
 	local := map[string][]endpoint{}
 	for _, e := range all {
@@ -39,8 +40,10 @@ func compile(now snapshot, all []endpoint) rules {
 			local[e.namespace], r.local = append(local[e.namespace], e), append(r.local, e.address)
 		}
 	}
-	byName := func(a, b *networkingv1.NetworkPolicy) int { return cmp.Compare(a.Name, b.Name) }
-	for _, np := range slices.SortedFunc(slices.Values(now.policies), byName) {
+	oldestFirst := func(a, b *networkingv1.NetworkPolicy) int { // so a new policy does not take an old one's budget
+		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+	}
+	for _, np := range slices.SortedFunc(slices.Values(now.policies), oldestFirst) {
 		selector, err := metav1.LabelSelectorAsSelector(&np.Spec.PodSelector)
 		if err != nil {
 			klog.Warningf("NetworkPolicy %s/%s isolates all pods of its namespace: %v", np.Namespace, np.Name, err)
@@ -60,7 +63,10 @@ func compile(now snapshot, all []endpoint) rules {
 					if compiled == nil {
 						compiled = c.policy(np, d)
 					}
-					r.isolated[d][e.address] = append(policies, compiled)
+					if len(compiled.allowances) > 0 {
+						policies = append(policies, compiled)
+					}
+					r.isolated[d][e.address] = policies
 				}
 			}
 		}
@@ -70,7 +76,12 @@ func compile(now snapshot, all []endpoint) rules {
 
 func (c compiler) policy(np *networkingv1.NetworkPolicy, d direction) *policy {
 	p := &policy{name: np.Namespace + "/" + np.Name}
+	leftOut := 0
 	allow := func(peers []networkingv1.NetworkPolicyPeer, ports []networkingv1.NetworkPolicyPort) {
+		if !c.afford(np.Namespace, cost(peers, ports)) {
+			leftOut++
+			return
+		}
 		a := allowance{anyPeer: len(peers) == 0, anyPort: len(ports) == 0}
 		for _, peer := range peers {
 			if err := c.addPeer(&a, np.Namespace, peer); err != nil {
@@ -86,10 +97,13 @@ func (c compiler) policy(np *networkingv1.NetworkPolicy, d direction) *policy {
 		for _, rule := range np.Spec.Ingress {
 			allow(rule.From, rule.Ports)
 		}
-		return p
+	} else {
+		for _, rule := range np.Spec.Egress {
+			allow(rule.To, rule.Ports)
+		}
 	}
-	for _, rule := range np.Spec.Egress {
-		allow(rule.To, rule.Ports)
+	if leftOut > 0 {
+		klog.Warningf("NetworkPolicy %s: %d %s rules allow nothing, because the policies of this namespace are too large: use fewer peers and ports", p.name, leftOut, d)
 	}
 	return p
 }

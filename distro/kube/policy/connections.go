@@ -13,10 +13,8 @@ import (
 // closeForbidden makes the kernel forget the connections that r does not allow. Their next packet then meets the rules, which must be r's already.
 func closeForbidden(r rules) error {
 	families := sets.New[netlink.InetFamily]()
-	for _, pods := range r.isolated {
-		for address := range pods {
-			families.Insert(netlink.InetFamily(nl.GetIPFamily(address.AsSlice())))
-		}
+	for _, address := range r.local {
+		families.Insert(netlink.InetFamily(nl.GetIPFamily(address.AsSlice())))
 	}
 	own, err := wholeDump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {

@@ -118,9 +118,9 @@ func (e *Enforcer) sync(ctx context.Context, arriving ...*attachment) (err error
 		return errors.Join(e.filter.remove(ctx), e.bridge.remove(ctx))
 	}
 	r := compile(now, endpoints(e.options.Node, now.pods, attached))
-	filter := filterTable(r)
+	filter := filterTable(r, attached)
 	e.narrowed = e.narrowed || !filter.onlyAddsPeersTo(e.filter.has)
-	if err := errors.Join(e.bridge.put(ctx, bridgeTable(r, attached)), e.filter.put(ctx, filter)); err != nil {
+	if err := errors.Join(ignoreLinkLocal(e.options.Bridge), e.bridge.put(ctx, bridgeTable(r, attached)), e.filter.put(ctx, filter)); err != nil {
 		return err
 	}
 	if e.narrowed {

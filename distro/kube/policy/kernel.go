@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
@@ -14,6 +15,9 @@ import (
 
 // tableName is that of both tables. slipway destroy removes them by it.
 const tableName = "slipway-policies"
+
+// nftTimeout turns a run of nft that hangs into an error, which makes the enforcer not ready.
+const nftTimeout = 2 * time.Minute
 
 // kernelTable is a table in the kernel. Each change of it is one transaction.
 type kernelTable struct {
@@ -74,6 +78,8 @@ func (k *kernelTable) verify() error {
 }
 
 func (k *kernelTable) run(ctx context.Context, fill func(*knftables.Transaction)) error {
+	ctx, cancel := context.WithTimeout(ctx, nftTimeout)
+	defer cancel()
 	if k.nft == nil {
 		nft, err := knftables.New(k.family, tableName)
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"go4.org/netipx"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -19,7 +20,7 @@ func (c compiler) addPeer(a *allowance, namespace string, peer networkingv1.Netw
 	case peer.IPBlock != nil:
 		b, err := parseBlock(peer.IPBlock)
 		if err == nil {
-			a.blocks = append(a.blocks, b)
+			a.blocks = append(a.blocks, b...)
 		}
 		return err
 	case peer.PodSelector == nil && peer.NamespaceSelector == nil:
@@ -65,20 +66,23 @@ func (c compiler) group(own string, peer networkingv1.NetworkPolicyPeer) (group,
 	return g, nil
 }
 
-func parseBlock(from *networkingv1.IPBlock) (b block, err error) {
-	if b.cidr, err = parsePrefix(from.CIDR); err != nil {
-		return block{}, err
+// parseBlock returns what is left of a block without its exceptions.
+func parseBlock(block *networkingv1.IPBlock) ([]netipx.IPRange, error) {
+	var left netipx.IPSetBuilder
+	cidr, err := parsePrefix(block.CIDR)
+	if err != nil {
+		return nil, err
 	}
-	for _, text := range from.Except {
+	left.AddPrefix(cidr)
+	for _, text := range block.Except {
 		except, err := parsePrefix(text)
 		if err != nil {
-			return block{}, err
+			return nil, err
 		}
-		if except.Overlaps(b.cidr) { // and so it is of the same family
-			b.except = append(b.except, except)
-		}
+		left.RemovePrefix(except)
 	}
-	return b, nil
+	set, err := left.IPSet()
+	return set.Ranges(), err
 }
 
 // parsePrefix reads all that the API ever accepted, such as 010.0.0.1/8.

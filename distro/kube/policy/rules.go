@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"go4.org/netipx"
 	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/util/sets"
 )
@@ -33,7 +34,7 @@ type policy struct {
 type allowance struct {
 	anyPeer bool
 	groups  []group
-	blocks  []block
+	blocks  []netipx.IPRange
 
 	anyPort bool // and any protocol
 	ranges  []portRange
@@ -44,11 +45,6 @@ type allowance struct {
 type group struct {
 	key       string // the same for the same selectors
 	addresses sets.Set[netip.Addr]
-}
-
-type block struct {
-	cidr   netip.Prefix
-	except []netip.Prefix
 }
 
 type portRange struct {
@@ -73,6 +69,9 @@ type connection struct {
 
 // allow judges a connection as the chains of filterTable do. A test holds the two together.
 func (r rules) allow(c connection) bool {
+	if c.protocol == unix.IPPROTO_UDP && c.to.Port() == tunnelPort && slices.Contains(r.local, c.from) {
+		return false
+	}
 	passes := func(d direction, pod, peer netip.Addr) bool {
 		policies, isolated := r.isolated[d][pod]
 		return !isolated || slices.ContainsFunc(policies, func(p *policy) bool {
@@ -83,10 +82,9 @@ func (r rules) allow(c connection) bool {
 }
 
 func (a allowance) hasPeer(peer netip.Addr) bool {
-	holds := func(p netip.Prefix) bool { return p.Contains(peer) }
 	return a.anyPeer ||
 		slices.ContainsFunc(a.groups, func(g group) bool { return g.addresses.Has(peer) }) ||
-		slices.ContainsFunc(a.blocks, func(b block) bool { return holds(b.cidr) && !slices.ContainsFunc(b.except, holds) })
+		slices.ContainsFunc(a.blocks, func(b netipx.IPRange) bool { return b.Contains(peer) })
 }
 
 func (a allowance) hasPort(c connection) bool {
