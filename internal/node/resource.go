@@ -69,6 +69,8 @@ type Binary struct {
 	Size   int64      `json:"size"`   // bytes of the executable itself
 	Blob   Blob       `json:"blob,omitzero"`
 	In     *ImageFile `json:"in,omitempty"` // nil where there is a Blob
+	// Shared says that others may install their own at Path, before or after. Theirs is never replaced.
+	Shared bool `json:"shared,omitempty"`
 }
 
 // ImageFile is a file in an image.

@@ -31,6 +31,8 @@ func (b binary) diff(_ context.Context, p *Pass) (*node.Change, error) {
 		return c, nil
 	case err != nil:
 		return nil, err
+	case b.Shared && !b.installed(p, info):
+		return nil, nil
 	}
 	c.Action = node.Update
 	if !info.Mode().IsRegular() {
@@ -49,6 +51,12 @@ func (b binary) diff(_ context.Context, p *Pass) (*node.Change, error) {
 		return &node.Change{Action: node.Update, Reason: is + ", want " + want}, nil
 	}
 	return nil, nil
+}
+
+// installed reports whether the file is still the one that Slipway put there.
+func (b binary) installed(p *Pass, info fs.FileInfo) bool {
+	e := p.Inventory.Entry(b.id())
+	return e != nil && e.Stamp != nil && *e.Stamp == files.StampOf(info)
 }
 
 // digest is the file's SHA-256 in hex, from the inventory where the file has not changed since.
@@ -77,6 +85,10 @@ func (b binary) digest(p *Pass, info fs.FileInfo) (string, error) {
 }
 
 func (b binary) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
+	if b.Shared && p.Exists(b.Path) {
+		e.Saved = true // in its place: without a copy to put back, releasing leaves it there
+		return nil
+	}
 	return p.claimFile(b.Path, e, func() (bool, error) {
 		info, err := os.Lstat(p.Path(b.Path))
 		if err != nil {
