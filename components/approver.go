@@ -71,7 +71,7 @@ func approverFacts(c *spec.Cluster) (string, error) {
 		Domain        string                `json:"domain"`
 	}{
 		Addresses: map[string]netip.Addr{}, APINames: pki.APIServerNames(c), Domain: c.Network.DNS,
-		Ranges: []netip.Prefix{c.Network.Pods, c.Network.Services},
+		Ranges: c.Network.Ranges(),
 	}
 	for _, n := range c.Nodes {
 		facts.Addresses[n.Name] = n.Address.Unmap()

@@ -59,9 +59,12 @@ func (in *Input) containerd(n spec.Node) ([]node.Resource, error) {
 }
 
 func (in *Input) cniPlugins() ([]node.Resource, error) {
+	if !in.Cluster.Network.HasFlannel() {
+		return in.sharedPlugins()
+	}
 	out := []node.Resource{dir(layout.PodNetworks, 0o755)}
 	for _, name := range []string{"bridge", "host-local", "loopback", "portmap"} {
-		b, err := in.binary(name, path.Join("/opt/cni/bin", name))
+		b, err := in.binary(name, path.Join(layout.CNIPlugins, name))
 		if err != nil {
 			return nil, err
 		}

@@ -1,6 +1,8 @@
 package components
 
 import (
+	"strconv"
+
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/slipway/slipway/internal/layout"
@@ -36,9 +38,9 @@ func (in *Input) controllerManager(n spec.Node) ([]node.Resource, error) {
 			"--cluster-signing-cert-file=" + layout.PKI + "/ca.crt",
 			"--cluster-signing-key-file=" + layout.PKI + "/ca.key",
 			"--cluster-name=" + c.Name,
-			"--cluster-cidr=" + c.Network.Pods.String(),
+			"--cluster-cidr=" + c.Network.PodRange(),
 			"--service-cluster-ip-range=" + c.Network.Services.String(),
-			"--allocate-node-cidrs=true",
+			"--allocate-node-cidrs=" + strconv.FormatBool(c.Network.Pods.IsValid()),
 			"--controllers=*,bootstrapsigner,tokencleaner",
 			"--use-service-account-credentials=true",
 			"--leader-elect=true",

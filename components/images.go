@@ -34,7 +34,13 @@ func (in *Input) lateImages(n spec.Node) ([]node.Resource, error) {
 
 // clusterImages are what the cluster's own DaemonSets and Deployments run, on any node.
 func (in *Input) clusterImages() []string {
-	names := []string{"coredns", "flannel", "kube-proxy", "local-path-provisioner", "metrics-server"}
+	names := []string{"coredns", "local-path-provisioner", "metrics-server"}
+	if in.Cluster.Network.HasFlannel() {
+		names = append(names, "flannel")
+	}
+	if in.Cluster.Network.HasProxy() {
+		names = append(names, "kube-proxy")
+	}
 	if len(in.pools()) > 0 { // only then: what a copy finds in its restored data must not announce the original's addresses before it is deleted
 		names = append(names, metallb)
 	}

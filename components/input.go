@@ -68,7 +68,7 @@ func (in *Input) State(n spec.Node) (node.State, error) {
 		return s, fmt.Errorf("%s: %w", n.Name, err)
 	}
 	for _, part := range []func(spec.Node) ([]node.Resource, error){
-		in.copyMark, in.kernel, in.containerd, in.registries, in.earlyImages, in.certificates, in.loadBalancer,
+		in.copyMark, in.networkMark, in.kernel, in.containerd, in.registries, in.earlyImages, in.certificates, in.loadBalancer,
 		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.volumesDirectory, in.kubelet, in.lateImages, in.crictl, in.backup,
 	} {
 		resources, err := part(n)

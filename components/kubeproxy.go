@@ -15,6 +15,9 @@ import (
 // kubeProxy makes Services reachable on every node. Its settings name the API server by the shared
 // endpoint, since the Service address that pods use works only once kube-proxy does.
 func (in *Input) kubeProxy() ([]runtime.Object, error) {
+	if !in.Cluster.Network.HasProxy() {
+		return nil, nil
+	}
 	config, err := encode(in.kubeProxyConfig())
 	if err != nil {
 		return nil, err
@@ -67,7 +70,7 @@ func (in *Input) kubeProxyConfig() *proxyv1.KubeProxyConfiguration {
 	config := &proxyv1.KubeProxyConfiguration{
 		TypeMeta:           typeMeta("kubeproxy.config.k8s.io/v1alpha1", "KubeProxyConfiguration"),
 		Mode:               proxyv1.ProxyMode(in.Cluster.Network.Proxy),
-		ClusterCIDR:        in.Cluster.Network.Pods.String(),
+		ClusterCIDR:        in.Cluster.Network.PodRange(),
 		BindAddress:        "0.0.0.0",
 		MetricsBindAddress: "127.0.0.1:10249",
 		// Zero means hands off: Slipway sets the machine's connection tracking itself, and in a network

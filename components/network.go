@@ -15,6 +15,9 @@ const flannelHealthPort = 10246 // loopback
 
 // network is the pod network: flannel's backends under a main of our own, one pod per node.
 func (in *Input) network() ([]runtime.Object, error) {
+	if !in.Cluster.Network.HasFlannel() {
+		return nil, nil
+	}
 	n := in.Cluster.Network
 	conf, err := json.MarshalIndent(map[string]any{
 		"Network": n.Pods.String(), "EnableNFTables": n.Proxy == "nftables",

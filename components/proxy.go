@@ -9,7 +9,11 @@ func (in *Input) proxyEnvironment() []string {
 	if c.Proxy.HTTP == "" && c.Proxy.HTTPS == "" {
 		return nil
 	}
-	direct := append([]string{"localhost", "127.0.0.0/8", "::1", c.Network.Pods.String(), c.Network.Services.String(), ".svc", "." + c.Network.DNS}, c.Proxy.NoProxy...)
+	direct := []string{"localhost", "127.0.0.0/8", "::1"}
+	for _, r := range c.Network.Ranges() {
+		direct = append(direct, r.String())
+	}
+	direct = append(append(direct, ".svc", "."+c.Network.DNS), c.Proxy.NoProxy...)
 	var out []string
 	for _, v := range []struct{ name, value string }{{"HTTP_PROXY", c.Proxy.HTTP}, {"HTTPS_PROXY", c.Proxy.HTTPS}, {"NO_PROXY", strings.Join(direct, ",")}} {
 		if v.value != "" {

@@ -74,6 +74,9 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 	if err != nil {
 		return "", err
 	}
+	if !f.Cluster.Network.HasFlannel() {
+		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "interfaces, routes and rules of your own pod network may be left: reboot the machines before you use them again"})
+	}
 	if moved, err = retire(f, time.Now()); err != nil || len(skipped) == 0 {
 		return moved, err
 	}

@@ -29,6 +29,7 @@ func (r *Apply) carryOut(ctx context.Context) error {
 		r.rejoin,             // nodes whose Node somebody deleted
 		r.removal.RemoveGone, // nodes that are no longer declared
 		r.forgetStaying,      // by the others' balancers
+		r.bringNetwork,       // of the user's, from the manifests: no node is Ready without it
 		r.waitReady,          // every node, kube-system and the endpoint
 		r.finishTakeOver,     // what has to wait until all is Slipway's
 		r.Finish,             // a change of version

@@ -1,13 +1,18 @@
 package apply
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/spec"
 )
 
 // recallApplied fills in what the cluster was made with from the manifests of the first control plane that has
@@ -18,11 +23,14 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 	}
 	var reasons []string
 	for _, m := range f.ControlPlanes() {
-		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest, fleet.ControllerManifest})
+		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network})
 		if err != nil {
 			return &fleet.NodeError{Name: m.Node.Name, Err: err}
 		}
 		was, err := manifested(files)
+		if m.Taken {
+			was.Plugin = journal.UnknownPlugin
+		}
 		if err == nil {
 			return f.Dir.Put(journal.AppliedFile, was)
 		}
@@ -47,6 +55,16 @@ func manifested(files map[string][]byte) (journal.Applied, error) {
 	was := journal.Applied{
 		Kubernetes: version, Pods: fleet.Option(controllers, "--cluster-cidr"), Services: fleet.Option(api, "--service-cluster-ip-range"),
 		DNS: strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
+	}
+	if fleet.Option(controllers, "--allocate-node-cidrs") != "true" {
+		was.Pods = cmp.Or(was.Pods, spec.None)
+	}
+	if text, marked := files[layout.Network]; marked {
+		var mark components.NetworkMark
+		if err := json.Unmarshal(text, &mark); err != nil {
+			return journal.Applied{}, fmt.Errorf("%s: %w", layout.Network, err)
+		}
+		was.Plugin, was.NoProxy = mark.Plugin, mark.NoProxy
 	}
 	if was.Kubernetes == "" || was.Pods == "" || was.Services == "" || was.DNS == "" {
 		return journal.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest, fleet.ControllerManifest)

@@ -93,6 +93,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
 		return
 	}
+	noNetwork := statusNoNetwork(ctx, f, s)
 	for _, n := range live {
 		i, known := declared[n.Name]
 		if !known {
@@ -100,8 +101,8 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			s.Nodes = append(s.Nodes, undeclared(f, n))
 		}
 		fill(&s.Nodes[i], n)
-		if n.NotReady != "" {
-			s.Problems = append(s.Problems, status.Problem{Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: "journalctl -u kubelet on the machine"})
+		if explained := noNetwork && kube.LacksNetwork(n.NotReady); n.NotReady != "" && !explained {
+			s.Problems = append(s.Problems, status.Problem{Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
 		}
 	}
 	for _, n := range s.Nodes {

@@ -16,6 +16,19 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, on string) error {
 		{Name: "every node is Ready", Test: f.NodesReady},
 		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, on) }},
 	}
+	return f.Stage("ready", func(sink event.Sink) error {
+		ctx, cancel := f.Within(ctx)
+		defer cancel()
+		err := check.Wait(ctx, sink, append(conditions, setUp(f)...)...)
+		if err != nil && !f.Cluster.Network.HasFlannel() {
+			return &unreadyError{err, f.Cluster.Network}
+		}
+		return err
+	})
+}
+
+// setUp are the conditions of a ready cluster that need no pod network.
+func setUp(f *fleet.Fleet) (conditions []check.Condition) {
 	for _, wish := range f.NodeWishes() {
 		conditions = append(conditions, check.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error {
 			client, err := f.AnyAPI(ctx)
@@ -28,11 +41,7 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, on string) error {
 	if e := f.EndpointCondition(); e != nil {
 		conditions = append(conditions, *e)
 	}
-	return f.Stage("ready", func(sink event.Sink) error {
-		ctx, cancel := f.Within(ctx)
-		defer cancel()
-		return check.Wait(ctx, sink, conditions...)
-	})
+	return conditions
 }
 
 // Settled is nil when a cluster that is as declared also runs. It changes nothing.

@@ -62,7 +62,7 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 	return f.Stage("ready", func(sink event.Sink) error {
 		ctx, cancel := f.Within(ctx)
 		defer cancel()
-		all := append(m.ReadyConditions(), check.Condition{Name: "the node is Ready", Node: m.Node.Name, Test: f.NodesReady})
+		all := append(m.ReadyConditions(), install.Joined(f, m.Node.Name, f.NodesReady))
 		for _, wish := range f.NodeWishes() {
 			all = append(all, check.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error { return api.SetNode(ctx, wish) }})
 		}

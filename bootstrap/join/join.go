@@ -74,12 +74,14 @@ func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration
 		return err
 	}
 	if j.ControlPlane {
-		return joinControlPlane(ctx, r, client, j, found)
+		err = joinControlPlane(ctx, r, client, j, found)
+	} else if r.Cluster, err = j.declaration(ctx, client); err == nil {
+		err = joinWorker(ctx, r, client, found)
 	}
-	if r.Cluster, err = j.declaration(ctx, client); err != nil {
-		return err
+	if err == nil && !r.Cluster.Network.HasFlannel() {
+		sink.Emit(event.Event{Kind: event.Warning, Message: `network.plugin is "none": the node is Ready only once your pod network runs on it`})
 	}
-	return joinWorker(ctx, r, client, found)
+	return err
 }
 
 // joinWorker makes the machine a worker. Every check comes before the first change.
@@ -115,9 +117,9 @@ func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface
 	return f.Stage("ready", func(sink event.Sink) error {
 		ready, cancel := f.Within(ctx)
 		defer cancel()
-		err := check.Wait(ready, sink, check.Condition{Name: "the node is Ready", Node: n.Name, Test: func(ctx context.Context) error {
+		err := check.Wait(ready, sink, install.Joined(f, n.Name, func(ctx context.Context) error {
 			return nodeReady(ctx, found, n.Name)
-		}})
+		}))
 		if err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,11 +21,17 @@ type Applied struct {
 	Kubernetes string `json:"kubernetes"`
 	Pods       string `json:"pods"`
 	Services   string `json:"services"`
-	DNS        string `json:"dns,omitempty"` // not kept by the first versions
+	DNS        string `json:"dns,omitempty"`    // not kept by the first versions
+	Plugin     string `json:"plugin,omitempty"` // not kept by versions that had only flannel; may be UnknownPlugin
+	NoProxy    bool   `json:"noProxy,omitempty"`
 }
 
 func Wished(c *spec.Cluster) Applied {
-	return Applied{c.Kubernetes, c.Network.Pods.String(), c.Network.Services.String(), c.Network.DNS}
+	n := c.Network
+	return Applied{
+		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), spec.None), Services: n.Services.String(), DNS: n.DNS,
+		Plugin: n.Plugin, NoProxy: !n.HasProxy(),
+	}
 }
 
 // Outdated says how the version that runs differs from the one that was last applied from here; "" where it does not. The next apply would take
@@ -47,15 +54,15 @@ func ReadBack(f *fleet.Fleet) string {
 }
 
 func GuardFamily(f *fleet.Fleet) []spec.Objection {
-	pods := f.Cluster.Network.Pods
-	if !pods.Addr().Is6() {
+	first := f.Cluster.Network.Ranges()[0] // that of services, if pods have none
+	if !first.Addr().Is6() {
 		return nil
 	}
 	return []spec.Objection{{At: f.Cluster.Places.Pods, Summary: "IPv6 range of pods",
-		Detail: fmt.Sprintf("The pod network is IPv4 only so far, and a cluster is of one family: %s is an IPv6 range. Give nodes, endpoint and ranges IPv4 addresses.", pods)}}
+		Detail: fmt.Sprintf("The pod network is IPv4 only so far, and a cluster is of one family: %s is an IPv6 range. Give nodes, endpoint and ranges IPv4 addresses.", first)}}
 }
 
-// GuardApplied refuses other ranges, which objects in the API would not follow, and another domain, which running pods would not.
+// GuardApplied refuses other ranges, which objects in the API would not follow, and another domain or pod network, which running pods would not.
 func GuardApplied(f *fleet.Fleet, was Applied) (out []spec.Objection) {
 	now, at := Wished(f.Cluster), f.Cluster.Places
 	for _, v := range []struct {
@@ -71,7 +78,7 @@ func GuardApplied(f *fleet.Fleet, was Applied) (out []spec.Objection) {
 			out = append(out, v.place)
 		}
 	}
-	return out
+	return append(out, guardPlugin(f.Cluster, was)...)
 }
 
 // ServedFile keeps when the cluster was last whole after an apply.

@@ -22,18 +22,9 @@ import (
 // Apply carries out what Compare found: it applies what changes, waits until the workloads among that run, and deletes what left the manifests. It
 // may be interrupted at any moment: the inventory names every kind before there is an object of it.
 func (m *Manifests) Apply(ctx context.Context) error {
-	if m.compared && !m.pending {
-		return nil
-	}
-	client, err := m.AnyAPI(ctx)
-	if err != nil {
+	client, err := m.begin(ctx)
+	if client == nil {
 		return err
-	}
-	client = client.ForUsers()
-	if !m.compared {
-		if err := m.compareLate(ctx, client); err != nil || !m.pending {
-			return err
-		}
 	}
 	return m.Stage("manifests", func(sink event.Sink) error {
 		if err := m.carryOut(ctx, client, sink); err != nil && ctx.Err() == nil {
@@ -45,11 +36,29 @@ func (m *Manifests) Apply(ctx context.Context) error {
 	})
 }
 
+// begin returns a client if there is something to do.
+func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
+	if m.compared && !m.pending {
+		return nil, nil
+	}
+	client, err := m.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	client = client.ForUsers()
+	if !m.compared {
+		if err := m.compareLate(ctx, client); err != nil || !m.pending {
+			return nil, err
+		}
+	}
+	return client, nil
+}
+
 func (m *Manifests) carryOut(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	if err := client.Apply(ctx, []*unstructured.Unstructured{m.inventory(m.left)}); err != nil {
+	if err := m.put(ctx, client, sink, lastWave); err != nil {
 		return err
 	}
-	if err := m.put(ctx, client, sink); err != nil {
+	if err := m.waitAvailable(ctx, client, sink); err != nil {
 		return err
 	}
 	m.ranAll()
@@ -78,13 +87,24 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 	return err
 }
 
-// put applies what changes: what others need first, and last what may need running pods. Then it waits for the workloads.
-func (m *Manifests) put(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	waves := make([][]manifest.Object, 3)
+// put applies what changes, up to a wave: what others need first, and last what may need running pods. It goes on where it ended before.
+func (m *Manifests) put(ctx context.Context, client *kube.Client, sink event.Sink, until int) error {
+	if err := client.Apply(ctx, []*unstructured.Unstructured{m.inventory(m.left)}); err != nil {
+		return err
+	}
+	for ; m.nextWave <= until; m.nextWave++ {
+		objects := slices.DeleteFunc(slices.Clone(m.changed), func(o manifest.Object) bool { return wave(o.Unstructured) != m.nextWave })
+		if err := m.putAll(ctx, client, sink, objects); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitAvailable waits for the workloads that change.
+func (m *Manifests) waitAvailable(ctx context.Context, client *kube.Client, sink event.Sink) error {
 	var conditions []check.Condition
 	for _, o := range m.changed {
-		w := wave(o.Unstructured)
-		waves[w] = append(waves[w], o)
 		if kube.IsWorkload(o.Unstructured) {
 			conditions = append(conditions, check.Condition{
 				Name: fmt.Sprintf("%s of %s is available", kube.ID(o.Unstructured), o.Place),
@@ -92,25 +112,26 @@ func (m *Manifests) put(ctx context.Context, client *kube.Client, sink event.Sin
 			})
 		}
 	}
-	for _, objects := range waves {
-		if err := m.putAll(ctx, client, sink, objects); err != nil {
-			return err
-		}
-	}
 	ctx, cancel := m.Within(ctx)
 	defer cancel()
 	return check.Wait(ctx, sink, conditions...)
 }
 
+const (
+	firstWave = iota
+	workloadWave
+	lastWave
+)
+
 // wave is when an object is applied. Custom objects, and calls of webhooks, may need pods that only the manifests start.
 func wave(o *unstructured.Unstructured) int {
 	switch {
 	case isNamespace(o), isDefinition(o):
-		return 0
+		return firstWave
 	case isCustom(o), slices.Contains([]string{"APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"}, o.GetKind()):
-		return 2
+		return lastWave
 	}
-	return 1
+	return workloadWave
 }
 
 // Error is what went wrong with the user's objects. Everything of the cluster's own is as declared by then.

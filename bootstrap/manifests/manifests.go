@@ -1,5 +1,5 @@
 // Package manifests makes the cluster's API hold the objects that users declare in manifests beside the cluster file. They come after everything
-// of the cluster's own, so that a mistake in them never keeps a cluster from being changed.
+// of the cluster's own, so that a mistake in them never keeps a cluster from being changed. PutAhead is the exception.
 package manifests
 
 import (
@@ -24,6 +24,7 @@ type Manifests struct {
 	compared bool              // with what the API holds; what follows is known then
 	pending  bool              // there is something to do
 	changed  []manifest.Object // to be applied
+	nextWave int               // of changed; those before it are applied
 	left     []leaver          // no longer declared
 
 	unlisted []schema.GroupKind // kinds of the inventory whose objects the API cannot list for now

@@ -44,7 +44,7 @@ func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 		}
 		defer func() { err = errors.Join(err, client.DropProbe(context.WithoutCancel(ctx), relistProbe)) }()
 		for _, m := range nodes {
-			conditions = append(conditions, check.Condition{Name: "a new Service answers through its kube-proxy", Node: m.Node.Name, Test: func(ctx context.Context) error { return serviceAnswers(ctx, f, m, address) }})
+			conditions = append(conditions, check.Condition{Name: "a new Service answers through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return serviceAnswers(ctx, f, m, address) }})
 			if f.Here == "" { // in a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods are evicted
 				conditions = append(conditions, check.Condition{Name: "Services answer through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return install.ServicesAnswer(ctx, f, m) }})
 			}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -26,6 +27,17 @@ func (r *Restore) settle(ctx context.Context) error {
 		return err
 	}
 	if err := r.RemoveGone(ctx); err != nil {
+		return err
+	}
+	if err := install.WaitRegistered(ctx, r.Fleet); err != nil {
+		return err
+	}
+	var missing *install.NoNetworkError
+	if err := install.RequireNetwork(ctx, r.Fleet); errors.As(err, &missing) {
+		// The restore must end: until then, the apply that would bring a network is refused.
+		r.Sink.Emit(event.Event{Kind: event.Warning, Message: missing.Error() + ": " + missing.Remedy()})
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if err := install.WaitReady(ctx, r.Fleet, r.Here); err != nil {

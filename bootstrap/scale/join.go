@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/install"
 	"github.com/slipway/slipway/bootstrap/quorum"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/check"
@@ -59,9 +60,7 @@ func (c *MemberChanges) joinMember(ctx context.Context, m *fleet.Machine, sink e
 	sink.Emit(event.Event{Kind: event.Changed, Subject: "etcd member", Message: "votes"})
 	waiting, cancel := c.Within(ctx)
 	defer cancel()
-	return check.Wait(waiting, sink, append(m.ReadyConditions(), check.Condition{
-		Name: "the node is Ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.NodeReady(ctx) },
-	})...)
+	return check.Wait(waiting, sink, append(m.ReadyConditions(), install.Joined(c.Fleet, m.Node.Name, m.NodeReady))...)
 }
 
 func startMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {

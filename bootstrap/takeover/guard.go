@@ -15,13 +15,14 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/preflight"
+	"github.com/slipway/slipway/internal/spec"
 )
 
 // kubeletFlagFiles are the files where kubeadm and administrators set kubelet flags for one machine.
 var kubeletFlagFiles = [...]string{layout.Kubelet + "/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet"}
 
 // guardMachine refuses a machine whose running containers Slipway's kubelet and containerd would not find. It warns of kubelet flags that Slipway drops.
-func guardMachine(ctx context.Context, m *fleet.Machine, p *plan.Plan) error {
+func guardMachine(ctx context.Context, m *fleet.Machine, network spec.Network, p *plan.Plan) error {
 	files, err := fleet.Fetch(ctx, m, append([]string{layout.KubeletConfig, layout.ContainerdConf}, kubeletFlagFiles[:]...))
 	if err != nil {
 		return err
@@ -43,6 +44,10 @@ func guardMachine(ctx context.Context, m *fleet.Machine, p *plan.Plan) error {
 	}
 	if other := otherRuntime(string(files[layout.ContainerdConf])); other != "" {
 		return unfit("Slipway's containerd has runc only, and takes its data from "+layout.Containerd, "its containerd has %s (%s)", other, layout.ContainerdConf)
+	}
+	if other := otherCNIDirectory(string(files[layout.ContainerdConf])); other != "" && !network.HasFlannel() {
+		return unfit("move the pod network's plugins to "+layout.CNIPlugins+" and its configuration to "+layout.PodNetworks+" first, and set containerd to these",
+			"its containerd looks for the pod network in %q (%s), and Slipway's would not: new pods could not start", other, layout.ContainerdConf)
 	}
 	for _, path := range kubeletFlagFiles {
 		for _, flag := range flagWords(string(files[path])) {

@@ -56,7 +56,7 @@ func Begin(ctx context.Context, f *fleet.Fleet) error {
 		if err != nil {
 			return err
 		}
-		gone, err := kubeadm.Leftovers(ctx, client)
+		gone, err := kubeadm.Leftovers(ctx, client, f.Cluster.Network)
 		if err != nil {
 			return err
 		}
@@ -133,7 +133,7 @@ func adoptObjects(ctx context.Context, f *fleet.Fleet) error {
 		if err := client.Claim(ctx, objects); err != nil {
 			return err
 		}
-		gone, err := kubeadm.Leftovers(ctx, client)
+		gone, err := kubeadm.Leftovers(ctx, client, f.Cluster.Network)
 		if err != nil {
 			return err
 		}
@@ -159,10 +159,7 @@ func Finish(ctx context.Context, f *fleet.Fleet) error {
 	if !f.TakingOver {
 		return nil
 	}
-	err := f.EachStage("network", f.WithRole(spec.ControlPlane, spec.Worker), func(m *fleet.Machine, sink event.Sink) error {
-		return m.Agent.AdoptNetwork(ctx, sink)
-	})
-	if err != nil {
+	if err := adoptNetwork(ctx, f); err != nil {
 		return err
 	}
 	if err := encryptSecrets(ctx, f); err != nil {

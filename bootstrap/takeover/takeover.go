@@ -91,7 +91,7 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	}
 	for _, m := range f.Machines {
 		if m.Taken {
-			if err := guardMachine(ctx, m, p); err != nil {
+			if err := guardMachine(ctx, m, f.Cluster.Network, p); err != nil {
 				return &fleet.NodeError{Name: m.Node.Name, Err: err}
 			}
 		}
@@ -108,7 +108,7 @@ func guardLive(f *fleet.Fleet, live *spec.Cluster) (out []spec.Objection) {
 	if now, was := f.Cluster.Kubernetes, live.Kubernetes; now != was {
 		out = append(out, spec.Objection{At: at.Kubernetes, Summary: "Changed version", Detail: fmt.Sprintf("The cluster runs %s, and is taken over as it runs. Write that, and another version when all is taken over.", was)})
 	}
-	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was {
+	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was && f.Cluster.Network.HasFlannel() == live.Network.HasFlannel() {
 		out = append(out, spec.Objection{At: at.Pods, Summary: "Changed pod network", Detail: fmt.Sprintf("The cluster's pod network is %q, and the file says %q. Write what runs.", was, now)})
 	}
 	out = append(out, guardSettings(f, live)...)
@@ -151,7 +151,7 @@ func ReplacedObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if err != nil {
 		return nil //nolint:nilerr // after an interruption it may be restarting: the plan says so already
 	}
-	gone, err := kubeadm.Leftovers(ctx, client)
+	gone, err := kubeadm.Leftovers(ctx, client, f.Cluster.Network)
 	for _, g := range gone {
 		p.Objects = append(p.Objects, plan.Object{ID: g.ID(), Action: node.Delete})
 	}

@@ -162,7 +162,7 @@ func TestGuardMachine(t *testing.T) {
 		m := r.Machines[0]
 		m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("cgroupDriver: systemd")}}}
 		m.Host.(fleettest.Files).Write(t, files)
-		err := guardMachine(context.Background(), m, &plan.Plan{})
+		err := guardMachine(context.Background(), m, spec.Network{}, &plan.Plan{})
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v", want, err)
 		}
@@ -177,7 +177,7 @@ func TestGuardMachine(t *testing.T) {
 		"/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--node-ip=10.0.0.11 --pod-infra-container-image=x"`,
 		"/etc/default/kubelet":               "# --commented=1\nKUBELET_EXTRA_ARGS=--v=4 --max-pods=7\n",
 	})
-	if err := guardMachine(context.Background(), m, p); err != nil || len(p.Warnings) != 2 || !strings.Contains(p.Warnings[0], "--v=4") || !strings.Contains(p.Warnings[1], "--max-pods=7") {
+	if err := guardMachine(context.Background(), m, spec.Network{}, p); err != nil || len(p.Warnings) != 2 || !strings.Contains(p.Warnings[0], "--v=4") || !strings.Contains(p.Warnings[1], "--max-pods=7") {
 		t.Errorf("%v: %q", err, p.Warnings)
 	}
 }

@@ -34,7 +34,7 @@ cluster's keys from there. Nodes that joined by hand then get their certificates
 
 For a cluster made by kubeadm, run export anywhere with --kubeconfig, or as root on a control plane
 without flags. Comments in the file show what Slipway will change. Some things are not supported,
-such as other pod networks than flannel or an external etcd: export lists them all and writes no
+such as another runtime than containerd or an external etcd: export lists them all and writes no
 file. Nothing changes in the cluster before slipway apply --take-over.`,
 		Example: `  slipway export > cluster.hcl
   slipway export --ssh-user debian --private-key ~/.ssh/id_ed25519 --known-hosts known_hosts > cluster.hcl

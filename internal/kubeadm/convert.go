@@ -123,7 +123,9 @@ func (r *reading) controlPlane(a netip.Addr) *kube.LiveNode {
 func (r *reading) ranges() {
 	n := r.config.Networking
 	r.cluster.Network.DNS = cmp.Or(n.DNSDomain, "cluster.local")
-	r.cluster.Network.Pods = r.oneRange("podSubnet", n.PodSubnet)
+	if n.PodSubnet != "" { // many networks have ranges of their own
+		r.cluster.Network.Pods = r.oneRange("podSubnet", n.PodSubnet)
+	}
 	r.cluster.Network.Services = r.oneRange("serviceSubnet", n.ServiceSubnet)
 }
 
@@ -131,7 +133,7 @@ func (r *reading) oneRange(name, text string) netip.Prefix {
 	p, err := netip.ParsePrefix(text)
 	switch {
 	case text == "":
-		r.refuse("make a cluster with Slipway and move the workloads: the ranges of a cluster cannot be changed", "it has no %s, so that its nodes have no ranges of pods", name)
+		r.refuse("make a cluster with Slipway and move the workloads: the ranges of a cluster cannot be changed", "it has no %s", name)
 	case strings.Contains(text, ","):
 		r.refuse("Slipway's clusters are of one family so far", "its %s is %s, of two families", name, text)
 	case err != nil:

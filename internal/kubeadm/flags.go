@@ -110,6 +110,10 @@ func (r *reading) flag(component, node, name, value string) {
 		expect(layout.PKI + "/sa.key")
 	case "kube-apiserver service-node-port-range":
 		r.cluster.Network.NodePorts = value
+	case "kube-controller-manager cluster-cidr":
+		if r.config.Networking.PodSubnet == "" && value != "" { // new nodes would get no ranges any more
+			r.refuse("write it as networking.podSubnet into the ConfigMap kube-system/"+ConfigName, "%s has --%s=%s, but the cluster has no podSubnet", component, name, value)
+		}
 	case "kube-controller-manager controllers":
 		expect("*,bootstrapsigner,tokencleaner")
 	case "kube-controller-manager node-cidr-mask-size", "kube-controller-manager node-cidr-mask-size-ipv4":

@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/spec"
 )
 
 // Leftover is an object of the cluster before that must not stay beside Slipway's.
@@ -34,15 +35,15 @@ func (l LeftoverList) Objects() (out []*unstructured.Unstructured) {
 	return out
 }
 
-// Leftovers finds them: flannel's agent, of which there can be one on a machine, and the ConfigMap by which kubeadm would know
+// Leftovers finds them: flannel's agent if Slipway's takes its place, and the ConfigMap by which kubeadm would know
 // the cluster and write over Slipway's files. All else stays.
-func Leftovers(ctx context.Context, client *kube.Client) (LeftoverList, error) {
+func Leftovers(ctx context.Context, client *kube.Client, network spec.Network) (LeftoverList, error) {
 	var out LeftoverList
 	daemons, err := client.Typed.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list DaemonSets: %w", err)
 	}
-	if d := Flannel(daemons.Items); d != nil {
+	if d := Flannel(daemons.Items); d != nil && network.HasFlannel() {
 		object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(d)
 		if err != nil {
 			return nil, err

@@ -2,6 +2,7 @@ package kubeadm
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
@@ -9,6 +10,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/spec"
 )
 
 // others are pod networks that Slipway does not run, by words in the names of their DaemonSets.
@@ -17,60 +20,65 @@ func others() map[string]string {
 		"ovn": "OVN-Kubernetes", "kindnet": "kindnet", "aws-node": "the AWS VPC network", "multus": "Multus"}
 }
 
-// podNetwork takes over flannel, which Slipway runs as well, as far as its backends go.
+// podNetwork takes over a flannel that Slipway's can take the place of. Any other network stays as it is.
 func (r *reading) podNetwork() {
-	const remedy = "Slipway runs flannel's vxlan and host-gw only: make a new cluster with slipway apply and move the workloads"
-	r.cluster.Network.Backend = "vxlan"
-	for _, d := range r.daemons {
-		for word, name := range others() {
-			if strings.Contains(d.Name, word) {
-				r.refuse(remedy, "its pod network is %s (DaemonSet %s/%s)", name, d.Namespace, d.Name)
-				return
-			}
-		}
+	backend, other := r.flannelBackend()
+	if other != "" {
+		r.cluster.Network.Plugin = spec.None
+		r.tell("the pod network is %s: it stays as it is, and is yours to look after", other)
+		return
 	}
+	r.cluster.Network.Plugin, r.cluster.Network.Backend = spec.Flannel, backend
 	d := Flannel(r.daemons)
-	if d == nil {
-		r.refuse(remedy, "its pod network is unknown: there is no DaemonSet kube-flannel-ds")
-		return
-	}
-	var conf struct {
-		Network     string         `json:"Network"`
-		EnableIPv6  bool           `json:"EnableIPv6"`
-		Backend     map[string]any `json:"Backend"`
-		SubnetLen   int            `json:"SubnetLen"`
-		IPv6Network string         `json:"IPv6Network"`
-	}
-	if err := json.Unmarshal([]byte(r.flannelConf), &conf); err != nil {
-		r.refuse("see its ConfigMap kube-flannel-cfg", "flannel's configuration cannot be read: %v", err)
-		return
-	}
-	if p, err := netip.ParsePrefix(conf.Network); r.cluster.Network.Pods.IsValid() && (err != nil || p.Masked() != r.cluster.Network.Pods) {
-		r.refuse("write the same range in both", "flannel's network is %q, and the podSubnet %s", conf.Network, r.cluster.Network.Pods)
-	}
-	if conf.EnableIPv6 || conf.IPv6Network != "" {
-		r.refuse("Slipway's clusters are of one family so far", "flannel carries IPv6")
-	}
-	backend, _ := conf.Backend["Type"].(string)
-	if backend != "vxlan" && backend != "host-gw" {
-		r.refuse(remedy, "flannel's backend is %q", backend)
-		return
-	}
-	r.cluster.Network.Backend = backend
-	r.backendSettings(conf.Backend)
 	r.tell("flannel: Slipway's own DaemonSet kube-system/flannel takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
 }
 
-// backendSettings refuses a network that nodes with Slipway's agent could not speak with the others in.
-func (r *reading) backendSettings(backend map[string]any) {
+// flannelBackend is the backend of a flannel like Slipway's. If the network is any other, other says which.
+func (r *reading) flannelBackend() (backend, other string) {
+	for _, d := range r.daemons {
+		for _, word := range slices.Sorted(maps.Keys(others())) {
+			if strings.Contains(d.Name, word) {
+				return "", fmt.Sprintf("%s (DaemonSet %s/%s)", others()[word], d.Namespace, d.Name)
+			}
+		}
+	}
+	if Flannel(r.daemons) == nil {
+		return "", "one that Slipway does not know"
+	}
+	var conf struct {
+		Network     netip.Prefix   `json:"Network"`
+		EnableIPv6  bool           `json:"EnableIPv6"`
+		Backend     map[string]any `json:"Backend"`
+		IPv6Network string         `json:"IPv6Network"`
+	}
+	if err := json.Unmarshal([]byte(r.flannelConf), &conf); err != nil {
+		return "", fmt.Sprintf("flannel, whose ConfigMap kube-flannel-cfg cannot be read (%v)", err)
+	}
+	backend, _ = conf.Backend["Type"].(string)
+	switch n := r.cluster.Network; {
+	case !n.HasProxy():
+		return "", "flannel without kube-proxy"
+	case !n.Pods.IsValid() || conf.Network.Masked() != n.Pods:
+		return "", "flannel with another range than the podSubnet"
+	case conf.EnableIPv6 || conf.IPv6Network != "":
+		return "", "flannel with IPv6"
+	case backend != "vxlan" && backend != "host-gw":
+		return "", fmt.Sprintf("flannel with the backend %q", backend)
+	}
+	return backend, unusualBackend(conf.Backend)
+}
+
+// unusualBackend describes a flannel that nodes with Slipway's agent could not speak with; "" if they could.
+func unusualBackend(backend map[string]any) string {
 	usual := map[string]float64{"VNI": 1, "Port": 8472}
 	for _, key := range slices.Sorted(maps.Keys(backend)) {
 		value := backend[key]
 		if n, isNumber := value.(float64); key == "Type" || empty(value) || isNumber && n == usual[key] {
 			continue
 		}
-		r.refuse("Slipway's flannel has the usual settings: set it back first", "flannel's backend has %s: %s", key, shown(value))
+		return fmt.Sprintf("flannel with %s %s", key, shown(value))
 	}
+	return ""
 }
 
 // addons are Deployments that Slipway has under the same names, which it can take over if they choose their pods by the same labels.

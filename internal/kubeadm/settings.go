@@ -6,6 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -53,8 +56,17 @@ func (r *reading) readKubelet() {
 }
 
 func (r *reading) readProxy() {
-	if len(r.proxy) == 0 {
-		r.refuse("Slipway brings its own kube-proxy: make sure that nothing else does its work, and bring it back with kubeadm init phase addon kube-proxy", "it has no kube-proxy")
+	i := slices.IndexFunc(r.daemons, func(d appsv1.DaemonSet) bool { return d.Namespace == metav1.NamespaceSystem && d.Name == proxyName })
+	switch {
+	case i < 0: // its ConfigMap is often left behind
+		r.cluster.Network.Proxy = spec.None
+		return
+	case r.daemons[i].Status.ObservedGeneration > 0 && r.daemons[i].Status.DesiredNumberScheduled == 0: // as Calico's manual turns it off
+		r.cluster.Network.Proxy = spec.None
+		r.tell("kube-proxy runs on no node, and stays off: slipway status reports its DaemonSet until you delete it")
+		return
+	case len(r.proxy) == 0:
+		r.refuse("bring it back with kubeadm init phase addon kube-proxy", "kube-proxy runs without its ConfigMap kube-system/kube-proxy")
 		return
 	}
 	r.cluster.Network.Proxy = "iptables"

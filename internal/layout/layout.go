@@ -19,6 +19,7 @@ const (
 	EtcdMember     = Etcd + "/member" // the data, which etcd makes itself
 	EtcdWAL        = EtcdMember + "/wal"
 	EtcdMark       = EtcdMember + "/slipway-" // and 16 hexadecimal digits: whose data it is
+	CNIPlugins     = "/opt/cni/bin"
 	PodNetworks    = "/etc/cni/net.d"
 	Containerd     = "/var/lib/containerd"
 	ContainerdConf = "/etc/containerd/config.toml"
@@ -36,5 +37,6 @@ const (
 	Home     = "/var/lib/slipway"         // what it knows of the machine
 	Removed  = "/var/lib/slipway-removed" // what cannot be made again, and was in the way
 	Settings = "/etc/slipway"
-	Copy     = Home + "/copy" // there on control planes of a restored cluster whose original may still run
+	Network  = Settings + "/network.json" // on control planes whose pod network is the user's
+	Copy     = Home + "/copy"             // there on control planes of a restored cluster whose original may still run
 )

@@ -26,7 +26,7 @@ func choices() []choice {
 		{[]string{"nft_chain_nat", "nft_masq", "nft_numgen"}, func(n spec.Network) bool { return n.Proxy == "nftables" },
 			`, or write proxy = "iptables" in the network block`},
 		// iptables is Debian's, which writes nftables' rules; ipvs mode translates addresses with it.
-		{[]string{"nft_compat", "xt_comment", "xt_conntrack", "xt_nat", "xt_statistic"}, func(n spec.Network) bool { return n.Proxy != "nftables" },
+		{[]string{"nft_compat", "xt_comment", "xt_conntrack", "xt_nat", "xt_statistic"}, func(n spec.Network) bool { return n.HasProxy() && n.Proxy != "nftables" },
 			`, or write proxy = "nftables" in the network block`},
 		{[]string{"ip_vs", "ip_vs_rr", "ip_vs_wrr", "ip_vs_sh", "dummy", "ip_set", "xt_set"}, func(n spec.Network) bool { return n.Proxy == "ipvs" },
 			`, or write proxy = "nftables" in the network block`},

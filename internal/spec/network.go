@@ -14,9 +14,10 @@ import (
 
 // Network is the network block.
 type Network struct {
-	Pods      netip.Prefix
+	Plugin    string       // flannel | none
+	Pods      netip.Prefix // the zero Prefix with pods = "none"
 	Services  netip.Prefix
-	Proxy     string // nftables | iptables | ipvs
+	Proxy     string // nftables | iptables | ipvs | none
 	Backend   string // vxlan | host-gw
 	DNS       string // cluster domain, cluster.local
 	NodePorts string // "30000-32767"
@@ -25,7 +26,7 @@ type Network struct {
 }
 
 // EnforcesPolicies reports whether Slipway's own enforcer of NetworkPolicies runs.
-func (n Network) EnforcesPolicies() bool { return !n.IgnorePolicies }
+func (n Network) EnforcesPolicies() bool { return n.HasFlannel() && !n.IgnorePolicies }
 
 // readNetwork comes after the nodes: the default ranges are of the family of their addresses.
 func (d *draft) readNetwork(s hclfile.Section) {
@@ -36,13 +37,16 @@ func (d *draft) readNetwork(s hclfile.Section) {
 		d.podsAt, d.servicesAt, d.Places.DNS = d.clusterAt, d.clusterAt, d.clusterAt
 	}
 	d.Places.Pods, d.Places.Services = d.podsAt, d.servicesAt
-	if s.Has("pods") {
+	pods, said := s.Text("pods")
+	if pods == None {
+		n.Pods = netip.Prefix{}
+	} else if said {
 		n.Pods, _ = prefix(s, "pods", n.Pods)
 	}
 	if s.Has("services") {
 		n.Services, _ = prefix(s, "services", n.Services)
 	}
-	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs")
+	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs", None)
 	n.Backend = s.Choice("backend", n.Backend, "vxlan", "host-gw")
 	if dns, ok := s.Text("dns"); ok {
 		if wrong := validation.IsDNS1123Subdomain(dns); len(wrong) > 0 {
@@ -59,7 +63,7 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	if enforced, ok := s.Bool("policies"); ok {
 		n.IgnorePolicies = !enforced
 	}
-	d.Network = n
+	d.Network = d.readPlugin(s, n, pods == None)
 }
 
 // prefix reads a range. What cannot be read is the zero Prefix, which later checks pass over.
@@ -128,12 +132,15 @@ func familyOf(a netip.Addr) int {
 
 func (w writer) network(n Network) {
 	w.settings("network", func(b writer) {
+		b.plugin(n)
 		b.prefix("pods", n.Pods)
 		b.prefix("services", n.Services)
 		b.text("proxy", n.Proxy)
 		b.text("backend", n.Backend)
 		b.text("dns", n.DNS)
 		b.text("node_ports", n.NodePorts)
-		b.body.SetAttributeValue("policies", cty.BoolVal(!n.IgnorePolicies))
+		if n.HasFlannel() {
+			b.body.SetAttributeValue("policies", cty.BoolVal(!n.IgnorePolicies))
+		}
 	})
 }

@@ -14,6 +14,8 @@ import (
 type Places struct {
 	Cluster    hcl.Range // the head of the cluster block
 	Kubernetes hcl.Range
+	Plugin     hcl.Range
+	Proxy      hcl.Range
 	Pods       hcl.Range
 	Services   hcl.Range
 	DNS        hcl.Range

@@ -40,6 +40,7 @@ func fileType() *hclfile.BlockType {
 			optional("port", cty.Number),
 		}},
 		{Name: "network", Once: true, Attrs: []hclfile.Attribute{
+			optional("plugin", cty.String),
 			optional("pods", cty.String),
 			optional("services", cty.String),
 			optional("proxy", cty.String),

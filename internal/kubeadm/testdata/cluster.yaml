@@ -99,6 +99,11 @@ data:
 ---
 apiVersion: apps/v1
 kind: DaemonSet
+metadata: {namespace: kube-system, name: kube-proxy}
+status: {observedGeneration: 1, desiredNumberScheduled: 4}
+---
+apiVersion: apps/v1
+kind: DaemonSet
 metadata:
   name: kube-flannel-ds
   namespace: kube-flannel

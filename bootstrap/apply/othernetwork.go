@@ -1,0 +1,29 @@
+package apply
+
+import (
+	"context"
+	"errors"
+
+	"github.com/slipway/slipway/bootstrap/install"
+)
+
+// bringNetwork applies the manifests of a cluster whose pod network is the user's. It fails at once if there is no network after that.
+func (r *Apply) bringNetwork(ctx context.Context) error {
+	if r.Cluster.Network.HasFlannel() {
+		return nil
+	}
+	err := install.WaitRegistered(ctx, r.Fleet)
+	if err != nil {
+		return err
+	}
+	if r.manifests != nil {
+		err = r.manifests.PutAhead(ctx)
+	}
+	if err == nil {
+		err = install.RequireNetwork(ctx, r.Fleet)
+	}
+	if errors.As(err, new(*install.NoNetworkError)) { // the cluster serves, and people will put data into it
+		return errors.Join(err, r.markApplied(ctx))
+	}
+	return err
+}

@@ -1,0 +1,40 @@
+package components
+
+import (
+	"encoding/json"
+
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// NetworkMark is what layout.Network holds. Without that file, the cluster has flannel and kube-proxy.
+type NetworkMark struct {
+	Plugin  string `json:"plugin"`
+	NoProxy bool   `json:"noProxy,omitempty"`
+}
+
+// networkMark lets control planes tell that the pod network is the user's, if the state directory is lost.
+func (in *Input) networkMark(n spec.Node) ([]node.Resource, error) {
+	network := in.Cluster.Network
+	if network.HasFlannel() || n.Role != spec.ControlPlane {
+		return nil, nil
+	}
+	text, err := json.Marshal(NetworkMark{Plugin: network.Plugin, NoProxy: !network.HasProxy()})
+	return []node.Resource{textFile(layout.Network, 0o644, append(text, '\n'))}, err
+}
+
+// sharedPlugins are the standard CNI plugins for a pod network of the user's. Some networks expect them; others, such as Calico, write their own
+// over them. containerd makes the directory of their configuration.
+func (in *Input) sharedPlugins() ([]node.Resource, error) {
+	var out []node.Resource
+	for _, name := range []string{"bridge", "host-local", "loopback", "portmap"} {
+		b, err := in.binary(name, layout.CNIPlugins+"/"+name)
+		if err != nil {
+			return nil, err
+		}
+		b.Binary.Shared = true
+		out = append(out, b)
+	}
+	return out, nil
+}
