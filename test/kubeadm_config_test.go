@@ -1,4 +1,4 @@
-//go:build lab || bench
+//go:build lab || torture || bench
 
 package test
 

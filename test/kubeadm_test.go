@@ -3,7 +3,6 @@
 package test
 
 import (
-	"fmt"
 	"maps"
 	"os"
 	"path/filepath"
@@ -78,38 +77,6 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	timed("the CIS benchmark finds nothing", func() { c.benchmarked("control-plane", "cp-1") })
 	timed("goes on", func() { c.goesOn(machines) })
 	timed("destroy", func() { c.takenDown(file, machines) })
-}
-
-func controlPlanesOf(c *cluster, machines []string) (out []string) {
-	for _, m := range machines {
-		if strings.HasPrefix(m, "cp-") {
-			out = append(out, c.at(m)+":6443")
-		}
-	}
-	return out
-}
-
-// exportKubeadm writes the cluster's file from the operator's machine, by the administrator's kubeconfig, and on a control
-// plane, and wants the same.
-func (c *cluster) exportKubeadm(file string) {
-	c.t.Helper()
-	admin := filepath.Join(c.dir, "admin.conf")
-	if err := os.WriteFile(admin, []byte(c.exec("cp-1", "cat", "/etc/kubernetes/admin.conf")), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-	ssh := []string{"--private-key", c.dir + "/lab/id_ed25519", "--known-hosts", c.dir + "/lab/known_hosts"}
-	text := c.must(append([]string{"export", "--kubeconfig", admin}, ssh...)...)
-	if err := copyFile(c.binary, c.inside("cp-1", "opt/slipway")); err != nil {
-		c.t.Fatal(err)
-	}
-	if there := c.exec("cp-1", append([]string{"/opt/slipway", "export"}, ssh...)...); there != text {
-		c.t.Errorf("exported on the control plane:\n%s\nand from here:\n%s", there, text)
-	}
-	c.t.Log(text)
-	bundle := fmt.Sprintf("{\n  bundle = %q\n", c.bundle())
-	if err := os.WriteFile(file, []byte(strings.Replace(text, "{\n", bundle, 1)), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
 }
 
 // goesOn uses the cluster as Slipway's: pods come and get addresses of their own, Secrets are sealed, old ones are read.
