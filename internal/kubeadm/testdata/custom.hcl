@@ -19,6 +19,7 @@ network {
   backend    = "vxlan"
   dns        = "cluster.local"
   node_ports = "30000-31000"
+  policies   = true
 }
 
 pki {

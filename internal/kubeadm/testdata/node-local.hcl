@@ -15,6 +15,7 @@ network {
   proxy    = "iptables"
   backend  = "vxlan"
   dns      = "cluster.local"
+  policies = true
 }
 
 pki {

@@ -10,6 +10,7 @@ network {
   proxy    = "iptables"
   backend  = "vxlan"
   dns      = "cluster.local"
+  policies = true
 }
 
 pki {

@@ -11,6 +11,7 @@ network {
   backend    = "vxlan"
   dns        = "cluster.local"
   node_ports = "30000-32767"
+  policies   = true
 }
 
 pki {

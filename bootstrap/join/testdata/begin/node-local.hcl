@@ -14,6 +14,7 @@ network {
   backend    = "vxlan"
   dns        = "cluster.local"
   node_ports = "30000-32767"
+  policies   = true
 }
 
 pki {
