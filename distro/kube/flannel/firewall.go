@@ -6,15 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"strings"
 
 	"github.com/flannel-io/flannel/pkg/ip"
 	"github.com/flannel-io/flannel/pkg/lease"
 	"github.com/flannel-io/flannel/pkg/subnet"
-	"github.com/flannel-io/flannel/pkg/trafficmngr"
 	"github.com/flannel-io/flannel/pkg/trafficmngr/iptables"
-	"github.com/flannel-io/flannel/pkg/trafficmngr/nftables"
 	"k8s.io/klog/v2"
 )
 
@@ -30,11 +27,16 @@ func raiseFirewall(ctx context.Context, config *subnet.Config, was previous, own
 	if err := checkBridgedTraffic(bridgeSysctl); err != nil {
 		return err
 	}
-	if !was.subnet.Empty() {
-		if err := cleanOther(ctx, config.EnableNFTables); err != nil {
-			return err
-		}
+	if err := raiseRules(ctx, config, was, own); err != nil || was.subnet.Empty() {
+		return err
 	}
+	if err := cleanOther(ctx, config.EnableNFTables); err != nil {
+		klog.Errorf("rules of the other tool may be left: %v", err) // they do what the new ones do
+	}
+	return nil
+}
+
+func raiseRules(ctx context.Context, config *subnet.Config, was previous, own *lease.Lease) error {
 	if config.EnableNFTables {
 		return raiseTables(ctx, config.Network, own.Subnet)
 	}
@@ -49,23 +51,6 @@ func raiseFirewall(ctx context.Context, config *subnet.Config, was previous, own
 		return fmt.Errorf("masquerade rules: %w", err)
 	}
 	manager.SetupAndEnsureForwardRules(ctx, config.Network, none, resyncSeconds)
-	return nil
-}
-
-// cleanOther is for a machine whose tool was changed. Without the other tool there is no way to
-// remove its rules, and most likely there are none.
-func cleanOther(ctx context.Context, useNFTables bool) error {
-	tool, other := "nft", trafficmngr.TrafficManager(&nftables.NFTablesManager{})
-	if useNFTables {
-		tool, other = "iptables", &iptables.IPTablesManager{}
-	}
-	if _, err := exec.LookPath(tool); err != nil {
-		klog.Infof("no %s here, so no rules of it are looked for", tool)
-		return nil
-	}
-	if err := other.CleanUp(ctx); err != nil {
-		return fmt.Errorf("remove rules of %s: %w", tool, err)
-	}
 	return nil
 }
 

@@ -23,6 +23,7 @@ type options struct {
 	netConf    string // flannel's net-conf.json
 	nodeName   string
 	nodeIP     string // the address by which other nodes reach this one
+	mtu        int    // of pods; 0: detected
 	cniConfDir string
 	subnetFile string
 	kubeconfig string // empty: the pod's service account
@@ -73,6 +74,7 @@ func parse(flags *flag.FlagSet, args []string) (options, error) {
 	flags.StringVar(&o.netConf, "net-conf", "/etc/kube-flannel/net-conf.json", "`FILE` with the network's configuration, in flannel's format")
 	flags.StringVar(&o.nodeName, "node-name", os.Getenv("NODE_NAME"), "`NAME` of this machine's Node object; the environment's NODE_NAME unless given")
 	flags.StringVar(&o.nodeIP, "node-ip", "", "`ADDRESS` of this machine by which the other nodes reach it; it chooses the interface")
+	flags.IntVar(&o.mtu, "mtu", 0, "MTU of pods in `BYTES`; detected from the paths to the other nodes unless given")
 	flags.StringVar(&o.cniConfDir, "cni-conf-dir", "/etc/cni/net.d", "`DIR` in which the container runtime looks for CNI configuration")
 	flags.StringVar(&o.subnetFile, "subnet-file", "/run/flannel/subnet.env", "`FILE` for this node's range, as flannel writes it")
 	flags.StringVar(&o.kubeconfig, "kubeconfig", "", "`FILE` to reach the API server with; the pod's service account unless given")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"sync"
 
@@ -56,10 +57,11 @@ func run(ctx context.Context, o options) error {
 
 // connect joins this node to the network and follows the other nodes until ctx ends.
 func connect(ctx context.Context, o options, config *subnet.Config, iface *backend.ExternalInterface, state *health) error {
-	leases, err := newLeases(ctx, o)
+	leases, peers, err := newLeases(ctx, o)
 	if err != nil {
 		return err
 	}
+	leases = mixedLeases{Manager: leases, backend: config.BackendType, address: o.nodeIP, link: iface.Iface.Index}
 	driver, err := backend.NewManager(ctx, leases, iface).GetBackend(config.BackendType)
 	if err != nil {
 		return fmt.Errorf("backend %s: %w", config.BackendType, err)
@@ -75,14 +77,19 @@ func connect(ctx context.Context, o options, config *subnet.Config, iface *backe
 	if err := raise(); err != nil {
 		return err
 	}
-	if err := leases.HandleSubnetFile(o.subnetFile, config, true, own.Subnet, own.IPv6Subnet, network.MTU()); err != nil {
-		return fmt.Errorf("write %s: %w", o.subnetFile, err)
-	}
-	if err := writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), network.MTU(), config.EnableNFTables).withPolicies(o.policies)); err != nil {
+	hostPorts := hostPortsUseNFTables(o.cniConfDir, readPrevious(o.subnetFile), config.EnableNFTables)
+	sized := links{peers: peers, address: netip.AddrFrom4([4]byte(iface.IfaceAddr)), backend: config.BackendType, fixed: o.mtu, configure: func(mtu int) error {
+		if err := leases.HandleSubnetFile(o.subnetFile, config, true, own.Subnet, own.IPv6Subnet, mtu); err != nil {
+			return fmt.Errorf("write %s: %w", o.subnetFile, err)
+		}
+		return writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), mtu, hostPorts).withPolicies(o.policies))
+	}}
+	if err := sized.start(ctx); err != nil {
 		return err
 	}
+	go sized.keep(ctx)
 	state.ready.Store(true)
-	klog.Infof("pods of node %s have %s, MTU %d, over %s %s", o.nodeName, own.Subnet, network.MTU(), config.BackendType, iface.IfaceName)
+	klog.Infof("pods of node %s have %s, over %s %s", o.nodeName, own.Subnet, config.BackendType, iface.IfaceName)
 	return follow(ctx, leases, network, config.EnableNFTables, raise)
 }
 
@@ -112,25 +119,26 @@ func follow(ctx context.Context, leases subnet.Manager, network backend.Network,
 
 // newLeases connects to the API server, waits for this node's range, and returns flannel's view of
 // all nodes' ranges.
-func newLeases(ctx context.Context, o options) (subnet.Manager, error) {
+func newLeases(ctx context.Context, o options) (subnet.Manager, *peerWatch, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", o.kubeconfig)
 	if err != nil {
-		return nil, fmt.Errorf("access to the API server: %w", err)
+		return nil, nil, fmt.Errorf("access to the API server: %w", err)
 	}
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return nil, fmt.Errorf("access to the API server: %w", err)
+		return nil, nil, fmt.Errorf("access to the API server: %w", err)
 	}
 	if err := awaitPodCIDR(ctx, client, o.nodeName); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	peers := watchPeers(ctx, client, o.nodeName)
 	// flannel's constructor takes the node's name from the environment only.
 	if err := os.Setenv("NODE_NAME", o.nodeName); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	leases, err := kube.NewSubnetManager(ctx, "", o.kubeconfig, annotationPrefix, o.netConf, true)
 	if err != nil {
-		return nil, fmt.Errorf("watch the nodes: %w", err)
+		return nil, nil, fmt.Errorf("watch the nodes: %w", err)
 	}
-	return leases, nil
+	return leases, peers, nil
 }
