@@ -48,6 +48,8 @@ func (in *Input) network() ([]runtime.Object, error) {
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: "config", MountPath: "/etc/flannel"},
 				{Name: "cni", MountPath: layout.PodNetworks},
+				// Running pods follow a change of the MTU.
+				{Name: "netns", MountPath: "/run/netns", MountPropagation: ptr.To(corev1.MountPropagationHostToContainer)},
 				{Name: "run", MountPath: "/run/flannel"},
 				{Name: "xtables-lock", MountPath: "/run/xtables.lock"},
 			},
@@ -55,6 +57,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 		Volumes: []corev1.Volume{
 			configVolume("config", "flannel"),
 			hostPath("cni", layout.PodNetworks, corev1.HostPathDirectoryOrCreate),
+			hostPath("netns", "/run/netns", corev1.HostPathDirectoryOrCreate),
 			hostPath("run", "/run/flannel", corev1.HostPathDirectoryOrCreate),
 			hostPath("xtables-lock", "/run/xtables.lock", corev1.HostPathFileOrCreate),
 		},
@@ -67,6 +70,9 @@ func (in *Input) network() ([]runtime.Object, error) {
 	)
 	if err := in.enforcePolicies(&pod, role); err != nil {
 		return nil, err
+	}
+	if n.MTU != 0 {
+		pod.Containers[0].Command = append(pod.Containers[0].Command, fmt.Sprintf("--mtu=%d", n.MTU))
 	}
 	return []runtime.Object{
 		serviceAccount("flannel"),

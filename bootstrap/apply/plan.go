@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/manifests"
+	"github.com/slipway/slipway/bootstrap/netchange"
 	"github.com/slipway/slipway/bootstrap/quorum"
 	"github.com/slipway/slipway/bootstrap/rollout"
 	"github.com/slipway/slipway/bootstrap/scale"
@@ -92,6 +93,9 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	}
 	r.PlanMembers(p)
 	if r.Change != nil || r.AnyServes(ctx) && !r.TakingOver {
+		if r.Network, err = netchange.Find(r.Cluster, p); err != nil {
+			return nil, err
+		}
 		err = r.AddStages(p)
 	}
 	return p, errors.Join(err, r.compareManifests(ctx, p))

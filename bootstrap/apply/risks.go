@@ -8,7 +8,7 @@ import (
 )
 
 // Risks says what of a plan an operator should agree to: nodes that leave, programs of a running control plane that start again with another
-// image or other flags, and objects of the user's that cannot be made again from their files. What apply does by itself, such as renewing
+// image or other flags, changes of the network, and objects of the user's that cannot be made again from their files. What apply does by itself, such as renewing
 // certificates or repairing a machine, is no risk, so that a regular apply never has to ask.
 func (r *Apply) Risks(p *plan.Plan) (risks []string) {
 	var leaving, changing []string
@@ -25,6 +25,7 @@ func (r *Apply) Risks(p *plan.Plan) (risks []string) {
 	if len(leaving) > 0 {
 		risks = append(risks, "These nodes leave the cluster, and their machines are cleaned: "+strings.Join(leaving, ", "))
 	}
+	risks = append(risks, r.Network.Risks()...)
 	if len(changing) > 0 {
 		risks = append(risks, "These control planes restart programs with another version or other flags, one machine at a time: "+strings.Join(changing, ", "))
 	}

@@ -85,7 +85,7 @@ func (g *Gate) Pass(ctx context.Context, sameVersion bool, sink event.Sink) erro
 		}
 		conditions = append(conditions, more...)
 	}
-	ctx, cancel := gateWithin(ctx, g.Fleet)
+	ctx, cancel := GateWithin(ctx, g.Fleet)
 	defer cancel()
 	return check.Wait(ctx, sink, conditions...)
 }

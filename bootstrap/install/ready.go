@@ -93,8 +93,8 @@ func WaitWhole(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event
 	return check.Wait(ctx, sink, m.ReadyConditions()...)
 }
 
-// gateWithin bounds the waiting for one node that was changed, so that one which does not come through is soon put back.
-func gateWithin(ctx context.Context, f *fleet.Fleet) (context.Context, context.CancelFunc) {
+// GateWithin bounds the waiting for one node that was changed, so that one which does not come through is soon put back.
+func GateWithin(ctx context.Context, f *fleet.Fleet) (context.Context, context.CancelFunc) {
 	long := f.Cluster.Upgrade.GateTimeout
 	switch {
 	case f.TakingOver:

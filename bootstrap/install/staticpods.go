@@ -32,7 +32,7 @@ func waitWithPods(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink ev
 	if err != nil {
 		return err
 	}
-	ctx, cancel := gateWithin(ctx, f)
+	ctx, cancel := GateWithin(ctx, f)
 	defer cancel()
 	run := func(ctx context.Context) error {
 		found, err := m.Agent.Await(ctx, node.Await{Annotation: components.InputsAnnotation, Pods: pods, Patience: podPatience})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
+	"github.com/slipway/slipway/bootstrap/netchange"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -88,6 +89,9 @@ func (r *Rollout) AddStages(p *plan.Plan) error {
 		}
 	}
 	members(scale.StepJoin)
+	if r.Network != nil {
+		add(netchange.Stage, "changed on one node at a time, each checked with traffic")
+	}
 	if len(p.Objects) > 0 && r.Change != nil {
 		add("addons", fmt.Sprintf("%d of the cluster's objects", len(p.Objects)))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/netchange"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/spec"
@@ -17,7 +18,8 @@ import (
 // Rollout changes a cluster that serves, node by node.
 type Rollout struct {
 	*scale.MemberChanges
-	Change *journal.VersionChange // nil where the version stays
+	Change  *journal.VersionChange // nil where the version stays
+	Network *netchange.Change      // nil where the network stays
 }
 
 // RollOut changes a cluster that serves without its ever ceasing to: of another version, a snapshot of etcd first, and what
@@ -44,6 +46,10 @@ func (r *Rollout) RollOut(ctx context.Context, machines []*fleet.Machine) error 
 	if err := r.rollOthers(ctx, slices.DeleteFunc(slices.Clone(machines), func(m *fleet.Machine) bool { return m.Node.Role == spec.Worker })); err != nil {
 		return err
 	}
+	if err := r.Network.Run(ctx, r.Fleet); err != nil {
+		return err
+	}
+	r.Network = nil // an apply may roll out twice
 	converged, serves := make(chan struct{}), make(chan struct{})
 	close(converged)
 	if err := install.StartCluster(ctx, r.Fleet, converged, serves); err != nil {

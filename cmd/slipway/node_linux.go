@@ -33,7 +33,7 @@ func newNode() *cobra.Command {
 	cmd.AddCommand(
 		newNodeFacts(), newNodeDiff(), newNodeObserve(), newNodeConverge(), newNodeAwait(), newNodeYield(),
 		newNodeRevert(), newNodeHalt(), newNodeEtcdOrigin(), newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeDeleteImages(), newNodeDeleteImagesInPod(),
-		newNodeClaim(), newNodeRelease(),
+		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeForgetUntranslated(),
 		newNodeStore(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
 		newNodeBackup(), newNodeVerify(), newNodeArchives(),
 		newNodeKill(), newNodeSever(), newNodeDisk(), newNodeFill(), newNodeMend(),
@@ -102,6 +102,14 @@ func newNodeConverge() *cobra.Command {
 
 func newNodeAwait() *cobra.Command {
 	return nodeQuestion("await", "Wait until the machine's static pods run", "what to await", pods.Await)
+}
+
+func newNodePing() *cobra.Command {
+	return nodeQuestion("ping", "Print how large a packet reaches an address", "a ping", network.Ping)
+}
+
+func newNodeForgetUntranslated() *cobra.Command {
+	return nodeQuestion("forget-untranslated", "Delete conntrack entries that missed the rules of Services", "a range", network.ForgetUntranslated)
 }
 
 func newNodeYield() *cobra.Command {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"strings"
 
 	"github.com/slipway/slipway/internal/bundle"
@@ -20,6 +21,19 @@ func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
 	var facts node.Facts
 	err := a.ask(ctx, ask, &facts, "facts")
 	return facts, err
+}
+
+// Ping asks the machine how large a packet reaches an address.
+func (a *Agent) Ping(ctx context.Context, ping node.Ping) (node.Pong, error) {
+	var pong node.Pong
+	err := a.ask(ctx, ping, &pong, "ping")
+	return pong, err
+}
+
+// ForgetUntranslated lets connections to Services go on that began while the machine had no rules for them. It returns how many there were.
+func (a *Agent) ForgetUntranslated(ctx context.Context, services netip.Prefix) (n uint, err error) {
+	err = a.ask(ctx, services, &n, "forget-untranslated")
+	return n, err
 }
 
 // Diff asks the machine what differs from s. It changes nothing there.

@@ -46,6 +46,9 @@ type Facts struct {
 
 	Operation *Operation `json:"operation,omitempty"` // that has the machine for itself
 
+	// Routers are the next hops of those asked-for addresses that are not on a link of the machine.
+	Routers map[string]string `json:"routers,omitempty"`
+
 	// Schedules are those asked for that systemd does not take, with what it says.
 	Schedules map[string]string `json:"schedules,omitempty"`
 

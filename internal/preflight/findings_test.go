@@ -55,6 +55,15 @@ func TestFindings(t *testing.T) {
 			m.Facts.Schedules = map[string]string{"02:00 Nowhere/City": "no such zone"}
 		},
 			fails("cp-1", `its systemd does not take the schedule "02:00 Nowhere/City": no such zone`, "correct the schedule in the file's backup block, or install the machine's systemd whole")},
+		"the largest MTU": {"w-1", func(c *spec.Cluster, _ *Machine) { c.Network.MTU = 1450 }, nil},
+		"too large an MTU": {"w-1", func(c *spec.Cluster, m *Machine) { c.Network.MTU, m.Facts.MTU["eth0"] = 1400, 1420 },
+			fails("w-1", "interface eth0 has MTU 1420, but mtu = 1400 with vxlan needs 1450", "write mtu = 1370 or less in the network block, or leave it out")},
+		"vxlan through a router": {"w-1", func(c *spec.Cluster, m *Machine) {
+			m.Facts.Routers = map[string]string{c.Nodes[0].Address.String(): "10.0.0.1"}
+		}, nil},
+		"host-gw through a router": {"w-1", func(c *spec.Cluster, m *Machine) {
+			c.Network.Backend, m.Facts.Routers = "host-gw", map[string]string{c.Nodes[0].Address.String(): "10.0.0.1"}
+		}, fails("w-1", "host-gw needs all nodes on one link, but cp-1 is behind the router 10.0.0.1", `write backend = "vxlan" in the network block`)},
 		"old cgroups": {"lb-1", func(_ *spec.Cluster, m *Machine) { m.Facts.Cgroup = 1 },
 			warns("lb-1", "cgroup version 1", "boot with systemd.unified_cgroup_hierarchy=1; Kubernetes keeps version 1 alive but no longer improves it")},
 		"a bounded container": {"w-1", func(_ *spec.Cluster, m *Machine) { m.Facts.Container, m.Facts.CapResource = "lxc", false },

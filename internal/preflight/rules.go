@@ -28,6 +28,7 @@ func (j *judge) all() {
 	j.slowDisk()
 	j.clock()
 	j.addresses()
+	j.paths()
 	j.schedules()
 	j.roots()
 	j.occupied()

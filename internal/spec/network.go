@@ -19,6 +19,7 @@ type Network struct {
 	Services  netip.Prefix
 	Proxy     string // nftables | iptables | ipvs | none
 	Backend   string // vxlan | host-gw
+	MTU       int    // of pods; 0: the nodes detect it
 	DNS       string // cluster domain, cluster.local
 	NodePorts string // "30000-32767"
 	// IgnorePolicies is policies = false: NetworkPolicies have no effect.
@@ -48,6 +49,7 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	}
 	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs", None)
 	n.Backend = s.Choice("backend", n.Backend, "vxlan", "host-gw")
+	n.MTU, _ = s.Int("mtu", LeastMTU, 65535, "The MTU of pods")
 	if dns, ok := s.Text("dns"); ok {
 		if wrong := validation.IsDNS1123Subdomain(dns); len(wrong) > 0 {
 			d.Errorf(s.At("dns"), "Bad cluster domain", "%q is not a DNS domain: expected lower-case names joined by dots, such as cluster.local.", dns)
@@ -64,6 +66,17 @@ func (d *draft) readNetwork(s hclfile.Section) {
 		n.IgnorePolicies = !enforced
 	}
 	d.Network = d.readPlugin(s, n, pods == None)
+}
+
+// LeastMTU is the size of packets that every IPv4 host takes.
+const LeastMTU = 576
+
+// Overhead is how many bytes the backend adds to each packet between nodes.
+func (n Network) Overhead() int {
+	if n.Backend == "vxlan" {
+		return 50
+	}
+	return 0
 }
 
 // prefix reads a range. What cannot be read is the zero Prefix, which later checks pass over.
@@ -137,6 +150,7 @@ func (w writer) network(n Network) {
 		b.prefix("services", n.Services)
 		b.text("proxy", n.Proxy)
 		b.text("backend", n.Backend)
+		b.number("mtu", n.MTU)
 		b.text("dns", n.DNS)
 		b.text("node_ports", n.NodePorts)
 		if n.HasFlannel() {

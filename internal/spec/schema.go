@@ -45,6 +45,7 @@ func fileType() *hclfile.BlockType {
 			optional("services", cty.String),
 			optional("proxy", cty.String),
 			optional("backend", cty.String),
+			optional("mtu", cty.Number),
 			optional("dns", cty.String),
 			optional("node_ports", cty.String),
 			optional("policies", cty.Bool),

@@ -99,6 +99,7 @@ network {
   services   = "10.2.0.0/16"
   proxy      = "iptables"
   backend    = "host-gw"
+  mtu        = 1400
   dns        = "example.org"
   node_ports = "31000-32000"
   policies   = false

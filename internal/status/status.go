@@ -15,6 +15,7 @@ type Status struct {
 	ControlPlane []ControlPlane `json:"controlPlane"` // one per control-plane or load-balancer node
 	Etcd         []Member       `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`
+	Network      *Network       `json:"network,omitempty"`   // nil where no node has announced an MTU
 	Backups      *Backups       `json:"backups,omitempty"`   // nil where the file has no backup block
 	Operation    string         `json:"operation,omitempty"` // who has the cluster for himself right now, to change it
 	Problems     []Problem      `json:"problems,omitempty"`

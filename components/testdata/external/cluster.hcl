@@ -11,6 +11,7 @@ network {
   services   = "172.30.0.0/20"
   proxy      = "iptables"
   backend    = "host-gw"
+  mtu        = 1400
   dns        = "example.internal"
   node_ports = "20000-21000"
 }

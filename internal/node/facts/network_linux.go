@@ -34,32 +34,40 @@ func gatherNetwork(f *node.Facts, routes []string) error {
 	for _, a := range addrs {
 		f.Addresses[a.IP.String()] = names[a.LinkIndex]
 	}
+	f.Routers = map[string]string{}
 	for _, to := range routes {
 		ip := net.ParseIP(to)
 		if ip == nil {
 			f.Unreachable[to] = "not an address"
 			continue
 		}
-		if err := routeTo(ip); err != nil {
+		if router, err := routeTo(ip); err != nil {
 			f.Unreachable[to] = err.Error()
+		} else if router != "" {
+			f.Routers[to] = router
 		}
 	}
 	return nil
 }
 
-// routeTo asks the kernel, sending nothing.
-func routeTo(ip net.IP) error {
+// routeTo asks the kernel, sending nothing. The router is "" for an address on a link of the machine.
+func routeTo(ip net.IP) (router string, err error) {
 	found, err := netlink.RouteGet(ip)
 	if err != nil {
-		return err
+		return "", err
 	}
 	for _, r := range found {
 		switch r.Type {
 		case unix.RTN_UNREACHABLE, unix.RTN_BLACKHOLE, unix.RTN_PROHIBIT:
-			return fmt.Errorf("the route to it is of type %d, which drops packets", r.Type)
+			return "", fmt.Errorf("the route to it is of type %d, which drops packets", r.Type)
+		}
+		if r.Gw != nil && !r.Gw.Equal(ip) {
+			router = r.Gw.String()
+		} else if via, ok := r.Via.(*netlink.Via); ok {
+			router = via.Addr.String()
 		}
 	}
-	return nil
+	return router, nil
 }
 
 // systemdResolvConf lists the real nameservers behind systemd-resolved's stub.

@@ -1,0 +1,52 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// NodeNetwork is a node's part of the pod network, as flannel has announced it. What it has not, or what makes no sense, is zero.
+type NodeNetwork struct {
+	Name    string
+	Address netip.Addr
+	Pods    netip.Prefix
+	Tunnel  bool // its backend is VXLAN
+	MTU     int  // of its pods
+}
+
+// NodeNetworks lists the nodes that are Ready, by name.
+func (c *Client) NodeNetworks(ctx context.Context) ([]NodeNetwork, error) {
+	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return nil, fmt.Errorf("list nodes: %w", err)
+	}
+	var out []NodeNetwork
+	for _, n := range nodes.Items {
+		if NotReady(&n) == "" {
+			out = append(out, nodeNetwork(&n))
+		}
+	}
+	slices.SortFunc(out, func(a, b NodeNetwork) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+func nodeNetwork(n *corev1.Node) NodeNetwork {
+	out := NodeNetwork{Name: n.Name, Tunnel: n.Annotations["flannel.alpha.coreos.com/backend-type"] == "vxlan"}
+	if address, err := netip.ParseAddr(n.Annotations["flannel.alpha.coreos.com/public-ip"]); err == nil {
+		out.Address = address
+	}
+	if pods, err := netip.ParsePrefix(n.Spec.PodCIDR); err == nil {
+		out.Pods = pods
+	}
+	if mtu, err := strconv.ParseUint(n.Annotations["slipway.dev/pod-mtu"], 10, 16); err == nil {
+		out.MTU = int(mtu)
+	}
+	return out
+}

@@ -1,0 +1,31 @@
+package network
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netlink/nl"
+
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// ForgetUntranslated deletes the conntrack entries of TCP connections to the range of Services that began while kube-proxy had no rules, and returns
+// how many. The kernel would keep them for two minutes, and with them send every retry astray, and every new connection from the same port.
+// kube-proxy does this for UDP only.
+func ForgetUntranslated(_ context.Context, _ machine.Machine, services netip.Prefix) (uint, error) {
+	n, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.FAMILY_V4, untranslated{services})
+	if err != nil {
+		return n, fmt.Errorf("delete conntrack entries for %s: %w", services, err)
+	}
+	return n, nil
+}
+
+type untranslated struct{ services netip.Prefix }
+
+func (u untranslated) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+	tcp, isTCP := flow.ProtoInfo.(*netlink.ProtoInfoTCP)
+	to, ok := netip.AddrFromSlice(flow.Forward.DstIP.To4())
+	return isTCP && ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT && u.services.Contains(to) && flow.Reverse.SrcIP.Equal(flow.Forward.DstIP)
+}

@@ -1,0 +1,135 @@
+package network
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/net/icmp"
+	"golang.org/x/net/ipv4"
+	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+const (
+	echoHeaders = 28 // IP and ICMP
+	smallEcho   = 84 // ping's own size
+	// A size is too large once so many small packets have overtaken one of it. Time alone proves nothing: the machine may be busy.
+	overtaken = 10
+	// Nothing can be said once so many small packets got no answer, each within echoPatience.
+	unanswered   = 3
+	echoPatience = 400 * time.Millisecond
+)
+
+var errSilent = errors.New("small packets are not answered")
+
+// Ping finds out whether packets of a size get through, and if not, which do. On a sound path that takes one round trip.
+func Ping(ctx context.Context, _ machine.Machine, ask node.Ping) (node.Pong, error) {
+	if !ask.To.Is4() || ask.Size <= smallEcho || ask.Size > math.MaxUint16 {
+		return node.Pong{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes", ask.To, ask.Size, smallEcho+1, math.MaxUint16)
+	}
+	conn, err := (&net.ListenConfig{Control: neverFragment}).ListenPacket(ctx, "ip4:icmp", "0.0.0.0")
+	if err != nil {
+		return node.Pong{}, fmt.Errorf("ping %s: %w", ask.To, err)
+	}
+	defer conn.Close()
+	e := echo{conn: conn, to: &net.IPAddr{IP: ask.To.AsSlice()}, mark: []byte(rand.Text()), largest: smallEcho}
+	for size, lost := ask.Size, ask.Size+1; e.largest+1 < lost; size = (e.largest + lost) / 2 {
+		if err := e.try(size); errors.Is(err, errSilent) {
+			return node.Pong{}, nil
+		} else if err != nil {
+			return node.Pong{}, fmt.Errorf("ping %s: %w", ask.To, err)
+		}
+		if e.largest < size {
+			lost = size
+		}
+	}
+	return node.Pong{Largest: min(e.largest, ask.Size)}, nil
+}
+
+// neverFragment also makes the socket ignore what the kernel has learnt of the path before.
+func neverFragment(_, _ string, raw syscall.RawConn) error {
+	var set error
+	err := raw.Control(func(fd uintptr) {
+		set = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_PROBE)
+	})
+	return errors.Join(err, set)
+}
+
+// echo exchanges ICMP echoes with one address.
+type echo struct {
+	conn    net.PacketConn
+	to      net.Addr
+	mark    []byte // tells our packets from those of others
+	round   int
+	largest int // size that was answered, however late
+}
+
+// try sends pairs of packets until it is clear whether size is answered. The large one goes first, so a rate limit hits the small one.
+func (e *echo) try(size int) error {
+	for answered, silent := 0, 0; e.largest < size && answered < overtaken; {
+		if silent == unanswered {
+			return errSilent
+		}
+		e.round++
+		if err := errors.Join(e.send(size), e.send(smallEcho)); err != nil {
+			return err
+		}
+		switch err := e.receive(); {
+		case err == nil:
+			answered++
+		case errors.Is(err, os.ErrDeadlineExceeded):
+			silent++
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *echo) send(size int) error {
+	data := make([]byte, size-echoHeaders)
+	copy(data, e.mark)
+	packet, err := (&icmp.Message{Type: ipv4.ICMPTypeEcho, Body: &icmp.Echo{ID: os.Getpid(), Seq: e.round, Data: data}}).Marshal(nil)
+	if err != nil {
+		return err
+	}
+	_, err = e.conn.WriteTo(packet, e.to)
+	for _, dropped := range []error{unix.EMSGSIZE, unix.ENOBUFS, unix.EPERM, unix.ENETUNREACH, unix.EHOSTUNREACH} {
+		err = machine.Ignore(dropped, err) // lost on this machine already
+	}
+	return err
+}
+
+// receive waits for the first answer of this round.
+func (e *echo) receive() error {
+	if err := e.conn.SetReadDeadline(time.Now().Add(echoPatience)); err != nil {
+		return err
+	}
+	packet := make([]byte, math.MaxUint16)
+	for {
+		n, _, err := e.conn.ReadFrom(packet)
+		if err != nil {
+			return err
+		}
+		message, err := icmp.ParseMessage(unix.IPPROTO_ICMP, packet[:n])
+		if err != nil || message.Type != ipv4.ICMPTypeEchoReply {
+			continue // the socket gets all ICMP of the machine
+		}
+		if body, ok := message.Body.(*icmp.Echo); ok && bytes.HasPrefix(body.Data, e.mark) {
+			e.largest = max(e.largest, len(body.Data)+echoHeaders)
+			if body.Seq == e.round {
+				return nil
+			}
+		}
+	}
+}
