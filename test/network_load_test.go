@@ -1,0 +1,135 @@
+//go:build torture
+
+package test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/vishvananda/netns"
+)
+
+// idlePod is a pod that does nothing. The test opens sockets in its network namespace.
+type idlePod struct{ address, namespace string }
+
+// startIdlePod starts one with the label app=NAME, whose port 7 is port 7007 of its node.
+func (c *cluster) startIdlePod(name, node string) idlePod {
+	c.t.Helper()
+	mark := "MARK=" + rand.Text()
+	c.kubectl("run", name, "--image=slipway.local/pause:v1.0.0", "--labels=app="+name, "--env="+mark, "--override-type=strategic",
+		fmt.Sprintf(`--overrides={"spec":{"nodeName":%q,"containers":[{"name":%q,"ports":[{"containerPort":7,"hostPort":7007}]}]}}`, node, name))
+	c.kubectl("wait", "--for=condition=Ready", "pod/"+name, "--timeout=180s")
+	files, err := filepath.Glob("/proc/[0-9]*/environ")
+	for _, file := range files {
+		if text, err := os.ReadFile(file); err == nil && bytes.Contains(text, []byte(mark)) {
+			return idlePod{strings.TrimSpace(c.kubectl("get", "pod", name, "-o=jsonpath={.status.podIP}")), filepath.Join(filepath.Dir(file), "ns/net")}
+		}
+	}
+	c.t.Fatalf("no process of pod %s: %v", name, err)
+	return idlePod{}
+}
+
+// inPod calls do in the pod's network namespace.
+func inPod[T any](p idlePod, do func() (T, error)) (out T, err error) {
+	ns, err := netns.GetFromPath(p.namespace)
+	if err != nil {
+		return out, err
+	}
+	defer ns.Close()
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		runtime.LockOSThread() // the thread ends with the goroutine
+		if err = netns.Set(ns); err == nil {
+			out, err = do()
+		}
+	})
+	wg.Wait()
+	return out, err
+}
+
+// echoIn lets port 7 of the pod send back what it gets, by TCP and UDP, until the test ends.
+func (c *cluster) echoIn(p idlePod) {
+	tcp, err := inPod(p, func() (net.Listener, error) { return net.Listen("tcp4", ":7") })
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	udp, err := inPod(p, func() (net.PacketConn, error) { return net.ListenPacket("udp4", ":7") })
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { tcp.Close(); udp.Close() })
+	go func() {
+		for conn, err := tcp.Accept(); err == nil; conn, err = tcp.Accept() {
+			go func() { io.Copy(conn, conn); conn.Close() }()
+		}
+	}()
+	go func() {
+		packet := make([]byte, 1<<16)
+		for n, from, err := udp.ReadFrom(packet); err == nil; n, from, err = udp.ReadFrom(packet) {
+			udp.WriteTo(packet[:n], from)
+		}
+	}()
+}
+
+const echoPatience = 5 * time.Second
+
+func (p idlePod) dial(network, address string) (net.Conn, error) {
+	return inPod(p, func() (net.Conn, error) { return net.DialTimeout(network, address, echoPatience) })
+}
+
+// echo sends size bytes on a new connection, and wants them back.
+func (p idlePod) echo(network, address string, size int) error {
+	conn, err := p.dial(network, address)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	return echoOn(conn, size, echoPatience)
+}
+
+func echoOn(conn net.Conn, size int, patience time.Duration) error {
+	conn.SetDeadline(time.Now().Add(patience))
+	data := make([]byte, size)
+	if _, err := conn.Write(data); err != nil {
+		return err
+	}
+	_, err := io.ReadFull(conn, data)
+	return err
+}
+
+// losses count the attempts of one kind.
+type losses struct{ failed, all int64 }
+
+func (l losses) String() string { return fmt.Sprintf("%d of %d", l.failed, l.all) }
+
+// steadily begins an attempt at every tick, however long earlier ones take, until stop is called.
+func steadily(every time.Duration, attempt func() error) (stop func() losses) {
+	var failed, all atomic.Int64
+	var stopped atomic.Bool
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		for tick := time.Tick(every); !stopped.Load(); <-tick {
+			all.Add(1)
+			wg.Go(func() {
+				if attempt() != nil {
+					failed.Add(1)
+				}
+			})
+		}
+	})
+	return func() losses {
+		stopped.Store(true)
+		wg.Wait()
+		return losses{failed.Load(), all.Load()}
+	}
+}
