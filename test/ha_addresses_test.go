@@ -25,7 +25,9 @@ import (
 // address is announced to a router. When the pools leave the file, everything of them goes.
 func (c *cluster) servicesHaveAddresses(file string, all []string) {
 	t := c.t
-	client, ctx := c.client(), context.Background()
+	config := c.config()
+	config.Timeout = 30 * time.Second // MetalLB starts on all machines while the Services are created
+	client, ctx := kubernetes.NewForConfigOrDie(config), context.Background()
 	c.write(highlyAvailable() + "address_pool \"public\" {\n  addresses = [\"NET.200-NET.201\"]\n}\n" + c.startRouter(all))
 	planned := c.run("plan", "-f", file, "--full")
 	c.says(planned, 2, "IPAddressPool slipway-addresses/public", "DaemonSet slipway-addresses/metallb-speaker", "BGPPeer slipway-addresses/"+c.net+".1")
@@ -72,6 +74,7 @@ func (c *cluster) servicesHaveAddresses(file string, all []string) {
 	c.routersLearn(all)
 	c.becomesHealthy(file)
 	c.announcerDies(c.net+".200", all)
+	c.becomesHealthy(file)
 	c.kubectl("delete", "service", "routed")
 	eventually(t, time.Minute, "the router to forget "+routedAddress, func() error { return c.leadsTo() })
 
@@ -124,6 +127,7 @@ func (c *cluster) announcerDies(address string, all []string) {
 	if strings.HasPrefix(first, "cp-") {
 		c.serverIsReady(first) // after so short a power cut, the API has its pods as ready still
 	}
+	eventually(t, 2*time.Minute, "the router to learn the way by "+first+" again", func() error { return c.leadsTo(all...) })
 	c.becomesReady(all...)
 }
 

@@ -29,6 +29,8 @@ func (c *cluster) startRouter(nodes []string) (pool string) {
 	config := fmt.Sprintf(`log stderr all;
 router id %[1]s.1;
 protocol device {}
+# While no node announces the address, requests for it must not leave this machine.
+protocol static { ipv4; route 203.0.113.0/24 unreachable; }
 protocol kernel {
   merge paths yes;
   ipv4 { import none; export all; };
@@ -84,7 +86,7 @@ func (c *cluster) routersLearn(all []string) {
 	leadsTo := func(what string, machines []string) {
 		took := eventually(t, time.Minute, "a way to "+routedAddress+" by "+what, func() error { return c.leadsTo(machines...) })
 		t.Logf("the router has the way by %s after %.1f s", what, took.Seconds())
-		eventually(t, 10*time.Second, routedAddress+" to answer", func() error { return greets(routedAddress) })
+		eventually(t, time.Minute, routedAddress+" to answer", func() error { return greets(routedAddress) })
 	}
 	leadsTo("every node", all)
 	c.kubectl("patch", "service", "routed", "-p", `{"spec":{"externalTrafficPolicy":"Local"}}`)
