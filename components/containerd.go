@@ -58,16 +58,19 @@ func (in *Input) containerd(n spec.Node) ([]node.Resource, error) {
 	return append(out, node.Resource{Unit: &node.Unit{Name: "containerd.service", RestartOn: restart}}), nil
 }
 
-func (in *Input) cniPlugins() ([]node.Resource, error) {
-	if !in.Cluster.Network.HasFlannel() {
-		return in.sharedPlugins()
+// cniPlugins are the standard ones. With a pod network of the user's they are shared: some networks expect them, and others, such as Calico, write
+// their own over them.
+func (in *Input) cniPlugins() (out []node.Resource, err error) {
+	shared := !in.Cluster.Network.HasFlannel()
+	if !shared {
+		out = append(out, dir(layout.PodNetworks, 0o755))
 	}
-	out := []node.Resource{dir(layout.PodNetworks, 0o755)}
 	for _, name := range []string{"bridge", "host-local", "loopback", "portmap"} {
 		b, err := in.binary(name, path.Join(layout.CNIPlugins, name))
 		if err != nil {
 			return nil, err
 		}
+		b.Binary.Shared = shared
 		out = append(out, b)
 	}
 	return out, nil

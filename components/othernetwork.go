@@ -23,18 +23,3 @@ func (in *Input) networkMark(n spec.Node) ([]node.Resource, error) {
 	text, err := json.Marshal(NetworkMark{Plugin: network.Plugin, NoProxy: !network.HasProxy()})
 	return []node.Resource{textFile(layout.Network, 0o644, append(text, '\n'))}, err
 }
-
-// sharedPlugins are the standard CNI plugins for a pod network of the user's. Some networks expect them; others, such as Calico, write their own
-// over them. containerd makes the directory of their configuration.
-func (in *Input) sharedPlugins() ([]node.Resource, error) {
-	var out []node.Resource
-	for _, name := range []string{"bridge", "host-local", "loopback", "portmap"} {
-		b, err := in.binary(name, layout.CNIPlugins+"/"+name)
-		if err != nil {
-			return nil, err
-		}
-		b.Binary.Shared = true
-		out = append(out, b)
-	}
-	return out, nil
-}

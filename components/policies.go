@@ -5,6 +5,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/slipway/slipway/internal/layout"
 )
 
 // The pods of this DaemonSet in kube-system enforce NetworkPolicies if their command has this flag.
@@ -24,11 +26,11 @@ func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) 
 	c := &pod.Containers[0]
 	c.Command = append(c.Command, PolicyFlag)
 	c.VolumeMounts = append(c.VolumeMounts,
-		corev1.VolumeMount{Name: "cni-plugins", MountPath: "/opt/cni/bin"},
+		corev1.VolumeMount{Name: "cni-plugins", MountPath: layout.CNIPlugins},
 		corev1.VolumeMount{Name: "cni-results", MountPath: "/var/lib/cni", ReadOnly: true},
 	)
 	pod.Volumes = append(pod.Volumes,
-		hostPath("cni-plugins", "/opt/cni/bin", corev1.HostPathDirectoryOrCreate),
+		hostPath("cni-plugins", layout.CNIPlugins, corev1.HostPathDirectoryOrCreate),
 		hostPath("cni-results", "/var/lib/cni", corev1.HostPathDirectoryOrCreate),
 	)
 	role.Rules = append(role.Rules,

@@ -74,7 +74,7 @@ func Objects(f *Fleet) ([]*unstructured.Unstructured, error) {
 
 // Payload is the bundle's contents under the names that components know.
 func Payload(m bundle.Manifest) components.Payload {
-	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}, NoEnforcer: m.Versions["slipway-policy"] == ""}
+	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}, NoEnforcer: m.Versions[bundle.PolicyPlugin] == ""}
 	for _, b := range m.Binaries {
 		p.Binaries[b.Name] = *b.Resource("").Binary
 	}

@@ -144,6 +144,9 @@ func runcPart() Part {
 	}
 }
 
+// PolicyPlugin is the part that holds a new pod back until its NetworkPolicies apply. Bundles without it cannot enforce any.
+const PolicyPlugin = "slipway-policy"
+
 func cniParts() []Part {
 	const module = "github.com/containernetworking/plugins"
 	var parts []Part
@@ -155,7 +158,7 @@ func cniParts() []Part {
 			Output:  name,
 		})
 	}
-	return append(parts, Part{Name: "slipway-policy", Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: "slipway-policy"})
+	return append(parts, Part{Name: PolicyPlugin, Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: PolicyPlugin})
 }
 
 func addonParts() []Part {

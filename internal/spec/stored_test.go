@@ -165,3 +165,16 @@ func FuzzWrite(f *testing.F) {
 		}
 	})
 }
+
+// A cluster that is older than the enforcer may have policies that were never tried. An upgrade by hand must not turn them on.
+func TestOlderDeclarationsEnforceNoPolicies(t *testing.T) {
+	for block, want := range map[string]bool{"": false, "network {\n  policies = true\n}\n": true} {
+		c, err := ReadStored("it", append(stored("", ""), block...), LoadOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := c.Network.EnforcesPolicies(); got != want {
+			t.Errorf("with %q, policies are enforced: %t", block, got)
+		}
+	}
+}

@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/renameio/v2"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/slipway/slipway/distro/kube/policy"
 )
@@ -38,23 +37,14 @@ func (l conflist) withPolicies(enforced bool) conflist {
 }
 
 // preparePolicies returns what enforces NetworkPolicies, or what ends that if they are turned off. The node is not ready while the enforcer is not.
-func preparePolicies(o options, state *health) (run func(context.Context) error, err error) {
+func preparePolicies(o options, client kubernetes.Interface, state *health) (run func(context.Context) error, err error) {
 	if !o.policies {
 		return policy.Remove, nil
 	}
 	if err := installPlugin(imagePrograms, cniPrograms); err != nil {
 		return nil, fmt.Errorf("install the CNI plugin %s: %w", policyPluginName, err)
 	}
-	config, err := clientcmd.BuildConfigFromFlags("", o.kubeconfig)
-	if err != nil {
-		return nil, fmt.Errorf("access to the API server: %w", err)
-	}
-	config.QPS, config.Burst = 50, 100 // as the kubelet: each pod that starts is looked up
-	client, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		return nil, fmt.Errorf("access to the API server: %w", err)
-	}
-	enforcer := policy.New(client, policy.Options{Node: o.nodeName, Bridge: "cni0", Results: cniResults, Socket: policySocket})
+	enforcer := policy.New(client, policy.Options{Node: o.nodeName, Bridge: podBridge, Results: cniResults, Socket: policySocket})
 	state.policies = enforcer.Ready
 	return enforcer.Run, nil
 }

@@ -33,9 +33,13 @@ func run(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	client, err := newClient(o)
+	if err != nil {
+		return err
+	}
 	group, ctx := errgroup.WithContext(ctx)
 	var state health
-	policies, err := preparePolicies(o, &state)
+	policies, err := preparePolicies(o, client, &state)
 	if err != nil {
 		return err
 	}
@@ -47,7 +51,7 @@ func run(ctx context.Context, o options) error {
 		}
 		group.Go(func() error { return serve(ctx) })
 	}
-	group.Go(func() error { return connect(ctx, o, config, iface, &state) })
+	group.Go(func() error { return connect(ctx, o, client, config, iface, &state) })
 	if err := group.Wait(); err != nil && !errors.Is(err, context.Canceled) {
 		return err
 	}
@@ -56,8 +60,8 @@ func run(ctx context.Context, o options) error {
 }
 
 // connect joins this node to the network and follows the other nodes until ctx ends.
-func connect(ctx context.Context, o options, config *subnet.Config, iface *backend.ExternalInterface, state *health) error {
-	leases, peers, err := newLeases(ctx, o)
+func connect(ctx context.Context, o options, client kubernetes.Interface, config *subnet.Config, iface *backend.ExternalInterface, state *health) error {
+	leases, peers, err := newLeases(ctx, o, client)
 	if err != nil {
 		return err
 	}
@@ -117,17 +121,9 @@ func follow(ctx context.Context, leases subnet.Manager, network backend.Network,
 	return group.Wait()
 }
 
-// newLeases connects to the API server, waits for this node's range, and returns flannel's view of
+// newLeases waits for this node's range, and returns flannel's view of
 // all nodes' ranges.
-func newLeases(ctx context.Context, o options) (subnet.Manager, *peerWatch, error) {
-	config, err := clientcmd.BuildConfigFromFlags("", o.kubeconfig)
-	if err != nil {
-		return nil, nil, fmt.Errorf("access to the API server: %w", err)
-	}
-	client, err := kubernetes.NewForConfig(config)
-	if err != nil {
-		return nil, nil, fmt.Errorf("access to the API server: %w", err)
-	}
+func newLeases(ctx context.Context, o options, client kubernetes.Interface) (subnet.Manager, *peerWatch, error) {
 	if err := awaitPodCIDR(ctx, client, o.nodeName); err != nil {
 		return nil, nil, err
 	}
@@ -141,4 +137,17 @@ func newLeases(ctx context.Context, o options) (subnet.Manager, *peerWatch, erro
 		return nil, nil, fmt.Errorf("watch the nodes: %w", err)
 	}
 	return leases, peers, nil
+}
+
+func newClient(o options) (kubernetes.Interface, error) {
+	config, err := clientcmd.BuildConfigFromFlags("", o.kubeconfig)
+	if err != nil {
+		return nil, fmt.Errorf("access to the API server: %w", err)
+	}
+	config.QPS, config.Burst = 50, 100 // as the kubelet: each pod that starts is looked up
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, fmt.Errorf("access to the API server: %w", err)
+	}
+	return client, nil
 }
