@@ -28,6 +28,7 @@ type bridgePlugin struct {
 	IsDefaultGateway bool      `json:"isDefaultGateway"`
 	IPMasq           bool      `json:"ipMasq"` // false: the traffic manager's rules do it for all pods
 	HairpinMode      bool      `json:"hairpinMode"`
+	ForceAddress     bool      `json:"forceAddress"` // a Node that was deleted comes back with another range
 	MTU              int       `json:"mtu"`
 	IPAM             localIPAM `json:"ipam"`
 }
@@ -60,7 +61,7 @@ func newConflist(podRange string, mtu int, nftables bool) conflist {
 	return conflist{CNIVersion: "1.0.0", Name: "slipway", Plugins: []any{
 		bridgePlugin{
 			Type: "bridge", Bridge: "cni0", IsGateway: true, IsDefaultGateway: true,
-			HairpinMode: true, MTU: mtu,
+			HairpinMode: true, ForceAddress: true, MTU: mtu,
 			IPAM: localIPAM{Type: "host-local", DataDir: "/run/cni/networks",
 				Ranges: [][]addrsRange{{{Subnet: podRange}}}},
 		},

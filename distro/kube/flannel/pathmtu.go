@@ -76,7 +76,8 @@ func pathMTU(from, to netip.Addr) (int, error) {
 		return 0, err
 	}
 	mtu := min(link.Attrs().MTU, cmp.Or(configured[0].MTU, math.MaxUint16))
-	for routed := taken[0].Gw != nil || taken[0].Via != nil; routed && mtu > leastMTU; {
+	routed := taken[0].Gw != nil || taken[0].Via != nil
+	for round := 0; routed && mtu > leastMTU && round < 4; round++ { // a hostile peer could report one byte less each time
 		reported, err := probe(from, to, mtu)
 		if err != nil || reported == 0 || reported >= mtu {
 			return mtu, err
