@@ -26,7 +26,7 @@ upstream=$(go mod download -json "k8s.io/kubernetes@v$version" | sed -n 's/.*"Go
 	echo ")"
 } >"$minor.mod"
 : >"$minor.sum"
-newer='golang\.org/x/.*|google\.golang\.org/protobuf|go\.yaml\.in/.*|github\.com/go-logr/logr|github\.com/spf13/pflag'
+newer='golang\.org/x/.*|google\.golang\.org/protobuf|go\.yaml\.in/.*|github\.com/go-logr/logr|github\.com/spf13/pflag|github\.com/stmcginnis/gofish'
 for module in $(sed -nE "s,^\t($newer) (v[^ ]*).*,\1@\2,p" ../../go.mod); do
 	go mod edit -require="$module" "$minor.mod"
 done

@@ -20,23 +20,25 @@ import (
 	kubelet "k8s.io/kubernetes/cmd/kubelet/app"
 
 	"github.com/slipway/slipway/distro/kube/approver"
+	"github.com/slipway/slipway/distro/kube/cloud"
 	"github.com/slipway/slipway/distro/kube/flannel"
 	"github.com/slipway/slipway/distro/kube/metrics"
 )
 
 // programs are the mains of k8s.io/kubernetes/cmd/*, each returning its exit status. They are the
-// same lines in every supported minor. The last three are ours: they share the others' packages, and so cost little here.
+// same lines in every supported minor. The last four are ours: they share the others' packages, and so cost little here.
 func programs() map[string]func() int {
 	return map[string]func() int{
-		"kube-apiserver":          func() int { return cli.Run(apiserver.NewAPIServerCommand()) },
-		"kube-controller-manager": func() int { return cli.Run(controllermanager.NewControllerManagerCommand()) },
-		"kube-scheduler":          func() int { return cli.Run(scheduler.NewSchedulerCommand()) },
-		"kube-proxy":              func() int { return cli.Run(proxy.NewProxyCommand()) },
-		"kubelet":                 func() int { return cli.Run(kubelet.NewKubeletCommand(context.Background())) },
-		"kubectl":                 runKubectl,
-		"kubelet-approver":        approver.Main,
-		"flannel":                 flannel.Main,
-		"control-plane-metrics":   metrics.Main,
+		"kube-apiserver":           func() int { return cli.Run(apiserver.NewAPIServerCommand()) },
+		"kube-controller-manager":  func() int { return cli.Run(controllermanager.NewControllerManagerCommand()) },
+		"kube-scheduler":           func() int { return cli.Run(scheduler.NewSchedulerCommand()) },
+		"kube-proxy":               func() int { return cli.Run(proxy.NewProxyCommand()) },
+		"kubelet":                  func() int { return cli.Run(kubelet.NewKubeletCommand(context.Background())) },
+		"kubectl":                  runKubectl,
+		"kubelet-approver":         approver.Main,
+		"cloud-controller-manager": cloud.Main,
+		"flannel":                  flannel.Main,
+		"control-plane-metrics":    metrics.Main,
 	}
 }
 
