@@ -83,8 +83,9 @@ lint: $(LINT)
 
 unit: deps
 	CGO_ENABLED=1 go test -race -timeout 20m ./...
+	go test -trimpath -vet=off -run TestErrorsAboutStoredText ./internal/spec
 	for m in addons etcd pause; do (cd distro/$$m && go test -trimpath ./...) || exit 1; done
-	cd distro/kube && go test -trimpath -modfile=$(basename $(KUBERNETES)).mod ./approver ./flannel ./metrics ./policy
+	cd distro/kube && go test -trimpath -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./lost ./flannel ./metrics ./policy
 
 # RUN=TestVariants makes one. Labs share this machine, so one package runs after the other. The machine's side builds the program
 # itself: with the same flags, most is compiled already.

@@ -26,7 +26,7 @@ func (in *Input) copyMark(n spec.Node) ([]node.Resource, error) {
 	if !in.Copy || n.Role != spec.ControlPlane {
 		return nil, nil
 	}
-	return []node.Resource{textFile(layout.Copy, 0o644, []byte("This cluster was restored from an archive, and the original may still run. So it gives Services no addresses.\n"+
+	return []node.Resource{textFile(layout.Copy, 0o644, []byte("This cluster was restored from an archive, and the original may still run. So it gives Services no addresses, and uses no BMC.\n"+
 		"If it has taken the original's place for good: slipway apply --replaces-original\n"))}, nil
 }
 

@@ -85,7 +85,7 @@ func approverFacts(c *spec.Cluster) (string, error) {
 
 // Retired are objects that the API must not hold: Weakening, and those of parts that the file turns off.
 func (in *Input) Retired() []*unstructured.Unstructured {
-	return slices.Concat(Weakening(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes())
+	return slices.Concat(Weakening(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud())
 }
 
 // Weakening are objects of earlier versions, and of kubeadm, that take protection away.

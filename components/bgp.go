@@ -28,7 +28,7 @@ func (in *Input) routers() (out []runtime.Object) {
 		}
 		peer.Object["spec"] = settings
 		out = append(out, peer)
-		if password := in.RouterPasswords[p.Router]; password != "" { // or else the API has it
+		if password := in.Logins.Routers[p.Router]; password != "" { // or else the API has it
 			out = append(out, &corev1.Secret{
 				TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(AddressesNamespace, passwordOf(p), nil),
 				Type: corev1.SecretTypeBasicAuth, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte(password)},

@@ -28,7 +28,7 @@ func routed(t *testing.T) *Input {
 		{Name: "routed", Ranges: one("203.0.113.1"), Peers: []spec.Peer{plain, signed}},
 		{Name: "second", Ranges: one("203.0.113.2"), Peers: []spec.Peer{plain}},
 	}
-	in.RouterPasswords = map[netip.Addr]string{signed.Router: "hunter2"}
+	in.Logins.Routers = map[netip.Addr]string{signed.Router: "hunter2"}
 	return in
 }
 
@@ -55,7 +55,7 @@ func TestRoutersAreRetired(t *testing.T) {
 	for _, o := range settingsOf(t, in) {
 		declared[o.GetAPIVersion()+" "+o.GetKind()] = append(declared[o.GetAPIVersion()+" "+o.GetKind()], o.GetName())
 	}
-	in.RouterPasswords = nil
+	in.Logins.Routers = nil
 	if slices.ContainsFunc(settingsOf(t, in), func(o *unstructured.Unstructured) bool { return o.GetKind() == "Secret" }) {
 		t.Error("a password that is not known would be taken away")
 	}

@@ -126,6 +126,7 @@ func (in *Input) addon(name string, labels map[string]string, pod corev1.PodSpec
 
 func addonTolerations() []corev1.Toleration {
 	return []corev1.Toleration{
+		{Key: Uninitialized, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a cloud controller may need DNS
 		{Key: "CriticalAddonsOnly", Operator: corev1.TolerationOpExists},
 		{Key: "node-role.kubernetes.io/control-plane", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	}

@@ -38,7 +38,7 @@ func load(t *testing.T, name string) *Input {
 	}
 	in := &Input{Cluster: c, Certs: certs, Facts: map[string]node.Facts{}, Payload: payload(),
 		Program: "/var/lib/slipway/bin/slipway-0123456789abcdef", ObjectStore: ObjectStore{Credentials: []byte("[default]\n"), CA: []byte("PEM of the object store's authority\n")},
-		Passwords: map[string]string{"registry.example.com:5000": "hunter2"}}
+		Logins: Logins{Registries: map[string]string{"registry.example.com:5000": "hunter2"}}}
 	for _, n := range c.Nodes {
 		in.Facts[n.Name] = facts(name, n)
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
@@ -39,10 +40,14 @@ type Input struct {
 	Program string
 	// ObjectStore is what the operator's files say of where archives go.
 	ObjectStore ObjectStore
-	// Passwords of the registries' users are in the operator's files, too. Those that are not known are missing.
-	Passwords map[string]string // by Registry.Host
-	// RouterPasswords are those by which nodes and routers trust each other, as far as the operator's files hold them. The API keeps them.
-	RouterPasswords map[netip.Addr]string
+	Logins      Logins
+}
+
+// Logins are secrets from the operator's files. Those that are not known are missing.
+type Logins struct {
+	Registries map[string]string     // passwords by Registry.Host
+	Routers    map[netip.Addr]string // passwords for BGP; the API keeps them
+	BMCs       map[string]bmc.BMC    // by node name
 }
 
 // Payload is what the bundle offers, by name.
@@ -52,6 +57,8 @@ type Payload struct {
 	Added    []string // those of Images that are the user's, for all machines that run pods
 	// NoEnforcer is a bundle that is older than the enforcer of NetworkPolicies.
 	NoEnforcer bool
+	// NoCloud is one that is older than the cloud controller.
+	NoCloud bool
 }
 
 const (
@@ -69,7 +76,7 @@ func (in *Input) State(n spec.Node) (node.State, error) {
 	}
 	for _, part := range []func(spec.Node) ([]node.Resource, error){
 		in.copyMark, in.networkMark, in.kernel, in.containerd, in.registries, in.earlyImages, in.certificates, in.loadBalancer,
-		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.volumesDirectory, in.kubelet, in.lateImages, in.crictl, in.backup,
+		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.bmcs, in.volumesDirectory, in.kubelet, in.lateImages, in.crictl, in.backup,
 	} {
 		resources, err := part(n)
 		if err != nil {

@@ -75,6 +75,9 @@ func (in *Input) kubeletArgs(n spec.Node) []string {
 		return args
 	}
 	args = append(args, "--kubeconfig="+layout.KubeletConf)
+	if in.Cluster.Cloud == spec.ExternalCloud {
+		args = append(args, "--cloud-provider=external")
+	}
 	if labels := selfLabels(n); labels != "" {
 		args = append(args, "--node-labels="+labels)
 	}
@@ -152,6 +155,9 @@ func (in *Input) kubeletConfig(n spec.Node) *kubeletv1.KubeletConfiguration {
 	config.ClusterDNS = []string{in.DNSAddress().String()}
 	config.ClusterDomain = c.Network.DNS
 	config.RegisterWithTaints = in.Taints(n)
+	if c.Cloud == spec.OwnCloud { // --cloud-provider=external sets this taint, too, but the kubelet would then stop reporting its address
+		config.RegisterWithTaints = append(config.RegisterWithTaints, corev1.Taint{Key: Uninitialized, Value: "true", Effect: corev1.TaintEffectNoSchedule})
+	}
 	return config
 }
 

@@ -64,8 +64,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 	}
 	role := clusterRole("flannel",
 		rule("", []string{"nodes"}, "get", "list", "watch"),
-		// Leases are annotations, written through the status. The nodes themselves, with their labels and
-		// taints, are none of its business.
+		// Leases are annotations, written through the status.
 		rule("", []string{"nodes/status"}, "patch"),
 	)
 	if err := in.enforcePolicies(&pod, role); err != nil {
@@ -74,11 +73,11 @@ func (in *Input) network() ([]runtime.Object, error) {
 	if n.MTU != 0 {
 		pod.Containers[0].Command = append(pod.Containers[0].Command, fmt.Sprintf("--mtu=%d", n.MTU))
 	}
-	return []runtime.Object{
+	return append(confineFlannel(),
 		serviceAccount("flannel"),
 		role,
 		bind("flannel", "flannel", account("flannel")),
 		configMap("flannel", data),
 		daemonSet("flannel", map[string]string{"k8s-app": "flannel"}, pod, in.inputsOf("flannel", data)),
-	}, nil
+	), nil
 }

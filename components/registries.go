@@ -75,7 +75,7 @@ func (in *Input) registryHosts(r spec.Registry) registryHost {
 
 // login is what a registry is told with every question, and the server that gives out its tokens, too. It is "" where no password is known.
 func (in *Input) login(r spec.Registry) string {
-	password := in.Passwords[r.Host]
+	password := in.Logins.Registries[r.Host]
 	if r.User == "" || password == "" {
 		return ""
 	}

@@ -64,10 +64,10 @@ func TestKubeletFollowsTheMachine(t *testing.T) {
 			return c.CgroupDriver == "cgroupfs" && !*c.FailCgroupV1 && c.MaxPods == 200 && c.EvictionHard["nodefs.available"] == "1%"
 		}},
 		{"vip", "cp-1", func(c *kubeletv1.KubeletConfiguration) bool {
-			return len(c.RegisterWithTaints) == 1 && !*c.Authentication.Anonymous.Enabled && c.ReadOnlyPort == 0 && c.Authorization.Mode == "Webhook"
+			return len(c.RegisterWithTaints) == 2 && !*c.Authentication.Anonymous.Enabled && c.ReadOnlyPort == 0 && c.Authorization.Mode == "Webhook"
 		}},
 		{"external", "w-1", func(c *kubeletv1.KubeletConfiguration) bool {
-			return c.ClusterDomain == "example.internal" && c.ClusterDNS[0] == "172.30.0.10" && len(c.RegisterWithTaints) == 0
+			return c.ClusterDomain == "example.internal" && c.ClusterDNS[0] == "172.30.0.10" && len(c.RegisterWithTaints) == 1 && c.RegisterWithTaints[0].Key == Uninitialized
 		}},
 		// Without an API server there is nobody to ask: reachable by nobody, and nobody can log in.
 		{"balancer-nodes", "lb-1", func(c *kubeletv1.KubeletConfiguration) bool {

@@ -61,16 +61,42 @@ kubelet {
 node "cp-1" {
   role    = "control-plane"
   address = "10.77.0.11"
+
+  # Optional: the machine's management controller. With it, pods leave a dead machine by themselves.
+  # The lab has one for all machines.
+  bmc {
+    address       = "10.77.0.1:8623"
+    system        = "cp-1"
+    user          = "admin"
+    password_file = "../build/lab/bmc-password"
+    ca            = "../build/lab/bmc.crt"
+  }
 }
 
 node "cp-2" {
   role    = "control-plane"
   address = "10.77.0.12"
+
+  bmc {
+    address       = "10.77.0.1:8623"
+    system        = "cp-2"
+    user          = "admin"
+    password_file = "../build/lab/bmc-password"
+    ca            = "../build/lab/bmc.crt"
+  }
 }
 
 node "cp-3" {
   role    = "control-plane"
   address = "10.77.0.13"
+
+  bmc {
+    address       = "10.77.0.1:8623"
+    system        = "cp-3"
+    user          = "admin"
+    password_file = "../build/lab/bmc-password"
+    ca            = "../build/lab/bmc.crt"
+  }
 }
 
 # To add a worker, add a block and apply; the others are not touched. To remove one, delete its block
@@ -79,10 +105,27 @@ node "w-1" {
   role    = "worker"
   address = "10.77.0.21"
   labels  = { zone = "a" }
+
+  bmc {
+    address       = "10.77.0.1:8623"
+    system        = "w-1"
+    user          = "admin"
+    password_file = "../build/lab/bmc-password"
+    ca            = "../build/lab/bmc.crt"
+  }
 }
 
 node "w-2" {
   role    = "worker"
   address = "10.77.0.22"
   labels  = { zone = "b" }
+
+  bmc {
+    address       = "10.77.0.1:8623"
+    system        = "w-2"
+    user          = "admin"
+    password_file = "../build/lab/bmc-password"
+    ca            = "../build/lab/bmc.crt"
+    fence         = true # switch it off if it is on but silent
+  }
 }

@@ -130,7 +130,7 @@ func TestImportsGoOneWay(t *testing.T) {
 			t.Errorf("%s imports %q, and the table says %q: if that is meant, run go test ./internal -update", r.name, ours, r.may)
 		}
 		for _, name := range ours {
-			if !above[name] {
+			if !above[name] && !strings.HasPrefix(name, "distro/") { // another module, which cannot import this one
 				t.Errorf("%s imports %s, which does not stand above it", r.name, name)
 			}
 		}

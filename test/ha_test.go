@@ -76,6 +76,7 @@ func TestHighlyAvailableCluster(t *testing.T) {
 	c.part("people log in by a provider", func(t *testing.T) { c.peopleLogIn(people) })
 	c.part("a setting that cannot work is put back", func(t *testing.T) { c.settingIsPutBack(file, people) })
 	c.part("secrets are sealed and strangers kept out", func(t *testing.T) { c.hardened() })
+	c.part("a worker's flannel cannot harm other nodes", func(t *testing.T) { c.flannelIsConfined() })
 	c.part("the holder of the address loses power", func(t *testing.T) { c.holderDies(all) })
 	c.part("an API server hangs", func(t *testing.T) { c.serverHangs() })
 	c.part("a lost state directory is rebuilt", func(t *testing.T) { c.stateIsRebuilt(file) })

@@ -16,9 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/spec"
 )
 
-// drillEtcd runs a drill that breaks etcd. It needs at least so many control planes, all of them healthy. Before and after the drill it mends
-// what drills do to machines, also when this one fails or is interrupted.
-func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Options, s scenario) (report *drill.Report, err error) {
+// drillEtcd runs a drill that breaks etcd. It needs at least so many control planes.
+func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Options, s scenario) (*drill.Report, error) {
 	if n := len(f.Cluster.ControlPlanes()); n < least {
 		return nil, f.Cluster.Refuse(spec.Objection{At: f.Cluster.Places.Cluster, Summary: "Too few control planes",
 			Detail: fmt.Sprintf("The drill %s takes %d control planes, and the file declares %d: with fewer, etcd does not survive it.", name, least, n)})
@@ -26,6 +25,12 @@ func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Op
 	if o.Node != "" && !slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n spec.Node) bool { return n.Name == o.Node }) {
 		return nil, &fleet.FlagError{Flag: "node", Err: fmt.Errorf("%q is none of the control planes: %s", o.Node, fleet.NodeNames(f.Cluster.ControlPlanes()))}
 	}
+	return breakCluster(ctx, f, name, o, s)
+}
+
+// breakCluster runs a drill that breaks something. All control planes must be healthy. Before and after the drill it mends what drills do
+// to them, also when this one fails or is interrupted.
+func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s scenario) (report *drill.Report, err error) {
 	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f), guardVersionChange(f)); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
@@ -88,6 +89,27 @@ func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
 	return nil, fmt.Errorf("no API server is ready: %w", errors.Join(reasons...))
 }
 
+// ReachAPI connects to the control planes, and returns a client of the first API server that is ready.
+func ReachAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
+	var err error
+	if f.Certs, err = f.StoredCerts(); err != nil {
+		return nil, fmt.Errorf("read the cluster's certificates: %w; apply the cluster first", err)
+	}
+	for _, n := range f.Cluster.ControlPlanes() {
+		if f.Here != "" && n.Name != f.Here {
+			continue // a machine of the cluster asks itself
+		}
+		f.Machines = append(f.Machines, f.NewMachine(n))
+	}
+	// One that answers will do; why the others do not is told only if none does.
+	unreached := Each(f.Machines, func(m *Machine) error { return m.Reach(ctx) })
+	client, err := f.AnyAPI(ctx)
+	if err != nil && unreached != nil {
+		return nil, unreached
+	}
+	return client, err
+}
+
 // Bare reports whether no control plane was ever made for this cluster.
 func (f *Fleet) Bare() bool {
 	for _, m := range f.ControlPlanes() {
@@ -108,6 +130,14 @@ func (f *Fleet) NodeWishes() []kube.NodeWish {
 			wish.Labels[k] = v
 		}
 		wish.Labels["node-role.kubernetes.io/"+string(m.Node.Role)] = ""
+		if f.Cluster.Cloud == spec.OwnCloud { // its controller sets these only once, and only on new Nodes
+			wish.ProviderID = components.ProviderID(f.Cluster, wish.Name)
+			for _, l := range spec.CloudLabels() {
+				if value, ok := wish.Labels[l.Key]; ok {
+					wish.Labels[l.OldKey] = value
+				}
+			}
+		}
 		out = append(out, wish)
 	}
 	return out

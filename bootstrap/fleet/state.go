@@ -20,13 +20,16 @@ import (
 // Input is what components are computed from.
 func (f *Fleet) Input() *components.Input {
 	in := &components.Input{Cluster: withStaying(f), Certs: f.Certs, Facts: map[string]node.Facts{}, Payload: Payload(f.Bundle.Manifest()), Members: f.Entries, Unsealed: unsealed(f)}
-	in.Copy = f.Copy
+	in.Copy = IsCopy(f)
 	for _, m := range f.Machines {
 		in.Facts[m.Node.Name] = m.Facts
-		in.Copy = in.Copy || m.Facts.Copy
 	}
-	in.Copy = in.Copy && !f.Replaces
 	return in
+}
+
+// IsCopy reports whether the cluster was restored, and its original may still run. It needs the facts of the control planes.
+func IsCopy(f *Fleet) bool {
+	return !f.Replaces && (f.Copy || slices.ContainsFunc(f.Machines, func(m *Machine) bool { return m.Facts.Copy }))
 }
 
 // withStaying is the cluster with the control planes that left the file and still run.
@@ -47,8 +50,13 @@ func (f *Fleet) StateOf(in *components.Input, n spec.Node) (_ node.State, err er
 	if in.ObjectStore, err = f.ObjectStore(); err != nil {
 		return node.State{}, err
 	}
-	if in.Passwords, err = registryPasswords(f.Cluster); err != nil {
+	if in.Logins.Registries, err = registryPasswords(f.Cluster); err != nil {
 		return node.State{}, err
+	}
+	if n.Role == spec.ControlPlane {
+		if in.Logins.BMCs, err = bmcs(f); err != nil {
+			return node.State{}, err
+		}
 	}
 	return in.State(n)
 }
@@ -64,17 +72,18 @@ func Objects(f *Fleet) ([]*unstructured.Unstructured, error) {
 		if err != nil {
 			return nil, fmt.Errorf("password of router %s: %s: %w", p.Router, p.PasswordFile, err)
 		}
-		if in.RouterPasswords == nil {
-			in.RouterPasswords = map[netip.Addr]string{}
+		if in.Logins.Routers == nil {
+			in.Logins.Routers = map[netip.Addr]string{}
 		}
-		in.RouterPasswords[p.Router] = password
+		in.Logins.Routers[p.Router] = password
 	}
 	return in.Objects()
 }
 
 // Payload is the bundle's contents under the names that components know.
 func Payload(m bundle.Manifest) components.Payload {
-	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}, NoEnforcer: m.Versions[bundle.PolicyPlugin] == ""}
+	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
+	p.NoEnforcer, p.NoCloud = m.Versions[bundle.PolicyPlugin] == "", m.Versions[bundle.CloudController] == ""
 	for _, b := range m.Binaries {
 		p.Binaries[b.Name] = *b.Resource("").Binary
 	}

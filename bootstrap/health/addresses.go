@@ -15,7 +15,7 @@ import (
 // statusAddresses tells if MetalLB does not run everywhere. An apply does not wait for it, and Services may well answer until a machine fails. In a copy of
 // another cluster it is not to run.
 func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
-	if len(f.Cluster.AddressPools) == 0 || slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Copy }) {
+	if len(f.Cluster.AddressPools) == 0 || fleet.IsCopy(f) {
 		return
 	}
 	for _, o := range components.AddressWorkloads() {

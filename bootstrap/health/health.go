@@ -110,6 +110,9 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			s.Problems = append(s.Problems, status.Problem{Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
 		}
 	}
+	if err := statusMachineLoss(ctx, f, client, s); err != nil {
+		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+	}
 	statusMTU(ctx, f, client, s)
 	if err := client.SystemReady(ctx); err != nil {
 		s.Problems = append(s.Problems, status.Problem{What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})

@@ -41,8 +41,11 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		return err
 	}
 	changes = append(changes, retired...)
-	if f.Input().Copy && len(f.Cluster.AddressPools) > 0 {
+	if fleet.IsCopy(f) && len(f.Cluster.AddressPools) > 0 {
 		p.Warnings = append(p.Warnings, "the addresses of Services are not announced: the cluster was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
+	}
+	if fleet.IsCopy(f) && f.Cluster.HasBMCs() {
+		p.Warnings = append(p.Warnings, "the cluster uses no BMC: it was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
 	}
 	for _, wish := range f.NodeWishes() {
 		change, err := client.DiffNode(ctx, wish)

@@ -36,6 +36,12 @@ func (b InitOptions) declared() (*spec.Cluster, error) {
 			refused = append(refused, spec.Objection{At: at, Summary: "Password in a cluster made by hand",
 				Detail: "Only slipway apply gives a cluster the password of its routers, from the operator's machine. Remove password_file here, and from the routers' settings the password."})
 		}
+		for _, n := range c.Nodes {
+			if n.BMC != nil {
+				refused = append(refused, spec.Objection{At: n.Range, Summary: "BMC in a cluster made by hand",
+					Detail: "Only slipway apply gives a cluster the passwords of its BMCs, from the operator's machine. Remove the bmc block here."})
+			}
+		}
 		return c, c.Refuse(refused...)
 	}
 	return b.cluster()

@@ -15,7 +15,7 @@ import (
 // Export writes the cluster file of the running cluster, for slipway apply. It contains all present nodes, also those that joined by themselves, but no
 // secrets and no SSH settings.
 func Export(ctx context.Context, f *fleet.Fleet) ([]byte, error) {
-	client, err := adminClient(ctx, f)
+	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return nil, err
 	}

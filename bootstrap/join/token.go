@@ -62,7 +62,7 @@ type TicketOptions struct {
 
 // CreateToken creates a token and returns what a machine needs to join. The first one opens the cluster for joining.
 func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Ticket, error) {
-	client, err := adminClient(ctx, f)
+	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return Ticket{}, err
 	}
@@ -114,7 +114,7 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Tic
 
 // Opened reports whether the cluster is open for joining.
 func Opened(ctx context.Context, f *fleet.Fleet) (bool, error) {
-	client, err := adminClient(ctx, f)
+	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return false, err
 	}
@@ -124,7 +124,7 @@ func Opened(ctx context.Context, f *fleet.Fleet) (bool, error) {
 
 // Tokens lists the bootstrap tokens.
 func Tokens(ctx context.Context, f *fleet.Fleet) ([]Token, error) {
-	client, err := adminClient(ctx, f)
+	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return nil, err
 	}
@@ -133,30 +133,9 @@ func Tokens(ctx context.Context, f *fleet.Fleet) ([]Token, error) {
 
 // DeleteToken deletes the token with that id.
 func DeleteToken(ctx context.Context, f *fleet.Fleet, id string) error {
-	client, err := adminClient(ctx, f)
+	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return err
 	}
 	return client.DeleteToken(ctx, id)
-}
-
-// adminClient connects to the control planes, and returns a client of the first API server that is ready.
-func adminClient(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
-	var err error
-	if f.Certs, err = f.StoredCerts(); err != nil {
-		return nil, fmt.Errorf("read the cluster's certificates: %w; apply the cluster first", err)
-	}
-	for _, n := range f.Cluster.ControlPlanes() {
-		if f.Here != "" && n.Name != f.Here {
-			continue // a machine of the cluster asks itself
-		}
-		f.Machines = append(f.Machines, f.NewMachine(n))
-	}
-	// One that answers will do; why the others do not is told only if none does.
-	unreached := fleet.Each(f.Machines, func(m *fleet.Machine) error { return m.Reach(ctx) })
-	client, err := f.AnyAPI(ctx)
-	if err != nil && unreached != nil {
-		return nil, unreached
-	}
-	return client, err
 }

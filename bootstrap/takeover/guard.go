@@ -3,7 +3,6 @@ package takeover
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -22,7 +21,7 @@ import (
 var kubeletFlagFiles = [...]string{layout.Kubelet + "/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet"}
 
 // guardMachine refuses a machine whose running containers Slipway's kubelet and containerd would not find. It warns of kubelet flags that Slipway drops.
-func guardMachine(ctx context.Context, m *fleet.Machine, network spec.Network, p *plan.Plan) error {
+func guardMachine(ctx context.Context, m *fleet.Machine, c *spec.Cluster, p *plan.Plan) error {
 	files, err := fleet.Fetch(ctx, m, append([]string{layout.KubeletConfig, layout.ContainerdConf}, kubeletFlagFiles[:]...))
 	if err != nil {
 		return err
@@ -42,10 +41,14 @@ func guardMachine(ctx context.Context, m *fleet.Machine, network spec.Network, p
 		return unfit("move it to the other driver first: drain it, change cgroupDriver in "+layout.KubeletConfig+" and SystemdCgroup in "+layout.ContainerdConf+", restart both and uncordon it",
 			"its kubelet makes cgroups by %q, and Slipway's would by %q on such a machine: its pods could not be kept", is, want)
 	}
-	if other := otherRuntime(string(files[layout.ContainerdConf])); other != "" {
+	containerd, err := readContainerd(files[layout.ContainerdConf])
+	if err != nil {
+		return unfit("correct the file: containerd would not start again with it", "%v", err)
+	}
+	if other := containerd.otherRuntime(); other != "" {
 		return unfit("Slipway's containerd has runc only, and takes its data from "+layout.Containerd, "its containerd has %s (%s)", other, layout.ContainerdConf)
 	}
-	if other := otherCNIDirectory(string(files[layout.ContainerdConf])); other != "" && !network.HasFlannel() {
+	if other := containerd.otherCNIDirectory(); other != "" && !c.Network.HasFlannel() {
 		return unfit("move the pod network's plugins to "+layout.CNIPlugins+" and its configuration to "+layout.PodNetworks+" first, and set containerd to these",
 			"its containerd looks for the pod network in %q (%s), and Slipway's would not: new pods could not start", other, layout.ContainerdConf)
 	}
@@ -55,7 +58,9 @@ func guardMachine(ctx context.Context, m *fleet.Machine, network spec.Network, p
 			switch {
 			case name == "--root-dir":
 				return unfit("move it to "+layout.Kubelet+" first", "its kubelet has %s (%s)", flag, path)
-			case !slices.Contains([]string{"--container-runtime-endpoint", "--pod-infra-container-image", "--hostname-override", "--node-ip", "--node-labels", "--register-with-taints", "--cgroup-driver", "--bootstrap-kubeconfig", "--kubeconfig", "--config"}, name):
+			case name == "--cloud-provider" && flag != "--cloud-provider=" && c.Cloud != spec.ExternalCloud:
+				return unfit(`keep the cluster's own cloud controller: write cloud { provider = "external" } into the cluster file`, "its kubelet has %s (%s)", flag, path)
+			case !slices.Contains([]string{"--cloud-provider", "--container-runtime-endpoint", "--pod-infra-container-image", "--hostname-override", "--node-ip", "--node-labels", "--register-with-taints", "--cgroup-driver", "--bootstrap-kubeconfig", "--kubeconfig", "--config"}, name):
 				p.Warnings = append(p.Warnings, m.Node.Name+": the kubelet's "+flag+" ("+path+") ends: Slipway's has flags of its own")
 			}
 		}
@@ -82,19 +87,6 @@ func wantedDriver(s node.State) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("nothing is said of %s", layout.KubeletConfig)
-}
-
-// otherRuntime finds a container runtime other than runc, or a data directory elsewhere: running containers would be lost.
-func otherRuntime(config string) string {
-	for _, line := range regexp.MustCompile(`(?m)^[^#\n]*\.runtimes\.['"]?([A-Za-z0-9_-]+)['"]?\]`).FindAllStringSubmatch(config, -1) {
-		if line[1] != "runc" {
-			return "the runtime " + line[1]
-		}
-	}
-	if root := regexp.MustCompile(`(?m)^\s*root\s*=\s*['"]([^'"]*)['"]`).FindStringSubmatch(config); root != nil && root[1] != "" && root[1] != layout.Containerd {
-		return "its data in " + root[1]
-	}
-	return ""
 }
 
 // flagWords lists the flags in a file of shell variables.

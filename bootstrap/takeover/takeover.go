@@ -91,7 +91,7 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	}
 	for _, m := range f.Machines {
 		if m.Taken {
-			if err := guardMachine(ctx, m, f.Cluster.Network, p); err != nil {
+			if err := guardMachine(ctx, m, f.Cluster, p); err != nil {
 				return &fleet.NodeError{Name: m.Node.Name, Err: err}
 			}
 		}
@@ -110,6 +110,9 @@ func guardLive(f *fleet.Fleet, live *spec.Cluster) (out []spec.Objection) {
 	}
 	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was && f.Cluster.Network.HasFlannel() == live.Network.HasFlannel() {
 		out = append(out, spec.Objection{At: at.Pods, Summary: "Changed pod network", Detail: fmt.Sprintf("The cluster's pod network is %q, and the file says %q. Write what runs.", was, now)})
+	}
+	if live.Cloud == spec.ExternalCloud && f.Cluster.Cloud != live.Cloud {
+		out = append(out, spec.Objection{At: at.Cluster, Summary: "Another cloud controller", Detail: `The cluster has a cloud controller of its own, and keeps it. Write cloud { provider = "external" }.`})
 	}
 	out = append(out, guardSettings(f, live)...)
 	if f.Cluster.LoadBalancer.Kind == spec.VIP {

@@ -156,13 +156,14 @@ func TestGuardMachine(t *testing.T) {
 		"makes cgroups by":       {layout.KubeletConfig: "cgroupDriver: cgroupfs"},
 		"has the runtime nvidia": {layout.KubeletConfig: "cgroupDriver: systemd", layout.ContainerdConf: "[plugins.'x'.containerd.runtimes.nvidia]\n"},
 		"its data in /data":      {layout.KubeletConfig: "cgroupDriver: systemd", layout.ContainerdConf: "version = 2\nroot = \"/data\"\n"},
+		"has --cloud-provider":   {layout.KubeletConfig: "cgroupDriver: systemd", "/etc/default/kubelet": `KUBELET_EXTRA_ARGS=--cloud-provider=external`},
 		"has --root-dir=/data":   {layout.KubeletConfig: "cgroupDriver: systemd", "/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--root-dir=/data"`},
 	} {
 		r := onKubeadm(t)
 		m := r.Machines[0]
 		m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("cgroupDriver: systemd")}}}
 		m.Host.(fleettest.Files).Write(t, files)
-		err := guardMachine(context.Background(), m, spec.Network{}, &plan.Plan{})
+		err := guardMachine(context.Background(), m, &spec.Cluster{}, &plan.Plan{})
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v", want, err)
 		}
@@ -177,7 +178,7 @@ func TestGuardMachine(t *testing.T) {
 		"/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--node-ip=10.0.0.11 --pod-infra-container-image=x"`,
 		"/etc/default/kubelet":               "# --commented=1\nKUBELET_EXTRA_ARGS=--v=4 --max-pods=7\n",
 	})
-	if err := guardMachine(context.Background(), m, spec.Network{}, p); err != nil || len(p.Warnings) != 2 || !strings.Contains(p.Warnings[0], "--v=4") || !strings.Contains(p.Warnings[1], "--max-pods=7") {
+	if err := guardMachine(context.Background(), m, &spec.Cluster{}, p); err != nil || len(p.Warnings) != 2 || !strings.Contains(p.Warnings[0], "--v=4") || !strings.Contains(p.Warnings[1], "--max-pods=7") {
 		t.Errorf("%v: %q", err, p.Warnings)
 	}
 }

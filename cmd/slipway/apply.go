@@ -149,7 +149,7 @@ func applied(ctx context.Context, a *apply.Apply, stored *plan.Plan, may func(ri
 }
 
 func replacesFlag(cmd *cobra.Command, replaces *bool) {
-	cmd.Flags().BoolVar(replaces, "replaces-original", false, "this restored cluster has taken the original's place for good: announce the addresses of its Services")
+	cmd.Flags().BoolVar(replaces, "replaces-original", false, "this restored cluster has taken the original's place for good: announce the addresses of its Services, and use BMCs")
 }
 
 func anyRisk([]string) bool { return true }

@@ -56,6 +56,16 @@ func controlPlaneNames(f *clusterFlags) cobra.CompletionFunc {
 	}
 }
 
+// declaredNames completes the name of any node.
+func declaredNames(f *clusterFlags) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if c := f.glance(cmd); c != nil {
+			return nodeNames(c.Nodes), cobra.ShellCompDirectiveNoFileComp
+		}
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
 func controlPlanes(c *spec.Cluster) []string { return nodeNames(c.ControlPlanes()) }
 
 func nodeNames(nodes []spec.Node) (names []string) {

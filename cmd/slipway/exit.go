@@ -49,8 +49,8 @@ func askedFormat(args []string) string {
 	flags.ParseErrorsAllowlist.UnknownFlags = true
 	flags.SetOutput(io.Discard)
 	name := flags.StringP("output", "o", "", "")
-	_ = flags.Parse(args)                      // what is wrong with them is being reported
-	if *name == "" && flags.Arg(0) != "node" { // the machine's side takes nothing from there
+	_ = flags.Parse(args)                                                  // what is wrong with them is being reported
+	if *name == "" && (flags.Arg(0) != "node" || flags.Arg(1) == "lost") { // the machine's side takes nothing from there
 		return os.Getenv(variable("output"))
 	}
 	return *name

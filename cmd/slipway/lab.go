@@ -23,11 +23,14 @@ func newLab() *cobra.Command {
 		Long: `A lab is a set of test machines on this computer. Each is a systemd-nspawn container with a real
 systemd and sshd. The lab's folder holds the SSH key (id_ed25519), known_hosts, an ssh_config for
 ssh -F, and ops-password, the sudo password of the user ops. The users root and admin need no
-password. A lab needs root, and Debian's packages systemd-container and mmdebstrap.`,
+password. A lab needs root, and Debian's packages systemd-container and mmdebstrap.
+
+The machines have a BMC. It serves Redfish on the subnet's first address, port 8623, for the user
+admin. The folder holds bmc-password and bmc.crt. Each machine is the system of its name.`,
 	}
 	cmd.PersistentFlags().String("name", lab.DefaultName, "name of the lab, if there are several on this computer")
 	cmd.PersistentFlags().String("dir", "", "the lab's folder (default build/lab, or build/lab-NAME)")
-	cmd.AddCommand(newLabUp(), newLabDown(), newLabList(), newLabExec(), newLabCheck(),
+	cmd.AddCommand(newLabUp(), newLabDown(), newLabList(), newLabExec(), newLabCheck(), newLabBMC(),
 		labAct("kill", "Cut a machine's power: the processes are gone, the disk stays", (*lab.Lab).Kill),
 		newLabStart(),
 		labAct("cut", "Pull a machine's network cable", (*lab.Lab).Cut),
@@ -104,6 +107,7 @@ func newLabUp() *cobra.Command {
 		}
 		self, err := os.Executable()
 		c.Restart = []string{self, "lab", "start", "--rebooted", "--dir", c.Dir}
+		c.BMC = []string{self, "lab", "bmc", "--dir", c.Dir}
 		return err
 	}
 	return cmd
@@ -152,6 +156,19 @@ func newLabStart() *cobra.Command {
 	cmd.Flags().BoolVar(&rebooted, "rebooted", false, "the machine has just ended in a reboot")
 	_ = cmd.Flags().MarkHidden("rebooted") // for what awaits the machine's end
 	return cmd
+}
+
+func newLabBMC() *cobra.Command {
+	return &cobra.Command{
+		Use: "bmc", Short: "Serve Redfish for the machines; lab up starts it", Hidden: true, Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			l, err := openLab(cmd)
+			if err != nil {
+				return err
+			}
+			return lab.ServeBMC(cmd.Context(), l)
+		},
+	}
 }
 
 func labAct(verb, short string, act func(*lab.Lab, string) error) *cobra.Command {

@@ -93,6 +93,7 @@ Environment:
 		newApply(),
 		newRollback(),
 		newDestroy(),
+		group(newPower()),
 		newValidate(),
 		newFmt(),
 	)
@@ -110,6 +111,7 @@ Environment:
 		newKubectl(),
 		group(newEtcd()),
 		group(newImage()),
+		group(newNode()),
 		newRestore(),
 		newExport(),
 	)
@@ -119,7 +121,7 @@ Environment:
 		group(newBundle()),
 		newVersion(spec.SupportedKubernetes()),
 	)
-	root.AddCommand(group(newNode()), newMan())
+	root.AddCommand(newMan())
 	return root
 }
 

@@ -21,24 +21,17 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// newNode is the machine's side of a converge: what the operator's slipway runs on each machine,
+// agentVerbs are the machine's side of a converge: what the operator's slipway runs on each machine,
 // as root, with JSON on standard input.
-func newNode() *cobra.Command {
-	cmd := &cobra.Command{
-		Use:    "node",
-		Short:  "The machine's side: run by slipway on every machine",
-		Hidden: true,
-		Args:   asUsed,
-	}
-	cmd.AddCommand(
+func agentVerbs() []*cobra.Command {
+	return []*cobra.Command{
 		newNodeFacts(), newNodeDiff(), newNodeObserve(), newNodeConverge(), newNodeAwait(), newNodeYield(),
 		newNodeRevert(), newNodeHalt(), newNodeEtcdOrigin(), newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeDeleteImages(), newNodeDeleteImagesInPod(),
 		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeForgetUntranslated(),
 		newNodeStore(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
 		newNodeBackup(), newNodeVerify(), newNodeArchives(),
 		newNodeKill(), newNodeSever(), newNodeDisk(), newNodeFill(), newNodeMend(),
-	)
-	return cmd
+	}
 }
 
 // toldMachine is this machine, with events as lines of JSON on standard output. As part of which operation it is changed stands in the

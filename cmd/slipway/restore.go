@@ -127,8 +127,8 @@ slipway restore and slipway etcd restore are the same command.`,
 			o.Note("The cluster is what it was at %s. What etcd held before is in /var/lib/etcd/removed-… on the control planes that it ran on: delete it when it is not wanted any more.",
 				p.Taken.Local().Format(time.DateTime))
 			here.note(o, p)
-			if p.Copy && !replaces && len(c.AddressPools) > 0 {
-				o.Note("The addresses of its Services are not announced, since this may be a copy. Once it has taken the old cluster's place for good: slipway apply --replaces-original")
+			if p.Copy && !replaces && (len(c.AddressPools) > 0 || c.HasBMCs()) {
+				o.Note("The addresses of its Services are not announced and no BMC is used, since this may be a copy. Once it has taken the old cluster's place for good: slipway apply --replaces-original")
 			}
 			if c.Backup != nil {
 				o.Note("Archives from before the restore stay, since this may be a copy. Once it has taken the old cluster's place for good, slipway etcd backups --replaces lets new ones take their room.")

@@ -90,6 +90,9 @@ func releases() []kubernetesRelease {
 	}
 }
 
+// CloudController is a program in the part kube. Old bundles lack it.
+const CloudController = "cloud-controller-manager"
+
 // kubePart sets the version variables as upstream's hack/lib/version.sh does. A Go module does not
 // name its commit, so gitCommit stays empty and the tree state says where the source came from.
 func kubePart(r kubernetesRelease) Part {
@@ -110,7 +113,7 @@ func kubePart(r kubernetesRelease) Part {
 		Name: "kube", Version: r.version, Dir: "kube", Modfile: minor + ".mod", Package: ".",
 		LDFlags: flags, Output: "kube",
 		Links: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl", "flannel"},
-		Holds: map[string]string{"flannel": flannelVersion},
+		Holds: map[string]string{"flannel": flannelVersion, CloudController: r.version},
 	}
 }
 

@@ -20,6 +20,7 @@ type bar struct {
 	outage float64 // seconds that the API may be out at the longest; 0: as long as the recovery takes
 	each   bool    // single requests that fail count, too
 	breaks bool    // the cluster is broken, and has to come back
+	moves  float64 // seconds until a StatefulSet's pod must run elsewhere; 0 if none moves
 	anew   bool    // a watch from before has to end, and begin anew from a list
 }
 
@@ -29,6 +30,8 @@ func barOf(drill string) bar {
 	switch drill {
 	case "leader-loss", "disk-full":
 		return bar{outage: 3, breaks: true}
+	case "machine-loss":
+		return bar{outage: 3, breaks: true, moves: 60}
 	case "node-loss":
 		return bar{outage: 10, breaks: true}
 	case "quorum-loss", "etcd-restore":

@@ -106,6 +106,9 @@ func (r *Report) judgeRecovery(b bar, add adding) {
 	} else {
 		add(!broken.Unending, "writes again", "as soon as it is brought back", broken.WritesAgain())
 	}
+	if b.moves > 0 {
+		add(broken.Moved > 0 && broken.Moved <= b.moves, "pod runs elsewhere", fmt.Sprintf("within %g s", b.moves), after(broken.Moved))
+	}
 	add(broken.Whole > 0, "whole again", "by the end", broken.WholeAgain())
 	w := r.Writes
 	if w.Unchecked == "" {

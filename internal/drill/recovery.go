@@ -17,6 +17,7 @@ type Recovery struct {
 	Writes   float64 `json:"writes"`
 	Resumed  float64 `json:"resumed,omitempty"`  // when one was acknowledged again then, in seconds after the drill began
 	Unending bool    `json:"unending,omitempty"` // none was any more
+	Moved    float64 `json:"moved,omitempty"`    // seconds after it was broken until a StatefulSet's pod ran elsewhere; 0 where none did
 	Whole    float64 `json:"whole"`              // seconds after it was broken until all was as before; 0 where it never was
 }
 
@@ -43,6 +44,15 @@ func (r *Recorder) Mended() {
 	defer r.mu.Unlock()
 	if r.recovery != nil && r.recovery.Mended == 0 {
 		r.recovery.Mended = r.Since(r.now())
+	}
+}
+
+// Moved notes that the pod of the broken machine runs elsewhere.
+func (r *Recorder) Moved() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.recovery != nil {
+		r.recovery.Moved = rounded(r.Since(r.now()) - r.recovery.Broke)
 	}
 }
 
@@ -125,11 +135,13 @@ func (r *Recovery) WritesAgain() string {
 }
 
 // WholeAgain is when all was as before, in words.
-func (r *Recovery) WholeAgain() string {
-	if r.Whole == 0 {
+func (r *Recovery) WholeAgain() string { return after(r.Whole) }
+
+func after(seconds float64) string {
+	if seconds == 0 {
 		return "not by the end"
 	}
-	return fmt.Sprintf("after %.1f s", r.Whole)
+	return fmt.Sprintf("after %.1f s", seconds)
 }
 
 // Window is the data-loss window, in words.

@@ -110,19 +110,20 @@ func (r *Reader) unknownAttribute(a *hclsyntax.Attribute, t *BlockType) {
 		t.Name, hint, Takes("attributes", t.AttributeNames()))
 }
 
-// holding shows the one block in t that has an attribute of that name; "" if there is none, or several.
+// holding shows the blocks in t that have an attribute of that name; "" if there is none.
 func (t *BlockType) holding(name string) (shown string) {
 	for _, b := range t.Blocks {
 		if _, has := b.Attribute(name); !has || b.Name == "variable" {
 			continue
 		}
 		if shown != "" {
-			return ""
+			shown += " or "
 		}
-		shown = fmt.Sprintf("%s { %s = … }", b.Name, name)
+		shown += b.Name
 		if b.Label != "" {
-			shown = fmt.Sprintf("%s \"…\" { %s = … }", b.Name, name)
+			shown += ` "…"`
 		}
+		shown += fmt.Sprintf(" { %s = … }", name)
 	}
 	return shown
 }

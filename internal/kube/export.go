@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/slipway/slipway/distro/kube/lost"
 )
 
 // LiveNode is a node as its Node object tells of it, less what Kubernetes itself puts there.
@@ -52,7 +54,7 @@ func liveNode(n *corev1.Node) LiveNode {
 		out.Labels[key] = value
 	}
 	for _, t := range n.Spec.Taints {
-		if !strings.HasPrefix(t.Key, "node.kubernetes.io/") && t.Key != corev1.TaintNodeUnschedulable { // those come and go
+		if !strings.HasPrefix(t.Key, "node.kubernetes.io/") && !strings.HasPrefix(t.Key, "node.cloudprovider.kubernetes.io/") && t.Key != lost.Taint { // those come and go
 			out.Taints = append(out.Taints, corev1.Taint{Key: t.Key, Value: t.Value, Effect: t.Effect})
 		}
 	}
@@ -61,6 +63,9 @@ func liveNode(n *corev1.Node) LiveNode {
 
 // kubernetesOwn reports whether Kubernetes or one of its tools sets the label.
 func kubernetesOwn(key string) bool {
+	if key == corev1.LabelTopologyZone || key == corev1.LabelTopologyRegion || key == corev1.LabelInstanceTypeStable {
+		return false // on bare metal, people say these
+	}
 	domain, _, prefixed := strings.Cut(key, "/")
 	return prefixed && (domain == "kubernetes.io" || strings.HasSuffix(domain, ".kubernetes.io") || domain == "k8s.io" || strings.HasSuffix(domain, ".k8s.io"))
 }

@@ -64,6 +64,16 @@ func info(n *corev1.Node, pods int) NodeInfo {
 	return i
 }
 
+// Condition is n's of that type; the zero value if it has none.
+func Condition(n *corev1.Node, which corev1.NodeConditionType) corev1.NodeCondition {
+	for _, c := range n.Status.Conditions {
+		if c.Type == which {
+			return c
+		}
+	}
+	return corev1.NodeCondition{}
+}
+
 // Leaders tells which node holds each of the named leases of kube-system. Those without a holder are left out.
 func (c *Client) Leaders(ctx context.Context, names ...string) map[string]string {
 	out := map[string]string{}

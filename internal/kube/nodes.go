@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,7 +22,12 @@ type NodeWish struct {
 	Name   string
 	Labels map[string]string
 	Taints []corev1.Taint
+	// ProviderID is given to a node that has none; it can never change. The node then no longer waits for the cloud controller.
+	ProviderID string
 }
+
+// uninitialized is the taint of a node that waits for that.
+const uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
 
 // ownedAnnotation remembers which labels and taints are Slipway's, so that they can be taken back.
 const ownedAnnotation = "slipway.dev/owned"
@@ -61,7 +67,7 @@ func (c *Client) SetNode(ctx context.Context, w NodeWish) error {
 	// With the resource version in it the patch is refused when someone else wrote meanwhile.
 	patch := map[string]any{
 		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "annotations": want.Annotations, "labels": nulled(live.Labels, want.Labels)},
-		"spec":     map[string]any{"taints": want.Spec.Taints},
+		"spec":     map[string]any{"taints": want.Spec.Taints, "providerID": want.Spec.ProviderID},
 	}
 	text, err := json.Marshal(patch)
 	if err != nil {
@@ -105,6 +111,10 @@ func (w NodeWish) onto(live *corev1.Node) *corev1.Node {
 		now.Taints = append(now.Taints, taintID(t))
 	}
 	n.Spec.Taints = mergeTaints(n.Spec.Taints, w.Taints, before.Taints)
+	if w.ProviderID != "" {
+		n.Spec.ProviderID = cmp.Or(n.Spec.ProviderID, w.ProviderID)
+		n.Spec.Taints = slices.DeleteFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == uninitialized })
+	}
 	if n.Annotations == nil {
 		n.Annotations = map[string]string{}
 	}
@@ -142,6 +152,6 @@ func mergeTaints(live, wished []corev1.Taint, ours []string) []corev1.Taint {
 func taintID(t corev1.Taint) string { return t.Key + ":" + string(t.Effect) }
 
 func nodeText(n *corev1.Node) string {
-	text, _ := yaml.Marshal(map[string]any{"labels": n.Labels, "taints": n.Spec.Taints}) // plain values: cannot fail
+	text, _ := yaml.Marshal(map[string]any{"labels": n.Labels, "taints": n.Spec.Taints, "providerID": n.Spec.ProviderID}) // plain values: cannot fail
 	return string(text)
 }

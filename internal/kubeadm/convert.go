@@ -87,6 +87,10 @@ func (r *reading) readNodes() {
 		if !strings.HasPrefix(info.ContainerRuntimeVersion, "containerd://") {
 			r.refuse("move the node to containerd first", "%s runs its containers with %s, and Slipway with containerd", n.Name, info.ContainerRuntimeVersion)
 		}
+		// Kubelets with --cloud-provider=external and --node-ip set the annotation.
+		if n.Annotations["alpha.kubernetes.io/provided-node-ip"] != "" || n.Spec.ProviderID != "" && r.runsCloudController() {
+			r.cluster.Cloud = spec.ExternalCloud
+		}
 		if len(n.Spec.PodCIDRs) > 1 {
 			r.refuse("Slipway's clusters are of one family so far", "%s has two ranges of pods", n.Name)
 		}
@@ -109,6 +113,16 @@ func (r *reading) readNodes() {
 		}
 		r.cluster.Nodes = append(r.cluster.Nodes, n)
 	}
+}
+
+// runsCloudController goes by the usual name. The take-over itself looks at each kubelet's flags.
+func (r *reading) runsCloudController() bool {
+	for _, p := range r.system {
+		if strings.Contains(p.Name, "cloud-controller-manager") {
+			return true
+		}
+	}
+	return false
 }
 
 // controlPlane is the control plane at that address, nil where there is none.

@@ -32,6 +32,9 @@ type Config struct {
 	// Restart is a command that is given a machine's name when that machine has rebooted itself, and
 	// calls Lab.Restart. Without one a machine that reboots stays off until Start.
 	Restart []string
+
+	// BMC is a command that calls ServeBMC. Without one the machines have no management controller.
+	BMC []string
 }
 
 // Machine is one machine as declared.

@@ -49,7 +49,7 @@ func ensureKey(path, comment string) (ssh.PublicKey, error) {
 	return key, writeFile(path, pem.EncodeToMemory(block), 0o600)
 }
 
-// ensurePassword returns the password that sudo asks of ops, making it when it is not there.
+// ensurePassword returns the password in the file at path, making it when it is not there.
 func ensurePassword(path string) (string, error) {
 	raw, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {

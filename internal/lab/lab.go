@@ -62,7 +62,7 @@ func (l *Lab) Kill(name string) error {
 func (l *Lab) Down() error { return l.locked(l.down) }
 
 func (l *Lab) down() error {
-	var faults []error
+	faults := []error{bmc{l}.stop()}
 	for _, m := range l.instances() {
 		if err := m.remove(); err != nil {
 			faults = append(faults, fmt.Errorf("remove %s: %w", m.Name, err))

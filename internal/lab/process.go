@@ -32,6 +32,15 @@ func (m instance) keepers() ([]int, error) {
 	})
 }
 
+// hasProcesses is false only when the machine's last process has ended.
+func (m instance) hasProcesses() (bool, error) {
+	pids, err := m.cgroup().processes()
+	if err == nil && len(pids) == 0 { // it may be about to enter its cgroup
+		pids, err = m.keepers()
+	}
+	return len(pids) > 0, err
+}
+
 // leader is the process id, on the host, of the machine's init; 0 when there is none (yet).
 func (m instance) leader() (int, error) {
 	keepers, err := m.keepers()

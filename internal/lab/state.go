@@ -33,6 +33,7 @@ type state struct {
 	Base     string        `json:"base"` // root of the base system
 	Parents  cgroupParents `json:"cgroups,omitempty"`
 	Restart  []string      `json:"restart,omitempty"` // Config.Restart
+	BMC      []string      `json:"bmc,omitempty"`     // Config.BMC
 	Machines []Machine     `json:"machines"`
 
 	// Numbers name the machines' cables. While no machine was removed, they are the places in Machines, from 1.

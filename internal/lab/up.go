@@ -65,7 +65,7 @@ func declare(c Config, base string) (*Lab, error) {
 	default:
 		l.state = former.state
 	}
-	l.state.Restart = c.Restart
+	l.state.Restart, l.state.BMC = c.Restart, c.BMC
 	if err := l.add(c.Nodes); err != nil {
 		return nil, err
 	}
@@ -127,6 +127,9 @@ func (l *Lab) makeLocked(ctx context.Context) error {
 	}
 	if err := l.bridge().ensure(); err != nil {
 		return err
+	}
+	if err := (bmc{l}).ensure(); err != nil {
+		return fmt.Errorf("start the BMC: %w", err)
 	}
 	for _, m := range l.instances() {
 		if err := ctx.Err(); err != nil {

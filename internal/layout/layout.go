@@ -11,6 +11,7 @@ const (
 	EtcdKeys       = Kubernetes + "/etcd"       // the member's own, which its user may read: all of PKI is root's
 	AdminConf      = Kubernetes + "/admin.conf" // on control planes, for whoever is root there
 	KubeletConf    = Kubernetes + "/kubelet.conf"
+	Cloud          = Kubernetes + "/cloud" // on control planes: the logins of the BMCs
 	Balancer       = Kubernetes + "/loadbalancer"
 	Kubelet        = "/var/lib/kubelet"
 	KubeletConfig  = Kubelet + "/config.yaml"

@@ -48,6 +48,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.Audit = readAudit(top.Sub("audit"))
 	d.Kubelet = readKubelet(top.Sub("kubelet"))
 	d.Volumes = readVolumes(top.Sub("volumes"))
+	d.readCloud(top.Sub("cloud"))
 	d.Metrics = top.Sub("metrics").Block != nil
 	d.readRegistries(top)
 	d.Proxy = readProxy(top.Sub("proxy"))

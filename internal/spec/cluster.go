@@ -37,6 +37,7 @@ type Cluster struct {
 	Audit        Audit
 	Kubelet      Kubelet
 	Volumes      Volumes
+	Cloud        Cloud
 	AddressPools []AddressPool // in the file's order; none: no Service has an address outside of the cluster
 	Metrics      bool          // those of schedulers, controller managers and etcd can be read from other machines
 	Registries   []Registry    // in the file's order

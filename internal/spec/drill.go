@@ -14,7 +14,7 @@ type Drill struct {
 
 // drills are those that a file can allow.
 func drills() []string {
-	return []string{"upgrade", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore"}
+	return []string{"upgrade", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore", "machine-loss"}
 }
 
 func readDrill(s hclfile.Section) (d Drill) {

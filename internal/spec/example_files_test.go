@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"golang.org/x/crypto/ssh"
@@ -76,6 +77,8 @@ func TestExamples(t *testing.T) {
 			write(t, filepath.Join(dir, "s3-credentials"), []byte("[default]\naws_access_key_id = a\naws_secret_access_key = b\n"), 0o600)
 			write(t, filepath.Join(dir, "../build/lab/id_ed25519"), key, 0o600)
 			write(t, filepath.Join(dir, "../build/lab/known_hosts"), hosts, 0o644)
+			write(t, filepath.Join(dir, "../build/lab/bmc-password"), []byte("x\n"), 0o600)
+			write(t, filepath.Join(dir, "../build/lab/bmc.crt"), []byte(strings.ReplaceAll(everything, "    ", "")), 0o644) // it has a certificate
 			path := filepath.Join(dir, filepath.Base(file))
 			write(t, path, read(t, file), 0o644)
 			c, err := Read(path, LoadOptions{})

@@ -74,6 +74,7 @@ func TestDefaults(t *testing.T) {
 		PKI:     PKI{Algorithm: "ecdsa-p256", CALifetime: 87600 * time.Hour, Lifetime: 8760 * time.Hour},
 		Etcd:    Etcd{QuotaBytes: 8 << 30},
 		Volumes: Volumes{Directory: "/var/lib/volumes"},
+		Cloud:   OwnCloud,
 		Upgrade: Upgrade{MaxUnavailable: "1", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute},
 		Nodes:   []Node{{Name: "cp-1", Role: ControlPlane, Address: netip.MustParseAddr("10.0.0.11"), SSH: ssh}},
 	}
@@ -175,6 +176,7 @@ node "w" {
 		Kubelet: Kubelet{MaxPods: 50, EvictionHard: map[string]string{"nodefs.available": "1%"},
 			ImageGCHighThresholdPercent: 99, ImageGCLowThresholdPercent: 98},
 		Volumes: Volumes{Directory: "/var/lib/volumes"},
+		Cloud:   OwnCloud,
 		Upgrade: Upgrade{MaxUnavailable: "25%", DrainTimeout: 90 * time.Second, GateTimeout: 4 * time.Minute, DeleteBarePods: true},
 		Nodes: []Node{
 			{Name: "a.cp", Role: ControlPlane, Address: netip.MustParseAddr("fd00:1::11"), SSHAddress: "cp.example.com", SSH: own, Labels: map[string]string{"zone": "a"}, Taints: []Taint{}},

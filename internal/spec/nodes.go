@@ -21,6 +21,7 @@ type Node struct {
 	Labels     map[string]string
 	Taints     []Taint   // nil: not said, so that a control plane beside workers has its usual one; empty: none
 	Volumes    string    // directory for volumes; "" for the cluster's
+	BMC        *BMC      // nil: none
 	Range      hcl.Range // where it was declared
 }
 
@@ -104,7 +105,9 @@ func (d *draft) readNode(b *hclfile.Block, in instance) {
 	}
 	n.SSH = d.readSSH(s.Sub("ssh"), d.SSH)
 	n.Labels = labels(s, "labels", n.Role)
+	readCloudLabels(s, &n)
 	n.Taints = taints(s, n.Role)
+	n.BMC = d.readBMC(s.Sub("bmc"), n.Role)
 	if n.Volumes = volumesDirectory(s, "volumes"); n.Volumes != "" && n.Role == LoadBalancer {
 		d.Errorf(s.NameAt("volumes"), "No volumes there", "A load-balancer node runs no pods, so it has no volumes. Remove the attribute.")
 	}

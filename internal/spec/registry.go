@@ -136,7 +136,7 @@ func (d *draft) readLogin(s hclfile.Section, r *Registry) {
 		d.Errorf(s.At("user"), "Bad user", "Expected the name that the registry knows, without a colon. Leave it out if there is none.")
 	}
 	r.User = user
-	r.PasswordFile, _ = s.File("password_file", "password file", registryPassword)
+	r.PasswordFile, _ = s.File("password_file", "password file", checkPassword)
 	switch {
 	case named && !s.Has("password_file") && !d.opts.NoSSH: // a machine has it
 		d.Errorf(s.At("user"), "User without a password", "Write the password, or an access token, into a file of mode 0600, and name that in password_file.")
@@ -145,7 +145,7 @@ func (d *draft) readLogin(s hclfile.Section, r *Registry) {
 	}
 }
 
-func registryPassword(path string) error {
+func checkPassword(path string) error {
 	_, err := ReadPassword(path)
 	return err
 }

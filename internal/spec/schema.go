@@ -102,6 +102,9 @@ func fileType() *hclfile.BlockType {
 			optional("enabled", cty.Bool),
 			optional("directory", cty.String),
 		}},
+		{Name: "cloud", Once: true, Attrs: []hclfile.Attribute{
+			optional("provider", cty.String),
+		}},
 		{Name: "address_pool", Label: `its name, such as "public"`, Attrs: []hclfile.Attribute{
 			required("addresses", cty.List(cty.String)),
 		}, Blocks: []*hclfile.BlockType{{Name: "bgp", Attrs: []hclfile.Attribute{
@@ -164,7 +167,18 @@ func fileType() *hclfile.BlockType {
 			optional("labels", cty.Map(cty.String)),
 			optional("taints", cty.List(cty.String)),
 			optional("volumes", cty.String),
-		}, Blocks: []*hclfile.BlockType{sshType(true)}},
+			ownFile("zone", cty.String), // these three are written as labels
+			ownFile("region", cty.String),
+			ownFile("instance_type", cty.String),
+		}, Blocks: []*hclfile.BlockType{sshType(true), {Name: "bmc", Own: true, Once: true, Attrs: []hclfile.Attribute{
+			required("address", cty.String),
+			required("user", cty.String),
+			required("password_file", cty.String),
+			optional("ca", cty.String),
+			optional("fingerprint", cty.String),
+			optional("system", cty.String),
+			optional("fence", cty.Bool),
+		}}}},
 	}, hclfile.Language()...)}
 }
 

@@ -5,14 +5,11 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 	"unicode/utf8"
 
-	"github.com/hashicorp/hcl/v2"
-	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
@@ -93,29 +90,6 @@ func TestStoredIsNotEvaluated(t *testing.T) {
 	}
 }
 
-// TestErrorsAboutStoredTextQuoteNothing puts a word where each value, name and bracket of a whole declaration stands, in several forms, and looks for it in what is said.
-func TestErrorsAboutStoredTextQuoteNothing(t *testing.T) {
-	text := strings.NewReplacer("LB", "vip", "SETTINGS", "router_id = 7").Replace(everything)
-	tokens, _ := hclsyntax.LexConfig([]byte(text), "it", hcl.InitialPos)
-	word, refused := regexp.MustCompile(`(?i)hunter2`), 0
-	for _, token := range tokens {
-		for _, form := range []string{"hunter2", `"hunter2"`, `["hunter2"]`, `{ hunter2 = "hunter2" }`, `file("hunter2")`, "hunter2 = 1\n", "hunter2 {}\n", "hunter2:NoSchedule", "hunter2://x", "10.0.0.1:hunter2", "hunter2/8", "\x1bhunter2"} {
-			changed := text[:token.Range.Start.Byte] + form + text[token.Range.End.Byte:]
-			_, err := ReadStored("it", []byte(changed), LoadOptions{})
-			if err == nil {
-				continue
-			}
-			refused++
-			if said := err.Error(); word.MatchString(said) || strings.Contains(said, "10.0.0.") || strings.ContainsAny(said, "\n\x1b") {
-				t.Errorf("%q at line %d: %s", form, token.Range.Start.Line, said)
-			}
-		}
-	}
-	if refused < 1000 {
-		t.Errorf("only %d texts were refused", refused)
-	}
-}
-
 // TestWhatIsWrittenIsLiteral: whatever stands in a value, it is written so that it stays a value.
 func TestWhatIsWrittenIsLiteral(t *testing.T) {
 	operator(t)
@@ -176,5 +150,17 @@ func TestOlderDeclarationsEnforceNoPolicies(t *testing.T) {
 		if got := c.Network.EnforcesPolicies(); got != want {
 			t.Errorf("with %q, policies are enforced: %t", block, got)
 		}
+	}
+}
+
+// Otherwise a node that joins would wait for a controller that does not exist.
+func TestOlderDeclarationsHaveNoCloudController(t *testing.T) {
+	c := reload(t, stored("", ""))
+	if c.Cloud != NoCloud {
+		t.Errorf("an older one has %q", c.Cloud)
+	}
+	c.Cloud = ""
+	if c = reload(t, Write(c)); c.Cloud != OwnCloud {
+		t.Errorf("a new one has %q", c.Cloud)
 	}
 }

@@ -1,6 +1,7 @@
 package spec
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"slices"
@@ -37,6 +38,7 @@ func Write(c *Cluster) []byte {
 	w.upgrade(c.Upgrade)
 	w.kubelet(c.Kubelet)
 	w.volumes(c.Volumes)
+	w.block("cloud").text("provider", string(cmp.Or(c.Cloud, OwnCloud)))
 	for _, p := range c.AddressPools {
 		w.addressPool(p)
 	}

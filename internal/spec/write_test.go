@@ -18,7 +18,7 @@ func same() cmp.Options {
 	return cmp.Options{
 		cmpopts.IgnoreUnexported(Cluster{}),
 		cmpopts.IgnoreFields(Cluster{}, "File", "Places", "StateDir", "Bundle", "SSH", "Manifests"),
-		cmpopts.IgnoreFields(Node{}, "Range", "SSH"),
+		cmpopts.IgnoreFields(Node{}, "Range", "SSH", "BMC"),
 		cmpopts.IgnoreFields(S3{}, "Credentials", "CA"),
 		cmpopts.IgnoreFields(Registry{}, "PasswordFile"),
 		cmpopts.IgnoreFields(Peer{}, "PasswordFile"),
@@ -103,6 +103,9 @@ network {
   dns        = "example.org"
   node_ports = "31000-32000"
   policies   = false
+}
+cloud {
+  provider = "external"
 }
 dns {
   forward "corp.example.com" {

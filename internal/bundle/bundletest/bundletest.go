@@ -44,7 +44,7 @@ func Write(t testing.TB, path, kubernetes string, contents ...string) {
 // WriteProgram is Write with another name for the program.
 func WriteProgram(t testing.TB, path, kubernetes, program string, contents ...string) {
 	t.Helper()
-	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64", Versions: map[string]string{program: "1.0", bundle.PolicyPlugin: "1.0.0"}}
+	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64", Versions: map[string]string{program: "1.0", bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0"}}
 	for _, c := range contents {
 		m.Binaries = append(m.Binaries, bundle.Binary{
 			Name: program, Roles: []string{"control-plane", "worker", "load-balancer"}, Size: int64(len(c)),

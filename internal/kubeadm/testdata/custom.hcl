@@ -31,6 +31,10 @@ kubelet {
   max_pods = 200
 }
 
+cloud {
+  provider = "slipway"
+}
+
 node "cp-1" {
   role    = "control-plane"
   address = "10.0.0.11"

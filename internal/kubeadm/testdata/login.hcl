@@ -42,6 +42,10 @@ oidc "oidc" {
   }
 }
 
+cloud {
+  provider = "slipway"
+}
+
 node "cp-1" {
   role    = "control-plane"
   address = "10.0.0.11"

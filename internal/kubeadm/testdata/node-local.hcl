@@ -22,6 +22,10 @@ pki {
   extra_sans = ["kube.example.com"]
 }
 
+cloud {
+  provider = "slipway"
+}
+
 node "cp-1" {
   role    = "control-plane"
   address = "10.0.0.11"

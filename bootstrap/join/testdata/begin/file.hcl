@@ -34,6 +34,10 @@ volumes {
   directory = "/var/lib/volumes"
 }
 
+cloud {
+  provider = "slipway"
+}
+
 node "a" {
   role    = "control-plane"
   address = "10.0.0.1"

@@ -38,6 +38,10 @@ volumes {
   directory = "/var/lib/volumes"
 }
 
+cloud {
+  provider = "slipway"
+}
+
 node "cp-1" {
   role    = "control-plane"
   address = "10.0.0.11"

@@ -10,8 +10,9 @@ func TestOtherCNIDirectory(t *testing.T) {
 		"bin_dirs = [\n'/opt/cni/bin',\n'/srv/cni',\n]": "/srv/cni",
 		`conf_dir = "/etc/cni/multus"`:                  "/etc/cni/multus",
 	} {
-		if got := otherCNIDirectory(config); got != want {
-			t.Errorf("%s: %q, want %q", config, got, want)
+		c, err := readContainerd([]byte("[plugins.'io.containerd.cri.v1.runtime'.cni]\n" + config))
+		if got := c.otherCNIDirectory(); got != want || err != nil {
+			t.Errorf("%s: %q, %v, want %q", config, got, err, want)
 		}
 	}
 }

@@ -1,0 +1,40 @@
+package fleet
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// BMCOf is the way to the BMC of n, which must have one. Password and authority come from the operator's files.
+func BMCOf(n spec.Node) (b bmc.BMC, err error) {
+	b = bmc.BMC{Address: n.BMC.Address, User: n.BMC.User, Fingerprint: n.BMC.Fingerprint, System: n.BMC.System, Fence: n.BMC.Fence}
+	if b.Password, err = spec.ReadPassword(n.BMC.PasswordFile); err != nil {
+		return b, fmt.Errorf("password of the BMC of %s: %s: %w", n.Name, n.BMC.PasswordFile, err)
+	}
+	if n.BMC.CA == "" {
+		return b, nil
+	}
+	ca, err := os.ReadFile(n.BMC.CA)
+	if err != nil {
+		return b, fmt.Errorf("authority of the BMC of %s: %w", n.Name, err)
+	}
+	b.CA = string(ca)
+	return b, nil
+}
+
+// bmcs are those that the cloud controller needs, by node name. On a machine of the cluster there are none: the operator's files are not there.
+func bmcs(f *Fleet) (all map[string]bmc.BMC, err error) {
+	all = map[string]bmc.BMC{}
+	for _, n := range f.Cluster.Nodes {
+		if n.BMC == nil || n.Role == spec.LoadBalancer || f.Here != "" {
+			continue
+		}
+		if all[n.Name], err = BMCOf(n); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,124 @@
+// Package power reads and switches the power of machines, and moves the pods of a machine that the operator knows to be off.
+package power
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// State is the power of one machine.
+type State struct {
+	Node  string    `json:"node"`
+	BMC   string    `json:"bmc"`
+	Power bmc.Power `json:"power"` // "Unknown" if the BMC does not say
+}
+
+// Nodes finds the named nodes, each of which must have a BMC. Without names, it finds all that have one.
+func Nodes(c *spec.Cluster, names ...string) ([]spec.Node, error) {
+	all := slices.DeleteFunc(slices.Clone(c.Nodes), func(n spec.Node) bool { return n.BMC == nil })
+	if len(all) == 0 {
+		return nil, fmt.Errorf("%s declares no BMC: add a bmc block with address, user and password_file to a node", c.File)
+	}
+	for _, name := range names {
+		if !slices.ContainsFunc(all, func(n spec.Node) bool { return n.Name == name }) {
+			return nil, fmt.Errorf("%s declares no BMC for a node %q. These have one: %s", c.File, name, fleet.NodeNames(all))
+		}
+	}
+	return slices.DeleteFunc(all, func(n spec.Node) bool { return len(names) > 0 && !slices.Contains(names, n.Name) }), nil
+}
+
+// Status asks the BMCs of nodes, straight from this machine. There is a State for each node, also beside an error.
+func Status(ctx context.Context, nodes ...spec.Node) ([]State, error) {
+	states, failures := make([]State, len(nodes)), make([]error, len(nodes))
+	var all errgroup.Group
+	all.SetLimit(64)
+	for i, n := range nodes {
+		all.Go(func() error {
+			states[i], failures[i] = read(ctx, n)
+			return nil
+		})
+	}
+	return states, errors.Join(all.Wait(), errors.Join(failures...))
+}
+
+func read(ctx context.Context, n spec.Node) (State, error) {
+	s := State{Node: n.Name, BMC: n.BMC.Address, Power: "Unknown"}
+	b, err := fleet.BMCOf(n)
+	if err != nil {
+		return s, err
+	}
+	m, err := b.Read(ctx)
+	if err == nil {
+		s.Power = m.Power
+	}
+	return s, unfit(n, err)
+}
+
+func unfit(n spec.Node, err error) error {
+	if e, ok := errors.AsType[*bmc.Error](err); ok {
+		return fleet.Unfit(n.Name, e.What, e.Remedy())
+	}
+	return err
+}
+
+// Switch switches n's machine on, or cuts its power, and waits until its BMC reports that. Idempotent.
+func Switch(ctx context.Context, f *fleet.Fleet, n spec.Node, to bmc.Power, sink event.Sink) error {
+	b, err := fleet.BMCOf(n)
+	if err != nil {
+		return err
+	}
+	if err := b.Switch(ctx, to); err != nil {
+		return unfit(n, err)
+	}
+	ctx, cancel := f.Within(ctx)
+	defer cancel()
+	return check.Wait(ctx, sink, check.Condition{Name: "the BMC reports " + string(to), Node: n.Name, Test: func(ctx context.Context) error {
+		m, err := b.Read(ctx)
+		if err == nil && m.Power != to {
+			err = fmt.Errorf("it reports %s", m.Power)
+		}
+		return err
+	}})
+}
+
+// Cycle switches n's machine off and on again.
+func Cycle(ctx context.Context, f *fleet.Fleet, n spec.Node, sink event.Sink) error {
+	if err := Switch(ctx, f, n, bmc.Off, sink); err != nil {
+		return err
+	}
+	if n.BMC.Fence { // a machine that starts is on and silent: it would be fenced, unless its pods have moved already
+		if err := awaitLost(ctx, f, n.Name, sink); err != nil {
+			sink.Emit(event.Event{Kind: event.Warning, Node: n.Name, Message: "the cluster has not seen that the machine is off, and may fence it while it starts: " + err.Error()})
+		}
+	}
+	return Switch(context.WithoutCancel(ctx), f, n, bmc.On, sink) // also after Ctrl-C
+}
+
+func awaitLost(ctx context.Context, f *fleet.Fleet, name string, sink event.Sink) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	client, err := fleet.ReachAPI(ctx, f)
+	if err != nil {
+		return err
+	}
+	return check.Wait(ctx, sink, check.Condition{Name: "the node is out of service", Node: name, Test: func(ctx context.Context) error {
+		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+		if err == nil && !lost.Is(n) {
+			err = errors.New("the cloud controller has not tainted it yet")
+		}
+		return err
+	}})
+}

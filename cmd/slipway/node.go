@@ -1,0 +1,70 @@
+package main
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/power"
+	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/ui/look"
+)
+
+func newNode() *cobra.Command {
+	cmd := &cobra.Command{Use: "node", Short: "Tell the cluster that a node's machine is dead"}
+	cmd.AddCommand(newNodeLost())
+	for _, verb := range agentVerbs() {
+		verb.Hidden = true
+		cmd.AddCommand(verb)
+	}
+	return cmd
+}
+
+func newNodeLost() *cobra.Command {
+	var flags clusterFlags
+	var yes bool
+	cmd := &cobra.Command{
+		Use:   "lost NAME",
+		Short: "Move the pods of a machine that is off",
+		Long: `Kubernetes cannot know whether the pods of a silent node still run, so those of StatefulSets wait.
+Lost tells it that the machine is off. The node is taken out of service, and its pods are deleted
+without grace. When the machine has started again, the node comes back by itself.
+
+Make sure that the machine is off. If it only lost its network, its pods run twice and may damage
+their data. With a bmc block, the cluster finds this out by itself.`,
+		Example: "  slipway node lost w-1 -f cluster.hcl",
+		Args:    asUsed, ValidArgsFunction: declaredNames(&flags),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			name := args[0]
+			return onCluster(cmd, &flags, func(f *fleet.Fleet) error {
+				loss, err := power.Lost(cmd.Context(), f, name, func() error {
+					if yes {
+						return nil
+					}
+					return agreed(cmd, name, "Is the machine of %s off? If it still runs, its pods will run twice and may damage their data. Type %s if it is off: ", name, name)
+				})
+				if err != nil {
+					return err
+				}
+				if f.Cluster.Cloud != spec.OwnCloud {
+					o.Note("When the machine has started again: kubectl taint node %s %s- %s-", name, corev1.TaintNodeOutOfService, lost.Taint)
+				}
+				return o.Value(loss, func(w io.Writer) error {
+					_, err := fmt.Fprintf(w, "%s is out of service. Deleted %s. slipway status names those that cannot move.\n", name, look.Plural(len(loss.Deleted), "pod"))
+					return err
+				})
+			})
+		},
+	}
+	flags.add(cmd)
+	yesFlag(cmd, &yes)
+	return cmd
+}
