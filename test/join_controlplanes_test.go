@@ -57,6 +57,7 @@ func (b *byHand) controlPlanesJoin() {
 		b.t.Errorf("%d times one waited for the other, want once:\n%v", waited, said)
 	}
 	b.asAdmin("cp-2", "wait", "--for=condition=Ready", "node", "--all", "--timeout=60s")
+	b.asAdmin("cp-3", "-n", "kube-system", "wait", "--for=jsonpath={.status.numberReady}=3", "daemonset/slipway-cloud-controller", "--timeout=120s")
 	b.asAdmin("cp-3", "-n", "kube-system", "wait", "--for=condition=Ready", "pod", "--all", "--timeout=120s")
 	if out := b.kubectl("get", "nodes", "--no-headers"); strings.Count(out, "control-plane") != 3 || strings.Count(out, "\n") != 5 {
 		b.t.Errorf("nodes:\n%s", out)

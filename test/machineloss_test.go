@@ -82,10 +82,10 @@ func TestMachineLoss(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(c.labDir(), "wrong"), []byte("wrong"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		slips := map[string][2]string{"w-1": {"bmc-password", "wrong"}, "w-2": {":8623", ":8624"}, "w-3": {"ca =", "# ca ="}, "w-4": {`"w-4"`, `"cp-1"`}}
+		slips := map[string][2]string{"w-1": {"bmc-password", "wrong"}, "w-2": {":8623", ":8624"}, "w-3": {"ca =", "# ca ="}, "w-4": {`"w-4"`, `"w-9"`}}
 		declare("", func(w string) string { return strings.Replace(c.bmcBlock(w), slips[w][0], slips[w][1], 1) })
 		c.must("apply", "-f", file)
-		c.statusSays(file, "refuses the user or the password", "BMC cannot be reached", "is not trusted")
+		c.statusSays(file, "refuses the user or the password", "BMC cannot be reached", "is not trusted", "has no system")
 		c.says(c.run("node", "lost", dead[0], "-f", file, "--yes"), 4, "has sent a heartbeat")
 		c.lab("kill", dead...)
 		c.statusSays(file, "slipway node lost "+dead[0], "pod default/archive-0 cannot move", "claim data-archive-0")
@@ -121,19 +121,6 @@ func (c *cluster) nodeBecomes(name, want string) {
 	eventually(c.t, 2*time.Minute, name+" as "+want, func() error {
 		if got := c.kubectl("get", "node", name, "-o", `jsonpath={.spec.providerID} {.metadata.labels.topology\.kubernetes\.io/zone}{.spec.taints}`); got != want {
 			return fmt.Errorf("it is %s", got)
-		}
-		return nil
-	})
-}
-
-func (c *cluster) statusSays(file string, parts ...string) {
-	c.t.Helper()
-	eventually(c.t, 3*time.Minute, "the status", func() error {
-		out := c.run("status", "-f", file).stdout
-		for _, part := range parts {
-			if !strings.Contains(strings.Join(strings.Fields(out), " "), part) {
-				return fmt.Errorf("it does not say %q:\n%s", part, out)
-			}
 		}
 		return nil
 	})

@@ -18,7 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/status"
 )
 
-// Status looks at the cluster and changes nothing. A machine that cannot be reached, or a part that does not
+// Status looks at the cluster, and writes nothing but a Lease of its own. A machine that cannot be reached, or a part that does not
 // answer, is a problem in what it returns, not an error.
 func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	s := &status.Status{
@@ -93,6 +93,9 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
 		return
 	}
+	var tests sync.WaitGroup
+	var failed []status.Problem
+	tests.Go(func() { s.Function, failed = testFunction(ctx, f, client) })
 	noNetwork := statusNoNetwork(ctx, f, s)
 	for _, n := range live {
 		i, known := declared[n.Name]
@@ -119,6 +122,8 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	}
 	statusPolicies(ctx, f, client, s)
 	statusAddresses(ctx, f, client, s)
+	tests.Wait()
+	s.Problems = append(s.Problems, failed...)
 }
 
 func fill(n *status.Node, info kube.NodeInfo) {

@@ -29,10 +29,8 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *stat
 	for i, from := range nodes {
 		s.Network.MTU = min(s.Network.MTU, from.MTU)
 		to := nodes[(i+1)%len(nodes)]
-		at := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool {
-			return m.Node.Name == from.Name && m.Agent != nil && m.Facts.Hostname != ""
-		})
-		if at < 0 || to == from {
+		m := reached(f, from.Name)
+		if m == nil || to == from {
 			continue
 		}
 		ping := node.Ping{To: to.Address, Size: min(from.MTU, to.MTU)}
@@ -40,7 +38,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *stat
 			ping.To = to.Pods.Addr() // the other end of the tunnel
 		}
 		wg.Go(func() {
-			pong, err := f.Machines[at].Agent.Ping(ctx, ping)
+			pong, err := m.Agent.Ping(ctx, ping)
 			paths[i], failures[i] = status.Path{From: from.Name, To: to.Name, Size: ping.Size, Largest: pong.Largest}, err
 		})
 	}

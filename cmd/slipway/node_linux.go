@@ -27,7 +27,7 @@ func agentVerbs() []*cobra.Command {
 	return []*cobra.Command{
 		newNodeFacts(), newNodeDiff(), newNodeObserve(), newNodeConverge(), newNodeAwait(), newNodeYield(),
 		newNodeRevert(), newNodeHalt(), newNodeEtcdOrigin(), newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeDeleteImages(), newNodeDeleteImagesInPod(),
-		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeForgetUntranslated(),
+		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeProbe(), newNodeForgetUntranslated(),
 		newNodeStore(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
 		newNodeBackup(), newNodeVerify(), newNodeArchives(),
 		newNodeKill(), newNodeSever(), newNodeDisk(), newNodeFill(), newNodeMend(),
@@ -99,6 +99,10 @@ func newNodeAwait() *cobra.Command {
 
 func newNodePing() *cobra.Command {
 	return nodeQuestion("ping", "Print how large a packet reaches an address", "a ping", network.Ping)
+}
+
+func newNodeProbe() *cobra.Command {
+	return nodeQuestion("probe", "Print whether a pod reaches Services, DNS and other pods", "a probe", network.Probe)
 }
 
 func newNodeForgetUntranslated() *cobra.Command {

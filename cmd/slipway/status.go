@@ -14,8 +14,9 @@ func newStatus() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show nodes, components, etcd, certificates and problems",
-		Long: `Status checks every machine and the cluster's API, and shows each problem with a remedy. It changes
-nothing.
+		Long: `Status checks every machine and the cluster's API, and shows each problem with a remedy. It also
+tests that the API accepts writes, names resolve, Services answer, and pods reach other nodes' pods.
+It changes nothing but one Lease of its own.
 
 Exit code 0 if healthy, 1 if degraded or if there is no cluster, 5 if etcd has lost its quorum or no
 API server answers.

@@ -30,6 +30,12 @@ func (a *Agent) Ping(ctx context.Context, ping node.Ping) (node.Pong, error) {
 	return pong, err
 }
 
+// Probe asks the machine to try what its pods need of the network.
+func (a *Agent) Probe(ctx context.Context, probe node.Probe) (found node.Probed, err error) {
+	err = a.ask(ctx, probe, &found, "probe")
+	return found, err
+}
+
 // ForgetUntranslated lets connections to Services go on that began while the machine had no rules for them. It returns how many there were.
 func (a *Agent) ForgetUntranslated(ctx context.Context, services netip.Prefix) (n uint, err error) {
 	err = a.ask(ctx, services, &n, "forget-untranslated")

@@ -15,10 +15,16 @@ type Status struct {
 	ControlPlane []ControlPlane `json:"controlPlane"` // one per control-plane or load-balancer node
 	Etcd         []Member       `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`
-	Network      *Network       `json:"network,omitempty"`   // nil where no node has announced an MTU
-	Backups      *Backups       `json:"backups,omitempty"`   // nil where the file has no backup block
-	Operation    string         `json:"operation,omitempty"` // who has the cluster for himself right now, to change it
-	Problems     []Problem      `json:"problems,omitempty"`
+	Tests
+	Backups   *Backups  `json:"backups,omitempty"`   // nil where the file has no backup block
+	Operation string    `json:"operation,omitempty"` // who has the cluster for himself right now, to change it
+	Problems  []Problem `json:"problems,omitempty"`
+}
+
+// Tests are what was found out by trying.
+type Tests struct {
+	Network  *Network  `json:"network,omitempty"`  // nil where no node has announced an MTU
+	Function *Function `json:"function,omitempty"` // nil where no API server answers
 }
 
 // Health is the cluster in one word.

@@ -36,6 +36,9 @@ func (s statusText) dashboard(st *status.Status) string {
 	if len(st.Etcd) > 0 {
 		parts = append(parts, s.etcdTable(st.Etcd))
 	}
+	if st.Function != nil {
+		parts = append(parts, s.function(st.Function))
+	}
 	if st.Network != nil {
 		parts = append(parts, s.network(st.Network))
 	}

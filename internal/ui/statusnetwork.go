@@ -26,3 +26,24 @@ func (s statusText) network(n *status.Network) string {
 	}
 	return text + "\n"
 }
+
+// function is what was tried of the cluster, in one line.
+func (s statusText) function(f *status.Function) string {
+	mark := func(passed bool) string {
+		if passed {
+			return "  " + s.Good.Render(s.OK)
+		}
+		return "  " + s.Bad.Render(s.Fail)
+	}
+	count := func(name string, c status.Score) string {
+		if c.Tried == 0 {
+			return ""
+		}
+		return fmt.Sprintf("%s %s %d/%d", mark(c.Passed == c.Tried), name, c.Passed, c.Tried)
+	}
+	text := s.Bold.Render("Tested") + mark(f.Writes) + " API writes" + count("DNS", f.Names) + count("Services", f.Services) + count("pod paths", f.Paths)
+	if f.Services.Tried < f.Ready {
+		text += s.Dim.Render(fmt.Sprintf("  from %d of %d nodes", f.Services.Tried, f.Ready))
+	}
+	return text + "\n"
+}

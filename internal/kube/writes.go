@@ -1,0 +1,44 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coordination "k8s.io/client-go/applyconfigurations/coordination/v1"
+)
+
+const statusName = "slipway-status"
+
+// AcceptsWrites renews the Lease kube-system/slipway-status, which nothing reads. A dry run would not reach etcd.
+func (c *Client) AcceptsWrites(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	lease := coordination.Lease(statusName, metav1.NamespaceSystem).WithSpec(coordination.LeaseSpec().WithRenewTime(metav1.NowMicro()))
+	_, err := c.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Apply(ctx, lease, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
+	return err
+}
+
+// WebhooksAnswer creates a pod in the namespace default, as a dry run. It fails only if admission is broken: a policy that refuses the pod works.
+func (c *Client) WebhooksAnswer(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a webhook has 10 s by default
+	defer cancel()
+	_, err := c.Typed.CoreV1().Pods(metav1.NamespaceDefault).Create(ctx, &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: statusName},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "none", Image: "none:1", SecurityContext: &corev1.SecurityContext{
+			// Pod Security comes before validating webhooks, and must let it pass.
+			RunAsNonRoot: new(true), AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+		}}}},
+	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("no answer within 15 s: %w", err)
+	}
+	if strings.Contains(fmt.Sprint(err), "failed calling webhook") {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+//go:build torture
+
+package test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+const deadWebhook = `apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingWebhookConfiguration
+metadata: {name: dead}
+webhooks:
+- {name: dead.example.com, sideEffects: None, admissionReviewVersions: [v1], clientConfig: {service: {namespace: default, name: gone}},
+   rules: [{operations: [CREATE], apiGroups: [""], apiVersions: [v1], resources: [pods]}]}
+`
+
+const closedDNS = `apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: closed, namespace: kube-system}
+spec: {podSelector: {matchLabels: {k8s-app: kube-dns}}, policyTypes: [Ingress]}
+`
+
+// TestStatusSeesFaults breaks a cluster in ways that leave every node Ready.
+func TestStatusSeesFaults(t *testing.T) {
+	c := newCluster(t, "status", "10.71.0", "cp-1=11", "w-1=21", "w-2=22")
+	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + nodeBlock("w-2", "worker", "22"))
+	c.must("apply", "-f", file)
+	c.must("status", "-f", file) // no false alarm right after an apply
+	pause := strings.Fields(c.exec("w-1", "sh", "-c", "ctr -n k8s.io images ls -q | grep /pause:"))[0]
+	for _, w := range []string{"w-1", "w-2"} {
+		c.kubectl("run", w, "--image", pause, "--overrides", `{"spec": {"nodeName": "`+w+`"}}`)
+	}
+	c.kubectl("wait", "--for=condition=Ready", "pods", "--all", "--timeout=2m")
+	c.putFile("cp-1", "webhook.yaml", deadWebhook)
+	c.putFile("cp-1", "closed.yaml", closedDNS)
+	const nft, kubectl = "crictl exec $(crictl ps -q --name kube-proxy) nft ", "kubectl --kubeconfig /etc/kubernetes/admin.conf -n kube-system "
+	const open, cutOff = nft + "delete table inet other", "w-1: pods do not reach other nodes' pods"
+	drop := func(hook, match string) string {
+		return nft + "'table inet other { chain c { type filter hook " + hook + " priority -300; " + match + " drop; }; }'"
+	}
+	for _, fault := range []struct{ name, on, do, undo, want string }{
+		{"a firewall drops VXLAN", "w-1", drop("input", "udp dport 8472"), open, cutOff},
+		{"a firewall forwards nothing", "w-1", drop("forward", ""), open, cutOff},
+		{"forwarding is off", "w-1", "sysctl -w net.ipv4.ip_forward=0", "sysctl -w net.ipv4.ip_forward=1", cutOff},
+		{"a firewall drops DNS", "w-2", drop("prerouting", "ip daddr 10.96.0.10"), open, "names do not resolve on w-2:"},
+		{"the rules of Services are gone", "w-2", nft + "delete table ip kube-proxy", "crictl stop $(crictl ps -q --name kube-proxy)", "Services do not answer on w-2:"},
+		{"DNS selects no pod", "cp-1", kubectl + "set selector svc/kube-dns k8s-app=x", kubectl + "set selector svc/kube-dns k8s-app=kube-dns", "names do not resolve on cp-1, w-1"},
+		{"a policy closes DNS", "cp-1", kubectl + "create -f /opt/closed.yaml", kubectl + "delete -f /opt/closed.yaml", "names do not resolve"},
+		{"a webhook is dead", "cp-1", kubectl + "create -f /opt/webhook.yaml", kubectl + "delete -f /opt/webhook.yaml", `failed calling webhook "dead.example.com"`},
+	} {
+		c.step(fault.name, func(*testing.T) {
+			c.exec(fault.on, "sh", "-c", fault.do)
+			c.statusSays(file, "degraded", fault.want)
+			c.exec(fault.on, "sh", "-c", fault.undo)
+			c.becomesHealthy(file)
+		})
+	}
+	c.kubectl("delete", "-n", "kube-system", "daemonset/kube-proxy")
+	c.statusSays(file, "new Services may not answer")
+}
+
+// statusSays waits until the status says all of parts.
+func (c *cluster) statusSays(file string, parts ...string) {
+	c.t.Helper()
+	eventually(c.t, 3*time.Minute, "the status", func() error {
+		out := c.run("status", "-f", file).stdout
+		for _, part := range parts {
+			if !strings.Contains(strings.Join(strings.Fields(out), " "), part) {
+				return fmt.Errorf("it does not say %q:\n%s", part, out)
+			}
+		}
+		return nil
+	})
+}
