@@ -2,7 +2,6 @@ package components
 
 import (
 	"encoding/json"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -25,13 +24,13 @@ const (
 // approver decides about the certificates of machines that join by themselves. It runs on every control plane, which have its image. It
 // needs neither the pod network nor kube-proxy: workers can join before there is either.
 func (in *Input) approver() []runtime.Object {
-	host, port := in.sharedEndpoint()
+	host, port := in.endpointEnv()
 	pod := corev1.PodSpec{
 		ServiceAccountName: approverName,
 		Containers: []corev1.Container{{
 			Name: approverName, Image: in.ref("kube"), ImagePullPolicy: corev1.PullNever,
 			Command:   []string{"/usr/local/bin/kube", approverName},
-			Env:       []corev1.EnvVar{{Name: "KUBERNETES_SERVICE_HOST", Value: host}, {Name: "KUBERNETES_SERVICE_PORT", Value: fmt.Sprint(port)}},
+			Env:       []corev1.EnvVar{host, port},
 			Resources: requests("10m", "40Mi"),
 			SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: ptr.To(false), ReadOnlyRootFilesystem: ptr.To(true),

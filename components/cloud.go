@@ -96,7 +96,7 @@ func inventory(c *spec.Cluster) ([]byte, error) {
 
 // cloudController runs on every control plane, and one leads. It needs neither the pod network nor kube-proxy.
 func (in *Input) cloudController() runtime.Object {
-	host, port := in.sharedEndpoint()
+	host, port := in.endpointEnv()
 	daemon := daemonSet(CloudController, map[string]string{"k8s-app": CloudController}, corev1.PodSpec{
 		ServiceAccountName: CloudController,
 		Containers: []corev1.Container{{
@@ -114,7 +114,7 @@ func (in *Input) cloudController() runtime.Object {
 				"--leader-elect-renew-deadline=22s",
 				"--leader-elect-retry-period=5s",
 			},
-			Env:          []corev1.EnvVar{{Name: "KUBERNETES_SERVICE_HOST", Value: host}, {Name: "KUBERNETES_SERVICE_PORT", Value: fmt.Sprint(port)}},
+			Env:          []corev1.EnvVar{host, port},
 			Resources:    requests("25m", "40Mi"),
 			VolumeMounts: []corev1.VolumeMount{{Name: "bmcs", MountPath: layout.Cloud, ReadOnly: true}},
 			SecurityContext: &corev1.SecurityContext{ // root, who alone may read the file

@@ -100,7 +100,7 @@ func (in *Input) metallbController() *appsv1.Deployment {
 
 // metallbSpeaker answers for addresses. The speakers of all nodes agree which of them answers for which one.
 func (in *Input) metallbSpeaker(settings map[string]string) *appsv1.DaemonSet {
-	host, port := in.sharedEndpoint() // as for the pod network
+	host, port := in.endpointEnv() // as for the pod network
 	pod := corev1.PodSpec{
 		ServiceAccountName: speaker, TerminationGracePeriodSeconds: ptr.To(int64(2)),
 		Containers: []corev1.Container{{
@@ -110,7 +110,7 @@ func (in *Input) metallbSpeaker(settings map[string]string) *appsv1.DaemonSet {
 			Env: []corev1.EnvVar{
 				fieldEnv("METALLB_NAMESPACE", "metadata.namespace"), fieldEnv("METALLB_POD_NAME", "metadata.name"),
 				fieldEnv("METALLB_NODE_NAME", "spec.nodeName"), fieldEnv("METALLB_ML_BIND_ADDR", "status.hostIP"),
-				{Name: "KUBERNETES_SERVICE_HOST", Value: host}, {Name: "KUBERNETES_SERVICE_PORT", Value: fmt.Sprint(port)},
+				host, port,
 			},
 			LivenessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", metallbHealth, "/healthz"), 10, 6),
 			ReadinessProbe: probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", metallbHealth, "/readyz"), 1, 3),

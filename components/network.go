@@ -29,7 +29,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 	data := map[string]string{"net-conf.json": string(conf)}
 	// Straight to the shared endpoint: waiting for kube-proxy and its Service address would make
 	// every new node slower.
-	host, port := in.sharedEndpoint()
+	host, port := in.endpointEnv()
 	pod := corev1.PodSpec{
 		ServiceAccountName: "flannel",
 		Containers: []corev1.Container{{
@@ -38,7 +38,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 				fmt.Sprintf("--healthz=127.0.0.1:%d", flannelHealthPort)},
 			Env: []corev1.EnvVar{
 				fieldEnv("NODE_NAME", "spec.nodeName"), fieldEnv("NODE_IP", "status.hostIP"),
-				{Name: "KUBERNETES_SERVICE_HOST", Value: host}, {Name: "KUBERNETES_SERVICE_PORT", Value: fmt.Sprint(port)},
+				host, port,
 			},
 			// Ready once pods of the node can start, so that a rolling update waits for one node before it takes the next.
 			LivenessProbe:   probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", flannelHealthPort, "/healthz"), 10, 6),

@@ -125,6 +125,12 @@ func configVolume(name, configMap string) corev1.Volume {
 	}}}
 }
 
+// endpointEnv leads a pod straight to the shared endpoint, so that it does not need kube-proxy.
+func (in *Input) endpointEnv() (host, port corev1.EnvVar) {
+	name, number := in.sharedEndpoint()
+	return corev1.EnvVar{Name: "KUBERNETES_SERVICE_HOST", Value: name}, corev1.EnvVar{Name: "KUBERNETES_SERVICE_PORT", Value: fmt.Sprint(number)}
+}
+
 func fieldEnv(name, path string) corev1.EnvVar {
 	return corev1.EnvVar{Name: name, ValueFrom: &corev1.EnvVarSource{FieldRef: &corev1.ObjectFieldSelector{APIVersion: "v1", FieldPath: path}}}
 }
