@@ -70,6 +70,9 @@ func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
 	if f.KubeletAPI != nil {
 		return f.KubeletAPI, nil
 	}
+	if f.pinned != nil {
+		return f.pinned()
+	}
 	var reasons []error
 	for _, m := range f.ControlPlanes() {
 		if m.Host == nil {

@@ -56,8 +56,9 @@ type Work struct {
 type connections struct {
 	KubeletAPI *kube.Client // a worker's only way to the cluster, with the rights of its own kubelet
 
-	made []*Machine     // every machine that was ever spoken of
-	open []func() error // what else has to be closed
+	pinned func() (*kube.Client, error) // what AnyAPI answers; nil if it searches
+	made   []*Machine                   // every machine that was ever spoken of
+	open   []func() error               // what else has to be closed
 }
 
 // OnClose lets Close end something, too.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -48,10 +49,15 @@ func (m *Machine) compareWith(ctx context.Context, in *components.Input) (err er
 	return err
 }
 
-// Look asks one machine for its facts and compares its clock, less half the time that the answer took.
-func (m *Machine) Look(ctx context.Context) (err error) {
+// Look asks one machine for the facts that an apply needs.
+func (m *Machine) Look(ctx context.Context) error {
+	return m.Ask(ctx, preflight.Asks(m.fleet.Cluster, m.Node))
+}
+
+// Ask gets the machine's facts and compares its clock.
+func (m *Machine) Ask(ctx context.Context, ask node.Ask) (err error) {
 	asked := time.Now()
-	if m.Facts, err = m.Agent.Facts(ctx, preflight.Asks(m.fleet.Cluster, m.Node)); err != nil {
+	if m.Facts, err = m.Agent.Facts(ctx, ask); err != nil {
 		return err
 	}
 	// The machine reads its clock somewhere between question and answer.

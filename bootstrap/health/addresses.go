@@ -21,7 +21,8 @@ func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s
 	for _, o := range components.AddressWorkloads() {
 		if err := client.Available(ctx, o); err != nil {
 			s.Problems = append(s.Problems, status.Problem{
-				What: "addresses of Services: " + kube.ID(o) + ": " + err.Error(), Remedy: "kubectl -n " + components.AddressesNamespace + " describe pod",
+				About: status.AboutPods,
+				What:  "addresses of Services: " + kube.ID(o) + ": " + err.Error(), Remedy: "kubectl -n " + components.AddressesNamespace + " describe pod",
 			})
 		}
 	}

@@ -31,16 +31,17 @@ func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*st
 	function, problems := testNetwork(ctx, f, client)
 	if f.Cluster.Network.HasProxy() { // its rules outlive it, so the old Services still answer
 		if _, err := client.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "kube-proxy", metav1.GetOptions{}); err != nil {
-			problems = append(problems, status.Problem{What: "new Services may not answer: " + err.Error(), Remedy: byApply(f, "installs kube-proxy")})
+			problems = append(problems, status.Problem{About: status.AboutServices, What: "new Services may not answer: " + err.Error(), Remedy: byApply(f, "installs kube-proxy")})
 		}
 	}
 	api.Wait()
 	function.Writes = writes == nil && webhooks == nil
 	if writes != nil {
-		problems = append(problems, status.Problem{What: "the API accepts no writes: " + quote.Line(writes.Error()), Remedy: "slipway etcd status shows whether etcd is full"})
+		problems = append(problems, status.Problem{About: status.AboutWrites, What: "the API accepts no writes: " + quote.Line(writes.Error()), Remedy: "slipway etcd status shows whether etcd is full"})
 	}
 	if webhooks != nil {
 		problems = append(problems, status.Problem{
+			About:  status.AboutAdmission,
 			What:   "a new pod is not admitted: " + quote.Line(webhooks.Error()),
 			Remedy: "start the webhook's pods, or delete it: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
 		})

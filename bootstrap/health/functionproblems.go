@@ -30,7 +30,7 @@ func judgeProbes(probes []*probe) (function *status.Function, problems []status.
 	var broken [][2]string
 	for _, p := range probes {
 		if p.err != nil {
-			problems = append(problems, status.Problem{Node: p.node, What: "its network could not be tested: " + p.err.Error()})
+			problems = append(problems, status.Problem{About: status.AboutNode, Node: p.node, What: "its network could not be tested: " + p.err.Error()})
 			continue
 		}
 		services.note(&function.Services, p.node, p.found.Service)
@@ -52,6 +52,7 @@ func judgeProbes(probes []*probe) (function *status.Function, problems []status.
 	}
 	if len(services.nodes) > 0 {
 		problems = append(problems, status.Problem{
+			About: status.AboutServices, Nodes: services.nodes,
 			What:   "Services do not answer on " + fleet.List(services.nodes) + ": " + services.why,
 			Remedy: "look at the firewall there (nft list ruleset), and at kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix",
 		})
@@ -61,7 +62,7 @@ func judgeProbes(probes []*probe) (function *status.Function, problems []status.
 		if len(broken)+len(services.nodes) > 0 {
 			remedy = "repair the network first: DNS needs it"
 		}
-		problems = append(problems, status.Problem{What: "names do not resolve on " + fleet.List(names.nodes) + ": " + names.why, Remedy: remedy})
+		problems = append(problems, status.Problem{About: status.AboutNames, Nodes: names.nodes, What: "names do not resolve on " + fleet.List(names.nodes) + ": " + names.why, Remedy: remedy})
 	}
 	return function, problems
 }
@@ -84,9 +85,11 @@ func brokenPaths(paths [][2]string) status.Problem {
 	if most := 4; len(shown) > most {
 		shown = append(shown[:most], fmt.Sprintf("and %d more", len(paths)-most))
 	}
-	problem := status.Problem{What: "pods do not reach other nodes' pods: " + strings.Join(shown, ", "), Remedy: remedy}
+	problem := status.Problem{About: status.AboutPaths, What: "pods do not reach other nodes' pods: " + strings.Join(shown, ", "), Remedy: remedy}
 	if len(common) == 1 {
 		problem.Node = common[0]
+	} else {
+		problem.Nodes = paths[0][:]
 	}
 	return problem
 }

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -21,38 +20,51 @@ import (
 // Status looks at the cluster, and writes nothing but a Lease of its own. A machine that cannot be reached, or a part that does not
 // answer, is a problem in what it returns, not an error.
 func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
-	s := &status.Status{
-		Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent,
-		Endpoint: f.Cluster.Endpoint.String(),
-	}
 	var err error
 	if f.Certs, err = f.StoredCerts(); errors.Is(err, statedir.ErrEmpty) {
+		s := newStatus(f)
 		s.Problems = append(s.Problems, status.Problem{What: "there is no state directory for this cluster", Remedy: "slipway apply -f " + f.Cluster.File})
 		return s, nil
 	} else if err != nil {
 		return nil, err
 	}
-	change := declaration.TryRefresh(ctx, f)
+	return Begin(ctx, f)()
+}
+
+func newStatus(f *fleet.Fleet) *status.Status {
+	return &status.Status{Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent, Endpoint: f.Cluster.Endpoint.String()}
+}
+
+// Begin is the first half of Status: it connects to the machines. finish does the rest, and needs f.Certs. It only reads f, so others may
+// use the machines at the same time.
+func Begin(ctx context.Context, f *fleet.Fleet) (finish func() (*status.Status, error)) {
+	s := newStatus(f)
+	var change *declaration.Upgrade
+	if f.Certs != nil {
+		change = declaration.TryRefresh(ctx, f)
+	}
 	reachAll(ctx, f, s)
-	statusNodes(ctx, f, s)
-	statusVolumes(f, s)
-	statusEtcd(ctx, f, s)
-	statusControlPlane(ctx, f, s)
-	statusCertificates(f, s)
-	statusBackups(ctx, f, s)
-	if err := statusRollout(f, s, change); err != nil {
-		return nil, err
+	fleet.PinAPI(ctx, f)
+	return func() (*status.Status, error) {
+		var parts, kept status.Status
+		var all sync.WaitGroup
+		all.Go(func() { statusEtcd(ctx, f, &parts); statusControlPlane(ctx, f, &parts) })
+		all.Go(func() { statusBackups(ctx, f, &kept) })
+		statusNodes(ctx, f, s)
+		statusVolumes(f, s)
+		all.Wait()
+		s.Etcd, s.ControlPlane, s.Backups, s.Problems = parts.Etcd, parts.ControlPlane, kept.Backups, slices.Concat(s.Problems, parts.Problems, kept.Problems)
+		statusCertificates(f, s)
+		if err := errors.Join(statusRollout(f, s, change), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
+			return nil, err
+		}
+		s.Health = health(s)
+		return s, nil
 	}
-	if err := errors.Join(statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
-		return nil, err
-	}
-	s.Health = health(s)
-	return s, nil
 }
 
 // reachAll connects to what answers; the rest become problems.
 func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
-	var mu sync.Mutex
 	for _, n := range f.Cluster.Nodes {
 		f.Machines = append(f.Machines, f.NewMachine(n))
 	}
@@ -60,18 +72,18 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		if m.Elsewhere() {
 			return nil
 		}
-		err := m.Reach(ctx)
-		if err == nil {
-			m.Facts, err = m.Agent.Facts(ctx, node.Ask{Programs: []string{keepalived}, Disks: []string{f.Cluster.VolumesOn(m.Node)}, Servers: bgpServers(f.Cluster)})
-		}
-		if err != nil {
-			mu.Lock()
-			defer mu.Unlock()
-			s.Problems = append(s.Problems, status.Problem{Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: err}).Error(), Remedy: "look at the machine: is it on, is sshd up?"})
+		if m.Unreached = m.Reach(ctx); m.Unreached == nil {
+			m.Unreached = m.Ask(ctx, node.Ask{Programs: []string{keepalived}, Disks: []string{f.Cluster.VolumesOn(m.Node)}, Servers: bgpServers(f.Cluster)})
 		}
 		return nil
 	})
-	slices.SortFunc(s.Problems, func(a, b status.Problem) int { return strings.Compare(a.Node, b.Node) })
+	for _, m := range f.Machines {
+		if m.Unreached != nil {
+			s.Problems = append(s.Problems, status.Problem{
+				About: status.AboutMachine, Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: m.Unreached}).Error(), Remedy: "look at the machine: is it on, is sshd up?",
+			})
+		}
+	}
 }
 
 func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
@@ -85,7 +97,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	}
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
-		s.Problems = append(s.Problems, status.Problem{What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
+		s.Problems = append(s.Problems, status.Problem{About: status.AboutAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
 		return
 	}
 	live, err := client.NodeInfo(ctx)
@@ -105,12 +117,12 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		}
 		fill(&s.Nodes[i], n)
 		if explained := noNetwork && kube.LacksNetwork(n.NotReady); n.NotReady != "" && !explained {
-			s.Problems = append(s.Problems, status.Problem{Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
+			s.Problems = append(s.Problems, status.Problem{About: status.AboutNode, Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
 		}
 	}
 	for _, n := range s.Nodes {
 		if !n.Joined && n.Role != string(spec.LoadBalancer) {
-			s.Problems = append(s.Problems, status.Problem{Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
+			s.Problems = append(s.Problems, status.Problem{About: status.AboutNode, Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
 		}
 	}
 	if err := statusMachineLoss(ctx, f, client, s); err != nil {
@@ -118,7 +130,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	}
 	statusMTU(ctx, f, client, s)
 	if err := client.SystemReady(ctx); err != nil {
-		s.Problems = append(s.Problems, status.Problem{What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
+		s.Problems = append(s.Problems, status.Problem{About: status.AboutPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
 	}
 	statusPolicies(ctx, f, client, s)
 	statusAddresses(ctx, f, client, s)

@@ -40,7 +40,7 @@ func quorumLostHere(f *fleet.Fleet, members []status.Member) []status.Problem {
 	if !own || 2*len(away) < len(members) {
 		return nil
 	}
-	return []status.Problem{{What: fmt.Sprintf("etcd has no quorum, as far as this machine sees: %s do not vote", fleet.List(away)),
+	return []status.Problem{{About: status.AboutQuorum, What: fmt.Sprintf("etcd has no quorum, as far as this machine sees: %s do not vote", fleet.List(away)),
 		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, slipway etcd recover --gone " + strings.Join(away, ",") + " makes a cluster of what this machine has"}}
 }
 

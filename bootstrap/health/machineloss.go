@@ -30,7 +30,7 @@ func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client,
 	for _, n := range nodes.Items {
 		for _, judge := range []func(*fleet.Fleet, *corev1.Node) (what, remedy string){uninitialized, uselessBMC, outOfService} {
 			if what, remedy := judge(f, &n); what != "" {
-				s.Problems = append(s.Problems, status.Problem{Node: n.Name, What: quote.Line(what), Remedy: remedy})
+				s.Problems = append(s.Problems, status.Problem{About: status.AboutNode, Node: n.Name, What: quote.Line(what), Remedy: remedy})
 			}
 		}
 		if lost.Is(&n) || lost.Ready(&n) == corev1.ConditionUnknown {
@@ -44,7 +44,8 @@ func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client,
 	for _, p := range tied {
 		if down[p.Node] {
 			s.Problems = append(s.Problems, status.Problem{
-				Node: p.Node, What: fmt.Sprintf("pod %s/%s cannot move: the volume of its claim %s is on this machine", p.Namespace, p.Name, p.Claim),
+				About: status.AboutNode,
+				Node:  p.Node, What: fmt.Sprintf("pod %s/%s cannot move: the volume of its claim %s is on this machine", p.Namespace, p.Name, p.Claim),
 				Remedy: "bring the machine back; if the data is lost for good, delete the claim and the pod",
 			})
 		}

@@ -66,6 +66,6 @@ func tooLarge(f *fleet.Fleet, p status.Path) status.Problem {
 	default:
 		remedy += fmt.Sprintf(", or write mtu = %d in the network block and apply", p.Largest)
 	}
-	return status.Problem{Node: p.From, Remedy: remedy,
+	return status.Problem{About: status.AboutMTU, Nodes: []string{p.From, p.To}, Node: p.From, Remedy: remedy,
 		What: fmt.Sprintf("large packets between its pods and those of %s are lost: the MTU is %d, but only %d bytes get through", p.To, p.Size, p.Largest)}
 }

@@ -36,13 +36,13 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			if err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				s.Problems = append(s.Problems, status.Problem{Node: m.Node.Name, What: err.Error(), Remedy: "/var/log/pods/kube-system_etcd-* on the machine shows why; " + byApply(f, "starts it again")})
+				s.Problems = append(s.Problems, status.Problem{About: status.AboutMember, Node: m.Node.Name, What: err.Error(), Remedy: "/var/log/pods/kube-system_etcd-* on the machine shows why; " + byApply(f, "starts it again")})
 			}
 		})
 	}
 	wg.Wait()
 	if lost := new(quorum.LostError); f.Here == "" && errors.As(quorum.Lost(ctx, f, quorum.Dataless), &lost) {
-		s.Problems = append(s.Problems, status.Problem{What: lost.Error(), Remedy: lost.Remedy()})
+		s.Problems = append(s.Problems, status.Problem{About: status.AboutQuorum, What: lost.Error(), Remedy: lost.Remedy()})
 	}
 	s.Problems = append(s.Problems, quorumLostHere(f, s.Etcd)...)
 	var newest uint64
@@ -131,7 +131,8 @@ func componentProblems(f *fleet.Fleet, c status.ControlPlane) []status.Problem {
 			continue
 		}
 		out = append(out, status.Problem{
-			Node: c.Node, What: part.pod + ": " + part.is.Message,
+			About: status.Topic(part.pod),
+			Node:  c.Node, What: part.pod + ": " + part.is.Message,
 			Remedy: "/var/log/pods/kube-system_" + part.pod + "-* on the machine shows why; " + byApply(f, "starts it again"),
 		})
 	}
@@ -151,6 +152,7 @@ func statusHolders(f *fleet.Fleet, s *status.Status) {
 	}
 	if len(holders) != 1 {
 		s.Problems = append(s.Problems, status.Problem{
+			About:  status.AboutEndpoint,
 			What:   strings.TrimSpace(fmt.Sprintf("%d machines hold the endpoint's address %s %s", len(holders), f.Cluster.Endpoint.Addr(), strings.Join(holders, ", "))),
 			Remedy: "logs of the keepalived pods; VRRP (IP protocol 112) must pass between the balancers",
 		})

@@ -28,6 +28,7 @@ func statusPolicies(ctx context.Context, f *fleet.Fleet, client *kube.Client, s 
 	}
 	if len(down) > 0 {
 		s.Problems = append(s.Problems, status.Problem{
+			About: status.AboutPolicies, Nodes: down,
 			What:   "the enforcer of NetworkPolicies is not ready on " + fleet.List(down) + ": the rules there do not follow changes, and new pods may wait",
 			Remedy: "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " + byApply(f, "installs it if it is missing"),
 		})

@@ -19,7 +19,7 @@ func statusOperation(ctx context.Context, f *fleet.Fleet, s *status.Status) erro
 	o, err := lock.Others(f)
 	if err == nil && o != nil {
 		half := lock.HalfWayBy(*o)
-		s.Problems = append([]status.Problem{{What: half.What, Remedy: half.Hint}}, s.Problems...)
+		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: half.What, Remedy: half.Hint}}, s.Problems...)
 	}
 	return err
 }
@@ -30,7 +30,7 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	s.Problems = append([]status.Problem{{What: j.HalfWay(), Remedy: journal.RestoreRemedy(f, &j)}}, s.Problems...)
+	s.Problems = append([]status.Problem{{About: status.AboutOperation, What: j.HalfWay(), Remedy: journal.RestoreRemedy(f, &j)}}, s.Problems...)
 	return nil
 }
 
@@ -38,7 +38,7 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 	err := journal.GuardRecovery(f)
 	if half := new(journal.RecoveryError); errors.As(err, &half) {
-		s.Problems = append([]status.Problem{{What: half.What, Remedy: half.Hint}}, s.Problems...)
+		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: half.What, Remedy: half.Hint}}, s.Problems...)
 		return nil
 	}
 	return err
@@ -47,7 +47,7 @@ func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 // statusRollout reports an unfinished change of version. If it was made by hand, the record is in the cluster.
 func statusRollout(f *fleet.Fleet, s *status.Status, byHand *declaration.Upgrade) error {
 	if byHand != nil {
-		s.Problems = append(s.Problems, status.Problem{What: byHand.String(), Remedy: "slipway upgrade plan shows what is left of it"})
+		s.Problems = append(s.Problems, status.Problem{About: status.AboutOperation, What: byHand.String(), Remedy: "slipway upgrade plan shows what is left of it"})
 	}
 	if f.Here != "" {
 		return nil
@@ -56,7 +56,7 @@ func statusRollout(f *fleet.Fleet, s *status.Status, byHand *declaration.Upgrade
 	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	p := status.Problem{What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished", j.From, j.To, j.Begun.Format(time.DateTime)),
+	p := status.Problem{About: status.AboutOperation, What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished", j.From, j.To, j.Begun.Format(time.DateTime)),
 		Remedy: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back", j.To)}
 	if j.Back {
 		p.What, p.Remedy = fmt.Sprintf("a change from Kubernetes %s to %s is being taken back, and that is unfinished", j.From, j.To), "slipway rollback finishes that"

@@ -109,7 +109,7 @@ func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
 			continue
 		}
 		wg.Go(func() {
-			if l, err := etcd.FetchLatency(ctx, "127.0.0.1:2381", e.M.Host.Dial); err == nil {
+			if l, err := etcd.FetchMetrics(ctx, "127.0.0.1:2381", e.M.Host.Dial); err == nil {
 				fsync, commit := l.Fsync.Seconds(), l.Commit.Seconds()
 				s.Members[i].Fsync, s.Members[i].Commit = &fsync, &commit
 			} else {

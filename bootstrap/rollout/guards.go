@@ -157,11 +157,11 @@ func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func
 		if err != nil {
 			return err
 		}
-		apis, err := client.RemovedAPIs(ctx, r.Change.To)
+		usage, err := client.Usage(ctx, r.Change.To)
 		if err != nil {
 			return &fleet.NodeError{Name: m.Node.Name, Err: err}
 		}
-		for _, api := range apis {
+		for _, api := range usage.Removed {
 			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more", "find the client in the audit log (k8s.io/deprecated) and update it; the count begins anew when the API server restarts")
 		}
 	}

@@ -5,9 +5,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/internal/status"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -94,15 +92,4 @@ func aloneHere(here string) opener {
 		}
 		return r, err
 	}
-}
-
-// etcdCode is the exit code that etcd's state stands for.
-func etcdCode(e *status.Etcd) error {
-	switch e.Health {
-	case status.Healthy:
-		return nil
-	case status.Down:
-		return &exitError{code: exit.Quorum}
-	}
-	return &exitError{code: exit.Failed}
 }

@@ -69,6 +69,6 @@ func etcdLook(cmd *cobra.Command, flags *clusterFlags, title string, how quorum.
 		if err := show(o, s); err != nil {
 			return err
 		}
-		return etcdCode(s)
+		return healthCode(s.Health)
 	})
 }

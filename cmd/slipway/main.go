@@ -107,6 +107,7 @@ Environment:
 	)
 	addGroup(root, "Any cluster:",
 		newStatus(),
+		newDoctor(),
 		newKubeconfig(),
 		newKubectl(),
 		group(newEtcd()),

@@ -19,13 +19,14 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/network"
 	"github.com/slipway/slipway/internal/node/pods"
+	"github.com/slipway/slipway/internal/node/vitals"
 )
 
 // agentVerbs are the machine's side of a converge: what the operator's slipway runs on each machine,
 // as root, with JSON on standard input.
 func agentVerbs() []*cobra.Command {
 	return []*cobra.Command{
-		newNodeFacts(), newNodeDiff(), newNodeObserve(), newNodeConverge(), newNodeAwait(), newNodeYield(),
+		newNodeFacts(), newNodeVitals(), newNodeDiff(), newNodeObserve(), newNodeConverge(), newNodeAwait(), newNodeYield(),
 		newNodeRevert(), newNodeHalt(), newNodeEtcdOrigin(), newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeDeleteImages(), newNodeDeleteImagesInPod(),
 		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeProbe(), newNodeForgetUntranslated(),
 		newNodeStore(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
@@ -79,6 +80,12 @@ func printJSON(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
 
 func newNodeFacts() *cobra.Command {
 	return nodeQuestion("facts", "Print what the machine is", "an ask", facts.Gather)
+}
+
+func newNodeVitals() *cobra.Command {
+	return nodeVerb("vitals", "Print how the machine is doing", "nothing", func(cmd *cobra.Command, _ struct{}) error {
+		return printJSON(cmd.OutOrStdout(), vitals.Take(cmd.Context(), machine.Machine{}))
+	})
 }
 
 func newNodeDiff() *cobra.Command {

@@ -1,22 +1,29 @@
 package main
 
 import (
+	"cmp"
+	"time"
+
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/health"
+	"github.com/slipway/slipway/internal/diagnose"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/ui"
 )
 
 func newStatus() *cobra.Command {
 	var flags clusterFlags
+	var watch bool
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show nodes, components, etcd, certificates and problems",
 		Long: `Status checks every machine and the cluster's API, and shows each problem with a remedy. It also
 tests that the API accepts writes, names resolve, Services answer, and pods reach other nodes' pods.
-It changes nothing but one Lease of its own.
+It changes nothing but one Lease of its own. To find the cause of a problem, run slipway doctor.
 
 Exit code 0 if healthy, 1 if degraded or if there is no cluster, 5 if etcd has lost its quorum or no
 API server answers.
@@ -28,6 +35,9 @@ machine, and what the others show to the network.`,
 			o, err := output(cmd)
 			if err != nil {
 				return err
+			}
+			if watch {
+				return watchStatus(cmd, &flags, o)
 			}
 			var s *status.Status
 			c, here, err := flags.which(cmd)
@@ -44,15 +54,48 @@ machine, and what the others show to the network.`,
 			if err := o.Status(s); err != nil {
 				return err
 			}
-			switch s.Health {
-			case status.Healthy:
-				return nil
-			case status.Down:
-				return &exitError{code: exit.Quorum}
-			}
-			return &exitError{code: exit.Failed}
+			return healthCode(s.Health)
 		},
 	}
 	flags.add(cmd)
+	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "keep showing the cluster, with the findings of slipway doctor, until Ctrl-C")
 	return cmd
+}
+
+// watchPause is between two examinations, which the cluster should hardly notice.
+const watchPause = 5 * time.Second
+
+// watchStatus connects anew each time, so machines may come and go. Its exit code is that of the last picture.
+func watchStatus(cmd *cobra.Command, flags *clusterFlags, o *ui.Output) error {
+	show, last := o.Watch(), status.Absent
+	for ctx := cmd.Context(); ctx.Err() == nil; {
+		err := onCluster(cmd, flags, func(r *fleet.Fleet) error {
+			x, err := doctor.Fleet(ctx, r, diagnose.Object{})
+			if err != nil {
+				return err
+			}
+			d := diagnose.Cluster(&x.Evidence)
+			last = d.Health
+			return show(cmp.Or(x.Status, &status.Status{Cluster: x.Name, Kubernetes: r.Cluster.Kubernetes, Time: x.Now}), d)
+		})
+		if err != nil && ctx.Err() == nil {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(watchPause):
+		}
+	}
+	return healthCode(last)
+}
+
+// healthCode is the exit code that a state stands for.
+func healthCode(h status.Health) error {
+	switch h {
+	case status.Healthy:
+		return nil
+	case status.Down:
+		return &exitError{code: exit.Quorum}
+	}
+	return &exitError{code: exit.Failed}
 }

@@ -23,6 +23,12 @@ func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
 	return facts, err
 }
 
+// Vitals asks the machine how it is doing.
+func (a *Agent) Vitals(ctx context.Context) (v node.Vitals, err error) {
+	err = a.ask(ctx, struct{}{}, &v, "vitals")
+	return v, err
+}
+
 // Ping asks the machine how large a packet reaches an address.
 func (a *Agent) Ping(ctx context.Context, ping node.Ping) (node.Pong, error) {
 	var pong node.Pong

@@ -15,11 +15,12 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Latency is what a member needs to bring writes to its disk: 99 of 100 took no longer, since it started.
+// Metrics are a member's size, and the times of its writes: 99 of 100 took no longer, since it started.
 // https://etcd.io/docs/v3.6/metrics/#disk
-type Latency struct {
-	Fsync  time.Duration // of the log, before a write is acknowledged
-	Commit time.Duration // of the database
+type Metrics struct {
+	Fsync       time.Duration // of the log, before a write is acknowledged
+	Commit      time.Duration // of the database
+	Size, Quota int64         // of the database, in bytes
 }
 
 const (
@@ -28,31 +29,36 @@ const (
 	mostMetrics  = 8 << 20 // bytes
 )
 
-// FetchLatency reads a member's metrics at an address that dial reaches, 127.0.0.1:2381 on its own machine.
-func FetchLatency(ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (Latency, error) {
+// FetchMetrics reads a member's metrics at an address that dial reaches, 127.0.0.1:2381 on its own machine.
+func FetchMetrics(ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (Metrics, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
-		return Latency{}, err
+		return Metrics{}, err
 	}
 	client := http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
 	answer, err := client.Do(request)
 	if err != nil {
-		return Latency{}, fmt.Errorf("etcd's metrics: %w", err)
+		return Metrics{}, fmt.Errorf("etcd's metrics: %w", err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
-		return Latency{}, fmt.Errorf("etcd's metrics: %s", answer.Status)
+		return Metrics{}, fmt.Errorf("etcd's metrics: %s", answer.Status)
 	}
-	return readLatency(io.LimitReader(answer.Body, mostMetrics))
+	return readMetrics(io.LimitReader(answer.Body, mostMetrics))
 }
 
-func readLatency(text io.Reader) (l Latency, err error) {
+func readMetrics(text io.Reader) (l Metrics, err error) {
 	parser := expfmt.NewTextParser(model.UTF8Validation)
 	families, err := parser.TextToMetricFamilies(text)
 	if err != nil {
 		return l, fmt.Errorf("etcd's metrics: %w", err)
+	}
+	for name, into := range map[string]*int64{"etcd_mvcc_db_total_size_in_bytes": &l.Size, "etcd_server_quota_backend_bytes": &l.Quota} {
+		for _, m := range families[name].GetMetric() {
+			*into = int64(m.GetGauge().GetValue())
+		}
 	}
 	var fsync, commit error
 	l.Fsync, fsync = quantile(families[fsyncMetric], 0.99)

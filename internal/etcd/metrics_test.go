@@ -23,8 +23,8 @@ etcd_disk_wal_fsync_duration_seconds_sum 0.7
 etcd_disk_wal_fsync_duration_seconds_count 1000
 `
 
-func TestReadLatency(t *testing.T) {
-	l, err := readLatency(strings.NewReader(someMetrics))
+func TestReadMetrics(t *testing.T) {
+	l, err := readMetrics(strings.NewReader(someMetrics))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,11 +33,11 @@ func TestReadLatency(t *testing.T) {
 		t.Errorf("%v", l)
 	}
 	beyond := strings.NewReplacer(`"0.004"} 1000`, `"0.004"} 985`, `"8.192"} 1000`, `"8.192"} 985`).Replace(someMetrics)
-	if l, err = readLatency(strings.NewReader(beyond)); err != nil || l.Fsync != 8192*time.Millisecond {
+	if l, err = readMetrics(strings.NewReader(beyond)); err != nil || l.Fsync != 8192*time.Millisecond {
 		t.Errorf("beyond the last bound: %v, %v", l, err)
 	}
 	for name, text := range map[string]string{"nothing": "", "another": "# TYPE x counter\nx 1\n", "garbage": "<html>"} {
-		if _, err := readLatency(strings.NewReader(text)); err == nil {
+		if _, err := readMetrics(strings.NewReader(text)); err == nil {
 			t.Errorf("%s was read", name)
 		}
 	}

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	policyv1 "k8s.io/api/policy/v1"
@@ -18,7 +19,7 @@ func TestNeverMet(t *testing.T) {
 		"all are wanted":   {policyv1.PodDisruptionBudgetStatus{ExpectedPods: 2, DesiredHealthy: 2, CurrentHealthy: 2}, true},
 		"more than it has": {policyv1.PodDisruptionBudgetStatus{ExpectedPods: 1, DesiredHealthy: 2, CurrentHealthy: 1}, true},
 	} {
-		if why := neverMet(policyv1.PodDisruptionBudget{Status: test.status}); (why != "") != test.stuck {
+		if why := NeverMet(policyv1.PodDisruptionBudget{Status: test.status}); (why != "") != test.stuck {
 			t.Errorf("%s: %q", name, why)
 		}
 	}
@@ -38,9 +39,16 @@ apiserver_request_total{code="200"} 5
 		"1.36.3": {"a.k8s.io/v1alpha1 things", "flowcontrol.apiserver.k8s.io/v1beta3 flowschemas"},
 		"1.31.0": nil,
 	} {
-		got, err := removed([]byte(metrics), of)
-		if diff := cmp.Diff(want, got); diff != "" || err != nil {
+		got, err := readUsage([]byte(metrics), of)
+		if diff := cmp.Diff(want, got.Removed); diff != "" || err != nil {
 			t.Errorf("%s: %v %s", of, err, diff)
 		}
+	}
+}
+
+func TestMeanTimeOfWebhooks(t *testing.T) {
+	u, err := readUsage([]byte(webhookMetric+"_sum{name=\"a\"} 6\n"+webhookMetric+"_count{name=\"a\"} 3\n"), "1.36.0")
+	if err != nil || u.Webhooks["a"] != 2*time.Second {
+		t.Error(u, err)
 	}
 }

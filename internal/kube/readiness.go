@@ -65,7 +65,7 @@ func (c *Client) SystemReady(ctx context.Context, only ...string) error {
 	}
 	waiting := podsInTrouble(slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { // pods first: they say why
 		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
-		return !static && !counts(workload(&p))
+		return !static && !counts(WorkloadName(&p))
 	}))
 	daemons, err := c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
@@ -98,18 +98,18 @@ func (c *Client) SystemRunsOn(ctx context.Context, node string, excused ...strin
 	if err != nil {
 		return nil, err
 	}
-	troubled := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return podTrouble(&p) == "" || slices.Contains(excused, workload(&p)) })
+	troubled := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return podTrouble(&p) == "" || slices.Contains(excused, WorkloadName(&p)) })
 	if len(troubled) == 0 {
 		return nil, nil
 	}
 	for _, p := range troubled {
-		workloads = append(workloads, workload(&p))
+		workloads = append(workloads, WorkloadName(&p))
 	}
 	return workloads, fmt.Errorf("kube-system: %s", few(podsInTrouble(troubled)))
 }
 
-// workload is what stays when another pod takes p's place: the name without what is made up for each pod and each template.
-func workload(p *corev1.Pod) string {
+// WorkloadName is what stays when another pod takes p's place: the name without what is made up for each pod and each template.
+func WorkloadName(p *corev1.Pod) string {
 	name := strings.TrimSuffix(cmp.Or(p.GenerateName, p.Name), "-")
 	return strings.TrimSuffix(name, "-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
 }

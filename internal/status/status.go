@@ -100,4 +100,7 @@ type Problem struct {
 	Node   string `json:"node,omitempty"`
 	What   string `json:"what"`
 	Remedy string `json:"remedy,omitempty"`
+
+	About Topic    `json:"-"`
+	Nodes []string `json:"-"` // where it shows, if on several
 }

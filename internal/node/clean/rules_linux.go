@@ -16,20 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/node/fault"
 	"github.com/slipway/slipway/internal/node/kernel"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/network"
 )
-
-// ourChains are prefixes of the chains that kube-proxy, the kubelet and network plugins make in
-// tables which are iptables' or the owner's.
-var ourChains = [...]string{"KUBE-", "CNI-", "FLANNEL-"}
-
-func ourChain(name string) bool {
-	return slices.ContainsFunc(ourChains[:], func(prefix string) bool { return strings.HasPrefix(name, prefix) })
-}
-
-// ourTable reports whether a table of nftables is wholly kube-proxy's, the pod network's, portmap's or a drill's.
-func ourTable(name string) bool {
-	return name == "kube-proxy" || name == "slipway-policies" || name == fault.SeverTable || strings.HasPrefix(name, "flannel-") || name == "cni_hostport" || name == "cni_plugins_masquerade"
-}
 
 // removeRules removes packet filter rules without any program of the machine's, except for those
 // of the old iptables, which only its own program can edit.
@@ -63,7 +51,7 @@ func removeNftables() error {
 		return err
 	}
 	for _, t := range tables {
-		if ourTable(t.Name) {
+		if network.OurTable(t.Name) || t.Name == fault.SeverTable {
 			c.DelTable(t)
 			continue
 		}
@@ -82,7 +70,7 @@ func removeChains(c *nftables.Conn, t *nftables.Table, chains []*nftables.Chain)
 	ours, others := 0, 0
 	var jumps []*nftables.Rule
 	for _, ch := range chains {
-		if ourChain(ch.Name) {
+		if network.OurChain(ch.Name) {
 			ours++
 			continue
 		}
@@ -118,7 +106,7 @@ func removeChains(c *nftables.Conn, t *nftables.Table, chains []*nftables.Chain)
 	// All are emptied before any is removed, for they jump to each other.
 	for _, remove := range []func(*nftables.Chain){c.FlushChain, c.DelChain} {
 		for _, ch := range chains {
-			if ourChain(ch.Name) {
+			if network.OurChain(ch.Name) {
 				remove(ch)
 			}
 		}
@@ -129,7 +117,7 @@ func removeChains(c *nftables.Conn, t *nftables.Table, chains []*nftables.Chain)
 func jumpsToOurs(r *nftables.Rule) bool {
 	return slices.ContainsFunc(r.Exprs, func(e expr.Any) bool {
 		v, ok := e.(*expr.Verdict)
-		return ok && ourChain(v.Chain)
+		return ok && network.OurChain(v.Chain)
 	})
 }
 
@@ -150,7 +138,7 @@ func removeLegacy(ctx context.Context, m machine.Machine, names, program string)
 	dropped := false
 	for lines.Scan() {
 		line := lines.Text()
-		if slices.ContainsFunc(strings.Fields(line), func(word string) bool { return ourChain(strings.TrimPrefix(word, ":")) }) {
+		if slices.ContainsFunc(strings.Fields(line), func(word string) bool { return network.OurChain(strings.TrimPrefix(word, ":")) }) {
 			dropped = true
 			continue
 		}

@@ -1,6 +1,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -8,11 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/google/renameio/v2"
 
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
 )
@@ -61,4 +64,21 @@ func Revert(ctx context.Context, m machine.Machine) error {
 		return err
 	}
 	return Converge(ctx, m, s)
+}
+
+// Drift is what others have changed since the machine last converged. It leaves out units and images, and so asks no program that may hang.
+func Drift(ctx context.Context, m machine.Machine) ([]node.Change, error) {
+	s, err := last(m)
+	if err != nil {
+		return nil, machine.Ignore(fs.ErrNotExist, err)
+	}
+	if half, err := unfinished(m, s); err != nil || len(half) > 0 {
+		return nil, cmp.Or(err, errors.New("a change by Slipway is unfinished"))
+	}
+	inv, err := inventory.Read(m)
+	if err != nil {
+		return nil, err
+	}
+	s.Resources = slices.DeleteFunc(s.Resources, func(r node.Resource) bool { return r.Unit != nil || r.Image != nil })
+	return resource.NewPass(m, inv, s).Diff(ctx, s)
 }

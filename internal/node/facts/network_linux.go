@@ -77,7 +77,7 @@ const systemdResolvConf = "/run/systemd/resolve/resolv.conf"
 // which in a pod is the pod itself.
 func resolver(m machine.Machine, f *node.Facts) {
 	for _, path := range []string{"/etc/resolv.conf", systemdResolvConf} {
-		servers, ok := nameservers(m, path)
+		servers, ok := Nameservers(m, path)
 		if !ok {
 			continue
 		}
@@ -93,7 +93,8 @@ func resolver(m machine.Machine, f *node.Facts) {
 	}
 }
 
-func nameservers(m machine.Machine, path string) (servers []string, ok bool) {
+// Nameservers are those that a resolv.conf names; ok is false if it cannot be read.
+func Nameservers(m machine.Machine, path string) (servers []string, ok bool) {
 	r, err := os.Open(m.Path(path))
 	if err != nil {
 		return nil, false

@@ -1,7 +1,6 @@
 package pods
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -30,9 +29,14 @@ func lastWords(ctx context.Context, cri runtimeapi.RuntimeServiceClient, id stri
 	return said
 }
 
-// lastLine is the last line of a container's log, without what the runtime puts before each: time, stream and a tag.
-// https://github.com/kubernetes/design-proposals-archive/blob/main/node/kubelet-cri-logging.md
 func lastLine(path string) (string, error) {
+	text, err := LogTail(path)
+	return machine.Tail(text[strings.LastIndex(text, "\n")+1:], 500), err
+}
+
+// LogTail is the end of a container's log, without what the runtime puts before each line: time, stream and a tag.
+// https://github.com/kubernetes/design-proposals-archive/blob/main/node/kubelet-cri-logging.md
+func LogTail(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err
@@ -46,7 +50,10 @@ func lastLine(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
-	fields := strings.SplitN(string(lines[len(lines)-1]), " ", 4)
-	return machine.Tail(fields[len(fields)-1], 500), nil
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	for i, line := range lines {
+		fields := strings.SplitN(line, " ", 4)
+		lines[i] = fields[len(fields)-1]
+	}
+	return strings.Join(lines, "\n"), nil
 }

@@ -1,0 +1,158 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/version"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/quote"
+)
+
+// mostAsked limits each kind of follow-up question.
+const mostAsked = 50
+
+func (x *Examination) readAPI(ctx context.Context, connect func(context.Context) (*kube.Client, error)) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	client, err := connect(ctx)
+	if x.Now = time.Now(); err != nil {
+		x.NoAPI = err.Error()
+		return
+	}
+	x.api = client
+	var usage sync.WaitGroup
+	defer usage.Wait()
+	usage.Go(func() { x.skip("removed APIs and slow webhooks", x.readUsage(ctx)) })
+	if s, err := client.Snapshot(ctx); err != nil {
+		x.NoAPI = err.Error()
+	} else {
+		x.Snapshot = *s
+	}
+}
+
+func (x *Examination) readUsage(ctx context.Context) error {
+	text, err := x.api.Version(ctx)
+	if err != nil {
+		return err
+	}
+	v, err := version.ParseGeneric(text)
+	if err == nil {
+		x.Usage, err = x.api.Usage(ctx, fmt.Sprintf("%d.%d.0", v.Major(), v.Minor()+1))
+	}
+	return err
+}
+
+// borrowAdmin uses a control plane's admin.conf, for clusters without a state directory. It takes only keys from it: a kubeconfig can name
+// programs to run.
+func borrowAdmin(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
+	return fleet.QuickestAPI(ctx, f, func(m *fleet.Machine) (*kube.Client, error) {
+		found, err := fleet.Fetch(ctx, m, []string{layout.AdminConf})
+		if err != nil {
+			return nil, err
+		}
+		config, err := clientcmd.Load(found[layout.AdminConf])
+		if err != nil || len(config.AuthInfos) == 0 {
+			return nil, errors.New(layout.AdminConf + " is missing or damaged")
+		}
+		a := kube.Access{Server: fleet.ApiURL(m.Node.Address), Dial: m.Host.Dial}
+		for _, c := range config.Clusters {
+			a.CA = c.CertificateAuthorityData
+		}
+		for _, user := range config.AuthInfos {
+			a.Cert, a.Key = user.ClientCertificateData, user.ClientKeyData
+		}
+		return kube.Connect(a)
+	})
+}
+
+// followUp asks what the evidence so far suggests, and completes the examination.
+func (x *Examination) followUp(whole context.Context, explained diagnose.Object) (*Examination, error) {
+	ctx, cancel := context.WithTimeout(whole, 5*time.Second)
+	defer cancel()
+	var nodes []string
+	for _, n := range x.Nodes.Items {
+		if explained.Kind != "node" || explained.Name == n.Name {
+			nodes = append(nodes, n.Name)
+		}
+	}
+	dials := slices.DeleteFunc(diagnose.Dials(&x.Evidence, explained), func(d diagnose.Dial) bool { return x.hosts[d.From] == nil })
+	failing := diagnose.FailingContainers(&x.Evidence, explained)
+	var all sync.WaitGroup
+	all.Go(func() { x.Kubelets = askAll(ctx, x, "kubelets", nodes, x.askKubelet) })
+	all.Go(func() { x.Dials = askAll(ctx, x, "ports of pods", dials, x.dial) })
+	x.Logs = askAll(ctx, x, "logs of failing pods", failing, x.lastError)
+	all.Wait()
+	for _, m := range x.Machines {
+		for _, what := range quote.Lines(m.Unchecked, mostAsked) {
+			x.skip(m.Name, errors.New(what))
+		}
+	}
+	slices.Sort(x.Unchecked)
+	x.Now = cmp.Or(x.Now, time.Now())
+	return x, whole.Err()
+}
+
+// askAll asks in parallel. An error's text is the answer.
+func askAll[Q comparable](ctx context.Context, x *Examination, what string, questions []Q, ask func(context.Context, Q) (string, error)) map[Q]string {
+	if len(questions) > mostAsked {
+		x.skip(what, fmt.Errorf("only %d of %d were tried", mostAsked, len(questions)))
+		questions = questions[:mostAsked]
+	}
+	answers := map[Q]string{}
+	var all sync.WaitGroup
+	for _, q := range questions {
+		all.Go(func() {
+			answer, err := ask(ctx, q)
+			if apierrors.IsForbidden(err) && x.hosts == nil { // the user's own kubeconfig may not allow it
+				x.skip(what, err)
+			} else if err != nil {
+				answer = err.Error()
+			}
+			x.mu.Lock()
+			defer x.mu.Unlock()
+			answers[q] = answer
+		})
+	}
+	all.Wait()
+	return answers
+}
+
+func (x *Examination) askKubelet(ctx context.Context, name string) (string, error) {
+	answer, err := x.api.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(name).SubResource("proxy", "healthz").Stream(ctx)
+	if err != nil {
+		return "", err
+	}
+	return "", answer.Close()
+}
+
+func (x *Examination) dial(ctx context.Context, d diagnose.Dial) (string, error) {
+	conn, err := x.hosts[d.From].Dial(ctx, "tcp", d.To)
+	if err == nil {
+		_ = conn.Close() // the server may have hung up first
+	}
+	return "", err
+}
+
+func (x *Examination) lastError(ctx context.Context, c diagnose.Container) (string, error) {
+	stream, err := x.api.Typed.CoreV1().Pods(c.Namespace).GetLogs(c.Pod, &corev1.PodLogOptions{Container: c.Name, TailLines: new(int64(30))}).Stream(ctx)
+	if err != nil {
+		return "", err
+	}
+	defer stream.Close()
+	text, err := io.ReadAll(io.LimitReader(stream, 64<<10))
+	return quote.LastError(string(text)), err
+}

@@ -1,0 +1,117 @@
+// Package doctor collects evidence from a cluster's machines and its API, however broken they are. Package diagnose judges it.
+package doctor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/health"
+	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/kube"
+)
+
+// patience is the longest that a machine or the API is waited for.
+const patience = 30 * time.Second
+
+// Examination is one look at a cluster. It uses the connections of whoever made it.
+type Examination struct {
+	diagnose.Evidence
+	api   *kube.Client         // nil if none answers
+	hosts map[string]host.Host // of the machines that answer, by node
+	mu    sync.Mutex           // guards what is collected in parallel
+}
+
+// Fleet examines the cluster of a file. explained is the object that is of special interest, if any is.
+func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
+	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: "slipway apply"}, hosts: map[string]host.Host{}}
+	if f.Here != "" {
+		x.Repair = "slipway join or slipway init on the machine, as it was made"
+		x.skip("other machines", errors.New("run slipway doctor there"))
+	}
+	var err error
+	if f.Certs, err = f.StoredCerts(); err != nil {
+		x.skip("DNS, Services, paths between pods and backups", err)
+	}
+	finish := health.Begin(ctx, f)
+	var all sync.WaitGroup
+	all.Go(func() { x.examineMachines(ctx, f) })
+	if f.Certs == nil {
+		all.Go(func() { x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return borrowAdmin(ctx, f) }) })
+	} else {
+		all.Go(func() { x.readAPI(ctx, f.AnyAPI) })
+		all.Go(func() { x.skip("Slipway's own objects", x.compareObjects(ctx, f)) })
+		x.Status, err = finish()
+		x.skip("what slipway status checks", err)
+	}
+	all.Wait()
+	return x.followUp(ctx, explained)
+}
+
+// Kubeconfig examines any cluster, through its API alone.
+func Kubeconfig(ctx context.Context, file string, explained diagnose.Object) (*Examination, error) {
+	client, err := kube.ConnectAs(file)
+	if err != nil {
+		return nil, &fleet.FlagError{Flag: "kubeconfig", Err: err}
+	}
+	x := &Examination{Evidence: diagnose.Evidence{Name: "the cluster"}}
+	x.skip("machines, DNS and paths between pods", errors.New("a kubeconfig gives no access to machines"))
+	x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) })
+	return x.followUp(ctx, explained)
+}
+
+// skip notes what could not be examined, unless why is nil.
+func (x *Examination) skip(what string, why error) {
+	if why != nil {
+		x.mu.Lock()
+		defer x.mu.Unlock()
+		x.Unchecked = append(x.Unchecked, what+": "+why.Error())
+	}
+}
+
+func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	machines := slices.DeleteFunc(slices.Clone(f.Machines), (*fleet.Machine).Elsewhere)
+	x.Machines = make([]diagnose.Machine, len(machines))
+	var all sync.WaitGroup
+	for i, m := range machines {
+		seen := &x.Machines[i]
+		*seen = diagnose.Machine{Name: m.Node.Name, Role: m.Node.Role, Skew: m.Skew, SlowDiskAllowed: f.Cluster.Etcd.AllowSlowDisk}
+		if m.Host == nil || errors.Is(m.Unreached, context.DeadlineExceeded) {
+			seen.Unreached = m.Unreached.Error()
+			continue
+		}
+		x.hosts[seen.Name] = m.Host
+		x.skip(seen.Name, m.Unreached)
+		all.Go(func() {
+			var err error
+			if seen.Vitals, err = m.Agent.Vitals(ctx); err != nil {
+				seen.Unreached = err.Error()
+			}
+		})
+	}
+	all.Wait()
+}
+
+// compareObjects finds what others have changed of Slipway's objects, by a dry run.
+func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error {
+	ctx, cancel := context.WithTimeout(ctx, patience/3)
+	defer cancel()
+	client, err := f.AnyAPI(ctx)
+	if err != nil || f.Here != "" { // the first is a finding; in the second case there is no file to compare with
+		return nil
+	}
+	if err := f.OpenBundle(); err != nil {
+		return err
+	}
+	objects, err := fleet.Objects(f)
+	if err == nil {
+		x.Drift, err = client.Diff(ctx, objects)
+	}
+	return err
+}

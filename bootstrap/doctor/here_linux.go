@@ -1,0 +1,36 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/vitals"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// Here examines this very machine, whoever has made it a node. On a control plane it reads the API, too. It needs root.
+func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) {
+	v := vitals.Take(ctx, machine.Machine{})
+	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}
+	x.Name, x.Machines = v.Name, []diagnose.Machine{{Name: v.Name, Vitals: v}}
+	x.Repair = "slipway apply, or slipway join if the machine has joined by hand"
+	if !fleet.Exists(layout.Home + "/inventory.json") {
+		x.Repair = "kubeadm certs renew all"
+	}
+	if !fleet.Exists(layout.KubeletConf) && fleet.Exists(layout.Manifests+"/keepalived.yaml") {
+		x.Machines[0].Role = spec.LoadBalancer
+	}
+	x.skip("other machines, DNS and paths between pods", errors.New("they need the cluster file"))
+	if client, err := kube.ConnectAs(layout.AdminConf); err != nil {
+		x.skip("the cluster's objects", err)
+	} else {
+		x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) })
+	}
+	return x.followUp(ctx, explained)
+}

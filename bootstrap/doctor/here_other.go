@@ -1,0 +1,13 @@
+//go:build !linux
+
+package doctor
+
+import (
+	"context"
+	"errors"
+
+	"github.com/slipway/slipway/internal/diagnose"
+)
+
+// Here fails: nodes run Linux.
+func Here(context.Context, diagnose.Object) (*Examination, error) { return nil, errors.ErrUnsupported }

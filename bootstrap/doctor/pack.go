@@ -1,0 +1,130 @@
+package doctor
+
+import (
+	"archive/tar"
+	"bytes"
+	"compress/gzip"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/redact"
+)
+
+// machineFiles are the scripts that print what is packed of each machine. They read no application's log.
+func machineFiles() map[string]string {
+	return map[string]string{
+		"kubelet.log":    "journalctl -q -u kubelet -n 2000",
+		"containerd.log": "journalctl -q -u containerd -n 1000",
+		"kernel.log":     "journalctl -q -k -n 500",
+		"manifests.txt": `for p in etcd kube-apiserver kube-controller-manager kube-scheduler haproxy keepalived; do f=` + layout.Manifests + `/$p.yaml
+			test ! -f $f || tail -v -n 500 $f; done`,
+		"system-pods.log": `for p in etcd kube-apiserver kube-controller-manager kube-scheduler haproxy keepalived kube-proxy kube-flannel coredns; do
+			for f in /var/log/pods/kube-system_$p-*/$p/*.log; do test ! -f "$f" || tail -v -n 300 "$f"; done; done`,
+		"versions.txt": "uname -a; cat /etc/os-release; kubelet --version; containerd --version",
+	}
+}
+
+// Pack returns a tar.gz with what another person needs to help. All of it passes redact.
+func (x *Examination) Pack(ctx context.Context, version string) ([]byte, error) {
+	secrets, err := x.secrets(ctx)
+	x.skip("the support bundle against the cluster's Secrets", err)
+	filter, e := redact.New(secrets), x.Evidence
+	e.Logs = nil // applications log what they like
+	documents := map[string]any{
+		"findings.yaml": diagnose.Cluster(&e), "status.yaml": e.Status, "version.yaml": version, "events.yaml": e.Warnings.Items,
+		"nodes.yaml": e.Nodes.Items, "workloads.yaml": e.Workloads, "services.yaml": e.Traffic, "claims.yaml": e.Claims.Items,
+	}
+	for _, m := range e.Machines {
+		m.Drift = nil // whole files; the findings have the lines that differ
+		documents["machines/"+m.Name+"/vitals.yaml"] = m
+	}
+	contents := x.readMachines(ctx, filter)
+	for name, document := range documents {
+		if contents[name], err = filter.YAML(document); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	var out bytes.Buffer
+	packed := gzip.NewWriter(&out)
+	w := tar.NewWriter(packed)
+	for _, name := range slices.Sorted(maps.Keys(contents)) {
+		if err := w.WriteHeader(&tar.Header{Name: "doctor/" + name, Mode: 0o600, Size: int64(len(contents[name])), ModTime: e.Now}); err != nil {
+			return nil, err
+		}
+		if _, err := io.WriteString(w, contents[name]); err != nil {
+			return nil, err
+		}
+	}
+	err = errors.Join(w.Close(), packed.Close(), ctx.Err())
+	return out.Bytes(), err
+}
+
+func (x *Examination) readMachines(ctx context.Context, filter *redact.Filter) map[string]string {
+	contents := map[string]string{}
+	var all errgroup.Group
+	all.SetLimit(32)
+	for name, h := range x.hosts {
+		for file, script := range machineFiles() {
+			all.Go(func() error {
+				ctx, cancel := context.WithTimeout(ctx, patience)
+				defer cancel()
+				var said host.Answer
+				err := h.Run(ctx, host.Command{Args: []string{"sh", "-c", script}, Stdout: &said, Root: true})
+				text := string(said.Bytes())
+				if err != nil {
+					text += "\nincomplete: " + err.Error() + "\n"
+				}
+				text = filter.Text(text)
+				x.mu.Lock()
+				defer x.mu.Unlock()
+				contents["machines/"+name+"/"+file] = text
+				return nil
+			})
+		}
+	}
+	_ = all.Wait() // failures are in the files
+	return contents
+}
+
+// secrets are the values of all Secrets, and of the pods' variables that are named like one.
+func (x *Examination) secrets(ctx context.Context) (values []string, err error) {
+	if x.api == nil {
+		return nil, errors.New("they cannot be read without the API; read the bundle before you pass it on")
+	}
+	for _, p := range x.Pods.Items {
+		for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+			for _, v := range c.Env {
+				if redact.Sensitive(v.Name) {
+					values = append(values, v.Value)
+				}
+			}
+		}
+	}
+	for page := (metav1.ListOptions{Limit: 200}); ; {
+		list, err := x.api.Typed.CoreV1().Secrets(metav1.NamespaceAll).List(ctx, page)
+		if err != nil {
+			return values, err
+		}
+		for _, s := range list.Items {
+			for key, value := range s.Data {
+				if key != corev1.ServiceAccountNamespaceKey {
+					values = append(values, string(value))
+				}
+			}
+		}
+		if page.Continue = list.Continue; page.Continue == "" {
+			return values, nil
+		}
+	}
+}

@@ -1,0 +1,137 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/slipway/slipway/bootstrap/doctor"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/userfile"
+)
+
+// doctorFlags say what is examined, and from where.
+type doctorFlags struct {
+	clusterFlags
+	kubeconfig, pack string
+}
+
+func newDoctor() *cobra.Command {
+	var f doctorFlags
+	cmd := &cobra.Command{
+		Use:   "doctor",
+		Short: "Say what is wrong with a cluster, with evidence and a remedy",
+		Long: `Doctor examines all machines and the cluster's API. It shows each root cause once, with its evidence,
+its effects, and a remedy. It repairs nothing. It works without an API server, without quorum, and
+with machines that do not answer.
+
+On a node it needs no file and no SSH: run it there as root. With --kubeconfig it examines any
+cluster through its API alone. Both also work for clusters that kubeadm made.
+
+Exit code 0 if there are no findings or only warnings, 1 if something fails, 5 if no API server
+answers.`,
+		Example: `  slipway doctor
+  slipway doctor pod web-0 -n shop       why does this pod not run?
+  slipway doctor service web -n shop     why does this Service not answer?
+  slipway doctor --bundle help.tar.gz    pack findings and logs for somebody else`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, diagnose.Object{}) },
+	}
+	f.add(cmd)
+	cmd.Flags().StringVar(&f.pack, "bundle", "", "also write a support bundle, without secrets, to this new tar.gz file")
+	cmd.AddCommand(
+		newDoctorOf("pod", "Say why a pod does not run", "po", "pods"),
+		newDoctorOf("node", "Say why a node does not work", "no", "nodes"),
+		newDoctorOf("service", "Say why a Service does not answer", "svc", "services"),
+		newDoctorOf("pvc", "Say why a claim has no volume", "persistentvolumeclaim"),
+	)
+	return cmd
+}
+
+func newDoctorOf(kind, short string, aliases ...string) *cobra.Command {
+	var f doctorFlags
+	object := diagnose.Object{Kind: kind}
+	cmd := &cobra.Command{
+		Use: kind + " NAME", Short: short, Aliases: aliases, Args: asUsed,
+		Long: short + ". Doctor lists the steps that must succeed, up to the\nfirst that fails, and then the root cause of that.",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			object.Name = args[0]
+			if namespace, name, both := strings.Cut(args[0], "/"); both { // as findings name it
+				object.Namespace, object.Name = namespace, name
+			}
+			return f.run(cmd, object)
+		},
+	}
+	if f.add(cmd); kind != "node" {
+		cmd.Flags().StringVarP(&object.Namespace, "namespace", "n", "default", "its namespace")
+	}
+	return cmd
+}
+
+func (f *doctorFlags) add(cmd *cobra.Command) {
+	f.addFile(cmd)
+	cmd.Flags().StringVar(&f.kubeconfig, "kubeconfig", "", "examine the cluster of this kubeconfig, without its machines")
+}
+
+func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
+	o, err := output(cmd)
+	if err != nil {
+		return err
+	}
+	if fleet.Exists(f.pack) { // other verbs read the file that --bundle names
+		return wrongFlags(fmt.Errorf("--bundle: %s exists already: name a new file for the support bundle", f.pack))
+	}
+	answer := func(x *doctor.Examination, err error) error {
+		if err != nil {
+			return coded(err)
+		}
+		unpacked := f.writeBundle(cmd.Context(), o, x)
+		d, err := diagnose.Explain(&x.Evidence, object)
+		if err != nil {
+			return coded(err)
+		}
+		return cmp.Or(o.Diagnosis(d), unpacked, healthCode(d.Health))
+	}
+	switch {
+	case f.kubeconfig != "":
+		return answer(doctor.Kubeconfig(cmd.Context(), f.kubeconfig, object))
+	case !f.onlyThisMachine(cmd):
+		return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error { return answer(doctor.Fleet(cmd.Context(), r, object)) })
+	case os.Geteuid() != 0:
+		return wrongFlags(errors.New("only root can examine this machine: sudo slipway doctor"))
+	}
+	return answer(doctor.Here(cmd.Context(), object))
+}
+
+// onlyThisMachine reports whether this is a node that has no cluster file to go by.
+func (f *doctorFlags) onlyThisMachine(cmd *cobra.Command) bool {
+	if cmd.Flags().Changed("file") || fleet.Exists(f.file) || !fleet.Exists(layout.Kubelet) {
+		return false
+	}
+	_, _, err := f.which(cmd)
+	return err != nil
+}
+
+func (f *doctorFlags) writeBundle(ctx context.Context, o *ui.Output, x *doctor.Examination) error {
+	if f.pack == "" {
+		return nil
+	}
+	packed, err := x.Pack(ctx, thisVersion(spec.SupportedKubernetes()).String())
+	if err == nil {
+		err = userfile.WriteSecret(f.pack, packed, 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("write the support bundle: %w", err)
+	}
+	o.Note("Wrote %s. It has names and addresses of your cluster: look through it before you pass it on.", f.pack)
+	return nil
+}

@@ -1,0 +1,77 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/utils/ptr"
+)
+
+func (p podCase) placement() *finding {
+	if p.Spec.NodeName != "" {
+		return nil
+	}
+	c := condition(p.Pod, corev1.PodScheduled)
+	f := p.fails("is Pending: no node fits").seen(c.Message).since(p.CreationTimestamp.Time).maybeFrom(claimsOf(p.Pod)...)
+	switch {
+	case len(p.Spec.SchedulingGates) > 0:
+		f.weight, f.what = suspect, "pod "+id(p)+" waits for the scheduling gate "+p.Spec.SchedulingGates[0].Name
+	case c.Type == "":
+		f.what = "pod " + id(p) + " is Pending: no scheduler has placed it"
+		f.seen("its schedulerName is "+p.Spec.SchedulerName).maybeFrom(scheduling.of(""), scheduler.of(anyOne))
+	case strings.Contains(c.Message, "Insufficient"):
+		for _, container := range p.Spec.Containers {
+			asks := container.Resources.Requests
+			f.seen(fmt.Sprintf("container %s requests cpu %s and memory %s", container.Name, asks.Cpu(), asks.Memory()))
+		}
+		f.fix("lower its requests, or add a node; kubectl describe nodes shows what is free")
+	default:
+		f.seen(labelled("its nodeSelector", labels.Set(p.Spec.NodeSelector).String()))
+		for i := range p.e.Nodes.Items {
+			n := &p.e.Nodes.Items[i]
+			if len(n.Spec.Taints) > 0 && strings.Contains(c.Message, "node(s)") && labels.ValidatedSetSelector(p.Spec.NodeSelector).Matches(labels.Set(n.Labels)) &&
+				!slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == "node-role.kubernetes.io/control-plane" }) {
+				f.maybeFrom(cordon.of(n.Name), pressure.of(n.Name), readiness.of(n.Name))
+			}
+		}
+	}
+	return f
+}
+
+// checkControllers finds workloads whose pods are not even created.
+func checkControllers(e *Evidence) (out []*finding) {
+	refused := func(title string, o metav1.Object, why string) {
+		if why == "" {
+			return
+		}
+		f := failure.about(workload.of(id(o)), "%s %s cannot create pods", title, id(o)).seen(why).maybeFrom(configOf(o)...).
+			fix("change its pods, or what refuses them: kubectl -n %s describe %s %s", o.GetNamespace(), strings.ToLower(title), o.GetName())
+		if strings.Contains(why, "failed calling webhook") {
+			f.maybeFrom(webhook.of(anyOne))
+		}
+		out = append(out, f)
+	}
+	for _, d := range e.Deployments.Items {
+		for _, c := range d.Status.Conditions {
+			if c.Type == appsv1.DeploymentReplicaFailure && c.Status == corev1.ConditionTrue {
+				refused("Deployment", &d, c.Message)
+			}
+		}
+	}
+	for _, s := range e.StatefulSets.Items {
+		if s.Status.Replicas < ptr.Deref(s.Spec.Replicas, 1) {
+			refused("StatefulSet", &s, e.lastWarning(&s, "FailedCreate"))
+		}
+	}
+	for _, d := range e.DaemonSets.Items {
+		if d.Status.CurrentNumberScheduled < d.Status.DesiredNumberScheduled {
+			refused("DaemonSet", &d, e.lastWarning(&d, "FailedCreate"))
+		}
+	}
+	return out
+}

@@ -1,0 +1,140 @@
+package vitals
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/facts"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// cniTrouble looks at the configuration that containerd uses: the first by name.
+func cniTrouble(_ context.Context, m machine.Machine) (string, error) {
+	entries, err := os.ReadDir(m.Path(layout.PodNetworks))
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {
+		return !slices.Contains([]string{".conf", ".conflist", ".json"}, filepath.Ext(e.Name()))
+	})
+	if len(entries) == 0 {
+		return "there is no CNI configuration in " + layout.PodNetworks, machine.Ignore(fs.ErrNotExist, err)
+	}
+	file := layout.PodNetworks + "/" + entries[0].Name()
+	text, err := os.ReadFile(m.Path(file))
+	if err != nil {
+		return "", err
+	}
+	type plugin struct{ Type string }
+	var config struct {
+		plugin
+		Plugins []plugin
+	}
+	if err := json.Unmarshal(text, &config); err != nil {
+		return "the CNI configuration " + file + " is damaged: " + err.Error(), nil
+	}
+	for _, p := range append(config.Plugins, config.plugin) {
+		if p.Type != "" && !m.Exists(layout.CNIPlugins+"/"+p.Type) && !m.Exists("/usr/lib/cni/"+p.Type) { // Debian's own containerd looks there
+			return fmt.Sprintf("the CNI configuration %s needs %s/%s, which is missing", file, layout.CNIPlugins, p.Type), nil
+		}
+	}
+	return "", nil
+}
+
+func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {
+	if !m.Exists(layout.KubeletConf) {
+		return "", nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	client, err := kube.ConnectAs(m.Path(layout.KubeletConf))
+	if err == nil {
+		err = client.Typed.Discovery().RESTClient().Get().AbsPath("/api").MaxRetries(1).Do(ctx).Error()
+	}
+	if err != nil {
+		return err.Error(), nil
+	}
+	return "", nil
+}
+
+// proxyTrouble is "" also where no kube-proxy listens: only the API knows whether one should.
+func proxyTrouble(ctx context.Context, _ machine.Machine) (string, error) {
+	if err := askHealth(ctx, "http://127.0.0.1:10256/livez"); err != nil && !errors.Is(err, unix.ECONNREFUSED) {
+		return err.Error(), nil
+	}
+	return "", nil
+}
+
+// resolverTrouble asks the nameservers that the cluster's DNS forwards to. Any answer of one of them will do.
+func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.Resolver, _ error) {
+	file := strings.Trim(cmp.Or(m.Field(layout.KubeletConfig, "resolvConf:"), "/etc/resolv.conf"), `"`)
+	servers, there := facts.Nameservers(m, file)
+	if !there && file != "" {
+		return node.Resolver{Unfit: file + " is missing"}, nil
+	}
+	for _, server := range servers[:min(3, len(servers))] {
+		if net.ParseIP(server).IsLoopback() {
+			return node.Resolver{Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself"}, nil
+		}
+		if answersDNS(ctx, net.JoinHostPort(server, "53")) {
+			return node.Resolver{}, nil
+		}
+		trouble.Silent = "no nameserver of " + file + " answers: " + strings.Join(servers, ", ")
+	}
+	return trouble, nil
+}
+
+func answersDNS(ctx context.Context, server string) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, protocol, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, protocol, server)
+	}}
+	_, err := resolver.LookupNS(ctx, "localhost.") // every server knows this without asking another
+	e, failed := errors.AsType[*net.DNSError](err)
+	return !failed || !e.IsTimeout && !strings.Contains(e.Err, server)
+}
+
+// links leaves out those of pods.
+func links(context.Context, machine.Machine) (out []node.Link, err error) {
+	all, err := net.Interfaces()
+	for _, i := range all {
+		if i.Flags&net.FlagLoopback == 0 && !strings.HasPrefix(i.Name, "veth") {
+			out = append(out, node.Link{Name: i.Name, MTU: i.MTU, Down: i.Flags&net.FlagUp == 0})
+		}
+	}
+	return out, err
+}
+
+func routes(context.Context, machine.Machine) (out []node.Route, err error) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	names := map[int]string{}
+	for _, i := range interfaces {
+		names[i.Index] = i.Name
+	}
+	all, err := netlink.RouteList(nil, netlink.FAMILY_V4)
+	for _, r := range all {
+		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil {
+			drops := slices.Contains([]int{unix.RTN_BLACKHOLE, unix.RTN_UNREACHABLE, unix.RTN_PROHIBIT}, r.Type)
+			out = append(out, node.Route{To: to, Link: names[r.LinkIndex], Drops: drops})
+		}
+	}
+	return out, err
+}

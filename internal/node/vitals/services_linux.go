@@ -1,0 +1,91 @@
+package vitals
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/quote"
+)
+
+// services asks systemd about containerd and the kubelet, and then the programs themselves: one that hangs is still active.
+func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
+	out := make([]node.Program, 2)
+	var both errgroup.Group
+	both.Go(func() (err error) {
+		out[0], err = service(ctx, "containerd", func() error { _, err := latestContainers(ctx, m); return err })
+		return err
+	})
+	both.Go(func() (err error) {
+		out[1], err = service(ctx, "kubelet", func() error { return askHealth(ctx, "http://127.0.0.1:10248/healthz") })
+		return err
+	})
+	return out, both.Wait()
+}
+
+func service(ctx context.Context, name string, answers func() error) (node.Program, error) {
+	p := node.Program{Name: name}
+	said, err := machine.Output(ctx, nil, "systemctl", "show", "--property=LoadState,ActiveState,SubState,Result,ExecMainStatus,DropInPaths", name)
+	if err != nil {
+		return p, err
+	}
+	state := strings.Fields(said)
+	p.Detail = strings.Join(slices.DeleteFunc(slices.Clone(state), func(s string) bool { return strings.HasSuffix(s, "=") }), " ")
+	switch {
+	case slices.Contains(state, "LoadState=not-found"):
+		p.Trouble = "is not installed"
+		return p, nil
+	case slices.Contains(state, "ActiveState=inactive"):
+		p.Trouble = "is stopped"
+		return p, nil
+	case !slices.Contains(state, "ActiveState=active"):
+		p.Trouble = "fails to start"
+	default:
+		if err := answers(); err != nil {
+			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
+		}
+	}
+	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30", "_SYSTEMD_UNIT="+name+".service")
+	p.Said = quote.LastError(said)
+	return p, err
+}
+
+// askHealth does what the kubelet does for an HTTP probe. It sends no credentials, and so need not know the server.
+func askHealth(ctx context.Context, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return err
+	}
+	answer, err := (&http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode < http.StatusBadRequest {
+		return nil
+	}
+	text, err := io.ReadAll(io.LimitReader(answer.Body, 16<<10))
+	failing := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return strings.HasPrefix(line, "[+]") })
+	return errors.Join(fmt.Errorf("%s: %s: %s", address, answer.Status, strings.Join(failing, " ")), err)
+}
+
+// alarming leaves out "Memory cgroup out of memory": that is one container at its own limit.
+var alarming = regexp.MustCompile(`Out of memory: Kill|I/O error, dev (sd|vd|xvd|nvme|mmc|dm|md)|EXT4-fs error|XFS .*[Cc]orrupt|BTRFS error|table full, dropping|table overflow|blocked for more than|Hardware Error`)
+
+func kernelMessages(ctx context.Context, _ machine.Machine) ([]string, error) {
+	said, err := machine.Output(ctx, nil, "journalctl", "--quiet", "--dmesg", "--since=-1h", "--priority=info")
+	lines := slices.DeleteFunc(strings.Split(said, "\n"), func(line string) bool { return !alarming.MatchString(line) })
+	return lines[max(0, len(lines)-3):], err
+}

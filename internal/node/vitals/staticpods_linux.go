@@ -1,0 +1,142 @@
+package vitals
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/containerd"
+	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/pods"
+	"github.com/slipway/slipway/internal/quote"
+)
+
+// lately is for how long a restart is worth telling.
+const lately = 5 * time.Minute
+
+// staticPods checks the pod of every file that the kubelet reads, whatever its name ends in.
+func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) {
+	entries, err := os.ReadDir(m.Path(layout.Manifests))
+	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() || strings.HasPrefix(e.Name(), ".") })
+	if len(entries) == 0 {
+		return nil, machine.Ignore(fs.ErrNotExist, err)
+	}
+	containers, unlisted := latestContainers(ctx, m)
+	out, declared := make([]node.Program, len(entries)), map[string]string{}
+	var all sync.WaitGroup
+	for i, entry := range entries {
+		file := layout.Manifests + "/" + entry.Name()
+		pod, err := readManifest(m.Path(file))
+		switch {
+		case err != nil:
+			name, _, _ := strings.Cut(entry.Name(), ".")
+			out[i] = node.Program{Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error()}
+		case declared[pod.Name] != "":
+			out[i] = node.Program{Name: pod.Name, Trouble: "has two manifests", Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file}
+		default:
+			declared[pod.Name] = file
+			all.Go(func() { out[i] = staticPod(ctx, pod, containers[pod.Spec.Containers[0].Name], unlisted == nil) })
+		}
+	}
+	all.Wait()
+	return out, errors.Join(err, unlisted)
+}
+
+func readManifest(file string) (*corev1.Pod, error) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	pod := new(corev1.Pod)
+	if err = yaml.Unmarshal(text, pod); err == nil && len(pod.Spec.Containers) == 0 {
+		err = errors.New("it declares no container")
+	}
+	return pod, err
+}
+
+// staticPod judges by the pod's probe alone unless containers were listed.
+func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStatus, listed bool) node.Program {
+	p := node.Program{Name: pod.Name}
+	switch address := healthURL(pod); {
+	case listed && c == nil:
+		p.Trouble, p.Detail = "does not run", "containerd has no container of it"
+	case c.GetState() == runtimeapi.ContainerState_CONTAINER_EXITED:
+		p.Trouble, p.Detail = "crashes", fmt.Sprintf("start %d ended with exit code %d (%s) %s", c.GetMetadata().GetAttempt()+1, c.ExitCode, c.Reason, c.Message)
+	case address != "":
+		if err := askHealth(ctx, address); errors.Is(err, context.DeadlineExceeded) {
+			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
+		} else if err != nil {
+			p.Trouble, p.Detail = "is not healthy", err.Error()
+		}
+	}
+	if time.Since(time.Unix(0, c.GetCreatedAt())) < lately {
+		p.Restarts = int(c.GetMetadata().GetAttempt())
+	}
+	if p.Trouble != "" && c != nil {
+		said, err := pods.LogTail(c.LogPath)
+		if err != nil {
+			said = err.Error()
+		}
+		p.Said = quote.LastError(said)
+	}
+	return p
+}
+
+// healthURL is "" for a pod that has no HTTP probe on the machine's own network.
+func healthURL(pod *corev1.Pod) string {
+	c := pod.Spec.Containers[0]
+	probe := cmp.Or(c.ReadinessProbe, c.LivenessProbe)
+	if probe == nil || probe.HTTPGet == nil || probe.HTTPGet.Host == "" {
+		return ""
+	}
+	get := *probe.HTTPGet
+	if pod.Name == "etcd" { // unlike its probes, this names alarms and a missing leader
+		get.Path = "/health"
+	}
+	port := strconv.Itoa(int(kube.PodPort(pod, get.Port)))
+	return strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP))) + "://" + net.JoinHostPort(get.Host, port) + get.Path
+}
+
+// latestContainers are the newest containers of static pods, by name.
+func latestContainers(ctx context.Context, m machine.Machine) (map[string]*runtimeapi.ContainerStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	client, err := containerd.Dial(m)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	all, err := client.Pods().ListContainers(ctx, &runtimeapi.ListContainersRequest{})
+	if err != nil {
+		return nil, fmt.Errorf("ask containerd for its containers: %w", err)
+	}
+	slices.SortFunc(all.Containers, func(a, b *runtimeapi.Container) int { return cmp.Compare(b.CreatedAt, a.CreatedAt) })
+	latest := map[string]*runtimeapi.ContainerStatus{}
+	for _, c := range all.Containers {
+		// The UID of a static pod is a hash, and that of any other a UUID.
+		if name := c.GetMetadata().GetName(); latest[name] == nil && !strings.Contains(c.Labels["io.kubernetes.pod.uid"], "-") {
+			answer, err := client.Pods().ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: c.Id})
+			if err != nil {
+				return nil, fmt.Errorf("ask containerd about %s: %w", name, err)
+			}
+			latest[name] = answer.Status
+		}
+	}
+	return latest, nil
+}

@@ -1,0 +1,102 @@
+// Package vitals finds out how a machine is doing. It changes nothing, and works on machines of kubeadm, too.
+package vitals
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/converge"
+	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// A program that takes longer than answerWithin counts as hung. A check that takes longer than checkWithin is given up.
+const (
+	answerWithin = 5 * time.Second
+	checkWithin  = 12 * time.Second
+)
+
+// Take runs all checks at once. One that fails or hangs, as on a dead disk, does not keep the others from their results.
+func Take(ctx context.Context, m machine.Machine) node.Vitals {
+	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	defer cancel()
+	v := node.Vitals{Time: time.Now()}
+	n := &v.Network
+	var member etcd.Metrics
+	var rules ruleset
+	for _, finish := range []func() error{
+		start(ctx, m, "name", &v.Name, nodeName),
+		start(ctx, m, "services", &v.Services, services),
+		start(ctx, m, "static pods", &v.StaticPods, staticPods),
+		start(ctx, m, "disks and memory", &v.Gauges, gauges),
+		start(ctx, m, "kernel messages", &v.Kernel, kernelMessages),
+		start(ctx, m, "certificates", &v.Certificates, certificates),
+		start(ctx, m, "changed files", &v.Drift, converge.Drift),
+		start(ctx, m, "etcd's size and speed", &member, etcdMetrics),
+		start(ctx, m, "CNI files", &n.CNI, cniTrouble),
+		start(ctx, m, "the way to the API", &n.API, apiTrouble),
+		start(ctx, m, "kube-proxy", &n.Proxy, proxyTrouble),
+		start(ctx, m, "resolver", &n.Resolver, resolverTrouble),
+		start(ctx, m, "interfaces", &n.Links, links),
+		start(ctx, m, "routes", &n.Routes, routes),
+		start(ctx, m, "firewall", &rules, readRuleset),
+	} {
+		if err := finish(); err != nil {
+			v.Unchecked = append(v.Unchecked, err.Error())
+		}
+	}
+	if v.Fsync = member.Fsync; member.Quota > 0 {
+		v.Gauges = append(v.Gauges, node.Gauge{Kind: node.EtcdQuota, Used: member.Size, Total: member.Quota})
+	}
+	n.Firewall, n.NoProxyRules, n.NoForwarding = rules.drops, rules.noProxy, m.Line("/proc/sys/net/ipv4/ip_forward") == "0"
+	return v
+}
+
+// start begins a check. finish waits for it as long as ctx lasts, and only then writes the result.
+func start[T any](ctx context.Context, m machine.Machine, name string, into *T, look func(context.Context, machine.Machine) (T, error)) (finish func() error) {
+	var found T
+	var err error
+	ended, end := context.WithCancel(ctx)
+	var done atomic.Bool
+	go func() {
+		defer end()
+		found, err = look(ctx, m)
+		done.Store(true)
+	}()
+	return func() error {
+		if <-ended.Done(); !done.Load() {
+			return fmt.Errorf("%s: no result within %s", name, checkWithin)
+		}
+		if *into = found; err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		return nil
+	}
+}
+
+func nodeName(_ context.Context, m machine.Machine) (string, error) {
+	inv, err := inventory.Read(m)
+	if err == nil && inv.Node != "" {
+		return inv.Node, nil
+	}
+	name, unnamed := os.Hostname()
+	return strings.ToLower(name), errors.Join(err, unnamed)
+}
+
+func etcdMetrics(ctx context.Context, m machine.Machine) (etcd.Metrics, error) {
+	if !m.Exists(layout.Manifests + "/etcd.yaml") {
+		return etcd.Metrics{}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	return etcd.FetchMetrics(ctx, "127.0.0.1:2381", new(net.Dialer).DialContext)
+}

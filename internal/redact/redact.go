@@ -1,0 +1,109 @@
+// Package redact takes secrets out of text and objects that others are going to read.
+package redact
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+)
+
+const (
+	mark = "[redacted]"
+	// Shorter values are words such as "true" and "admin". Longer ones are archives, which no log quotes.
+	shortest, longest = 6, 8 << 10
+	secretWords       = `(?i:passw(?:or)?d|passphrase|_pass|_pwd|secret|token|credentials?|(?:api|access|private|secret)[-_]?key|key-data)`
+)
+
+var (
+	sensitive = regexp.MustCompile(secretWords + `|(?i:_key)$`)
+	// shapes match what looks like a secret. The first group of each stays.
+	shapes = []*regexp.Regexp{
+		regexp.MustCompile(`(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)`),
+		regexp.MustCompile(`()eyJ[\w-]{8,}\.[\w.-]+`),
+		regexp.MustCompile(`()\b[a-z0-9]{6}\.[a-z0-9]{16}\b`), // a bootstrap token
+		regexp.MustCompile(`()AGE-SECRET-KEY-\w+`),
+		regexp.MustCompile(`()[A-Za-z0-9+/]{43}=`), // 32 bytes, such as the key of Secrets
+		regexp.MustCompile(`(://)[^\s/]+@`),
+		regexp.MustCompile(`(://[^\s"?]+\?)[^\s"]+`),
+		regexp.MustCompile(`((?:Bearer|Basic|auth_pass) )\S+`),
+		regexp.MustCompile(`(` + secretWords + `\\?"? ?[=:] ?)(?:\\?"[^"\n]*"|'[^'\n]*'|\S+)`),
+		regexp.MustCompile(`(&(?:Ephemeral)?Container\{|\bcmd=|[cC]ommand=\[|probeResult=)[^\n]*`), // the kubelet quotes commands and their output
+		regexp.MustCompile(`(?m)((?:^ *|: )(?:- )?value: ).*`),                                     // a variable in a manifest
+	}
+)
+
+// Sensitive reports whether a name is like that of a secret.
+func Sensitive(name string) bool { return sensitive.MatchString(name) }
+
+// Filter is safe for concurrent use.
+type Filter struct{ known *strings.Replacer }
+
+// New makes a filter that also knows these secrets: as they are, line by line, quoted, and in base64.
+func New(secrets []string) *Filter {
+	var forms, pairs []string
+	for _, secret := range secrets {
+		for _, s := range append(strings.Split(secret, "\n"), secret) {
+			if plain := strings.TrimSpace(s); len(plain) >= shortest && len(plain) <= longest && !strings.HasPrefix(plain, "-----") {
+				quoted := strconv.Quote(plain)
+				forms = append(forms, plain, quoted[1:len(quoted)-1], url.QueryEscape(plain), base64.RawStdEncoding.EncodeToString([]byte(s)))
+			}
+		}
+	}
+	slices.SortFunc(forms, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) }) // one may begin with another
+	for _, form := range slices.Compact(forms) {
+		pairs = append(pairs, form, mark)
+	}
+	return &Filter{strings.NewReplacer(pairs...)}
+}
+
+// Text is text without secrets.
+func (f *Filter) Text(text string) string {
+	text = f.known.Replace(text)
+	for _, shape := range shapes {
+		text = shape.ReplaceAllString(text, "${1}"+mark)
+	}
+	return text
+}
+
+// YAML writes v without secrets, and without the fields of Kubernetes objects in which people put them.
+func (f *Filter) YAML(v any) (string, error) {
+	text, err := json.Marshal(v)
+	if err != nil {
+		return "", err
+	}
+	var tree any
+	if err := json.Unmarshal(text, &tree); err != nil {
+		return "", err
+	}
+	text, err = yaml.Marshal(f.walk(tree))
+	return string(text), err
+}
+
+func (f *Filter) walk(v any) any {
+	switch v := v.(type) {
+	case string:
+		return f.Text(v)
+	case []any:
+		for i := range v {
+			v[i] = f.walk(v[i])
+		}
+	case map[string]any:
+		for _, key := range []string{"annotations", "managedFields", "env", "args", "command", "httpHeaders", "volumeAttributes", "options"} {
+			delete(v, key)
+		}
+		if _, ended := v["exitCode"]; ended {
+			delete(v, "message") // an application's last words
+		}
+		for key := range v {
+			v[key] = f.walk(v[key])
+		}
+	}
+	return v
+}

@@ -1,0 +1,105 @@
+package ui
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/charmbracelet/x/ansi"
+
+	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/ui/live"
+	"github.com/slipway/slipway/internal/ui/look"
+)
+
+// mostConsequences is how many a finding shows as text. JSON has all.
+const mostConsequences = 6
+
+// Diagnosis answers with the doctor's findings.
+func (o *Output) Diagnosis(d *status.Diagnosis) error {
+	return o.Value(d, func(w io.Writer) error {
+		s := statusText{o.out}
+		fmt.Fprintf(w, "%s  %s  %s\n", s.Bold.Render(look.Clean(d.Subject)), health(s.Look, d.Health, string(d.Health)), s.Dim.Render(look.Plural(len(d.Findings), "finding")))
+		_, err := io.WriteString(w, s.steps(d.Path)+s.findings(d))
+		return err
+	})
+}
+
+func (s statusText) steps(path []status.Step) (text string) {
+	for i, step := range path {
+		if i == 0 {
+			text = "\n"
+		}
+		if step.Failed == "" {
+			text += s.hanging("  "+s.Good.Render(s.OK)+" ", step.Name)
+		} else {
+			text += s.hanging("  "+s.Bad.Render(s.Fail)+" ", step.Name+": no")
+		}
+	}
+	return text
+}
+
+func (s statusText) findings(d *status.Diagnosis) string {
+	var b strings.Builder
+	section := func(label string, lines ...string) {
+		for _, line := range lines {
+			b.WriteString(s.hanging("  "+s.Dim.Render(s.Pad(label, 10)), line))
+			label = ""
+		}
+	}
+	for _, f := range d.Findings {
+		sign := s.Bad.Render(s.Fail)
+		if f.Warning {
+			sign = s.Warn.Render(s.Alert)
+		}
+		b.WriteString("\n" + s.hanging(sign+" ", s.Bold.Render(strings.TrimPrefix(strings.Join(firstOf(f.Nodes, 5), ", ")+": "+f.What, ": "))))
+		section("evidence", f.Evidence...)
+		section("effects", firstOf(f.Consequences, mostConsequences)...)
+		if f.Remedy != "" {
+			section("remedy", s.Accent.Render(f.Remedy))
+		}
+	}
+	if len(d.Unchecked) > 0 {
+		b.WriteString("\n" + s.Dim.Render("Not checked") + "\n")
+		for _, line := range firstOf(d.Unchecked, 10) {
+			b.WriteString(s.hanging("  "+s.Dot+" ", line))
+		}
+	}
+	return b.String()
+}
+
+// hanging wraps text on a terminal, and indents it by the width of what stands before it.
+func (s statusText) hanging(before, text string) string {
+	indent := ansi.StringWidth(before)
+	if width, _ := s.Size(); s.Terminal != nil {
+		text = ansi.Wrap(text, max(20, width-1-indent), "")
+	}
+	return before + strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", indent)) + "\n"
+}
+
+func firstOf(all []string, most int) []string {
+	if len(all) <= most+1 {
+		return all
+	}
+	return append(all[:most:most], fmt.Sprintf("and %d more", len(all)-most))
+}
+
+// Watch returns a function that shows the cluster again and again: on a terminal in one place, elsewhere one below the other.
+func (o *Output) Watch() func(*status.Status, *status.Diagnosis) error {
+	board, s := live.NewBoard(o.out), statusText{o.out}
+	return func(st *status.Status, d *status.Diagnosis) error {
+		if o.format == JSON {
+			return json.NewEncoder(o.out.W).Encode(map[string]any{"status": st, "diagnosis": d})
+		}
+		judged := *st
+		judged.Health = d.Health
+		text := s.headline(&judged) + s.Dim.Render("at "+st.Time.Format(time.TimeOnly)+" "+s.Dot+" Ctrl-C ends") + "\n"
+		text += s.findings(d) + "\n" + s.nodeTable(st.Nodes) + "\n" + s.componentTable(st.ControlPlane) + "\n" + s.etcdTable(st.Etcd)
+		if st.Function != nil {
+			text += "\n" + s.function(st.Function)
+		}
+		return board.Show(text)
+	}
+}

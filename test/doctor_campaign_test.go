@@ -1,0 +1,125 @@
+//go:build torture
+
+package test
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/status"
+)
+
+// injected is an entry of a file in faults/.
+type injected struct {
+	Name     string
+	Machine  string   // where Do and Undo run
+	Do, Undo string   // scripts
+	First    []string // regular expressions that all match a finding which names the root cause
+}
+
+const faultTools = ownMember + `export KUBECONFIG=/etc/kubernetes/admin.conf
+nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
+`
+
+// TestDoctor injects faults one at a time, and notes what doctor names first. DOCTOR_FAULTS chooses some by a regular expression.
+func TestDoctor(t *testing.T) {
+	c := newCluster(t, "doctor", "10.72.0", highlyAvailableMachines()...)
+	c.resolveOnBridge()
+	c.must("apply", "-f", c.write(highlyAvailable()))
+	tools := faultTools + "PAUSE=" + c.imageRef("pause") + " COREDNS=" + c.imageRef("coredns") + "\n"
+	c.kubectl("create", "namespace", "shop")
+	c.createInShop(c.webShop(2))
+	c.inShop("rollout", "status", "deployment/web", "--timeout=3m")
+	c.doctorFindsNothing()
+	var took []time.Duration
+	for range 5 {
+		r := c.run("doctor")
+		c.says(r, 0, "0 findings")
+		took = append(took, r.took.Round(100*time.Millisecond))
+	}
+	t.Log("healthy:", took)
+	var rows []string
+	right := 0
+	for _, file := range []string{"blind", "known"} {
+		for _, f := range readFaults(t, file) {
+			c.exec(f.Machine, "sh", "-ec", tools+f.Do)
+			first, after, hit := c.firstFinding(f)
+			if hit {
+				right++
+			}
+			rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s |", f.Name, file, first, after))
+			t.Log(rows[len(rows)-1])
+			c.exec(f.Machine, "sh", "-ec", tools+f.Undo)
+			c.doctorFindsNothing()
+		}
+	}
+	writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor`, commit %s, %s. [doctor.md](doctor.md) explains it.\n\n"+
+		"The root cause came first for %d of %d faults (goal: 90 %%). Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after |\n|---|---|---|---|\n%s\n",
+		measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), slices.Min(took), slices.Max(took), strings.Join(rows, "\n")), "DOCTOR_FAULTS")
+	if right*10 < len(rows)*9 {
+		t.Errorf("the root cause came first for only %d of %d faults", right, len(rows))
+	}
+	c.step("without quorum", func(t *testing.T) {
+		c.lab("kill", "cp-1")
+		c.lab("kill", "cp-2")
+		r := c.run("doctor")
+		t.Log(r.took, r.stdout)
+		c.says(r, 5, "2 findings", "cp-1: the machine does not answer", "cp-2: the machine does not answer")
+	})
+}
+
+func readFaults(t *testing.T, name string) (faults []injected) {
+	text, err := os.ReadFile("faults/" + name + ".yaml")
+	if err = errors.Join(err, yaml.UnmarshalStrict(text, &faults)); err != nil {
+		t.Fatal(err)
+	}
+	chosen := regexp.MustCompile(os.Getenv("DOCTOR_FAULTS"))
+	return slices.DeleteFunc(faults, func(f injected) bool { return !chosen.MatchString(name + " " + f.Name) })
+}
+
+// firstFinding asks for a minute, until the root cause comes first twice in a row: it must stay there when its effects appear.
+func (c *cluster) firstFinding(f injected) (first, after string, hit bool) {
+	var found []status.Finding
+	defer func() { c.t.Logf("%s: %+v", f.Name, found) }()
+	for began := time.Now(); hit || time.Since(began) < time.Minute; {
+		text := ""
+		if first, found = "nothing", c.findings(); len(found) > 0 {
+			first = strings.TrimPrefix(strings.Join(found[0].Nodes, ", ")+": "+found[0].What, ": ")
+			text = first + " " + strings.Join(found[0].Evidence, " ")
+		}
+		now := !slices.ContainsFunc(f.First, func(want string) bool { return !regexp.MustCompile("(?i)" + want).MatchString(text) })
+		if hit && now {
+			return first, after, true
+		}
+		hit, after = now, fmt.Sprintf("%.0f s", time.Since(began).Seconds())
+	}
+	return first, "**missed**", false
+}
+
+// resolveOnBridge is the nameserver of the lab's machines. It knows no name.
+func (c *cluster) resolveOnBridge() {
+	conn, err := net.ListenPacket("udp", c.net+".1:53")
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	c.t.Cleanup(func() { conn.Close() })
+	go func() {
+		for query := make([]byte, 1500); ; {
+			n, from, err := conn.ReadFrom(query)
+			if err != nil {
+				return
+			}
+			query[2], query[3] = 0x81, 0x83 // an answer: no such name
+			conn.WriteTo(query[:n], from)
+		}
+	}()
+}

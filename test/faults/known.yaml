@@ -1,0 +1,64 @@
+# Faults that the author of the checks has chosen. doctor_campaign_test.go explains the fields.
+- name: the kubelet is stopped
+  machine: w-1
+  do: systemctl stop kubelet
+  undo: systemctl start kubelet
+  first: ['w-1: kubelet is stopped']
+- name: containerd hangs
+  machine: w-2
+  do: pkill -STOP -x containerd
+  undo: pkill -CONT -x containerd
+  first: ['w-2: containerd runs, but does not answer']
+- name: the disk for logs has no inodes left
+  machine: w-1
+  do: mount -t tmpfs -o nr_inodes=1 full /var/log/pods
+  undo: umount -l /var/log/pods
+  first: ['w-1: .* run out of inodes in /var/log/pods']
+- name: a CNI plugin is deleted
+  machine: w-2
+  do: mv /opt/cni/bin/portmap /opt/
+  undo: mv /opt/portmap /opt/cni/bin/
+  first: ['w-2: .*portmap is missing']
+- name: a firewall closes the kubelet's port
+  machine: w-1
+  do: nft 'table inet other { chain in { type filter hook input priority 0; tcp dport 10250 reject; }; }'
+  undo: nft delete table inet other
+  first: ['w-1: its firewall', 'port 10250']
+- name: a route to another node's pods is deleted
+  machine: w-1
+  do: ip route | grep -m1 flannel.1 >/opt/route; ip route del $(cat /opt/route)
+  undo: ip route replace $(cat /opt/route)
+  first: ['w-1: it has no route']
+- name: the rules of Services are flushed
+  machine: w-2
+  do: nft delete table ip kube-proxy
+  undo: crictl stop $(crictl ps -q --name kube-proxy)
+  first: ["w-2: kube-proxy's rules are gone"]
+- name: a copy of a manifest lies beside it
+  machine: cp-2
+  do: cp /etc/kubernetes/manifests/kube-scheduler.yaml /etc/kubernetes/manifests/kube-scheduler.yaml.bak
+  undo: rm /etc/kubernetes/manifests/kube-scheduler.yaml.bak; systemctl restart kubelet
+  first: ['cp-2: kube-scheduler has two manifests']
+- name: a node was left cordoned
+  machine: cp-1
+  do: kubectl cordon w-2
+  undo: kubectl uncordon w-2
+  first: ['w-2: the node is cordoned']
+- name: a budget allows no disruption
+  machine: cp-1
+  do: kubectl -n shop create pdb web --selector app=web --min-available 2
+  undo: kubectl -n shop delete pdb web
+  first: ['shop/web blocks every drain']
+- name: an image cannot be pulled
+  machine: cp-1
+  do: kubectl -n shop run typo --image 127.0.0.1:1/typo:1
+  undo: kubectl -n shop delete pod typo --now
+  first: ['shop/typo cannot pull the image']
+- name: a finalizer holds a namespace
+  machine: cp-1
+  do: |
+    kubectl create namespace old; kubectl -n old create configmap held
+    kubectl -n old patch configmap held -p '{"metadata": {"finalizers": ["example.com/gone"]}}'; kubectl delete namespace old --wait=false
+  undo: |
+    kubectl -n old patch configmap held -p '{"metadata": {"finalizers": null}}'
+  first: ['namespace old stays Terminating', 'example.com/gone']

@@ -1,0 +1,69 @@
+//go:build lab || torture
+
+package test
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/status"
+)
+
+func (c *cluster) findings() []status.Finding {
+	c.t.Helper()
+	var d status.Diagnosis
+	c.run("doctor", "-o", "json").decode(c.t, &d)
+	return d.Findings
+}
+
+// doctorFindsNothing waits until all that is left is true of any lab: earlier steps have restarted programs, and there is no nameserver.
+func (c *cluster) doctorFindsNothing() {
+	c.t.Helper()
+	eventually(c.t, 4*time.Minute, "doctor finds nothing", func() error {
+		for _, f := range c.findings() {
+			if !strings.Contains(f.What, "has restarted") && !strings.Contains(f.What, "names outside the cluster") {
+				return fmt.Errorf("%+v", f)
+			}
+		}
+		return nil
+	})
+}
+
+func (c *cluster) imageRef(name string) string {
+	opened, err := bundle.Open(c.bundle())
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer opened.Close()
+	return fleet.Payload(opened.Manifest()).Images[name].Ref
+}
+
+// webShop is a Deployment and its Service, which answers /health on port 80.
+func (c *cluster) webShop(replicas int) string {
+	return fmt.Sprintf(`{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {Corefile: ".:1053 {\n  health :8080\n}\n"}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 80, targetPort: 8080}]}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web, labels: {app: web}}
+spec:
+  replicas: %d
+  selector: {matchLabels: {app: web}}
+  template:
+    metadata: {labels: {app: web}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      volumes: [{name: config, configMap: {name: web}}]
+      containers:
+      - name: web
+        image: %s
+        command: [coredns, -conf, /etc/web/Corefile]
+        ports: [{containerPort: 8080}]
+        volumeMounts: [{name: config, mountPath: /etc/web}]
+        readinessProbe: {httpGet: {path: /health, port: 8080}, periodSeconds: 2, timeoutSeconds: 5}
+`, replicas, c.imageRef("coredns"))
+}
