@@ -24,7 +24,7 @@ func (in *Input) apiserverSettings() ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	encryption, err := encode(in.encryption())
+	encryption, err := in.EncryptionFile()
 	if err != nil {
 		return nil, err
 	}
@@ -33,6 +33,9 @@ func (in *Input) apiserverSettings() ([]node.Resource, error) {
 		secretFile(pki.EncryptionPath, encryption),
 	), nil
 }
+
+// EncryptionFile gives API servers the key of Secrets.
+func (in *Input) EncryptionFile() ([]byte, error) { return encode(in.encryption()) }
 
 // encryption seals Secrets in etcd. identity comes last, so that objects written before can still be read.
 func (in *Input) encryption() *apiserverv1.EncryptionConfiguration {

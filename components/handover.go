@@ -10,7 +10,7 @@ import (
 // hold it: the authorities with their keys, the service accounts' pair, and the key that seals Secrets. All of it is
 // secret. pki.Rebuild makes a Set of it.
 func (in *Input) Handover() (map[string][]byte, error) {
-	encryption, err := encode(in.encryption())
+	encryption, err := in.EncryptionFile()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)
 	}

@@ -3,6 +3,7 @@
 package test
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"os/exec"
@@ -14,10 +15,15 @@ import (
 	"time"
 )
 
-// TestAccidents is a bad day on a small cluster: things break, and doctor finds them.
+// TestAccidents is a bad day on a small cluster: things break and doctor finds them, a namespace is deleted and comes back.
 func TestAccidents(t *testing.T) {
 	c := newCluster(t, "accidents", "10.73.0", "cp-1=11", "w-1=21")
-	c.must("apply", "-f", c.writeSingle(nodeBlock("cp-1", "control-plane", "11")+nodeBlock("w-1", "worker", "21")))
+	key, err := os.ReadFile(filepath.Join(c.labDir(), "id_ed25519.pub"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	scheduled := fmt.Sprintf("backup {\n schedule = \"yearly\"\n verify = \"yearly\"\n recipients = [%q]\n}\n", bytes.TrimSpace(key))
+	c.must("apply", "-f", c.writeSingle(scheduled+nodeBlock("cp-1", "control-plane", "11")+nodeBlock("w-1", "worker", "21")))
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop(c.webShop(1))
 	c.inShop("rollout", "status", "deployment/web", "--timeout=3m")
@@ -25,6 +31,8 @@ func TestAccidents(t *testing.T) {
 	c.part("doctor explains objects", c.doctorExplains)
 	c.part("the support bundle has no secrets", c.bundleHasNoSecrets)
 	c.part("doctor does without the file or the keys", c.doctorDoesWithout)
+	c.step("a namespace is undeleted", c.undeletesNamespace)
+	c.part("archives are shown and compared", c.readsArchive)
 }
 
 // doctorSays waits until slipway doctor ARGUMENTS ends with that code and says all of parts.

@@ -58,8 +58,10 @@ func Replace(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string)
 
 // owned calls work with the owner that the first answering member gives.
 func owned(ctx context.Context, f *fleet.Fleet, work func(backup.Owner, *etcd.Client) error) (err error) {
-	if f.Certs, err = f.StoredCerts(); err != nil {
-		return err
+	if f.Certs == nil {
+		if f.Certs, err = f.StoredCerts(); err != nil {
+			return err
+		}
 	}
 	reasons := []error{errors.New("no member says which archives are the cluster's own")}
 	for _, m := range f.Machines {

@@ -68,12 +68,8 @@ signature without --ca-hash. They are listed.`,
 				return &exitError{exit.Input, fmt.Errorf("--quota-gib is %d, expected 1 to %d", quota, mostQuotaGiB)}
 			}
 			how := proof.Options{Temp: scratch, Quota: quota << 30, CAHash: caHash}
-			for _, file := range identities {
-				found, err := archive.ReadIdentities(file)
-				if err != nil {
-					return &exitError{exit.Input, fmt.Errorf("--identity: %w", err)}
-				}
-				how.Identities = append(how.Identities, found...)
+			if how.Identities, err = readIdentities(identities); err != nil {
+				return err
 			}
 			file, done, err := objects.fetched(cmd.Context(), args[0], scratch)
 			if err != nil {

@@ -113,6 +113,7 @@ Environment:
 		group(newEtcd()),
 		group(newImage()),
 		group(newNode()),
+		newUndelete(),
 		newRestore(),
 		newExport(),
 	)

@@ -30,7 +30,7 @@ func agentVerbs() []*cobra.Command {
 		newNodeRevert(), newNodeHalt(), newNodeEtcdOrigin(), newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeDeleteImages(), newNodeDeleteImagesInPod(),
 		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeProbe(), newNodeForgetUntranslated(),
 		newNodeStore(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
-		newNodeBackup(), newNodeVerify(), newNodeArchives(),
+		newNodeBackup(), newNodeVerify(), newNodeArchives(), newNodeReadArchive(),
 		newNodeKill(), newNodeSever(), newNodeDisk(), newNodeFill(), newNodeMend(),
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/proof"
 	"github.com/slipway/slipway/internal/store"
 )
 
@@ -14,4 +15,17 @@ func newNodeArchives() *cobra.Command {
 	return nodeQuestion("archives", "List the archives in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]backup.Listed, error) {
 		return backup.Catalogue(ctx, store.Dir(folder), true)
 	})
+}
+
+func newNodeReadArchive() *cobra.Command {
+	return &cobra.Command{
+		Use: "read-archive", Short: "Print the objects of the archive on standard input", Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			found, err := proof.ReadSent(cmd.Context(), cmd.InOrStdin())
+			if err != nil {
+				return err
+			}
+			return printJSON(cmd.OutOrStdout(), found)
+		},
+	}
 }

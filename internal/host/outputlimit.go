@@ -2,6 +2,7 @@ package host
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 )
 
@@ -10,11 +11,14 @@ const mostAnswer = 64 << 20
 
 // Answer holds what a command prints, and ends one that prints too much: a machine that somebody has broken into could fill the
 // operator's memory.
-type Answer struct{ text bytes.Buffer }
+type Answer struct {
+	Most int // bytes; 0 for the usual limit
+	text bytes.Buffer
+}
 
 func (a *Answer) Write(p []byte) (int, error) {
-	if a.text.Len()+len(p) > mostAnswer {
-		return 0, fmt.Errorf("the answer is larger than %d MiB", mostAnswer>>20)
+	if most := cmp.Or(a.Most, mostAnswer); a.text.Len()+len(p) > most {
+		return 0, fmt.Errorf("the answer is larger than %d MiB", most>>20)
 	}
 	return a.text.Write(p)
 }

@@ -47,23 +47,28 @@ func Connect(a Access) (*Client, error) {
 	if a.Dial == nil {
 		a.Dial = (&net.Dialer{Timeout: connectWithin}).DialContext
 	}
-	config := &rest.Config{
+	return ConnectBy(&rest.Config{
 		Host:            a.Server,
 		TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key},
 		Dial:            a.Dial,
 		Timeout:         30 * time.Second,
 		QPS:             200, Burst: 400, // our own few hundred calls must not wait for each other
-		UserAgent: FieldManager, WarningHandler: rest.NoWarnings{}, // or else client-go writes them to stderr
-	}
+	})
+}
+
+// ConnectBy prepares a client by any configuration.
+func ConnectBy(config *rest.Config) (*Client, error) {
+	config = rest.CopyConfig(config)
+	config.UserAgent, config.WarningHandler = FieldManager, rest.NoWarnings{} // or else client-go writes them to stderr
 	typed, err := kubernetes.NewForConfig(config)
 	if err != nil {
-		return nil, fmt.Errorf("client of %s: %w", a.Server, err)
+		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
 	}
 	dyn, err := dynamic.NewForConfig(config)
 	if err != nil {
-		return nil, fmt.Errorf("client of %s: %w", a.Server, err)
+		return nil, fmt.Errorf("client of %s: %w", config.Host, err)
 	}
-	return &Client{Typed: typed, dynamic: dyn, server: a.Server}, nil
+	return &Client{Typed: typed, dynamic: dyn, server: config.Host}, nil
 }
 
 // Ready is nil when the API server says of itself that it can serve.

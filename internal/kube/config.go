@@ -8,8 +8,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/dynamic"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 )
 
@@ -19,16 +17,12 @@ func ConnectAs(path string) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
 	}
-	config.Timeout, config.UserAgent = 30*time.Second, FieldManager
-	typed, err := kubernetes.NewForConfig(config)
+	config.Timeout, config.QPS, config.Burst = 30*time.Second, 200, 400
+	client, err := ConnectBy(config)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
 	}
-	dyn, err := dynamic.NewForConfig(config)
-	if err != nil {
-		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
-	}
-	return &Client{Typed: typed, dynamic: dyn, server: config.Host}, nil
+	return client, nil
 }
 
 // Renewed is when the node's kubelet last told that it lives; zero when it never did.

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/hex"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -60,6 +61,9 @@ func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 		return err
 	}
 	r.did("run kube-apiserver "+r.report.Manifest.Versions.Kubernetes, "it is ready over the restored data", began)
+	if r.use != nil {
+		return errors.Join(r.use(ctx, a), server.alive())
+	}
 	began = time.Now()
 	if err := r.census(ctx, a, stored); err != nil {
 		if ended := server.alive(); ended != nil {

@@ -51,17 +51,20 @@ type run struct {
 	dir     *scratch.Dir
 	keys    map[string][]byte // nil without an identity and without Keys
 	cluster *spec.Cluster
+	use     func(context.Context, *api) error // takes the place of the census; nil in a proof
 }
 
 // Prove proves as much of the archive as it can. An error is an archive that is not good, or a proof that could not be carried
 // out; a report that is not Proven says what is still open, and that all else holds.
-func Prove(ctx context.Context, o Options) (_ *Report, err error) {
+func Prove(ctx context.Context, o Options) (*Report, error) { return (&run{Options: o}).prove(ctx) }
+
+func (r *run) prove(ctx context.Context) (_ *Report, err error) {
 	began := time.Now()
-	if o.Sink == nil {
-		o.Sink = event.Discard
+	if r.Sink == nil {
+		r.Sink = event.Discard
 	}
-	r := &run{Options: o, report: &Report{Path: o.Path}}
-	if r.archive, err = archive.Open(o.Path); err != nil {
+	r.report = &Report{Path: r.Path}
+	if r.archive, err = archive.Open(r.Path); err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.archive.Close()) }()
@@ -130,8 +133,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 			return err
 		}
 		if why != nil {
-			r.open("that it can be restored and every object read: %v", why)
-			return nil
+			return r.lacksPrograms(why)
 		}
 		r.did("find the programs", r.Programs, began)
 		return r.serve(ctx)
@@ -141,8 +143,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 		return why
 	}
 	if b == nil {
-		r.open("that it can be restored and every object read: %v", why)
-		return nil
+		return r.lacksPrograms(why)
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
 	for name, program := range programs() {
@@ -190,7 +191,7 @@ func (r *run) link(ctx context.Context) (why, err error) {
 		return nil, fmt.Errorf("%s kube-apiserver --version: %w", filepath.Join(r.Programs, "kube"), err)
 	}
 	want := r.report.Manifest.Versions.Kubernetes
-	if is := strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes v")); is != want {
+	if is := strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes v")); !r.fits(is) {
 		return fmt.Errorf("the programs in %s are of Kubernetes %s, and the archive of %s", r.Programs, is, want), nil
 	}
 	return nil, nil
@@ -207,7 +208,7 @@ func (r *run) programs() (*bundle.Bundle, error) {
 		return nil, err
 	}
 	switch m := b.Manifest(); {
-	case m.Kubernetes != version:
+	case !r.fits(m.Kubernetes):
 		err = fmt.Errorf("bundle %s is for Kubernetes %s, and the archive of %s", b.Path(), m.Kubernetes, version)
 	case m.Arch != runtime.GOARCH:
 		err = fmt.Errorf("bundle %s is for %s machines, and this is one of %s", b.Path(), m.Arch, runtime.GOARCH)

@@ -5,6 +5,7 @@ package scratch
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -76,4 +77,21 @@ func sweep(parent, prefix string) error {
 		}
 	}
 	return nil
+}
+
+// Receive writes a file of unknown size, and fails before it fills the disk.
+func (d *Dir) Receive(name string, from io.Reader) error {
+	free, err := Free(d.path)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(d.Path(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	n, err := io.Copy(f, io.LimitReader(from, free-Spare))
+	if n >= free-Spare {
+		err = fmt.Errorf("there is no room for %s", f.Name())
+	}
+	return errors.Join(err, f.Close())
 }

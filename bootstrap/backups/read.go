@@ -1,0 +1,139 @@
+package backups
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/keys"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/backup"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/proof"
+	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// ArchiveError is an archive that is not there, or must not be used.
+type ArchiveError struct{ what, remedy string }
+
+func (e *ArchiveError) Error() string { return e.what }
+
+// Remedy is what to do.
+func (e *ArchiveError) Remedy() string { return e.remedy }
+
+// ExitCode is for exit.Code.
+func (*ArchiveError) ExitCode() int { return exit.Input }
+
+// Reader reads the objects in archives.
+type Reader struct {
+	proof.Options
+	Namespace string
+	Trust     bool         // the archive needs no known signature
+	Fleet     *fleet.Fleet // gives the keys, and a control plane to read on; nil for none
+}
+
+// Past is what a cluster held when an archive was taken.
+type Past struct {
+	Archive  string // its name
+	Taken    time.Time
+	Contents []kube.Collection
+}
+
+// Read runs servers over the archive: on this machine if it has a bundle and Linux, and else on a control plane.
+func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
+	query := proof.Query{Namespace: r.Namespace}
+	if r.Fleet != nil {
+		if err := loadKeys(ctx, r.Fleet); err != nil {
+			return nil, err
+		}
+		r.CAHash = cmp.Or(r.CAHash, r.Fleet.Certs.CAHash())
+		if query.Encryption, err = (&components.Input{Certs: r.Fleet.Certs}).EncryptionFile(); err != nil {
+			return nil, err
+		}
+	}
+	m, err := r.trusted(file)
+	if err != nil {
+		return nil, err
+	}
+	past := &Past{Archive: filepath.Base(file), Taken: m.Taken}
+	r.Path, r.Quota = file, spec.MaxEtcdQuota
+	past.Contents, err = proof.Read(ctx, r.Options, query)
+	switch {
+	case !errors.Is(err, proof.ErrNoPrograms):
+		return past, err
+	case r.Fleet == nil || !proof.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+		return nil, &ArchiveError{err.Error(), "on a Linux machine, name a bundle of Kubernetes " + m.Versions.Kubernetes + " or of the next minor version with --bundle"}
+	}
+	if err := Reach(ctx, r.Fleet); err != nil {
+		return nil, err
+	}
+	return past, r.Fleet.EachStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
+		return on.Agent.ReadArchive(ctx, query, file, &past.Contents)
+	})
+}
+
+// trusted refuses what the cluster's authority has not signed: whoever can write to the store could bring his own RoleBindings.
+func (r Reader) trusted(file string) (archive.Manifest, error) {
+	a, err := archive.Open(file)
+	if err != nil {
+		return archive.Manifest{}, err
+	}
+	defer a.Close()
+	m, name := a.Manifest(), filepath.Base(file)
+	called, dated := backup.TimeOf(name)
+	switch by := m.SignedBy(); {
+	case by != "" && r.CAHash != "" && by != r.CAHash:
+		return m, &ArchiveError{name + " is of another cluster, or forged: this cluster's authority has not signed it", "use another archive"}
+	case r.Trust:
+	case by == "" || r.CAHash == "":
+		return m, &ArchiveError{"nothing proves who made " + name, "use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive"}
+	case dated && m.Taken.Sub(called).Abs() > backup.TurnWithin:
+		return m, &ArchiveError{name + " was taken at another time than its name says: " + m.Taken.Local().Format(time.DateTime), "if it is the one that you want: --trust-archive"}
+	}
+	return m, nil
+}
+
+// Reach makes the control planes that answer the fleet's machines, unless it has some.
+func Reach(ctx context.Context, f *fleet.Fleet) error {
+	if len(f.Machines) > 0 {
+		return nil
+	}
+	for _, n := range f.Cluster.ControlPlanes() {
+		if m := f.NewMachine(n); !m.Elsewhere() {
+			f.Machines = append(f.Machines, m)
+		}
+	}
+	err := fleet.Each(f.Machines, func(m *fleet.Machine) error { return m.Reach(ctx) })
+	if f.Machines = slices.DeleteFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) > 0 {
+		return nil
+	}
+	return err
+}
+
+// loadKeys reads the cluster's keys from the state directory, or else from the control planes. It saves nothing.
+func loadKeys(ctx context.Context, f *fleet.Fleet) (err error) {
+	if f.Certs != nil {
+		return nil
+	}
+	if f.Certs, err = f.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	if err := Reach(ctx, f); err != nil {
+		return err
+	}
+	if f.Certs, err = keys.Fetch(ctx, f, false); err != nil {
+		return err
+	} else if f.Certs == nil {
+		return &ArchiveError{"there is no cluster on these machines", "slipway restore makes one from an archive"}
+	}
+	_, err = f.Certs.Ensure(f.Cluster, time.Now())
+	return err
+}

@@ -1,0 +1,94 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/ui"
+	"github.com/slipway/slipway/internal/ui/live"
+	"github.com/slipway/slipway/internal/undelete"
+)
+
+type undeleteFlags struct {
+	archiveFlags
+	from                     string
+	overwrite, onlyPlan, yes bool
+}
+
+func newUndelete() *cobra.Command {
+	var f undeleteFlags
+	cmd := &cobra.Command{
+		Use:   "undelete [KIND/NAME…]",
+		Short: "Bring back a namespace or single objects from a backup",
+		Long: `Undelete compares a backup with the running cluster, shows what is missing, and asks before it
+creates that again. Everything else stays as it is. Claims get their old volumes back if these still
+exist. If it is interrupted, run it again.
+
+Without --from it takes the newest backup that was proven. Without -n and without names it looks at
+the whole cluster, and also offers what was deleted on purpose.
+
+Exit code 0 if all is back, 1 if something was refused, 2 if --plan shows something to do.`,
+		Example: `  slipway undelete -n shop
+  slipway undelete -n shop deployment/web secret/db --from prod-20261129T020000Z.slipway
+  slipway undelete -n shop configmap/settings --overwrite`,
+		Args: asUsed,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return f.with(cmd, true, func(o *ui.Output) error { return f.run(cmd, o, args) })
+		},
+	}
+	f.add(cmd)
+	yesFlag(cmd, &f.yes)
+	cmd.Flags().StringVar(&f.from, "from", "", "the archive: a file, s3://BUCKET/KEY, or a name from slipway etcd backups")
+	cmd.Flags().BoolVar(&f.overwrite, "overwrite", false, "also take back changes of objects that still exist")
+	cmd.Flags().BoolVar(&f.onlyPlan, "plan", false, "only show what would be done")
+	return cmd
+}
+
+func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) error {
+	ctx, name := cmd.Context(), f.reader.Fleet.Cluster.Name
+	past, err := f.read(ctx, o, f.from)
+	if err != nil {
+		return err
+	}
+	client, now, err := f.readLive(ctx, past)
+	if err != nil {
+		return err
+	}
+	archived := undelete.NewSet(past.Contents)
+	p, err := undelete.NewPlan(archived, undelete.NewSet(now), undelete.Selection{Namespace: f.reader.Namespace, Names: names}, f.overwrite)
+	if err != nil {
+		return fmt.Errorf("%s: %w", past.Archive, err)
+	}
+	u := &plan.Undelete{Archive: past.Archive, Taken: past.Taken, Objects: p.Recoveries(), Unread: archived.Unread()}
+	pending := slices.ContainsFunc(u.Objects, plan.Recovery.Writes)
+	if pending && !f.onlyPlan {
+		if o.Events() == nil || !f.yes { // a program gets one document
+			err = o.Undelete(u)
+		}
+		if err == nil && !f.yes {
+			err = agreed(cmd, name, "Type the cluster's name, %s, to go on: ", name)
+		}
+		if err != nil {
+			return err
+		}
+		feed := o.Follow(live.Course{Title: "undelete", Query: true})
+		err = p.Apply(ctx, client, feed)
+		if feed.Close(); err != nil {
+			return fmt.Errorf("%w: run it again to finish", err)
+		}
+		u.Objects, u.Applied = p.Recoveries(), true
+	}
+	switch err := o.Undelete(u); {
+	case err != nil:
+		return err
+	case !u.Complete():
+		return &exitError{code: exit.Failed}
+	case pending && f.onlyPlan:
+		return &exitError{code: exit.Changes}
+	}
+	return nil
+}

@@ -1,0 +1,84 @@
+package ui
+
+import (
+	"io"
+	"time"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/ui/look"
+)
+
+// Undelete shows a plan or, once it is applied, what came of it.
+func (o *Output) Undelete(u *plan.Undelete) error {
+	return o.objects(u, func(w *planWriter) {
+		if !u.Applied {
+			w.printf("From %s, taken %s:\n\n", w.Bold.Render(u.Archive), u.Taken.Local().Format(time.DateTime))
+		}
+		var written, kept, refused, empty int
+		for _, r := range u.Objects {
+			switch {
+			case r.Refused != "":
+				refused++
+				w.printf("  %s %s: %s\n", w.Bad.Render(w.Pad("refused", 9)), look.OneLine(r.ID), r.Refused)
+				continue
+			case r.Writes():
+				written++
+			default:
+				kept++
+			}
+			if r.Empty {
+				empty++
+			}
+			if !u.Applied {
+				w.recovery(r)
+			}
+		}
+		w.printf("\n%s %s, %d refused.\n", look.Plural(written, "object"), map[bool]string{false: "to bring back", true: "brought back"}[u.Applied], refused)
+		if kept > 0 && !u.Applied {
+			w.printf("%d changed since the backup, and will stay so. --overwrite takes changes back.\n", kept)
+		}
+		if empty > 0 {
+			w.printf("%s\n", w.Bad.Render("The data of "+look.Plural(empty, "claim")+" is gone. Restore it with the application's own tools."))
+		}
+		for _, kind := range u.Unread {
+			w.printf("%s %s\n", w.Bad.Render("Not read from the archive:"), kind)
+		}
+	})
+}
+
+func (w *planWriter) recovery(r plan.Recovery) {
+	style := w.Good
+	if r.Action != plan.Create {
+		style = w.Warn
+	}
+	w.printf("  %s %s\n", style.Render(w.Pad(string(r.Action), 9)), look.OneLine(r.ID))
+	for _, note := range r.Notes {
+		w.printf("%14s%s\n", "", note)
+	}
+	if r.Before != "" {
+		w.diff("", r.Before, r.After)
+	}
+}
+
+// Differences shows what was created, changed and deleted.
+func (o *Output) Differences(all []plan.Object) error {
+	return o.objects(all, func(w *planWriter) {
+		words := map[node.Action]string{node.Create: w.Good.Render("created"), node.Update: w.Warn.Render("changed"), node.Delete: w.Bad.Render("deleted")}
+		for _, d := range all {
+			if w.printf("  %s %s\n", words[d.Action], look.OneLine(d.ID)); d.Before != "" {
+				w.diff("", d.Before, d.After)
+			}
+		}
+		w.printf("%s.\n", look.Plural(len(all), "difference"))
+	})
+}
+
+func (o *Output) objects(v any, write func(*planWriter)) error {
+	return o.Value(v, func(out io.Writer) error {
+		w := &planWriter{Look: o.out.Look, full: true, seen: map[string]string{}}
+		write(w)
+		_, err := io.WriteString(out, w.String())
+		return err
+	})
+}

@@ -1,0 +1,137 @@
+package undelete
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// Plan is what an undelete would do.
+type Plan struct {
+	steps      []*step // in the order of their waves
+	byKey      map[key]*step
+	past, live *Set
+	secrets    *Hasher
+}
+
+// step is what happens to one object.
+type step struct {
+	plan.Recovery
+	was   *Object // in the archive
+	want  *Object
+	is    *Object // in the cluster; nil while it is missing
+	wave  int
+	needs []*step // it is held back if one of them fails
+}
+
+func (s *step) note(format string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
+}
+
+// NewPlan compares the selected objects of an archive with a cluster. Those that differ stay as they are, unless overwrite is set.
+func NewPlan(past, live *Set, sel Selection, overwrite bool) (*Plan, error) {
+	chosen, err := sel.Of(past)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewHasher()}
+	for _, o := range withDependents(past, chosen) {
+		if !leftOut(past, o) {
+			p.add(o, overwrite)
+		}
+	}
+	for i := 0; i < len(p.steps); i++ { // it grows
+		p.addNeeds(p.steps[i])
+	}
+	slices.SortStableFunc(p.steps, func(a, b *step) int { return cmp.Or(a.wave-b.wave, cmp.Compare(a.ID, b.ID)) })
+	for _, s := range p.steps {
+		s.holdBack()
+	}
+	return p, nil
+}
+
+// add returns nil if there is nothing to do or to say.
+func (p *Plan) add(o *Object, overwrite bool) *step {
+	s := &step{Recovery: plan.Recovery{ID: o.ID()}, was: o, want: declared(o), is: p.live.byKey[o.key()], wave: wave(o)}
+	if o.kind() == "Service" {
+		p.assignAddresses(s)
+	}
+	switch {
+	case p.live.unread[o.kind()] != "":
+		s.Action, s.Refused = plan.Create, "it is not known whether the cluster has it: "+p.live.unread[o.kind()]
+	case s.is == nil && o.kind() == volumeKind && !retained(o):
+		return nil // its data has gone with it
+	case s.is == nil || isBlankAccount(s.is) && !isBlankAccount(o) && s.is.GetUID() != o.GetUID():
+		s.Action = plan.Create
+		p.prepare(s)
+	case s.is.GetDeletionTimestamp() != nil:
+		s.Action, s.Refused = plan.Create, "it is still being deleted: wait until it is gone; slipway doctor says what holds it"
+	case s.is.GetAnnotations()[unfinished] == string(o.GetUID()):
+		s.Action = plan.Finish
+	case same(s.want, declared(s.is)):
+		return nil
+	case o.kind() == claimKind || o.kind() == volumeKind:
+		s.Action = plan.Keep
+		s.note("claims and volumes are never overwritten")
+	case overwrite:
+		s.Action, s.Before, s.After = plan.Overwrite, p.secrets.YAML(declared(s.is)), p.secrets.YAML(s.want)
+	default:
+		s.Action = plan.Keep
+	}
+	p.steps, p.byKey[o.key()] = append(p.steps, s), s
+	return s
+}
+
+// prepare says what will be different about an object that is created again.
+func (p *Plan) prepare(s *step) {
+	switch kind := s.was.kind(); {
+	case kind == volumeKind:
+		p.checkVolume(s)
+	case kind == "Job.batch":
+		s.note("it had not finished at the time of the backup, and runs again")
+	case isToken(s.was):
+		s.note("it gets a new token")
+	}
+}
+
+// addNeeds adds the missing objects without which s cannot be created, or would do harm.
+func (p *Plan) addNeeds(s *step) {
+	if s.Action != plan.Create && s.Action != plan.Overwrite {
+		return
+	}
+	for _, k := range append(containers(s.was), claimsOf(p.past, s.was)...) {
+		p.need(s, k)
+	}
+	if s.was.kind() == claimKind && s.is == nil {
+		p.bind(s)
+	}
+}
+
+func (p *Plan) need(s *step, k key) {
+	needed, was, is := p.byKey[k], p.past.byKey[k], p.live.byKey[k]
+	if needed == nil && was != nil && !leftOut(p.past, was) && (is == nil || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
+		needed = p.add(was, false)
+	}
+	if needed != nil && (needed.Action == plan.Create || needed.Action == plan.Rebind) {
+		s.needs = append(s.needs, needed)
+	}
+}
+
+func (s *step) holdBack() {
+	for _, n := range s.needs {
+		if n.Refused != "" && s.Refused == "" {
+			s.Refused = "it needs " + n.ID
+		}
+	}
+}
+
+// Recoveries are the steps as people and programs see them. After Apply they have what was refused.
+func (p *Plan) Recoveries() []plan.Recovery {
+	out := []plan.Recovery{}
+	for _, s := range p.steps {
+		out = append(out, s.Recovery)
+	}
+	return out
+}

@@ -1,0 +1,57 @@
+package undelete
+
+import (
+	"net"
+	"slices"
+)
+
+// assignAddresses lets a missing Service keep its address and node ports, but for those that others have by now. One that exists keeps its own.
+func (p *Plan) assignAddresses(s *step) {
+	wanted := s.want.table("spec")
+	if s.is != nil && hasAddress(s.is) && hasAddress(s.want) {
+		wanted["clusterIP"], wanted["clusterIPs"] = s.is.get("spec", "clusterIP"), s.is.get("spec", "clusterIPs")
+	}
+	for _, other := range p.live.byKind["Service"] {
+		if other == s.is {
+			continue
+		}
+		if address := other.text("spec", "clusterIP"); hasAddress(other) && address == wanted["clusterIP"] {
+			s.note("it gets another cluster IP: %s has %s now", other.ID(), address)
+			drop(wanted, "clusterIP", "clusterIPs")
+		}
+		for _, own := range nodePorts(s.want) {
+			if slices.ContainsFunc(nodePorts(other), func(taken nodePort) bool { return taken.number == own.number }) {
+				s.note("it gets another node port: %s has %d now", other.ID(), own.number)
+				drop(own.in, own.field)
+			}
+		}
+	}
+	if len(s.Notes) > 0 {
+		s.wave++ // or it might be given what another missing Service is to get back
+	}
+	for _, external := range s.was.tables("status", "loadBalancer", "ingress") {
+		if s.is == nil && external["ip"] != nil {
+			s.note("its external address was %s, and may be another now", external["ip"])
+		}
+	}
+}
+
+func hasAddress(service *Object) bool { return net.ParseIP(service.text("spec", "clusterIP")) != nil }
+
+// nodePort is a field of a Service.
+type nodePort struct {
+	in     map[string]any
+	field  string
+	number int64
+}
+
+func nodePorts(service *Object) (out []nodePort) {
+	for _, in := range append(service.tables("spec", "ports"), service.table("spec")) {
+		for _, field := range []string{"nodePort", "healthCheckNodePort"} {
+			if number, ok := in[field].(int64); ok {
+				out = append(out, nodePort{in, field, number})
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,118 @@
+package undelete
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/internal/plan"
+)
+
+func retained(volume *Object) bool {
+	return volume.text("spec", "persistentVolumeReclaimPolicy") == string(corev1.PersistentVolumeReclaimRetain)
+}
+
+// claimsOf are those that a workload mounts. A StatefulSet would replace a missing one by an empty one.
+func claimsOf(past *Set, o *Object) (out []key) {
+	for _, v := range append(o.tables("spec", "template", "spec", "volumes"), o.tables("spec", "volumes")...) {
+		if name, _, _ := unstructured.NestedString(v, "persistentVolumeClaim", "claimName"); name != "" {
+			out = append(out, key{claimKind, o.GetNamespace(), name})
+		}
+	}
+	if o.kind() != statefulKind {
+		return out
+	}
+	for _, template := range o.tables("spec", "volumeClaimTemplates") {
+		name, _, _ := unstructured.NestedString(template, "metadata", "name")
+		for _, c := range past.byKind[claimKind] {
+			ordinal, ok := strings.CutPrefix(c.GetName(), name+"-"+o.GetName()+"-")
+			if _, err := strconv.Atoi(ordinal); ok && err == nil && c.GetNamespace() == o.GetNamespace() {
+				out = append(out, c.key())
+			}
+		}
+	}
+	return out
+}
+
+// bind finds the data of a missing claim. Where that is in doubt it refuses the claim: an empty volume would hide the loss.
+func (p *Plan) bind(claim *step) {
+	name := claim.was.text("spec", "volumeName")
+	k := key{volumeKind, "", name}
+	was, is := p.past.byKey[k], p.live.byKey[k]
+	if is == nil { // it may have got another volume after the backup
+		is = p.releasedBy(claim.was)
+	}
+	switch {
+	case p.live.unread[volumeKind]+p.past.unread[volumeKind] != "":
+		claim.Refused = "the volumes could not be read"
+	case is != nil:
+		p.rebind(claim, is)
+	case name == "":
+	case was != nil && retained(was) && !leftOut(p.past, was):
+		p.need(claim, k)
+	default:
+		claim.Empty = true
+		claim.note("ITS DATA IS GONE: the volume %s was deleted. The claim gets an empty one", name)
+		drop(claim.want.table("spec"), "volumeName")
+		drop(claim.want.table("metadata", "annotations"), "volume.kubernetes.io/selected-node")
+	}
+}
+
+// releasedBy is the newest volume that a claim of this name has left behind; nil for none.
+func (p *Plan) releasedBy(claim *Object) (newest *Object) {
+	for _, v := range p.live.byKind[volumeKind] {
+		made := v.GetCreationTimestamp().Time
+		if holder(v) == claim.key() && !made.Before(cmp.Or(newest, claim).GetCreationTimestamp().Time) {
+			newest = v
+		}
+	}
+	return newest
+}
+
+func holder(volume *Object) key {
+	return key{claimKind, volume.text("spec", "claimRef", "namespace"), volume.text("spec", "claimRef", "name")}
+}
+
+func (p *Plan) rebind(claim *step, volume *Object) {
+	name, by := volume.GetName(), holder(volume)
+	switch {
+	case by.name != "" && by != claim.was.key():
+		claim.Refused = fmt.Sprintf("its volume %s now belongs to the claim %s/%s", name, by.namespace, by.name)
+		return
+	case volume.GetDeletionTimestamp() != nil || !retained(volume) && volume.text("spec", "claimRef", "uid") != "":
+		claim.Refused = fmt.Sprintf(`its volume is being deleted. To keep what is left: kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, name)
+		return
+	}
+	claim.want.table("spec")["volumeName"] = name
+	claim.note("it is bound to its volume %s again, with the data that is there", name)
+	s := p.byKey[volume.key()]
+	if s == nil {
+		s = new(step)
+		p.steps, p.byKey[volume.key()] = append(p.steps, s), s
+	}
+	*s = step{Recovery: plan.Recovery{ID: volume.ID(), Action: plan.Rebind}, was: volume, is: volume, want: volume.copy(), wave: wave(volume)}
+	s.want.table("spec")["claimRef"] = map[string]any{"apiVersion": "v1", "kind": claimKind, "namespace": claim.was.GetNamespace(), "name": claim.was.GetName()}
+	claim.needs = append(claim.needs, s)
+}
+
+// checkVolume is for one that is missing, and whose policy was to keep its data.
+func (p *Plan) checkVolume(s *step) {
+	s.note("its policy was Retain, so its data is there unless somebody has deleted it by hand")
+	place := func(v *Object) string {
+		if handle := v.text("spec", "csi", "volumeHandle"); handle != "" {
+			return v.text("spec", "csi", "driver") + handle
+		}
+		source := v.copy().table("spec")
+		drop(source, "claimRef", "capacity", "accessModes", "storageClassName", "persistentVolumeReclaimPolicy", "mountOptions")
+		return fmt.Sprint(source)
+	}
+	for _, other := range p.live.byKind[volumeKind] {
+		if p.past.byKey[other.key()] == nil && place(other) == place(s.was) {
+			s.Refused = "the volume " + other.GetName() + " now has the same storage"
+		}
+	}
+}
