@@ -25,7 +25,7 @@ spec:
     metadata: {labels: {app: db}}
     spec:
       terminationGracePeriodSeconds: 1
-      containers: [{name: db, image: "%s", command: [bash, -c, "echo start >>/data/log; exec sleep 1d"], volumeMounts: [{name: data, mountPath: /data}]}]
+      containers: [{name: db, image: "%s", command: [bash, -c, %q], volumeMounts: [{name: data, mountPath: /data}]}]
 ---
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
@@ -45,7 +45,7 @@ webhooks:
 
 // fillShop adds to webShop, up to more than 500 objects. Of its two volumes, the first outlives its claim.
 func (c *cluster) fillShop() {
-	c.createInShop(fmt.Sprintf(shopObjects, c.imageRef("loadbalancer")))
+	c.createInShop(fmt.Sprintf(shopObjects, c.imageRef("loadbalancer"), "echo start >>/data/log; "+answering("db")))
 	for _, command := range []string{
 		"create ingress web --rule /=web:80", "create role reader --verb get --resource pods", "create rolebinding reader --role reader --serviceaccount shop:default",
 		"create service nodeport door --tcp 80 --node-port 30080", `patch serviceaccount default -p {"imagePullSecrets":[{"name":"db"}]}`,
@@ -85,7 +85,7 @@ func (c *cluster) shopWorks(starts int) {
 	c.inShop("rollout", "status", "statefulset/db", "deployment/web", "--timeout=3m")
 	c.doctorSays("service shop/web", 0, "answers on cp-1")
 	for pod, want := range map[string]int{"db-0": starts, "db-1": 1} {
-		if log := c.inShop("exec", pod, "--", "cat", "/data/log"); strings.Count(log, "start") != want {
+		if log := c.inShop("exec", pod, "--", "bash", "-c", "echo $(</data/log)"); strings.Count(log, "start") != want {
 			c.t.Errorf("the volume of %s has %q, want %d starts", pod, log, want)
 		}
 	}

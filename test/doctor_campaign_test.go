@@ -51,15 +51,17 @@ func TestDoctor(t *testing.T) {
 	right := 0
 	for _, file := range []string{"blind", "known"} {
 		for _, f := range readFaults(t, file) {
-			c.exec(f.Machine, "sh", "-ec", tools+f.Do)
-			first, after, hit := c.firstFinding(f)
-			if hit {
-				right++
-			}
-			rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s |", f.Name, file, first, after))
-			t.Log(rows[len(rows)-1])
-			c.exec(f.Machine, "sh", "-ec", tools+f.Undo)
-			c.doctorFindsNothing()
+			c.part(f.Name, func(t *testing.T) {
+				defer c.doctorFindsNothing()
+				defer c.exec(f.Machine, "sh", "-ec", tools+f.Undo)
+				c.exec(f.Machine, "sh", "-ec", tools+f.Do)
+				first, after, hit := c.firstFinding(f)
+				if hit {
+					right++
+				}
+				rows = append(rows, fmt.Sprintf("| %s | %s | %s | %s |", f.Name, file, first, after))
+				t.Log(rows[len(rows)-1])
+			})
 		}
 	}
 	writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor`, commit %s, %s. [doctor.md](doctor.md) explains it.\n\n"+
