@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/backup"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/host"
@@ -20,9 +21,9 @@ import (
 
 // Fetch finds an archive among those of List, and puts it into dir if it lies elsewhere. Without a name it takes the one that was proven
 // last, or else the newest.
-func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (file string, err error) {
+func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (file string, listed *archive.Manifest, err error) {
 	if err := loadKeys(ctx, f); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	certs := f.Certs
 	f = f.Beside(f.Sink)
@@ -30,31 +31,31 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 	defer f.Disconnect()
 	list, err := List(ctx, f, false)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	for _, u := range list.Unread {
 		fleet.Warn(f.Sink, "archives in "+u.Place+" could not be listed: "+u.Error)
 	}
 	sound := slices.DeleteFunc(list.Archives, func(a KeptArchive) bool { return a.Error != "" || a.Foreign || a.Manifest == nil })
 	if name == "" {
-		if name, err = newest(ctx, f, sound); err != nil {
-			return "", err
+		if name, sound, err = newest(ctx, f, sound); err != nil {
+			return "", nil, err
 		}
 	}
 	var failures []error
 	for _, a := range sound {
 		if a.Name == name {
 			if file, err = fetch(ctx, f, a, dir); err == nil {
-				return file, nil
+				return file, a.Manifest, nil
 			}
 			failures = append(failures, fmt.Errorf("fetch %s: %w", a.Path, err))
 		}
 	}
-	return "", cmp.Or[error](errors.Join(failures...), &ArchiveError{"there is no file and no sound backup called " + name, "slipway etcd backups lists the backups"})
+	return "", nil, cmp.Or[error](errors.Join(failures...), &ArchiveError{"there is no file and no sound backup called " + name, "slipway etcd backups lists the backups"})
 }
 
 // newest leaves out the archives of the cluster's copies, which have the same keys.
-func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (string, error) {
+func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (name string, own []KeptArchive, _ error) {
 	var history backup.History
 	if f.Cluster.Backup != nil {
 		err := owned(ctx, f, func(owner backup.Owner, member *etcd.Client) (err error) {
@@ -63,21 +64,21 @@ func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (string
 			return err
 		})
 		if err != nil {
-			return "", err
+			return "", nil, err
 		}
 	}
 	if len(archives) == 0 {
-		return "", &ArchiveError{"no backup of this cluster was found", "name an archive with --from"}
+		return "", nil, &ArchiveError{"no backup of this cluster was found", "name an archive with --from"}
 	}
 	latest := archives[0].Name
 	if p := history.Proven; p != nil && slices.ContainsFunc(archives, func(a KeptArchive) bool { return a.Name == p.Archive }) {
 		if p.Archive != latest {
 			fleet.Warn(f.Sink, "a newer backup is not proven yet; to use it: --from "+latest)
 		}
-		return p.Archive, nil
+		return p.Archive, archives, nil
 	}
 	fleet.Warn(f.Sink, "no backup has been proven, so the newest is used")
-	return latest, nil
+	return latest, archives, nil
 }
 
 func fetch(ctx context.Context, f *fleet.Fleet, a KeptArchive, dir *scratch.Dir) (string, error) {

@@ -36,8 +36,9 @@ func (*ArchiveError) ExitCode() int { return exit.Input }
 type Reader struct {
 	proof.Options
 	Namespace string
-	Trust     bool         // the archive needs no known signature
-	Fleet     *fleet.Fleet // gives the keys, and a control plane to read on; nil for none
+	Listed    *archive.Manifest // by which the archive was chosen; nil if the user named the file
+	Trust     bool              // the archive needs no known signature
+	Fleet     *fleet.Fleet      // gives the keys, and a control plane to read on; nil for none
 }
 
 // Past is what a cluster held when an archive was taken.
@@ -59,8 +60,13 @@ func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 			return nil, err
 		}
 	}
-	m, err := r.trusted(file)
+	a, err := archive.Open(file)
 	if err != nil {
+		return nil, err
+	}
+	m := a.Manifest()
+	query.Sum = a.Sum()
+	if err := errors.Join(r.trusted(m, filepath.Base(file)), a.Close()); err != nil {
 		return nil, err
 	}
 	past := &Past{Archive: filepath.Base(file), Taken: m.Taken}
@@ -81,24 +87,20 @@ func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 }
 
 // trusted refuses what the cluster's authority has not signed: whoever can write to the store could bring his own RoleBindings.
-func (r Reader) trusted(file string) (archive.Manifest, error) {
-	a, err := archive.Open(file)
-	if err != nil {
-		return archive.Manifest{}, err
-	}
-	defer a.Close()
-	m, name := a.Manifest(), filepath.Base(file)
+func (r Reader) trusted(m archive.Manifest, name string) error {
 	called, dated := backup.TimeOf(name)
 	switch by := m.SignedBy(); {
 	case by != "" && r.CAHash != "" && by != r.CAHash:
-		return m, &ArchiveError{name + " is of another cluster, or forged: this cluster's authority has not signed it", "use another archive"}
+		return &ArchiveError{name + " is of another cluster, or forged: this cluster's authority has not signed it", "use another archive"}
+	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
+		return &ArchiveError{name + " is not the archive that its store has listed", "find out who can write there"}
 	case r.Trust:
 	case by == "" || r.CAHash == "":
-		return m, &ArchiveError{"nothing proves who made " + name, "use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive"}
+		return &ArchiveError{"nothing proves who made " + name, "use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive"}
 	case dated && m.Taken.Sub(called).Abs() > backup.TurnWithin:
-		return m, &ArchiveError{name + " was taken at another time than its name says: " + m.Taken.Local().Format(time.DateTime), "if it is the one that you want: --trust-archive"}
+		return &ArchiveError{name + " was taken at another time than its name says: " + m.Taken.Local().Format(time.DateTime), "if it is the one that you want: --trust-archive"}
 	}
-	return m, nil
+	return nil
 }
 
 // Reach makes the control planes that answer the fleet's machines, unless it has some.

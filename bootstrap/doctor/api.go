@@ -38,7 +38,7 @@ func (x *Examination) readAPI(ctx context.Context, connect func(context.Context)
 	defer usage.Wait()
 	usage.Go(func() { x.skip("removed APIs and slow webhooks", x.readUsage(ctx)) })
 	if s, err := client.Snapshot(ctx); err != nil {
-		x.NoAPI = err.Error()
+		x.Unlisted = err.Error()
 	} else {
 		x.Snapshot = *s
 	}

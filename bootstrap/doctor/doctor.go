@@ -45,8 +45,7 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 	} else {
 		all.Go(func() { x.readAPI(ctx, f.AnyAPI) })
 		all.Go(func() { x.skip("Slipway's own objects", x.compareObjects(ctx, f)) })
-		x.Status, err = finish()
-		x.skip("what slipway status checks", err)
+		x.Status = finish()
 	}
 	all.Wait()
 	return x.followUp(ctx, explained)

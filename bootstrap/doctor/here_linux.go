@@ -21,7 +21,7 @@ func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) 
 	x.Name, x.Machines = v.Name, []diagnose.Machine{{Name: v.Name, Vitals: v}}
 	x.Repair = "slipway apply, or slipway join if the machine has joined by hand"
 	if !fleet.Exists(layout.Home + "/inventory.json") {
-		x.Repair = "kubeadm certs renew all"
+		x.Repair = "kubeadm certs renew all; that renews neither the kubelet's certificate nor a CA"
 	}
 	if !fleet.Exists(layout.KubeletConf) && fleet.Exists(layout.Manifests+"/keepalived.yaml") {
 		x.Machines[0].Role = spec.LoadBalancer

@@ -28,7 +28,7 @@ func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return Begin(ctx, f)()
+	return Begin(ctx, f)(), nil
 }
 
 func newStatus(f *fleet.Fleet) *status.Status {
@@ -37,7 +37,7 @@ func newStatus(f *fleet.Fleet) *status.Status {
 
 // Begin is the first half of Status: it connects to the machines. finish does the rest, and needs f.Certs. It only reads f, so others may
 // use the machines at the same time.
-func Begin(ctx context.Context, f *fleet.Fleet) (finish func() (*status.Status, error)) {
+func Begin(ctx context.Context, f *fleet.Fleet) (finish func() *status.Status) {
 	s := newStatus(f)
 	var change *declaration.Upgrade
 	if f.Certs != nil {
@@ -45,7 +45,7 @@ func Begin(ctx context.Context, f *fleet.Fleet) (finish func() (*status.Status, 
 	}
 	reachAll(ctx, f, s)
 	fleet.PinAPI(ctx, f)
-	return func() (*status.Status, error) {
+	return func() *status.Status {
 		var parts, kept status.Status
 		var all sync.WaitGroup
 		all.Go(func() { statusEtcd(ctx, f, &parts); statusControlPlane(ctx, f, &parts) })
@@ -56,10 +56,10 @@ func Begin(ctx context.Context, f *fleet.Fleet) (finish func() (*status.Status, 
 		s.Etcd, s.ControlPlane, s.Backups, s.Problems = parts.Etcd, parts.ControlPlane, kept.Backups, slices.Concat(s.Problems, parts.Problems, kept.Problems)
 		statusCertificates(f, s)
 		if err := errors.Join(statusRollout(f, s, change), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
-			return nil, err
+			s.Problems = append(s.Problems, status.Problem{What: "it is not known whether an operation is unfinished: " + err.Error()})
 		}
 		s.Health = health(s)
-		return s, nil
+		return s
 	}
 }
 

@@ -93,7 +93,7 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, dir.Remove()) }()
-	if file, err = backups.Fetch(ctx, r.Fleet, place, dir); err != nil {
+	if file, r.Listed, err = backups.Fetch(ctx, r.Fleet, place, dir); err != nil {
 		return nil, err
 	}
 	return r.Read(ctx, file)

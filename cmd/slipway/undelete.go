@@ -75,6 +75,9 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		if err != nil {
 			return err
 		}
+		if f.from == "" { // the next backup may hold the half-finished state
+			o.Note("If you have to run this again, add: --from %s", past.Archive)
+		}
 		feed := o.Follow(live.Course{Title: "undelete", Query: true})
 		err = p.Apply(ctx, client, feed)
 		if feed.Close(); err != nil {

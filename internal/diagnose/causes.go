@@ -6,11 +6,15 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/redact"
 	"github.com/slipway/slipway/internal/status"
 )
 
-// mostEvidence is how many lines a finding shows.
-const mostEvidence = 8
+const (
+	mostEvidence     = 8  // lines of a finding
+	mostCandidates   = 16 // causes that are considered in one part
+	mostConsequences = 1000
+)
 
 // Cluster says what is wrong with all of it.
 func Cluster(e *Evidence) *status.Diagnosis {
@@ -37,9 +41,10 @@ func check(e *Evidence) (all []*finding) {
 func link(all []*finding) {
 	byPart := map[part][]*finding{}
 	for _, f := range all {
-		if f.part.kind < symptom {
-			byPart[f.part] = append(byPart[f.part], f)
-			byPart[f.part.kind.of(anyOne)] = append(byPart[f.part.kind.of(anyOne)], f)
+		for _, p := range []part{f.part, f.part.kind.of(anyOne)} {
+			if p.kind < symptom && len(byPart[p]) < mostCandidates {
+				byPart[p] = append(byPart[p], f)
+			}
 		}
 	}
 	for _, f := range all {
@@ -47,7 +52,10 @@ func link(all []*finding) {
 			continue
 		}
 		same := byPart[f.part]
-		candidates := slices.Clone(same[:max(0, slices.Index(same, f))])
+		if i := slices.Index(same, f); i >= 0 {
+			same = same[:i]
+		}
+		candidates := slices.Clone(same)
 		queue, seen := slices.Concat(f.needs, f.part.needs()), map[part]bool{f.part: true}
 		for ; len(queue) > 0; queue = queue[1:] {
 			if p := queue[0]; !seen[p] {
@@ -112,10 +120,13 @@ func merge(shown []status.Finding, f *finding, consequences []*finding) []status
 		})
 	}
 	s := &shown[i]
+	for j, line := range s.Evidence { // findings are pasted into chats and tickets
+		s.Evidence[j] = redact.Shapes(line)
+	}
 	if name := quote.Line(f.node); name != "" && !slices.Contains(s.Nodes, name) {
 		s.Nodes = append(s.Nodes, name)
 	}
-	for _, c := range consequences {
+	for _, c := range consequences[:min(len(consequences), mostConsequences)] {
 		if line := quote.Line(strings.TrimPrefix(c.node+": "+c.what, ": ")); line != what && !slices.Contains(s.Consequences, line) {
 			s.Consequences = append(s.Consequences, line)
 		}

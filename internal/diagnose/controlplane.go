@@ -20,6 +20,10 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 		out = append(out, failure.about(api.of(""), "no API server answers").seen(e.NoAPI).maybeFrom(ofControlPlanes(e, apiServer)...).
 			fix("run slipway doctor on a control plane, or with the cluster file"))
 	}
+	if e.Unlisted != "" {
+		out = append(out, failure.about(symptom.of(""), "the cluster's objects cannot be listed").seen(e.Unlisted).maybeFrom(ofControlPlanes(e, apiServer)...).
+			fix("use an administrator's kubeconfig; if you do, look at the load of the API servers"))
+	}
 	for _, leader := range []struct {
 		name string
 		does kind

@@ -48,9 +48,9 @@ func checkObjectDrift(e *Evidence) (out []*finding) {
 
 // addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.
 func addonOf(name string) string {
-	for _, word := range []string{"dns", "kube-proxy", "flannel", "metrics", "local", "metallb", "approver", "cloud"} {
-		if strings.Contains(strings.Replace(name, "node-proxier", "kube-proxy", 1), word) {
-			return word
+	for _, addon := range []string{"dns", "kube-proxy", "flannel", "metrics", "local", "metallb", "approver", "cloud"} {
+		if strings.Contains(strings.Replace(name, "node-proxier", "kube-proxy", 1), addon) {
+			return addon
 		}
 	}
 	return name

@@ -22,15 +22,21 @@ type Evidence struct {
 	Now      time.Time
 	Machines []Machine
 	Status   *status.Status // nil without the cluster's file and keys
-	NoAPI    string         // why no API server answers
+	Gaps
 	kube.Snapshot
 	Usage kube.Usage
 	Drift []kube.Change // of Slipway's own objects from the cluster file
 	Answers
-	Repair    string // the command that makes machines and objects as they were declared
-	Unchecked []string
+	Repair string // the command that makes machines and objects as they were declared
 
 	podsIn map[string][]*corev1.Pod // by namespace
+}
+
+// Gaps say why something was not seen.
+type Gaps struct {
+	NoAPI     string // no API server answers
+	Unlisted  string // one does, but there is no snapshot
+	Unchecked []string
 }
 
 // Machine is one that was to be examined.

@@ -50,6 +50,7 @@ func checkWebhook(e *Evidence, object, name string, at *admissionv1.ServiceRefer
 	}
 	if took := e.Usage.Webhooks[name]; took >= slowWebhook {
 		f.weight, f.what = warning, "the admission webhook "+name+" is slow"
+		f.fix("give its server more processor time, or narrow its rules: kubectl edit %s", object)
 		return []*finding{f.seen(fmt.Sprintf("a call takes %s on average", took.Round(100*time.Millisecond)))}
 	}
 	return nil
@@ -64,7 +65,7 @@ func checkAPIServices(e *Evidence) (out []*finding) {
 			at := a.Spec.Service
 			f := failure.about(apiService.of(a.Metadata.Name), "APIService %s is unavailable", a.Metadata.Name).seen(c.Reason+": "+c.Message).
 				since(c.LastTransitionTime.Time).maybeFrom(service.of(at.Namespace+"/"+at.Name), paths.of(anyOne)).
-				fix("slipway doctor service %s -n %s; if it is gone for good: kubectl delete apiservice %s", at.Name, at.Namespace, a.Metadata.Name)
+				fix("slipway doctor service %s -n %s; if it is gone for good: kubectl delete apiservice %s", word(at.Name), word(at.Namespace), a.Metadata.Name)
 			if s := find(e.Services.Items, at.Namespace, at.Name); s != nil {
 				f.maybeFrom(configOf(s)...)
 				for _, p := range newServiceCase(e, s).all {

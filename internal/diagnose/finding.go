@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"time"
 
@@ -98,4 +99,14 @@ func followAll[T any](e *Evidence, items []T, steps func(*Evidence, *T) []step) 
 		out = append(out, found...)
 	}
 	return out
+}
+
+var plainWord = regexp.MustCompile(`^[\w/][\w./:-]*$`)
+
+// word is a name that a machine has chosen, fit for a command that people paste.
+func word(name string) string {
+	if plainWord.MatchString(name) {
+		return name
+	}
+	return "NAME"
 }

@@ -7,12 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 )
 
 const (
 	mostSkew     = 10 * time.Second
+	mostFindings = 100 // of one machine, which may say what it likes
 	mostRestarts = 3
 	renewBefore  = 7 * 24 * time.Hour
 )
@@ -26,13 +28,16 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 		all = append(all, warning.about(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
 			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("timedatectl set-ntp true, on the one that is wrong"))
 	}
+	if len(m.Hung) > 0 {
+		all = append(all, failure.about(hardware.of(m.Name), "checks hang on the machine").seen(m.Hung...).fix("look for a dead disk or mount there: journalctl -k"))
+	}
 	if len(m.Kernel) > 0 {
 		all = append(all, warning.about(remark.of(""), "its kernel has reported errors in the last hour").seen(m.Kernel...).fix("journalctl -k on the machine"))
 	}
 	for _, f := range all {
 		f.node = m.Name
 	}
-	return all
+	return all[:min(len(all), mostFindings)]
 }
 
 func unreached(e *Evidence, m *Machine) *finding {
@@ -41,11 +46,17 @@ func unreached(e *Evidence, m *Machine) *finding {
 		f.part, f.what = symptom.of(""), "the machine cannot be examined over SSH, although its kubelet runs"
 		return f.fix("check sshd, the firewall and the disk on its console")
 	}
+	if n := find(e.Nodes.Items, "", m.Name); n == nil || kube.NotReady(n) == "" {
+		return f.fix("check its power, its network and its sshd")
+	}
 	return f.fix("check its power and its network; if it is off and stays off: slipway node lost %s", m.Name)
 }
 
 func checkGauges(m *Machine) (out []*finding) {
 	for _, g := range m.Gauges {
+		if g.Path != "" {
+			g.Path = word(g.Path)
+		}
 		if g.ReadOnly {
 			out = append(out, failure.about(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
 				fix("journalctl -k shows whether the disk fails; if it is sound: mount -o remount,rw %s", g.Path))
@@ -68,10 +79,10 @@ func checkGauges(m *Machine) (out []*finding) {
 			used = fmt.Sprintf("%.0f %% full: %d of %d MiB", 100*share, g.Used>>20, g.Total>>20)
 		}
 		out = append(out, f.seen(used).fix("%s", map[node.GaugeKind]string{
-			node.DiskSpace: "find what takes it: du -xh " + g.Path + " | sort -h | tail",
-			node.Inodes:    "find the many files: du -x --inodes " + g.Path + " | sort -n | tail",
-			node.Memory:    "find what takes it: ps -eo rss,comm --sort=-rss | head",
-			node.PIDs:      "find what takes them: ps -eo nlwp,comm --sort=-nlwp | head",
+			node.DiskSpace: "find what takes it, on the machine: du -xh " + g.Path + " | sort -h | tail",
+			node.Inodes:    "find the many files, on the machine: du -x --inodes " + g.Path + " | sort -n | tail",
+			node.Memory:    "find what takes it, on the machine: ps -eo rss,comm --sort=-rss | head",
+			node.PIDs:      "find what takes them, on the machine: ps -eo nlwp,comm --sort=-nlwp | head",
 			node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
 			node.EtcdQuota: "slipway etcd defrag; if it is full already: slipway etcd alarm recover",
 		}[g.Kind]))
@@ -99,11 +110,11 @@ func checkCertificates(e *Evidence, m *Machine) (out []*finding) {
 func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	for _, p := range m.Services {
 		if p.Trouble != "" {
-			out = append(out, broken(m, p).fix("on the machine: journalctl -u %s -n 50, then systemctl restart %[1]s", p.Name))
+			out = append(out, broken(m, p).fix("on the machine: journalctl -u %s -n 50, then systemctl restart %[1]s", word(p.Name)))
 		}
 	}
 	for _, p := range m.StaticPods {
-		logs := "on the machine: tail /var/log/pods/*_" + p.Name + "-*/*/*.log, and look at its file in " + layout.Manifests
+		logs := "on the machine: tail /var/log/pods/*_" + word(p.Name) + "-*/*/*.log, and look at its file in " + layout.Manifests
 		switch {
 		case p.Trouble != "" && p.Name == "etcd":
 			out = append(out, brokenEtcd(e, broken(m, p).fix("%s", logs), p))

@@ -1,10 +1,12 @@
 package diagnose
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/kube"
 )
@@ -62,13 +64,20 @@ func heartbeat(e *Evidence, name string) time.Time {
 	return l.Spec.RenewTime.Add(-skewOf(e, name))
 }
 
+// skewOf takes the clock of a machine that was not examined to be like that of the API servers, which renew a Lease every 10 s.
 func skewOf(e *Evidence, name string) time.Duration {
 	for i := range e.Machines {
-		if e.Machines[i].Name == name {
-			return e.Machines[i].Skew
+		if m := &e.Machines[i]; m.Name == name && m.Unreached == "" {
+			return m.Skew
 		}
 	}
-	return 0
+	var newest time.Time
+	for i := range e.Leases.Items {
+		if l := &e.Leases.Items[i]; l.Namespace == metav1.NamespaceSystem && l.Spec.RenewTime != nil && l.Spec.RenewTime.After(newest) {
+			newest = l.Spec.RenewTime.Time
+		}
+	}
+	return cmp.Or(newest, e.Now).Sub(e.Now)
 }
 
 func pendingRequest(e *Evidence, name string) string {

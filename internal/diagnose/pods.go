@@ -103,11 +103,11 @@ func (p podCase) crash() *finding {
 		if (c.Ready || c.State.Running != nil) && !flaps {
 			continue
 		}
-		f := p.fails("crashes").seen(lastExit(c), p.log(c)).fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, c.Name)
+		f := p.fails("crashes").seen(lastExit(c), p.log(c)).fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, word(c.Name))
 		switch probe := p.e.lastWarning(p, "Unhealthy"); {
 		case last.Reason == "OOMKilled":
 			f.what = "pod " + id(p) + " runs out of memory"
-			return f.fix("raise the memory limit of its container %s", c.Name)
+			return f.fix("raise the memory limit of its container %s", word(c.Name))
 		case strings.Contains(probe, "Liveness") || strings.Contains(probe, "Startup"):
 			f.seen(probe)
 		}
@@ -126,6 +126,11 @@ func (p podCase) ready() *finding {
 		from = from.Add(2 * time.Minute)
 	}
 	f := p.fails("is not ready").seen(cmp.Or(probe, ready.Message)).since(from)
+	if p.Status.Phase == corev1.PodPending { // init containers take as long as they need
+		f.weight = warning
+	} else if p.Spec.RestartPolicy != corev1.RestartPolicyAlways { // a Job serves nobody
+		f.weight = suspect
+	}
 	for _, c := range containers(p.Pod) {
 		f.seen(p.log(c))
 	}

@@ -42,7 +42,7 @@ func serviceSteps(e *Evidence, svc *corev1.Service) []step {
 	steps := []step{{"it has endpoints", s.endpoints}}
 	if len(svc.Spec.Selector) > 0 {
 		steps = []step{
-			{"its selector matches pods", s.selects}, {"one of them is ready", s.oneReady}, {"they have its target ports", s.ports},
+			{"its selector matches pods", s.selects}, {"one of them is ready", s.oneReady}, {"they have its target ports", s.somePorts},
 			steps[0], {"NetworkPolicies let somebody in", s.allowed},
 		}
 	}
@@ -92,6 +92,15 @@ func (s serviceCase) oneReady() *finding {
 	}
 	for _, p := range s.all {
 		f.maybeFrom(workloadOf(p))
+	}
+	return f
+}
+
+// somePorts only warns of a Service with several: gateways list ports that nobody uses yet.
+func (s serviceCase) somePorts() *finding {
+	f := s.ports()
+	if f != nil && len(s.Spec.Ports) > 1 {
+		f.weight = warning
 	}
 	return f
 }

@@ -81,9 +81,11 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 		admission + "validatingwebhookconfigurations": &s.Validating, admission + "mutatingwebhookconfigurations": &s.Mutating,
 	} {
 		all.Go(func() error {
-			request := c.Typed.Discovery().RESTClient().Get().AbsPath(at).Param("resourceVersion", "0")
+			request := c.Typed.Discovery().RESTClient().Get().AbsPath(at)
 			if into == &s.Warnings {
-				request.Param("fieldSelector", "type=Warning")
+				request.Param("fieldSelector", "type=Warning").Param("limit", "5000") // anybody can make any number
+			} else {
+				request.Param("resourceVersion", "0")
 			}
 			text, err := request.DoRaw(ctx)
 			if err != nil {

@@ -17,6 +17,7 @@ type Vitals struct {
 	Drift        []Change             `json:"drift,omitempty"`  // from what was last applied
 	Network      NetworkVitals        `json:"network"`
 	Fsync        time.Duration        `json:"fsync,omitempty"`     // of its etcd member's log, 99 of 100
+	Hung         []string             `json:"hung,omitempty"`      // checks that did not end
 	Unchecked    []string             `json:"unchecked,omitempty"` // what could not be found out, and why
 }
 

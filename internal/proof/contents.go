@@ -20,13 +20,14 @@ var ErrNoPrograms = errors.New("there are no programs to read the archive with")
 
 // Query is what is wanted of an archive.
 type Query struct {
+	Sum        string `json:"sum"`        // of the file that was found trustworthy
 	Namespace  string `json:"namespace"`  // as in kube.Reading
 	Encryption []byte `json:"encryption"` // the API server's file with the key of Secrets; nil for that of Options
 }
 
 // Read runs the same servers as Prove, and returns the objects. The caller decides whether to trust the archive.
 func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err error) {
-	r := &run{Options: o}
+	r := &run{Options: o, sum: q.Sum}
 	if q.Encryption != nil {
 		r.keys = map[string][]byte{pki.EncryptionPath: q.Encryption}
 	}

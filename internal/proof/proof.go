@@ -51,6 +51,7 @@ type run struct {
 	dir     *scratch.Dir
 	keys    map[string][]byte // nil without an identity and without Keys
 	cluster *spec.Cluster
+	sum     string                            // that the file must have; "" for any
 	use     func(context.Context, *api) error // takes the place of the census; nil in a proof
 }
 
@@ -68,6 +69,9 @@ func (r *run) prove(ctx context.Context) (_ *Report, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, r.archive.Close()) }()
+	if r.sum != "" && r.sum != r.archive.Sum() {
+		return nil, fmt.Errorf("archive %s was replaced while it was read: find out who can write there", r.Path)
+	}
 	r.report.Manifest, r.report.Bytes = r.archive.Manifest(), r.archive.Size()
 	r.report.Age = began.Sub(r.report.Manifest.Taken).Truncate(time.Second).Seconds()
 	r.did("read the file", "its sum is right", began)

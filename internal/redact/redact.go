@@ -23,6 +23,8 @@ const (
 
 var (
 	sensitive = regexp.MustCompile(secretWords + `|(?i:_key)$`)
+	// output is what a probe's command has printed.
+	output = regexp.MustCompile(`(probe (?:failed|errored|warning)[^:]*: ).*`)
 	// shapes match what looks like a secret. The first group of each stays.
 	shapes = []*regexp.Regexp{
 		regexp.MustCompile(`(?s)()-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*-----|$)`),
@@ -31,7 +33,7 @@ var (
 		regexp.MustCompile(`()AGE-SECRET-KEY-\w+`),
 		regexp.MustCompile(`()[A-Za-z0-9+/]{43}=`), // 32 bytes, such as the key of Secrets
 		regexp.MustCompile(`(://)[^\s/]+@`),
-		regexp.MustCompile(`(://[^\s"?]+\?)[^\s"]+`),
+		regexp.MustCompile(`(/[^\s"?]*\?)[^\s"]+`),
 		regexp.MustCompile(`((?:Bearer|Basic|auth_pass) )\S+`),
 		regexp.MustCompile(`(` + secretWords + `\\?"? ?[=:] ?)(?:\\?"[^"\n]*"|'[^'\n]*'|\S+)`),
 		regexp.MustCompile(`(&(?:Ephemeral)?Container\{|\bcmd=|[cC]ommand=\[|probeResult=)[^\n]*`), // the kubelet quotes commands and their output
@@ -65,7 +67,11 @@ func New(secrets []string) *Filter {
 
 // Text is text without secrets.
 func (f *Filter) Text(text string) string {
-	text = f.known.Replace(text)
+	return Shapes(output.ReplaceAllString(f.known.Replace(text), "${1}"+mark))
+}
+
+// Shapes takes out only what looks like a secret.
+func Shapes(text string) string {
 	for _, shape := range shapes {
 		text = shape.ReplaceAllString(text, "${1}"+mark)
 	}
@@ -89,7 +95,7 @@ func (f *Filter) YAML(v any) (string, error) {
 func (f *Filter) walk(v any) any {
 	switch v := v.(type) {
 	case string:
-		return f.Text(v)
+		return f.Text(strings.ReplaceAll(v, "\n", " ")) // so that what is cut goes with all its lines
 	case []any:
 		for i := range v {
 			v[i] = f.walk(v[i])

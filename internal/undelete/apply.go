@@ -141,13 +141,13 @@ func (p *Plan) finish(ctx context.Context, s *step, api dynamic.ResourceInterfac
 	metadata := map[string]any{"uid": s.is.GetUID(), "annotations": map[string]any{unfinished: nil}, "managedFields": s.was.GetManagedFields()}
 	var owners []metav1.OwnerReference
 	for _, ref := range s.was.GetOwnerReferences() {
-		was, is := ownerIn(p.past, s.was, ref), ownerIn(p.live, s.was, ref)
+		is := ownerIn(p.live, s.was, ref)
 		switch {
 		case is != nil && is.GetDeletionTimestamp() == nil && ref.Kind != "Pod":
 			ref.UID = is.GetUID()
 			owners = append(owners, ref)
 			metadata["ownerReferences"] = owners
-		case was != nil && p.byKey[was.key()] != nil:
+		case p.ownerStep(s, ref) != nil:
 			return nil // it was refused; a later run finishes this
 		}
 	}

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -70,13 +73,17 @@ func (p *Plan) add(o *Object, overwrite bool) *step {
 		s.Action, s.Refused = plan.Create, "it is still being deleted: wait until it is gone; slipway doctor says what holds it"
 	case s.is.GetAnnotations()[unfinished] == string(o.GetUID()):
 		s.Action = plan.Finish
-	case same(s.want, declared(s.is)):
+	case o.kind() == namespaceKind && len(p.strangers(s)) > 0:
+		s.Action = plan.Keep
+		s.note("CHECK WHOSE IT IS: it was created anew, and these bindings will give access to all that comes back: %s", strings.Join(p.strangers(s), ", "))
+	case same(s.want, declared(s.is)), isToken(o):
 		return nil
 	case o.kind() == claimKind || o.kind() == volumeKind:
-		s.Action = plan.Keep
+		s.Action, s.Refused = plan.Keep, p.replacedClaim(s)
 		s.note("claims and volumes are never overwritten")
 	case overwrite:
 		s.Action, s.Before, s.After = plan.Overwrite, p.secrets.YAML(declared(s.is)), p.secrets.YAML(s.want)
+		s.Refused = deletesClaims(s)
 	default:
 		s.Action = plan.Keep
 	}
@@ -92,7 +99,7 @@ func (p *Plan) prepare(s *step) {
 	case kind == "Job.batch":
 		s.note("it had not finished at the time of the backup, and runs again")
 	case isToken(s.was):
-		s.note("it gets a new token")
+		s.note("its token is issued again. If its ServiceAccount was not deleted, THE OLD TOKEN MAY WORK AGAIN")
 	}
 }
 
@@ -104,19 +111,45 @@ func (p *Plan) addNeeds(s *step) {
 	for _, k := range append(containers(s.was), claimsOf(p.past, s.was)...) {
 		p.need(s, k)
 	}
-	if s.was.kind() == claimKind && s.is == nil {
+	if slices.Contains([]string{claimKind, statefulKind, "Secret"}, s.was.kind()) { // an operator would replace it by an empty one
+		for _, ref := range s.was.GetOwnerReferences() {
+			if owner := p.ownerStep(s, ref); owner != nil && owner.Action == plan.Create && owner.wave > s.wave {
+				owner.needs = append(owner.needs, s)
+			}
+		}
+	}
+	if s.holdBack(); s.was.kind() == claimKind && s.Refused == "" {
 		p.bind(s)
 	}
 }
 
 func (p *Plan) need(s *step, k key) {
 	needed, was, is := p.byKey[k], p.past.byKey[k], p.live.byKey[k]
-	if needed == nil && was != nil && !leftOut(p.past, was) && (is == nil || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
+	if needed == nil && was != nil && !leftOut(p.past, was) && (is == nil || k.kind == claimKind || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
 		needed = p.add(was, false)
 	}
-	if needed != nil && (needed.Action == plan.Create || needed.Action == plan.Rebind) {
+	if needed != nil && (needed.Action == plan.Create || needed.Refused != "") {
 		s.needs = append(s.needs, needed)
 	}
+}
+
+// ownerStep is nil if nothing happens to that owner of s.
+func (p *Plan) ownerStep(s *step, ref metav1.OwnerReference) *step {
+	if owner := ownerIn(p.past, s.was, ref); owner != nil {
+		return p.byKey[owner.key()]
+	}
+	return nil
+}
+
+// strangers are the new RoleBindings in a namespace that somebody has created again.
+func (p *Plan) strangers(namespace *step) (names []string) {
+	for _, b := range p.live.byKind["RoleBinding.rbac.authorization.k8s.io"] {
+		was := p.past.byKey[b.key()]
+		if b.GetNamespace() == namespace.is.GetName() && namespace.is.GetUID() != namespace.was.GetUID() && (was == nil || !same(declared(was), declared(b))) {
+			names = append(names, b.GetName())
+		}
+	}
+	return names
 }
 
 func (s *step) holdBack() {

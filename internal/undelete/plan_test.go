@@ -43,6 +43,7 @@ func TestData(t *testing.T) {
 		"replaced, and that kept": {"Delete", []string{volume("w", "Retain", "data-db-0")}, "rebind create create"},
 		"only its object is gone": {"Retain", nil, "create create create"},
 		"being wiped":             {"Delete", []string{volume("v", "Delete", "data-db-0")}, "refused refused"},
+		"created anew beside it":  {"Retain", []string{volume("v", "Retain", "data-db-0"), "kind: PersistentVolumeClaim, metadata: {namespace: default, name: data-db-0}, spec: {}"}, "refused refused"},
 		"another claim's":         {"Retain", []string{volume("v", "Retain", "other")}, "refused refused"},
 		"another volume's":        {"Retain", []string{volume("w", "Retain", "other")}, "refused refused refused"},
 	} {
@@ -85,5 +86,13 @@ func TestSecretsAreHashed(t *testing.T) {
 	found := Diff(secret("hunter1"), secret("hunter2"), Selection{}, NewHasher())
 	if len(found) != 1 || found[0].Before == found[0].After || strings.Contains(fmt.Sprint(found), "hunter") {
 		t.Error(found)
+	}
+}
+
+func TestOverwriteDeletesNoVolume(t *testing.T) {
+	const db = "apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}, replicas: "
+	p, err := NewPlan(set(t, db+"3}"), set(t, db+"5}"), Selection{}, true)
+	if err != nil || p.steps[0].Writes() {
+		t.Error(p.Recoveries(), err)
 	}
 }

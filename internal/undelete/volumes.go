@@ -43,8 +43,10 @@ func (p *Plan) bind(claim *step) {
 	name := claim.was.text("spec", "volumeName")
 	k := key{volumeKind, "", name}
 	was, is := p.past.byKey[k], p.live.byKey[k]
-	if is == nil { // it may have got another volume after the backup
-		is = p.releasedBy(claim.was)
+	if later := p.releasedBy(claim.was); is == nil { // it may have got another volume after the backup
+		is = later
+	} else if later != nil && later != is {
+		claim.note("NEWER DATA MAY BE ON THE VOLUME %s, which a claim of this name has used, too", later.GetName())
 	}
 	switch {
 	case p.live.unread[volumeKind]+p.past.unread[volumeKind] != "":
@@ -102,6 +104,9 @@ func (p *Plan) rebind(claim *step, volume *Object) {
 // checkVolume is for one that is missing, and whose policy was to keep its data.
 func (p *Plan) checkVolume(s *step) {
 	s.note("its policy was Retain, so its data is there unless somebody has deleted it by hand")
+	if s.was.text("status", "phase") == string(corev1.VolumeReleased) { // or whoever takes the old claim's name would get the data
+		s.want.table("spec")["claimRef"] = s.was.get("spec", "claimRef")
+	}
 	place := func(v *Object) string {
 		if handle := v.text("spec", "csi", "volumeHandle"); handle != "" {
 			return v.text("spec", "csi", "driver") + handle
@@ -115,4 +120,23 @@ func (p *Plan) checkVolume(s *step) {
 			s.Refused = "the volume " + other.GetName() + " now has the same storage"
 		}
 	}
+}
+
+// replacedClaim says what to do if a claim was created again beside its old data; "" if it was not.
+func (p *Plan) replacedClaim(s *step) string {
+	name := s.was.text("spec", "volumeName")
+	if old := p.live.byKey[key{volumeKind, "", name}]; old == nil || holder(old) != s.was.key() || s.is.text("spec", "volumeName") == name {
+		return ""
+	}
+	return "it was created anew, and its old data is on the volume " + name + ". To get that back: stop its workload, save what the new claim holds, delete it, and run this again"
+}
+
+// deletesClaims says why a StatefulSet must not be overwritten; "" if it may.
+func deletesClaims(s *step) string {
+	is, _ := s.is.get("spec", "replicas").(int64)
+	want, _ := s.want.get("spec", "replicas").(int64)
+	if s.want.text("spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete" && (want < is || s.is.get("spec", "ordinals", "start") != s.want.get("spec", "ordinals", "start")) {
+		return "it would lose replicas, and its policy deletes their volumes. Scale it yourself first"
+	}
+	return ""
 }

@@ -25,6 +25,8 @@ const (
 	checkWithin  = 12 * time.Second
 )
 
+var errHung = errors.New("no result")
+
 // Take runs all checks at once. One that fails or hangs, as on a dead disk, does not keep the others from their results.
 func Take(ctx context.Context, m machine.Machine) node.Vitals {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
@@ -50,7 +52,9 @@ func Take(ctx context.Context, m machine.Machine) node.Vitals {
 		start(ctx, m, "routes", &n.Routes, routes),
 		start(ctx, m, "firewall", &rules, readRuleset),
 	} {
-		if err := finish(); err != nil {
+		if err := finish(); errors.Is(err, errHung) {
+			v.Hung = append(v.Hung, err.Error())
+		} else if err != nil {
 			v.Unchecked = append(v.Unchecked, err.Error())
 		}
 	}
@@ -74,7 +78,7 @@ func start[T any](ctx context.Context, m machine.Machine, name string, into *T, 
 	}()
 	return func() error {
 		if <-ended.Done(); !done.Load() {
-			return fmt.Errorf("%s: no result within %s", name, checkWithin)
+			return fmt.Errorf("%s: %w within %s", name, errHung, checkWithin)
 		}
 		if *into = found; err != nil {
 			return fmt.Errorf("%s: %w", name, err)
