@@ -55,7 +55,7 @@ func corednsBudget() *policyv1.PodDisruptionBudget {
 // without upstreams, and its pods may land on any machine.
 func (in *Input) canForward() bool {
 	for _, n := range in.Cluster.Nodes {
-		if n.Role != spec.LoadBalancer && len(in.Facts[n.Name].Resolvers) == 0 {
+		if facts := in.Facts[n.Name]; n.Role != spec.LoadBalancer && len(facts.Resolvers) == 0 && (facts.Hostname != "" || !slices.Contains(in.Away, n.Name)) {
 			return false
 		}
 	}

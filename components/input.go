@@ -20,6 +20,7 @@ type Input struct {
 	Cluster *spec.Cluster
 	Certs   *pki.Set
 	Facts   map[string]node.Facts // by node name
+	Away    []string              // machines that do not answer, and may have no Facts
 	Payload Payload
 
 	// Joined is a worker that joined by itself: its kubelet holds certificates of its own, which the cluster

@@ -55,6 +55,9 @@ func (in *Input) loadBalancer(n spec.Node) ([]node.Resource, error) {
 	return append(out, keepalived...), err
 }
 
+// manyBalancers is the number of nodes above which workers check API servers less often. Each check is a TLS handshake there.
+const manyBalancers = 100
+
 // haproxy offers all API servers. One alone is not tested: there is no other while it is slow, and to cut its clients off would
 // only give it more to do. For the same reason a balancer alone holds the address whatever it has to offer.
 func (in *Input) haproxy(n spec.Node) ([]node.Resource, error) {
@@ -64,8 +67,13 @@ func (in *Input) haproxy(n spec.Node) ([]node.Resource, error) {
 		servers = append(servers, server{cp.Name, netip.AddrPortFrom(cp.Address, apiserverPort).String()})
 	}
 	host, port := in.sharedEndpoint()
+	interval := "1s"
+	if n.Role == spec.Worker && len(in.Cluster.Nodes) > manyBalancers {
+		interval = "5s"
+	}
 	text, err := templates.Render("haproxy.cfg", map[string]any{
-		"Bind": joinHostPort(host, port), "Health": "127.0.0.1:" + strconv.Itoa(haproxyHealthPort), "Servers": servers,
+		"Interval": interval,
+		"Bind":     joinHostPort(host, port), "Health": "127.0.0.1:" + strconv.Itoa(haproxyHealthPort), "Servers": servers,
 	})
 	if err != nil {
 		return nil, err

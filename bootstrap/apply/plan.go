@@ -11,7 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/manifests"
 	"github.com/slipway/slipway/bootstrap/netchange"
-	"github.com/slipway/slipway/bootstrap/quorum"
 	"github.com/slipway/slipway/bootstrap/rollout"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/bootstrap/takeover"
@@ -35,8 +34,9 @@ type Options struct {
 	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
 	DataLost []string // control planes whose etcd data is missing and will not come back
 	// Manifests lets the user's own objects follow the file, too. Whoever sets it must have people agree to Risks.
-	Manifests bool
-	Looks     bool // only a plan is wanted: another operator at work is told of, and no reason to refuse
+	Manifests  bool
+	SkipSilent bool // it may go on without machines that do not answer. Whoever sets it must ask for Incomplete
+	Looks      bool // only a plan is wanted: another operator at work is told of, and no reason to refuse
 }
 
 // New is an apply on r's cluster.
@@ -58,8 +58,8 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := r.OpenBundle(); err != nil {
 		return nil, err
 	}
-	if err := r.Connect(ctx); err != nil {
-		return nil, quorum.ExplainUnreached(ctx, r.Fleet, err)
+	if err := r.connect(ctx); err != nil {
+		return nil, err
 	}
 	if err := keys.Load(ctx, r.Fleet, r.TakeOver); err != nil {
 		return nil, err
@@ -98,14 +98,15 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		}
 		err = r.AddStages(p)
 	}
-	return p, errors.Join(err, r.compareManifests(ctx, p))
+	return p, errors.Join(err, r.guardSkipped(p), r.compareManifests(ctx, p))
 }
 
 // observe fills in every machine's facts, wanted state and differences.
 func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
-	if err := r.EachStage("facts", r.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {
+	if err := r.EachStage("facts", r.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Observe(ctx) }); err != nil {
 		return err
 	}
+	r.dropSkipped()
 	if err := takeover.Find(ctx, r.Fleet, r.TakeOver); err != nil {
 		return err
 	}
@@ -133,6 +134,7 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := fleet.CompareAll(ctx, r.Fleet); err != nil {
 		return err
 	}
+	r.dropSkipped()
 	if err := r.adoptRejoined(ctx); err != nil {
 		return err
 	}

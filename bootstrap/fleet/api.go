@@ -19,7 +19,7 @@ func (f *Fleet) WithRole(roles ...spec.Role) []*Machine {
 	var out []*Machine
 	for _, m := range f.Machines {
 		for _, role := range roles {
-			if m.Node.Role == role {
+			if m.Node.Role == role && !m.Skipped() {
 				out = append(out, m)
 			}
 		}

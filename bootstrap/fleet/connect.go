@@ -20,7 +20,10 @@ func (f *Fleet) Connect(ctx context.Context) error {
 		for i, n := range f.Cluster.Nodes {
 			f.Machines[i] = f.NewMachine(n)
 		}
-		return Each(f.Machines, func(m *Machine) error { return m.Reach(ctx) })
+		return Each(f.Machines, func(m *Machine) error {
+			m.Unreached = m.Reach(ctx)
+			return m.Unreached
+		})
 	})
 }
 
@@ -53,6 +56,7 @@ func (f *Fleet) Dial(ctx context.Context, n spec.Node) (host.Host, error) {
 	if err != nil {
 		return nil, err
 	}
+	options.Shared = &f.ssh
 	h, err := host.Connect(ctx, options)
 	if err != nil {
 		return nil, err
@@ -66,6 +70,10 @@ func (m *Machine) UseThis() { m.use(reported{host.NewLocal(), m.Node.Name, m.fle
 // use makes h the way to m.
 func (m *Machine) use(h host.Host) {
 	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
+	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == spec.ControlPlane, Sink: m.fleet.Sink}
+	if m.Node.Role == spec.Worker {
+		m.Agent.Patience = m.fleet.WorkerPatience
+	}
 	m.Agent.Operation = func() node.Operation { return operationOn(m.fleet, m) }
 }
 

@@ -24,12 +24,12 @@ func (f *Fleet) EndpointCondition() *check.Condition {
 	if kind != spec.VIP && kind != spec.External {
 		return nil
 	}
-	from := f.Machines[0]
-	if workers := f.WithRole(spec.Worker); len(workers) > 0 {
-		from = workers[0]
-	}
 	endpoint := (&components.Input{Cluster: f.Cluster, Certs: f.Certs}).Endpoint()
 	return &check.Condition{Name: "the endpoint " + endpoint + " answers", Test: func(ctx context.Context) error {
+		from := f.Machines[0]
+		if workers := f.WithRole(spec.Worker); len(workers) > 0 {
+			from = workers[0]
+		}
 		err := askEndpoint(ctx, f, from)
 		if err != nil && kind == spec.External {
 			return fmt.Errorf("your load balancer does not lead to the cluster: have it forward TCP to port 6443 of every control plane: %w", err)

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/agent"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
@@ -49,13 +50,20 @@ type Work struct {
 	Entries map[string]components.EtcdEntry // how etcd members entered that were not there from the start, by node
 	Staying []spec.Node                     // control planes that left the file and still run: the others' balancers know them until they are clean
 
-	times timings
+	SkipsWorkers bool // it goes on without workers that fall silent
+
+	skipped skipped
+	times   timings
 }
 
 // connections are those that Close ends.
 type connections struct {
 	KubeletAPI *kube.Client // a worker's only way to the cluster, with the rights of its own kubelet
 
+	WorkerPatience time.Duration // of the workers' agents that are made from now on
+
+	ssh    host.Shared
+	peers  *agent.Peers
 	pinned func() (*kube.Client, error) // what AnyAPI answers; nil if it searches
 	made   []*Machine                   // every machine that was ever spoken of
 	open   []func() error               // what else has to be closed
@@ -156,6 +164,7 @@ func (f *Fleet) Disconnect() {
 			m.Host = nil
 		}
 	}
+	f.ssh.Close()
 	if f.Bundle != nil {
 		_ = f.Bundle.Close() // read only
 	}

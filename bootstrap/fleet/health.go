@@ -46,6 +46,7 @@ func (f *Fleet) NodesReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	SkipLost(f)
 	var names []string
 	for _, m := range f.WithRole(spec.ControlPlane, spec.Worker) {
 		names = append(names, m.Node.Name)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -42,6 +43,9 @@ type Standing struct {
 	Left    string // ID of the cluster that its node has left, while the machine is still to be cleaned
 	Apart   bool   // taken apart already, so that it need not be cleaned
 	Cleaned bool   // or given up
+
+	skipped atomic.Bool
+	settled string // as in node.Observation, until the first comparison
 }
 
 // access is a client of the machine's own API server, made when it is first needed and kept, since each holds connections.
@@ -52,6 +56,9 @@ type access struct {
 
 // NewMachine is a machine of the cluster, or one that was. Nothing is connected to.
 func (f *Fleet) NewMachine(n spec.Node) *Machine {
+	if f.peers == nil {
+		f.peers = agent.NewPeers()
+	}
 	m := &Machine{fleet: f, Node: n}
 	f.made = append(f.made, m)
 	return m

@@ -24,7 +24,8 @@ func Changed(machines []*Machine) []*Machine {
 
 // CompareAll is what machines differ by from what they are to be now.
 func CompareAll(ctx context.Context, f *Fleet) error {
-	return f.EachStage("diff", f.Machines, func(m *Machine, _ event.Sink) error { return m.Compare(ctx) })
+	in := f.Input()
+	return f.EachStage("diff", f.Machines, func(m *Machine, _ event.Sink) error { return m.compareWith(ctx, new(*in)) })
 }
 
 // Compare works out what m is to be, and how it differs.
@@ -45,6 +46,11 @@ func (m *Machine) compareWith(ctx context.Context, in *components.Input) (err er
 	}
 	// One that was cut off is this cluster's already, and knows by itself whether it was another's before.
 	m.State.TakeOver = m.Taken || m.fleet.TakingOver && m.Facts.Cluster != ""
+	settled := m.settled
+	m.settled, m.Changes = "", nil
+	if digest, err := m.State.Digest(); err != nil || digest == settled {
+		return err
+	}
 	m.Changes, err = m.Agent.Diff(ctx, m.State)
 	return err
 }
@@ -60,6 +66,22 @@ func (m *Machine) Ask(ctx context.Context, ask node.Ask) (err error) {
 	if m.Facts, err = m.Agent.Facts(ctx, ask); err != nil {
 		return err
 	}
+	m.compareClock(asked)
+	return nil
+}
+
+// Observe is Look for a machine that is compared next. If it is as it should be, that then takes no further command.
+func (m *Machine) Observe(ctx context.Context) error {
+	asked := time.Now()
+	seen, err := m.Agent.Observe(ctx, preflight.Asks(m.fleet.Cluster, m.Node))
+	if err == nil {
+		m.Facts, m.settled = seen.Facts, seen.Settled
+		m.compareClock(asked)
+	}
+	return err
+}
+
+func (m *Machine) compareClock(asked time.Time) {
 	// The machine reads its clock somewhere between question and answer.
 	earliest, latest := asked, time.Now()
 	switch {
@@ -68,5 +90,4 @@ func (m *Machine) Ask(ctx context.Context, ask node.Ask) (err error) {
 	case m.Facts.Time.After(latest):
 		m.Skew = m.Facts.Time.Sub(latest)
 	}
-	return nil
 }

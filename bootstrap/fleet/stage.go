@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"slices"
 	"time"
 
 	"github.com/slipway/slipway/internal/event"
@@ -24,7 +25,7 @@ func (f *Fleet) Stage(name string, do func(event.Sink) error) error {
 
 // EachStage runs do on every machine in parallel as one stage, telling each machine's beginning and end.
 func (f *Fleet) EachStage(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
-	if len(machines) == 0 {
+	if machines = slices.DeleteFunc(slices.Clone(machines), (*Machine).Skipped); len(machines) == 0 {
 		return nil
 	}
 	return f.Stage(name, func(sink event.Sink) error {
@@ -33,6 +34,9 @@ func (f *Fleet) EachStage(name string, machines []*Machine, do func(*Machine, ev
 			own.Emit(event.Event{Kind: event.Started, Time: time.Now()})
 			if err := do(m, own); err != nil {
 				own.Emit(event.Event{Kind: event.Failed, Message: err.Error()})
+				if m.skipIfSilent(err) {
+					return nil
+				}
 				return err
 			}
 			own.Emit(event.Event{Kind: event.Done})

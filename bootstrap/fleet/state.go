@@ -20,9 +20,12 @@ import (
 // Input is what components are computed from.
 func (f *Fleet) Input() *components.Input {
 	in := &components.Input{Cluster: withStaying(f), Certs: f.Certs, Facts: map[string]node.Facts{}, Payload: Payload(f.Bundle.Manifest()), Members: f.Entries, Unsealed: unsealed(f)}
-	in.Copy = IsCopy(f)
+	in.Copy, in.Away = IsCopy(f), SkipLost(f)
 	for _, m := range f.Machines {
 		in.Facts[m.Node.Name] = m.Facts
+		if m.Unreached != nil {
+			in.Away = append(in.Away, m.Node.Name)
+		}
 	}
 	return in
 }

@@ -2,6 +2,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -73,6 +74,7 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			return nil
 		}
 		if m.Unreached = m.Reach(ctx); m.Unreached == nil {
+			m.Agent.Patience = cmp.Or(f.Timeout, 30*time.Second)
 			m.Unreached = m.Ask(ctx, node.Ask{Programs: []string{keepalived}, Disks: []string{f.Cluster.VolumesOn(m.Node)}, Servers: bgpServers(f.Cluster)})
 		}
 		return nil

@@ -26,7 +26,7 @@ func Install(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) err
 			first = append(first, m)
 		}
 	}
-	if err := Send(ctx, f, first); err != nil {
+	if err := Send(ctx, f, machines); err != nil { // to all: a machine can pass files on only until it has used them
 		return err
 	}
 	whole := ctx // preparing a worker is not ended by a failure elsewhere
@@ -79,13 +79,10 @@ func Converge(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) er
 	})
 }
 
-// prepareWorkers brings workers what they lack and converges all but their kubelets. It returns those where that succeeded.
+// prepareWorkers converges all of workers but their kubelets. It returns those where that succeeded.
 func prepareWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine) (prepared []*fleet.Machine, err error) {
 	var lock sync.Mutex
 	err = f.EachStage("prepare", workers, func(m *fleet.Machine, sink event.Sink) error {
-		if err := m.Agent.Send(ctx, f.Bundle, m.Changes, sink); err != nil {
-			return err
-		}
 		if err := m.Agent.Converge(ctx, WithoutKubelet(m.State), sink); err != nil {
 			return err
 		}

@@ -47,17 +47,9 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if fleet.IsCopy(f) && f.Cluster.HasBMCs() {
 		p.Warnings = append(p.Warnings, "the cluster uses no BMC: it was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
 	}
-	for _, wish := range f.NodeWishes() {
-		change, err := client.DiffNode(ctx, wish)
-		if err != nil {
-			return err
-		}
-		if change != nil {
-			changes = append(changes, *change)
-		}
-	}
-	TellObjects(p, changes)
-	return nil
+	nodes, err := client.DiffNodes(ctx, f.NodeWishes())
+	TellObjects(p, append(changes, nodes...))
+	return err
 }
 
 // TellObjects puts into p what objects differ by.
@@ -119,5 +111,5 @@ func systemReady(ctx context.Context, f *fleet.Fleet, client *kube.Client) error
 			own = append(own, o.GetName())
 		}
 	}
-	return client.SystemReady(ctx, own...)
+	return client.SystemReadyWithout(ctx, fleet.SkipLost(f), own...)
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/kube"
 )
 
 // WaitReady waits until every node is Ready and labelled, what Slipway has in kube-system runs, at least on the named node, and the endpoint
@@ -29,15 +30,9 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, on string) error {
 
 // setUp are the conditions of a ready cluster that need no pod network.
 func setUp(f *fleet.Fleet) (conditions []check.Condition) {
-	for _, wish := range f.NodeWishes() {
-		conditions = append(conditions, check.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error {
-			client, err := f.AnyAPI(ctx)
-			if err != nil {
-				return err
-			}
-			return client.SetNode(ctx, wish)
-		}})
-	}
+	conditions = append(conditions, check.Condition{Name: "labels and taints are set", Test: asking(f, func(ctx context.Context, client *kube.Client) error {
+		return client.SetNodes(ctx, f.NodeWishes())
+	})})
 	if e := f.EndpointCondition(); e != nil {
 		conditions = append(conditions, *e)
 	}

@@ -2,7 +2,9 @@ package scale
 
 import (
 	"errors"
+	"slices"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
@@ -22,6 +24,14 @@ func (r *Removal) rememberNodes() error {
 		return nil
 	}
 	nodes, left := append([]spec.Node(nil), r.Cluster.Nodes...), []statedir.Left(nil)
+	known, err := r.Dir.Nodes()
+	if err != nil {
+		return err
+	}
+	skipped := fleet.SkipLost(r.Fleet)
+	nodes = slices.DeleteFunc(nodes, func(n spec.Node) bool { // one that was never reached may have a mistyped address
+		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k spec.Node) bool { return k.Name == n.Name })
+	})
 	for _, m := range r.Gone {
 		if m.Left != "" {
 			left = append(left, statedir.Left{Node: m.Node, Cluster: m.Left})

@@ -29,6 +29,9 @@ func newApply() *cobra.Command {
 pod of kube-system runs. A second apply changes nothing. You can interrupt it at any moment; run it
 again to finish.
 
+Apply skips a machine that does not answer, finishes the others, and ends with exit code 8. A change
+of the version or of the network needs all machines.
+
 To remove a node, delete it from the file. Apply drains it, deletes its Node and cleans its machine.
 If the machine is dead, its pods are recreated elsewhere. The first apply that reaches the machine
 again cleans it; --forget gives it up.
@@ -73,9 +76,12 @@ or a machine has changed since.`,
 			run := func() (live.Feed, error) {
 				return follow(o, &flags, "apply", false, fleet.Open, func(r *fleet.Fleet) (err error) {
 					r.BreakLock, r.Replaces = breakLock, replaces
-					a := apply.New(r, apply.Options{Forget: forget, TakeOver: takeOver, DataLost: dataLost, Manifests: true})
+					a := apply.New(r, apply.Options{Forget: forget, TakeOver: takeOver, DataLost: dataLost, Manifests: true, SkipSilent: true})
 					unchanged, err = applied(cmd.Context(), a, stored, may)
-					return err
+					if err != nil {
+						return err
+					}
+					return incomplete(a)
 				})
 			}
 			feed, err := run()
@@ -146,6 +152,13 @@ func applied(ctx context.Context, a *apply.Apply, stored *plan.Plan, may func(ri
 		return false, &riskError{p, risks}
 	}
 	return p.Empty(), a.Run(ctx, p)
+}
+
+func incomplete(a *apply.Apply) error {
+	if err := a.Incomplete(); err != nil {
+		return &exitError{exit.Skipped, err}
+	}
+	return nil
 }
 
 func replacesFlag(cmd *cobra.Command, replaces *bool) {

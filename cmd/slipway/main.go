@@ -70,6 +70,7 @@ Exit codes:
   5  etcd has lost its quorum
   6  a node failed after a change and was rolled back
   7  a drill missed a goal
+  8  machines that do not answer were skipped (plan, apply)
 
 Environment:
   SLIPWAY_FILE      used if --file is not given

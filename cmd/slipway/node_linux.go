@@ -29,7 +29,7 @@ func agentVerbs() []*cobra.Command {
 		newNodeFacts(), newNodeVitals(), newNodeDiff(), newNodeObserve(), newNodeConverge(), newNodeAwait(), newNodeYield(),
 		newNodeRevert(), newNodeHalt(), newNodeEtcdOrigin(), newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeDeleteImages(), newNodeDeleteImagesInPod(),
 		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeProbe(), newNodeForgetUntranslated(),
-		newNodeStore(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
+		newNodeStore(), newNodeServe(), newNodeFetch(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
 		newNodeBackup(), newNodeVerify(), newNodeArchives(), newNodeReadArchive(),
 		newNodeKill(), newNodeSever(), newNodeDisk(), newNodeFill(), newNodeMend(),
 	}
@@ -93,7 +93,7 @@ func newNodeDiff() *cobra.Command {
 }
 
 func newNodeObserve() *cobra.Command {
-	return nodeQuestion("observe", "Print what the machine is and what converge would change", "a look", converge.Observe)
+	return nodeQuestion("observe", "Print what the machine is, and whether it is as it was last made", "an ask", converge.Observe)
 }
 
 func newNodeConverge() *cobra.Command {

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/relay"
 )
 
 func newNodeStore() *cobra.Command {
@@ -25,5 +26,20 @@ func newNodeMissing() *cobra.Command {
 			missing = []string{} // an empty list, not null
 		}
 		return printJSON(cmd.OutOrStdout(), missing)
+	})
+}
+
+func newNodeServe() *cobra.Command {
+	return &cobra.Command{
+		Use: "serve", Short: "Pass files on to other machines, until standard input ends", Args: asUsed,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return relay.Serve(cmd.InOrStdin(), cmd.OutOrStdout(), machine.Machine{}.Blobs())
+		},
+	}
+}
+
+func newNodeFetch() *cobra.Command {
+	return nodeVerb("fetch", "Get blobs from another machine", "an order", func(cmd *cobra.Command, o relay.Order) error {
+		return relay.Fetch(cmd.Context(), o, machine.Machine{}.Blobs())
 	})
 }

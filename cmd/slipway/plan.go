@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -36,8 +37,11 @@ that it leaves the slipway executable in /var/lib/slipway/bin.`,
 				return err
 			}
 			var p *plan.Plan
+			var skipped error
 			_, err = follow(o, &flags, "plan", true, fleet.Open, func(r *fleet.Fleet) (err error) {
-				p, err = apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, Manifests: true, Looks: true}).Plan(cmd.Context())
+				a := apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, Manifests: true, Looks: true, SkipSilent: true})
+				p, err = a.Plan(cmd.Context())
+				skipped = incomplete(a)
 				return err
 			})
 			if err != nil {
@@ -48,7 +52,7 @@ that it leaves the slipway executable in /var/lib/slipway/bin.`,
 					return err
 				}
 			}
-			if err := o.Plan(p, full); err != nil || p.Empty() {
+			if err := cmp.Or(o.Plan(p, full), skipped); err != nil || p.Empty() {
 				return err
 			}
 			return &exitError{code: exit.Changes}

@@ -9,7 +9,9 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"time"
 
+	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -25,16 +27,21 @@ type Agent struct {
 	// Operation is that as part of which the machine is changed; nil for none.
 	Operation func() node.Operation
 
+	Peer Peer
+	// Patience is how long a call may show no progress; 0 for ever.
+	Patience time.Duration
+
 	binary Binary
 	push   sync.Mutex
-	pushed string // where the binary lies on the machine; "" until it is known to be there
+	pushed bool // the binary is known to be there
 }
 
 // New is the agent that b will be on h. Nothing is sent before the first call needs it.
-func New(h host.Host, b Binary) *Agent { return &Agent{Host: h, binary: b} }
+func New(h host.Host, b Binary) *Agent {
+	return &Agent{Host: h, binary: b, Peer: Peer{Peers: NewPeers(), Sink: event.Discard}}
+}
 
-// call runs one hidden verb on the machine. The binary is sent when the machine says that it lacks it:
-// asking first would cost every call a round trip.
+// call runs one hidden verb on the machine. The binary is sent first if the machine lacks it.
 func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, verb ...string) error {
 	program, err := a.ensure(ctx)
 	if err != nil {
@@ -48,53 +55,7 @@ func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, ver
 		}
 		args = append([]string{"env", node.OperationVariable + "=" + string(text)}, args...)
 	}
-	return a.Host.Run(ctx, host.Command{Args: args, Stdin: stdin, Stdout: stdout, Root: true})
-}
-
-// ensure sends the binary unless the machine has it, once in an Agent's life, and says where it lies. A file of this name was
-// checked against its digest before it got the name.
-func (a *Agent) ensure(ctx context.Context) (string, error) {
-	a.push.Lock()
-	defer a.push.Unlock()
-	if a.pushed != "" {
-		return a.pushed, nil
-	}
-	path, err := a.binary.Installed()
-	if err != nil {
-		return "", err
-	}
-	err = a.Host.Run(ctx, host.Command{Args: []string{"test", "-x", path}, Root: true})
-	if _, lacks := asRunError(err); lacks {
-		err = send(ctx, a.Host, a.binary, path)
-	}
-	if err != nil {
-		return "", err
-	}
-	a.pushed = path
-	return path, nil
-}
-
-// send puts b on the machine behind h.
-func send(ctx context.Context, h host.Host, b Binary, path string) error {
-	digest, err := b.SHA256()
-	if err != nil {
-		return err
-	}
-	packed, err := b.Packed()
-	if err != nil {
-		return err
-	}
-	const script = `set -e; umask 077; mkdir -p "$1"; t=$(mktemp "$1/.push.XXXXXX"); trap 'rm -f "$t"' EXIT
-gzip -dc >"$t"; echo "$2  $t" | sha256sum --status -c - || { echo "the binary arrived damaged" >&2; exit 1; }
-chmod 0755 "$t"; sync "$t"; mv -f "$t" "$3"`
-	err = h.Run(ctx, host.Command{
-		Args:  []string{"sh", "-c", script, "slipway-push", Dir, digest, path},
-		Stdin: bytes.NewReader(packed), Root: true,
-	})
-	if err != nil {
-		return fmt.Errorf("send the slipway binary: %w", err)
-	}
-	return nil
+	return a.run(ctx, host.Command{Args: args, Stdin: stdin, Stdout: stdout, Root: true})
 }
 
 // ask runs a verb whose input and output are one JSON document each.

@@ -29,16 +29,24 @@ var carried embed.FS
 type Binary struct {
 	Path string // of the running executable, beside which bundles are looked for
 
-	open   func() (io.ReadCloser, error)
-	digest func() (string, error) // reads all of it, once: many commands reach no machine
-	packed func() ([]byte, error) // compresses it, once for all machines
+	open     func() (io.ReadCloser, error)
+	identity func() (identity, error) // reads all of it, once: many commands reach no machine
+	packed   func() ([]byte, error)   // compresses it, once for all machines
+}
+
+type identity struct {
+	digest string
+	size   int64
 }
 
 // Open reads the executable.
 func (b Binary) Open() (io.ReadCloser, error) { return b.open() }
 
 // SHA256 is the executable's digest in hex.
-func (b Binary) SHA256() (string, error) { return b.digest() }
+func (b Binary) SHA256() (string, error) {
+	is, err := b.identity()
+	return is.digest, err
+}
 
 // Packed is the executable as gzip compresses it, which unpacks it on every machine. A third of the bytes pass through the machines' sshd, which
 // takes longer than gzip does.
@@ -48,9 +56,9 @@ func (b Binary) Packed() ([]byte, error) { return b.packed() }
 func Known(digest string) Binary {
 	missing := fmt.Errorf("no program with the digest %s is here", digest)
 	return Binary{
-		open:   func() (io.ReadCloser, error) { return nil, missing },
-		digest: func() (string, error) { return digest, nil },
-		packed: func() ([]byte, error) { return nil, missing },
+		open:     func() (io.ReadCloser, error) { return nil, missing },
+		identity: func() (identity, error) { return identity{digest: digest}, nil },
+		packed:   func() ([]byte, error) { return nil, missing },
 	}
 }
 
@@ -99,8 +107,8 @@ func opened(path string, open func() (io.ReadCloser, error)) (Binary, error) {
 	}
 	return Binary{
 		Path: path, open: open,
-		digest: sync.OnceValues(func() (string, error) { return digestOf(path, open) }),
-		packed: sync.OnceValues(func() ([]byte, error) { return pack(path, open) }),
+		identity: sync.OnceValues(func() (identity, error) { return identify(path, open) }),
+		packed:   sync.OnceValues(func() ([]byte, error) { return pack(path, open) }),
 	}, f.Close()
 }
 
@@ -119,17 +127,18 @@ func pack(path string, open func() (io.ReadCloser, error)) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-func digestOf(path string, open func() (io.ReadCloser, error)) (string, error) {
+func identify(path string, open func() (io.ReadCloser, error)) (identity, error) {
 	f, err := open()
 	if err != nil {
-		return "", err
+		return identity{}, err
 	}
 	defer f.Close()
 	h := sha256.New()
-	if _, err := io.Copy(h, f); err != nil {
-		return "", fmt.Errorf("read %s: %w", path, err)
+	size, err := io.Copy(h, f)
+	if err != nil {
+		return identity{}, fmt.Errorf("read %s: %w", path, err)
 	}
-	return hex.EncodeToString(h.Sum(nil)), nil
+	return identity{hex.EncodeToString(h.Sum(nil)), size}, nil
 }
 
 // Installed is where the executable lies on a machine that it was sent to.

@@ -10,7 +10,6 @@ import (
 	"net/netip"
 	"strings"
 
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/node"
@@ -21,6 +20,16 @@ func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
 	var facts node.Facts
 	err := a.ask(ctx, ask, &facts, "facts")
 	return facts, err
+}
+
+// Observe takes a single command if the machine has the binary.
+func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observation, err error) {
+	hopeful := &Agent{Host: a.Host, Operation: a.Operation, Patience: a.Patience, binary: a.binary, pushed: true}
+	err = hopeful.ask(ctx, ask, &seen, "observe")
+	if _, failed := asRunError(err); failed { // shells and sudo tell of a missing program in different ways
+		err = a.ask(ctx, ask, &seen, "observe")
+	}
+	return seen, err
 }
 
 // Vitals asks the machine how it is doing.
@@ -53,50 +62,6 @@ func (a *Agent) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 	var changes []node.Change
 	err := a.ask(ctx, s, &changes, "diff")
 	return changes, err
-}
-
-// Send streams to the machine those blobs of b that changes need and it lacks, with progress in bytes.
-func (a *Agent) Send(ctx context.Context, b *bundle.Bundle, changes []node.Change, sink event.Sink) error {
-	wanted, total := needed(changes)
-	if len(wanted) == 0 {
-		return nil
-	}
-	var missing []string
-	if err := a.ask(ctx, wanted, &missing, "missing"); err != nil {
-		return err
-	}
-	if len(missing) == 0 {
-		return nil
-	}
-	var size int64
-	for _, digest := range missing {
-		size += total[digest]
-	}
-	var sent int64
-	r, w := io.Pipe()
-	go func() {
-		w.CloseWithError(b.WriteTar(w, missing, func(n int64) {
-			sent += n
-			sink.Emit(event.Event{Kind: event.Progress, Subject: "payload", Done: sent, Total: size})
-		}))
-	}()
-	err := a.call(ctx, r, nil, "store")
-	r.CloseWithError(errors.New("the machine stopped reading"))
-	return err
-}
-
-// needed lists the blobs of changes once each, in order, with their sizes.
-func needed(changes []node.Change) (digests []string, sizes map[string]int64) {
-	sizes = map[string]int64{}
-	for _, c := range changes {
-		for _, b := range c.Blobs {
-			if _, seen := sizes[b.Digest]; !seen {
-				sizes[b.Digest] = b.Size
-				digests = append(digests, b.Digest)
-			}
-		}
-	}
-	return digests, sizes
 }
 
 // Converge makes the machine what s says; its events go to sink as they happen.

@@ -2,6 +2,7 @@ package blob
 
 import (
 	"archive/tar"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,12 +24,8 @@ const staleAfter = time.Hour
 // Nothing is synced to disk, for a blob can be sent again: Open checks what it reads. A stream cut
 // off between two entries is no error here; ask Missing for what did not come.
 func (s Store) Receive(r io.Reader) error {
-	dir := filepath.Join(s.Dir, digest.SHA256.String())
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("receive blobs: %w", err)
-	}
-	if err := sweep(dir); err != nil {
-		return fmt.Errorf("receive blobs: %w", err)
+	if err := s.prepare(); err != nil {
+		return err
 	}
 	tr := tar.NewReader(r)
 	for {
@@ -50,6 +47,22 @@ func (s Store) Receive(r io.Reader) error {
 			return fmt.Errorf("receive: %w", err)
 		}
 	}
+}
+
+// Put stores one blob as Receive does.
+func (s Store) Put(d string, r io.Reader) error {
+	if err := s.prepare(); err != nil {
+		return err
+	}
+	return s.store(d, r)
+}
+
+func (s Store) prepare() error {
+	dir := filepath.Join(s.Dir, digest.SHA256.String())
+	if err := cmp.Or(os.MkdirAll(dir, 0o700), sweep(dir)); err != nil {
+		return fmt.Errorf("receive blobs: %w", err)
+	}
+	return nil
 }
 
 // store writes r to the blob's place by way of a temporary file beside it.

@@ -13,6 +13,7 @@ const (
 	Quorum  = 5 // etcd has lost its quorum
 	PutBack = 6 // a node did not come through a change and was put back, and the rollout stopped there
 	Goals   = 7 // drill: it went through, and a goal is missed
+	Skipped = 8 // all is done, but for machines that do not answer
 )
 
 // Coder is an error that knows its exit code. 0 leaves it to what the error wraps.

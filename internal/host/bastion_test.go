@@ -79,3 +79,16 @@ func TestDeadBastion(t *testing.T) {
 	t.Cleanup(func() { shell(t, "kill -KILL "+strings.TrimSpace(pid.String())) })
 	unreachable(t, outcome(t, pending), host.PhaseLost, fmt.Sprintf("bastion 127.0.0.2:%d", servers[0].Port), "no sign of life")
 }
+
+func TestMachinesShareTheLoginToABastion(t *testing.T) {
+	servers, o := chain(t)
+	o.Shared = new(host.Shared)
+	defer o.Shared.Close()
+	first, second := connect(t, o), connect(t, o)
+	if err := errors.Join(first.Close(), second.Run(t.Context(), host.Command{Args: []string{"true"}})); err != nil {
+		t.Error(err)
+	}
+	if n := strings.Count(servers[0].Log(), "Accepted publickey"); n != 1 {
+		t.Errorf("%d logins", n)
+	}
+}

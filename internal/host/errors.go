@@ -17,6 +17,7 @@ const (
 	PhaseConnect   Phase = "TCP connect"
 	PhaseHandshake Phase = "SSH handshake"
 	PhaseAuth      Phase = "SSH authentication"
+	PhaseCommand   Phase = "a command hangs"
 	PhaseLost      Phase = "SSH connection lost"
 )
 
@@ -28,6 +29,8 @@ func (p Phase) remedy() string {
 		return "check that an SSH server answers on that port and is not refusing new connections (MaxStartups)"
 	case PhaseAuth:
 		return "check the machine's sshd log"
+	case PhaseCommand:
+		return "check the machine's disks and load; --timeout allows it more time"
 	default:
 		return "check the machine and its network, then run the same command again"
 	}

@@ -11,15 +11,16 @@ import (
 
 // Options say how to reach one machine. Zero durations and ports mean the defaults.
 type Options struct {
-	Name         string // declared node name, for messages; "" for the address alone
-	Address      string // IPv4, IPv6 (without brackets) or DNS name
-	Port         int    // 22 by default
-	User         string // whose login shell must be a POSIX one; any but root becomes root by sudo
-	PrivateKey   string // path; "" for the agent only
-	KnownHosts   string // path, for the machine and its bastions alike
-	SudoPassword []byte // nil where sudo asks for none; a line end after it is ignored
-	Bastions     []Hop  // on the way, first to last
-	AgentSocket  string // of an SSH agent; "" for $SSH_AUTH_SOCK
+	Name         string  // declared node name, for messages; "" for the address alone
+	Address      string  // IPv4, IPv6 (without brackets) or DNS name
+	Port         int     // 22 by default
+	User         string  // whose login shell must be a POSIX one; any but root becomes root by sudo
+	PrivateKey   string  // path; "" for the agent only
+	KnownHosts   string  // path, for the machine and its bastions alike
+	SudoPassword []byte  // nil where sudo asks for none; a line end after it is ignored
+	Bastions     []Hop   // on the way, first to last
+	AgentSocket  string  // of an SSH agent; "" for $SSH_AUTH_SOCK
+	Shared       *Shared // nil to share nothing
 
 	Timeout   time.Duration // for one hop to connect and log in, 10 s by default
 	KeepAlive time.Duration // of silence before the machine is asked for a sign of life, 5 s by default; it is given up after some three of them
@@ -42,6 +43,7 @@ type SSH struct {
 	name     string
 	user     string
 	links    []*link // one per hop; the machine's own is last
+	borrowed int     // how many of them are Shared's
 	sudo     *sudo   // nil: logs in as root
 	sessions chan struct{}
 	endings  chan struct{}
@@ -64,13 +66,26 @@ func Connect(ctx context.Context, o Options) (*SSH, error) {
 			s.sudo.password = bytes.Clone(pw)
 		}
 	}
+	group := 0
+	if o.Shared != nil {
+		number, release := o.Shared.admit()
+		defer release()
+		group, s.borrowed = number/perBastionLogin, len(o.Bastions)
+	}
 	d, err := newDialer(o)
 	if err != nil {
 		return nil, err
 	}
 	defer d.keys.close()
 	for i, hop := range o.hops() {
-		l, err := d.dial(ctx, o.hopName(i), s.last(), hop)
+		var l *link
+		if d.depth = i; i < s.borrowed {
+			l, err = o.Shared.bastion(fmt.Sprint(group, o.KnownHosts, o.Bastions[:i+1]), func() (*link, error) {
+				return d.dial(ctx, "bastion "+name("", hop.Address, hop.Port), s.last(), hop)
+			})
+		} else {
+			l, err = d.dial(ctx, o.hopName(i), s.last(), hop)
+		}
 		if err != nil {
 			s.Close()
 			return nil, err
@@ -125,7 +140,7 @@ func (s *SSH) last() *link {
 func (s *SSH) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := s.last().tunnel(ctx, network, addr)
 	if err != nil {
-		if lost := s.lost(); lost != nil {
+		if lost := s.Lost(); lost != nil {
 			return nil, lost
 		}
 		return nil, fmt.Errorf("%s: dial %s: %w", s, addr, err)
@@ -133,9 +148,9 @@ func (s *SSH) Dial(ctx context.Context, network, addr string) (net.Conn, error) 
 	return conn, nil
 }
 
-// lost tells why the connection ended, or nil while it is up. The first hop that broke is the
+// Lost tells why the connection ended, or nil while it is up. The first hop that broke is the
 // cause of what later ones saw.
-func (s *SSH) lost() error {
+func (s *SSH) Lost() error {
 	for _, l := range s.links {
 		if err := l.lost(); err != nil {
 			return err
@@ -151,7 +166,7 @@ func (s *SSH) String() string { return s.name }
 // running on the machine lose their streams but are not signalled: cancel them first.
 // It may be called twice.
 func (s *SSH) Close() error {
-	for i := len(s.links) - 1; i >= 0; i-- {
+	for i := len(s.links) - 1; i >= s.borrowed; i-- {
 		s.links[i].close(errClosed)
 	}
 	return nil

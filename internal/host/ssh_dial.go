@@ -25,7 +25,7 @@ type dialer struct {
 
 // newDialer makes a dialer for the way to the machine that o describes. Its keyring must be closed.
 func newDialer(o Options) (*dialer, error) {
-	known, err := readKnownHosts(o.KnownHosts)
+	known, err := o.Shared.knownHosts(o.KnownHosts)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name(o.Name, o.Address, o.Port), err)
 	}

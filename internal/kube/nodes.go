@@ -8,9 +8,9 @@ import (
 	"maps"
 	"slices"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
@@ -37,28 +37,48 @@ type owned struct {
 	Taints []string `json:"taints,omitempty"` // key:effect
 }
 
-// DiffNode tells what SetNode would change; nil where nothing, also while the node is not registered yet.
-func (c *Client) DiffNode(ctx context.Context, w NodeWish) (*Change, error) {
-	live, err := c.Typed.CoreV1().Nodes().Get(ctx, w.Name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return nil, nil
+// DiffNodes tells what SetNodes would change, which is nothing for a node that is not registered yet.
+func (c *Client) DiffNodes(ctx context.Context, wishes []NodeWish) (out []Change, err error) {
+	nodes, err := c.nodesByName(ctx)
+	for _, w := range wishes {
+		if live := nodes[w.Name]; live != nil {
+			if want := w.onto(live); !equality.Semantic.DeepEqual(live, want) {
+				out = append(out, Change{ID: "Node " + w.Name, Before: nodeText(live), After: nodeText(want)})
+			}
+		}
 	}
-	if err != nil {
-		return nil, fmt.Errorf("read node %s: %w", w.Name, err)
-	}
-	want := w.onto(live)
-	if equality.Semantic.DeepEqual(live, want) {
-		return nil, nil
-	}
-	before, after := nodeText(live), nodeText(want)
-	return &Change{ID: "Node " + w.Name, Before: before, After: after}, nil
+	return out, err
 }
 
-// SetNode gives the node's object its labels and taints. Idempotent; a node that is not registered is an error.
-func (c *Client) SetNode(ctx context.Context, w NodeWish) error {
-	live, err := c.Typed.CoreV1().Nodes().Get(ctx, w.Name, metav1.GetOptions{})
+func (c *Client) nodesByName(ctx context.Context) (map[string]*corev1.Node, error) {
+	list, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return fmt.Errorf("read node %s: %w", w.Name, err)
+		return nil, fmt.Errorf("list nodes: %w", err)
+	}
+	nodes := map[string]*corev1.Node{}
+	for i, n := range list.Items {
+		nodes[n.Name] = &list.Items[i]
+	}
+	return nodes, nil
+}
+
+// SetNodes gives nodes their labels and taints. Idempotent. A node that is not registered is an error, and does not stop the others.
+func (c *Client) SetNodes(ctx context.Context, wishes []NodeWish) error {
+	nodes, err := c.nodesByName(ctx)
+	if err != nil {
+		return err
+	}
+	var all errgroup.Group
+	all.SetLimit(16)
+	for _, w := range wishes {
+		all.Go(func() error { return c.setNode(ctx, w, nodes[w.Name]) })
+	}
+	return all.Wait()
+}
+
+func (c *Client) setNode(ctx context.Context, w NodeWish, live *corev1.Node) error {
+	if live == nil {
+		return fmt.Errorf("node %s is not registered", w.Name)
 	}
 	want := w.onto(live)
 	if equality.Semantic.DeepEqual(live, want) {

@@ -58,12 +58,22 @@ func NotReady(n *corev1.Node) string {
 // controller has replaced or will replace, such as evicted ones, are no trouble: what counts is that it has as many as it wants.
 // If workloads are named, only these and static pods count.
 func (c *Client) SystemReady(ctx context.Context, only ...string) error {
+	return c.SystemReadyWithout(ctx, nil, only...)
+}
+
+// SystemReadyWithout is SystemReady that expects nothing of the pods on some nodes.
+func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...string) error {
+	excused := map[string]int32{} // pods by workload
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	pods, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return err
 	}
 	waiting := podsInTrouble(slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { // pods first: they say why
+		if slices.Contains(away, p.Spec.NodeName) {
+			excused[WorkloadName(&p)]++
+			return true
+		}
 		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
 		return !static && !counts(WorkloadName(&p))
 	}))
@@ -72,6 +82,8 @@ func (c *Client) SystemReady(ctx context.Context, only ...string) error {
 		return err
 	}
 	for _, d := range daemons.Items {
+		d.Status.NumberReady += excused[d.Name]
+		d.Status.UpdatedNumberScheduled += excused[d.Name]
 		if counts(d.Name) && !daemonReady(&d) {
 			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready", d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled))
 		}
@@ -81,7 +93,7 @@ func (c *Client) SystemReady(ctx context.Context, only ...string) error {
 		return err
 	}
 	for _, d := range deployments.Items {
-		if want := *d.Spec.Replicas; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
+		if want := *d.Spec.Replicas - excused[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
 			waiting = append(waiting, fmt.Sprintf("Deployment %s: %d of %d ready", d.Name, d.Status.ReadyReplicas, want))
 		}
 	}

@@ -1,13 +1,16 @@
 package node
 
-// Look is what one Observe is to find out.
-type Look struct {
-	Ask   Ask    `json:"ask"`
-	State *State `json:"state,omitempty"` // nil: facts only
+import "encoding/json"
+
+// Observation is what a machine says at the beginning of a plan.
+type Observation struct {
+	Facts Facts `json:"facts"`
+	// Settled is the Digest of the State that was last applied, if the machine does not differ from that. The same State then needs no Diff.
+	Settled string `json:"settled,omitempty"`
 }
 
-// Observation is what one Observe has found.
-type Observation struct {
-	Facts   Facts    `json:"facts"`
-	Changes []Change `json:"changes"` // nil without a State, and on another cluster's machine, which Facts tells
+// Digest changes when anything in s does.
+func (s State) Digest() (string, error) {
+	text, err := json.Marshal(s)
+	return Hash(text), err
 }

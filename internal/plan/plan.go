@@ -25,6 +25,7 @@ type Plan struct {
 	Programs   []Program `json:"programs,omitempty"`  // that run already, and whose image or flags change
 	Course     []Stage   `json:"course,omitempty"`    // of a change of version, in its order
 	Members    []Member  `json:"members,omitempty"`   // what becomes of etcd's members, in its order
+	Skipped    []string  `json:"skipped,omitempty"`   // machines that do not answer
 	Warnings   []string  `json:"warnings,omitempty"`
 }
 

@@ -4,6 +4,7 @@ package preflight
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -41,6 +42,9 @@ func Check(c *spec.Cluster, clusterID string, machines []Machine) []Finding {
 	return append(out, twins(machines)...)
 }
 
+// manyNodes is the number above which one worker stands for all of its /24: the ways between all of them grow as the square.
+const manyNodes = 100
+
 // Asks is what each machine must look into: its ports, and the way to every other node and to its routers.
 func Asks(c *spec.Cluster, n spec.Node) node.Ask {
 	ask := node.Ask{Ports: Ports(c, n), Sync: n.Role == spec.ControlPlane}
@@ -51,8 +55,12 @@ func Asks(c *spec.Cluster, n spec.Node) node.Ask {
 			}
 		}
 	}
-	for _, other := range c.Nodes {
-		if other.Name != n.Name {
+	asked := map[netip.Prefix]bool{}
+	for i := range c.Nodes {
+		other := &c.Nodes[i]
+		near := netip.PrefixFrom(other.Address, other.Address.BitLen()-8).Masked()
+		if other.Name != n.Name && (len(c.Nodes) <= manyNodes || other.Role != spec.Worker || !asked[near]) {
+			asked[near] = true
 			ask.Routes = append(ask.Routes, other.Address.String())
 		}
 	}

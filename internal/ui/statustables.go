@@ -9,7 +9,32 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
+// mostNodes are listed one by one.
+const mostNodes = 20
+
+// nodeTable counts many nodes by role and state, failures first.
 func (s statusText) nodeTable(nodes []status.Node) string {
+	if len(nodes) <= mostNodes {
+		return s.eachNode(nodes)
+	}
+	type group struct{ role, ready, version, remarks string }
+	var groups []group
+	names := map[group][]string{}
+	rank := func(n status.Node) int { return slices.Index([]bool{!n.Ready, s.remarks(n) != "", true}, true) }
+	for _, n := range slices.SortedStableFunc(slices.Values(nodes), func(a, b status.Node) int { return rank(a) - rank(b) }) {
+		g := group{n.Role, s.readiness(n), look.Clean(n.Version), s.remarks(n)}
+		if names[g] = append(names[g], look.Clean(n.Name)); len(names[g]) == 1 {
+			groups = append(groups, g)
+		}
+	}
+	var rows [][]string
+	for _, g := range groups {
+		rows = append(rows, []string{s.Bold.Render(fmt.Sprint(len(names[g]))), g.role, g.ready, g.version, g.remarks, strings.Join(firstOf(names[g], 3), ", ")})
+	}
+	return s.Table([]string{"nodes", "role", "ready", "version", "", "names"}, rows)
+}
+
+func (s statusText) eachNode(nodes []status.Node) string {
 	var rows [][]string
 	for _, n := range nodes {
 		pods := ""

@@ -60,7 +60,7 @@ func (v view) frame() []string {
 		out = append(out, v.row(l))
 	}
 	if hidden := len(v.lanes) - len(rows); hidden > 0 {
-		out = append(out, v.Dim.Render(fmt.Sprintf("   %s and %s more", v.Cut, look.Plural(hidden, "node"))))
+		out = append(out, v.Dim.Render(fmt.Sprintf("   %s and %s more: %s", v.Cut, look.Plural(hidden, "node"), countHidden(v.lanes, rows))))
 	}
 	out = append(out, warnings...)
 	if v.height > 0 && len(out) > v.height {

@@ -151,7 +151,7 @@ func (v view) stageWidth() int {
 	return min(w, max(8, v.width/5))
 }
 
-// pick chooses n of the lanes when not all fit, those that say most, and keeps their order.
+// pick chooses n of the lanes when not all fit: those that say most, failures first.
 func pick(lanes []*lane, n int) []*lane {
 	if len(lanes) <= n {
 		return lanes
@@ -159,14 +159,24 @@ func pick(lanes []*lane, n int) []*lane {
 	n = max(0, n-1) // one line says how many are left out
 	byWeight := slices.Clone(lanes)
 	slices.SortStableFunc(byWeight, func(a, b *lane) int { return a.weight() - b.weight() })
-	chosen := byWeight[:n]
-	var out []*lane
-	for _, l := range lanes {
-		if slices.Contains(chosen, l) {
-			out = append(out, l)
+	return byWeight[:n]
+}
+
+// countHidden says how many of the lanes that are not shown are in each state.
+func countHidden(all, shown []*lane) string {
+	counts := map[int]int{}
+	for _, l := range all {
+		if !slices.Contains(shown, l) {
+			counts[l.weight()]++
 		}
 	}
-	return out
+	var out []string
+	for weight, state := range []string{"failed", "at work", "done", "waiting"} {
+		if counts[weight] > 0 {
+			out = append(out, fmt.Sprint(counts[weight], " ", state))
+		}
+	}
+	return strings.Join(out, ", ")
 }
 
 // weight is lowest for what a reader should see first.

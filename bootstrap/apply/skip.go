@@ -1,0 +1,116 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/install"
+	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// connect goes on without machines that are silent, where the options allow it. guardSkipped has the last word.
+func (r *Apply) connect(ctx context.Context) error {
+	if r.SkipsWorkers = r.SkipSilent && !r.TakeOver && r.Change == nil; r.SkipsWorkers {
+		r.WorkerPatience = max(r.Patience(), time.Minute)
+	}
+	err := r.Connect(ctx)
+	if err == nil {
+		return nil
+	}
+	away := slices.DeleteFunc(slices.Clone(r.Machines), func(m *fleet.Machine) bool { return m.Unreached == nil })
+	if err = quorum.ExplainUnreached(ctx, r.Fleet, err); exit.Code(err) == exit.Quorum || !r.SkipsWorkers || !r.canSpare(away) {
+		return err
+	}
+	for _, m := range away {
+		m.Skip(m.Unreached)
+	}
+	r.dropSkipped()
+	return nil
+}
+
+// canSpare is false if most machines of a role are away: that is the network's fault, or the file's. A new cluster can spare only workers.
+func (r *Apply) canSpare(away []*fleet.Machine) bool {
+	served, err := r.Dir.Get(journal.ServedFile, new(time.Time))
+	count := map[spec.Role]int{}
+	for _, m := range away {
+		if count[m.Node.Role]++; !fleet.Silent(m.Unreached) || m.Node.Role != spec.Worker && !served {
+			return false
+		}
+	}
+	for role, n := range count {
+		if 2*n > len(r.WithRole(role)) {
+			return false
+		}
+	}
+	return err == nil
+}
+
+func (r *Apply) dropSkipped() { r.Machines = slices.DeleteFunc(r.Machines, (*fleet.Machine).Skipped) }
+
+// guardSkipped refuses a plan that is not safe without the machines that are skipped.
+func (r *Apply) guardSkipped(p *plan.Plan) error {
+	// Such a DaemonSet is replaced node by node, and would wait for ever at a dead one.
+	everyNode := slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
+		return o.Action == node.Update && (o.ID == "DaemonSet kube-system/kube-proxy" || o.ID == "DaemonSet kube-system/kube-flannel")
+	})
+	if r.Change != nil || r.Network != nil || r.TakingOver || everyNode {
+		r.SkipsWorkers = false
+	}
+	p.Skipped = fleet.SkipLost(r.Fleet)
+	for _, n := range r.Cluster.Nodes {
+		if !slices.Contains(p.Skipped, n.Name) {
+			continue
+		}
+		if why := r.neededFor(n); why != "" {
+			return errors.Join(fleet.WhySkipped(r.Fleet), fleet.Unfit(n.Name, "it cannot be skipped: "+why, "bring it back, or take it out of the file; nothing was changed"))
+		}
+	}
+	return nil
+}
+
+// neededFor is "" if the plan can do without n.
+func (r *Apply) neededFor(n spec.Node) string {
+	member, known := quorum.FindMember(r.Members, n)
+	switch {
+	case !r.SkipsWorkers:
+		return "a change of the version or of the network needs every node"
+	case n.Role == spec.Worker:
+		return ""
+	case r.Members == nil:
+		return "etcd has no quorum without it"
+	case r.ChangesMembers() || len(r.Former) > 0 || n.Role == spec.ControlPlane && (!known || member.Learner):
+		return "control planes would join or leave"
+	}
+	for _, m := range r.WithRole(spec.ControlPlane, spec.LoadBalancer) {
+		if install.Disruptive(m.Changes) {
+			return m.Node.Name + " would restart meanwhile"
+		}
+	}
+	return ""
+}
+
+// SkippedError is a run that did all that it could without some machines.
+type SkippedError struct{ Names []string }
+
+func (e *SkippedError) Error() string { return "skipped: " + fleet.List(e.Names) }
+
+// Remedy is the way on.
+func (*SkippedError) Remedy() string {
+	return "all other machines were handled. Run it again when these answer, or take them out of the file"
+}
+
+// Incomplete is nil if no machine was skipped.
+func (r *Apply) Incomplete() error {
+	if why := fleet.WhySkipped(r.Fleet); why != nil {
+		return errors.Join(why, &SkippedError{fleet.SkipLost(r.Fleet)})
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package fleet
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// skipped are the machines that a run goes on without.
+type skipped struct {
+	mu  sync.Mutex
+	why map[string]error // by name
+}
+
+// Silent reports whether err says that a machine does not answer. A wrong host key or a refused login is no silence.
+func Silent(err error) bool {
+	_, is := errors.AsType[*host.UnreachableError](err)
+	return is
+}
+
+// Skip leaves a machine out of all later stages and waits. It may be called from any goroutine.
+func (m *Machine) Skip(why error) {
+	s := &m.fleet.skipped
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.why == nil {
+		s.why = map[string]error{}
+	}
+	if !m.skipped.Swap(true) {
+		s.why[m.Node.Name] = why
+		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "does not answer, and is skipped"})
+	}
+}
+
+// Skipped reports whether the run goes on without it.
+func (m *Machine) Skipped() bool { return m.skipped.Load() }
+
+// skipIfSilent reports whether m is skipped because of err.
+func (m *Machine) skipIfSilent(err error) bool {
+	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != spec.Worker || !Silent(err) {
+		return false
+	}
+	m.Skip(err)
+	return true
+}
+
+// SkipLost skips the workers whose connections have ended while nothing was asked of them. It returns the names of all that are skipped.
+func SkipLost(f *Fleet) []string {
+	for _, m := range f.Machines {
+		if r, ok := m.Host.(reported); ok {
+			if connection, ok := r.Host.(*host.SSH); ok {
+				m.skipIfSilent(connection.Lost())
+			}
+		}
+	}
+	f.skipped.mu.Lock()
+	defer f.skipped.mu.Unlock()
+	return slices.Sorted(maps.Keys(f.skipped.why))
+}
+
+// WhySkipped has an error for each machine that is skipped; nil if none is.
+func WhySkipped(f *Fleet) error {
+	var all []error
+	for _, name := range SkipLost(f) {
+		f.skipped.mu.Lock()
+		all = append(all, &NodeError{name, f.skipped.why[name]})
+		f.skipped.mu.Unlock()
+	}
+	return errors.Join(all...)
+}

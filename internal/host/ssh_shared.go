@@ -1,0 +1,79 @@
+package host
+
+import (
+	"sync"
+
+	"golang.org/x/sync/singleflight"
+)
+
+const (
+	// mostLogins happen at once. Each holds a connection to the SSH agent.
+	mostLogins = 128
+	// perBastionLogin machines share one. Its sshd needs a file for each, and often may open only 1024.
+	perBastionLogin = 500
+)
+
+// Shared is what the connections of one run have in common: known_hosts as it was read once, and the logins to bastions. The zero Shared is
+// ready for concurrent use. Close it after the connections.
+type Shared struct {
+	mu       sync.Mutex
+	known    map[string]*knownHosts // by file
+	bastions map[string]*link       // by the way to them
+	logins   chan struct{}
+	machines int
+	dials    singleflight.Group
+}
+
+// admit waits for a turn to log in, which release ends. It returns the machine's number.
+func (s *Shared) admit() (number int, release func()) {
+	s.mu.Lock()
+	if s.logins == nil {
+		s.logins, s.known, s.bastions = make(chan struct{}, mostLogins), map[string]*knownHosts{}, map[string]*link{}
+	}
+	s.machines++
+	number = s.machines
+	s.mu.Unlock()
+	s.logins <- struct{}{}
+	return number, func() { <-s.logins }
+}
+
+func (s *Shared) knownHosts(file string) (_ *knownHosts, err error) {
+	if s == nil {
+		return readKnownHosts(file)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.known[file] == nil {
+		s.known[file], err = readKnownHosts(file)
+	}
+	return s.known[file], err
+}
+
+// bastion calls dial unless there is a link for that way already, or one is being made.
+func (s *Shared) bastion(way string, dial func() (*link, error)) (*link, error) {
+	found, err, _ := s.dials.Do(way, func() (any, error) {
+		s.mu.Lock()
+		l := s.bastions[way]
+		s.mu.Unlock()
+		if l != nil && l.lost() == nil {
+			return l, nil
+		}
+		l, err := dial()
+		if err == nil {
+			s.mu.Lock()
+			defer s.mu.Unlock()
+			s.bastions[way] = l
+		}
+		return l, err
+	})
+	return found.(*link), err
+}
+
+// Close logs out of the bastions.
+func (s *Shared) Close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.bastions {
+		l.close(errClosed)
+	}
+}

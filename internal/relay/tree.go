@@ -1,0 +1,149 @@
+package relay
+
+import (
+	"net/netip"
+	"slices"
+	"sync"
+)
+
+const (
+	fanOut      = 2  // receivers of one machine at a time
+	mostUploads = 64 // of the operator at a time
+	mostInVain  = 4  // failures, with no success, after which machines are taken to have firewalls
+)
+
+// Tree decides who gets files from whom, among the machines that want some at the same time. What nobody has, one machine gets from the
+// operator. Each machine that has files then passes them on to two others at a time.
+type Tree struct {
+	changed            *sync.Cond
+	members            []*Member
+	uploading          map[string]int // machines that get a file from the operator, by digest
+	uploads            int
+	succeeded, inVain  int
+	undecided, seeding int // members that may still need a source; those of them that are seeds
+}
+
+// NewTree has no members.
+func NewTree() *Tree {
+	return &Tree{changed: sync.NewCond(new(sync.Mutex)), uploading: map[string]int{}}
+}
+
+// Member is one machine's part in a Tree. Its functions take digests.
+type Member struct {
+	Name   string
+	Seed   bool // it is first in line for uploads
+	Lacks  func() ([]string, error)
+	Upload func([]string) error
+	Serve  func() (netip.AddrPort, error) // called by each of its receivers
+	Fetch  func(netip.AddrPort, []string) error
+	Failed func(from string, err error) // is told why it falls back to the operator
+
+	holds            []string
+	serving, strikes int
+}
+
+// Get brings a machine what it lacks. It returns when no other machine needs it as a source any more.
+func (t *Tree) Get(m *Member) (err error) {
+	t.changed.L.Lock()
+	defer t.changed.L.Unlock()
+	defer t.changed.Broadcast()
+	t.count(m, 1)
+	var lacks []string
+	t.unlocked(func() { lacks, err = m.Lacks() })
+	all := slices.Clone(lacks)
+	if err != nil || len(lacks) == 0 {
+		t.count(m, -1)
+		return err
+	}
+	t.members = append(t.members, m)
+	defer func() { t.members = slices.DeleteFunc(t.members, func(o *Member) bool { return o == m }) }()
+	for alone := false; len(lacks) > 0 && err == nil; {
+		from, some := t.next(m, lacks, alone)
+		if len(some) == 0 {
+			t.changed.Wait()
+			continue
+		}
+		t.count(m, -1) // one that hangs from here on keeps only its own source
+		if from == nil {
+			err = t.upload(m, some)
+		} else {
+			alone = !t.fetch(m, from, some)
+		}
+		if t.count(m, 1); err == nil && (from == nil || !alone) {
+			lacks = slices.DeleteFunc(lacks, func(d string) bool { return slices.Contains(some, d) })
+			m.holds = slices.DeleteFunc(slices.Clone(all), func(d string) bool { return slices.Contains(lacks, d) })
+		}
+	}
+	for t.count(m, -1); err == nil && (t.undecided > 0 || m.serving > 0); {
+		t.changed.Wait()
+	}
+	return err
+}
+
+func (t *Tree) count(m *Member, by int) {
+	if t.undecided += by; m.Seed {
+		t.seeding += by
+	}
+	t.changed.Broadcast()
+}
+
+func (t *Tree) unlocked(do func()) {
+	t.changed.L.Unlock()
+	defer t.changed.L.Lock()
+	do()
+}
+
+// next is what m can get now, and from whom; nil is the operator.
+func (t *Tree) next(m *Member, lacks []string, alone bool) (from *Member, some []string) {
+	nobodyHas := slices.Clone(lacks)
+	if !alone && (t.succeeded > 0 || t.inVain < mostInVain) {
+		for _, o := range t.members {
+			if len(o.holds) == 0 || o.strikes >= fanOut || o.serving >= fanOut && len(nobodyHas) == 0 {
+				continue
+			}
+			has := func(d string) bool { return slices.Contains(o.holds, d) }
+			if o.serving < fanOut && slices.ContainsFunc(lacks, has) {
+				return o, slices.DeleteFunc(slices.Clone(lacks), func(d string) bool { return !has(d) })
+			}
+			nobodyHas = slices.DeleteFunc(nobodyHas, has)
+		}
+		nobodyHas = slices.DeleteFunc(nobodyHas, func(d string) bool { return t.uploading[d] > 0 || !m.Seed && t.seeding > 0 })
+	}
+	if t.uploads >= mostUploads {
+		return nil, nil
+	}
+	return nil, nobodyHas
+}
+
+func (t *Tree) upload(m *Member, digests []string) (err error) {
+	note := func(by int) {
+		t.uploads += by
+		for _, d := range digests {
+			t.uploading[d] += by
+		}
+	}
+	note(1)
+	defer note(-1)
+	t.unlocked(func() { err = m.Upload(digests) })
+	return err
+}
+
+func (t *Tree) fetch(m, from *Member, digests []string) (ok bool) {
+	from.serving++
+	t.unlocked(func() {
+		at, err := from.Serve()
+		if err == nil {
+			err = m.Fetch(at, digests)
+		}
+		if ok = err == nil; !ok {
+			m.Failed(from.Name, err)
+		}
+	})
+	if from.serving--; ok {
+		t.succeeded++
+	} else {
+		t.inVain++
+		from.strikes++
+	}
+	return ok
+}

@@ -1,0 +1,58 @@
+//go:build bench
+
+package test
+
+import (
+	"bytes"
+	"os/exec"
+	"syscall"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/kube"
+)
+
+// TestBenchThousand measures the operator's side of a second apply. One control plane and one worker are real, and so are the Node objects.
+// All other workers are simulated. docs/results/scale.md has its figures.
+func TestBenchThousand(t *testing.T) {
+	c := newCluster(t, "many", "10.76.0", "cp-1=11", "w-1=21")
+	file := "network { pods = \"10.128.0.0/12\" }\ncomponent \"kube-controller-manager\" { flags = { node-monitor-grace-period = \"1h\" } }\n" +
+		nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
+	c.must("apply", "-f", c.writeSingle(file))
+	s := c.simulate("w-1")
+	config := c.config()
+	config.QPS = -1
+	api, err := kube.ConnectBy(config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := 2
+	for _, size := range []int{500, 1000} {
+		for ; n < size; n++ {
+			name, block := s.add(n)
+			file += block
+			ready := corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue, LastHeartbeatTime: metav1.Now()}}}
+			if _, err := api.Typed.CoreV1().Nodes().Create(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: ready}, metav1.CreateOptions{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r := c.run("apply", "-f", c.writeSingle(file), "--quiet", "--timeout", "90s")
+		c.says(r, 0)
+		t.Logf("%d nodes, with new certificates and labels: %s", size, r.took)
+		for range 3 {
+			s.sessions.Store(0)
+			cmd, began := exec.Command(c.binary, "apply"), time.Now()
+			cmd.Dir = c.dir
+			said, err := cmd.CombinedOutput()
+			if err != nil || !bytes.Contains(said, []byte("No changes")) || s.sessions.Load() != int64(size-2) {
+				t.Fatalf("%v, %d sessions\n%s", err, s.sessions.Load(), said)
+			}
+			used := cmd.ProcessState
+			t.Logf("%d nodes, second apply: %.1f s, %.1f s of processor time, %d MiB", size, time.Since(began).Seconds(),
+				(used.UserTime() + used.SystemTime()).Seconds(), used.SysUsage().(*syscall.Rusage).Maxrss>>10)
+		}
+	}
+}
