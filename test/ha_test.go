@@ -164,6 +164,10 @@ func (c *cluster) holderDies(all []string) {
 	if now := c.holders(rest...); len(now) != 1 {
 		t.Errorf("holders after the power cut: %v", now)
 	}
+	c.says(c.run("apply"), 8, "skipped: "+holders[0])
+	c.exec(rest[0], "sh", "-c", "echo >>/etc/kubernetes/manifests/etcd.yaml")
+	c.says(c.run("apply"), 4, "it cannot be skipped: "+rest[0]+" would restart")
+	c.exec(rest[0], "truncate", "-s", "-1", "/etc/kubernetes/manifests/etcd.yaml")
 	c.lab("start", holders[0])
 	eventually(t, 4*time.Minute, "the machine back in the cluster by itself", func() error { return allReady(c.client(), all...) })
 	if now := c.holders(cps...); len(now) != 1 {

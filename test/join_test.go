@@ -4,6 +4,7 @@ package test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -113,6 +114,14 @@ func (b *byHand) workersJoin() {
 	id = strings.Fields(id[strings.LastIndex(id, "\n")+1:])[0]
 	b.by("cp-1", 0, "", "token delete "+id)
 	b.by("w-1", 3, "this machine is a worker", "status")
+	for _, m := range []string{"cp-1", "w-1"} {
+		eventually(b.t, 2*time.Minute, "doctor on "+m, func() error {
+			if said := b.said(m, "doctor"); !strings.Contains(said, "healthy  1 finding") { // the lab has no nameserver
+				return errors.New(said)
+			}
+			return nil
+		})
+	}
 	b.by("w-1", 3, "the answer was not", "reset")
 }
 

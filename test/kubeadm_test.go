@@ -44,6 +44,7 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	timed("use", c.useCluster)
 	file := filepath.Join(c.dir, "cluster.hcl")
 	timed("export", func() { c.exportKubeadm(file) })
+	timed("doctor", c.doctorFindsNothing)
 	before := c.everyObject(c.adminClient())
 	timed("refused without being asked for", func() {
 		if out := c.want(4, "plan", "-f", file); !strings.Contains(out, "--take-over") {

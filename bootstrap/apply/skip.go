@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -57,11 +58,7 @@ func (r *Apply) dropSkipped() { r.Machines = slices.DeleteFunc(r.Machines, (*fle
 
 // guardSkipped refuses a plan that is not safe without the machines that are skipped.
 func (r *Apply) guardSkipped(p *plan.Plan) error {
-	// Such a DaemonSet is replaced node by node, and would wait for ever at a dead one.
-	everyNode := slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
-		return o.Action == node.Update && (o.ID == "DaemonSet kube-system/kube-proxy" || o.ID == "DaemonSet kube-system/kube-flannel")
-	})
-	if r.Change != nil || r.Network != nil || r.TakingOver || everyNode {
+	if r.Change != nil || r.Network != nil || r.TakingOver || replaces(p, "kube-proxy") || replaces(p, "flannel") {
 		r.SkipsWorkers = false
 	}
 	p.Skipped = fleet.SkipLost(r.Fleet)
@@ -69,21 +66,52 @@ func (r *Apply) guardSkipped(p *plan.Plan) error {
 		if !slices.Contains(p.Skipped, n.Name) {
 			continue
 		}
-		if why := r.neededFor(n); why != "" {
+		if why := r.neededFor(p, n); why != "" {
 			return errors.Join(fleet.WhySkipped(r.Fleet), fleet.Unfit(n.Name, "it cannot be skipped: "+why, "bring it back, or take it out of the file; nothing was changed"))
 		}
 	}
 	return nil
 }
 
+// replaces reports whether p changes a DaemonSet whose name begins so. Its pods are replaced one by one, and that never gets past a dead node.
+func replaces(p *plan.Plan, name string) bool {
+	return slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
+		return o.Action == node.Update && strings.HasPrefix(o.ID, "DaemonSet kube-system/"+name)
+	})
+}
+
+// removeGone removes no node while a new one is skipped: that may be meant to take its pods.
+func (r *Apply) removeGone(ctx context.Context) error {
+	if skipped := fleet.SkipLost(r.Fleet); len(skipped) > 0 && slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Left == "" }) {
+		client, err := r.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		registered, err := client.NodeNames(ctx)
+		if err != nil {
+			return err
+		}
+		for _, n := range r.Cluster.Workers() {
+			if slices.Contains(skipped, n.Name) && !registered[n.Name] {
+				return fleet.Unfit(n.Name, "it is new and does not answer, so no node is removed", "bring it up, or take it out of the file; then apply again")
+			}
+		}
+	}
+	return r.removal.RemoveGone(ctx)
+}
+
 // neededFor is "" if the plan can do without n.
-func (r *Apply) neededFor(n spec.Node) string {
+func (r *Apply) neededFor(p *plan.Plan, n spec.Node) string {
 	member, known := quorum.FindMember(r.Members, n)
 	switch {
 	case !r.SkipsWorkers:
 		return "a change of the version or of the network needs every node"
+	case r.Cluster.LoadBalancer.Kind == spec.NodeLocal && len(r.StillRunning()) > 0:
+		return "its own load balancer would not learn that a control plane leaves"
 	case n.Role == spec.Worker:
 		return ""
+	case replaces(p, ""):
+		return "a DaemonSet on the control planes would change"
 	case r.Members == nil:
 		return "etcd has no quorum without it"
 	case r.ChangesMembers() || len(r.Former) > 0 || n.Role == spec.ControlPlane && (!known || member.Learner):
@@ -97,20 +125,20 @@ func (r *Apply) neededFor(n spec.Node) string {
 	return ""
 }
 
-// SkippedError is a run that did all that it could without some machines.
-type SkippedError struct{ Names []string }
+// incompleteError is a run that did all that it could without some machines.
+type incompleteError struct{ Names []string }
 
-func (e *SkippedError) Error() string { return "skipped: " + fleet.List(e.Names) }
+func (e *incompleteError) Error() string { return "skipped: " + fleet.List(e.Names) }
 
 // Remedy is the way on.
-func (*SkippedError) Remedy() string {
+func (*incompleteError) Remedy() string {
 	return "all other machines were handled. Run it again when these answer, or take them out of the file"
 }
 
 // Incomplete is nil if no machine was skipped.
 func (r *Apply) Incomplete() error {
 	if why := fleet.WhySkipped(r.Fleet); why != nil {
-		return errors.Join(why, &SkippedError{fleet.SkipLost(r.Fleet)})
+		return errors.Join(why, &incompleteError{fleet.SkipLost(r.Fleet)})
 	}
 	return nil
 }

@@ -42,7 +42,11 @@ func (m *Machine) Skipped() bool { return m.skipped.Load() }
 
 // skipIfSilent reports whether m is skipped because of err.
 func (m *Machine) skipIfSilent(err error) bool {
-	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != spec.Worker || !Silent(err) {
+	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != spec.Worker {
+		return false
+	}
+	// The silence may be that of a control plane, through which the API is reached.
+	if silent, is := errors.AsType[*host.UnreachableError](err); !is || silent.Host != m.Host.String() {
 		return false
 	}
 	m.Skip(err)

@@ -89,6 +89,8 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 }
 
 func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, time.Minute)) // for all requests to a server that dies meanwhile
+	defer cancel()
 	declared := map[string]int{}
 	for _, m := range f.Machines {
 		declared[m.Node.Name] = len(s.Nodes)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
@@ -37,17 +36,13 @@ func (r *Rollout) rollWorkers(ctx context.Context, workers []*fleet.Machine) err
 	if err != nil {
 		return err
 	}
-	var silenced []string
 	for batch := range batches(r.Fleet, busy) {
 		fleet.SkipLost(r.Fleet)
-		batch = slices.DeleteFunc(slices.Clone(batch), (*fleet.Machine).Skipped)
+		skips := r.SkipsWorkers
+		r.SkipsWorkers = false // if one dies of its change, the others must not get it
 		err := r.EachStage("workers", batch, func(m *fleet.Machine, sink event.Sink) error { return r.RollWorker(ctx, m, sink) })
-		if err != nil {
+		if r.SkipsWorkers = skips; err != nil {
 			return err
-		}
-		silenced = append(silenced, fleet.Names(slices.DeleteFunc(batch, func(m *fleet.Machine) bool { return !m.Skipped() }))...)
-		if len(silenced) > 1 { // one may be chance
-			return fleet.Unfit(fleet.List(silenced), "they stopped answering while they were changed, so no further worker is changed", "find out on their consoles whether the change is to blame")
 		}
 	}
 	return nil

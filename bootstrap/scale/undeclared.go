@@ -8,6 +8,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -110,10 +111,9 @@ func registered(ctx context.Context, f *fleet.Fleet) map[string]bool {
 // cameBack reports whether the machine of n, which left the cluster, is declared again.
 func cameBack(f *fleet.Fleet, n statedir.Left) bool {
 	for _, m := range f.Machines {
-		same := m.Facts.Cluster == n.Cluster && m.Facts.Node == n.Name
-		if m.Node.Address == n.Address || m.Node.Name == n.Name && same {
+		if m.Node.Name == n.Name && m.Facts.Cluster == n.Cluster && m.Facts.Node == n.Name {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(f.Cluster.Nodes, func(declared spec.Node) bool { return declared.Address == n.Address })
 }

@@ -33,7 +33,7 @@ type Agent struct {
 
 	binary Binary
 	push   sync.Mutex
-	pushed bool // the binary is known to be there
+	pushed string // where the binary lies on the machine; "" until it is known to be there
 }
 
 // New is the agent that b will be on h. Nothing is sent before the first call needs it.

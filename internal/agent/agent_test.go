@@ -36,7 +36,9 @@ func scripted(t *testing.T, script string) *Agent {
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+script), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	return &Agent{Host: unprivileged{host.NewLocal()}, pushed: path}
+	a := New(unprivileged{host.NewLocal()}, Binary{})
+	a.pushed = path
+	return a
 }
 
 func TestNeeded(t *testing.T) {

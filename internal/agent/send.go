@@ -23,8 +23,11 @@ import (
 func (a *Agent) ensure(ctx context.Context) (string, error) {
 	a.push.Lock()
 	defer a.push.Unlock()
+	if a.pushed != "" {
+		return a.pushed, nil
+	}
 	path, err := a.binary.Installed()
-	if err != nil || a.pushed {
+	if err != nil {
 		return path, err
 	}
 	err = a.share(ctx, true, relay.Member{
@@ -43,7 +46,9 @@ func (a *Agent) ensure(ctx context.Context) (string, error) {
 		}
 		return a.install(ctx, path, "bash", relay.ProgramScript(from, is.size), strings.NewReader(keys.Token))
 	})
-	a.pushed = err == nil
+	if err == nil {
+		a.pushed = path
+	}
 	return path, err
 }
 

@@ -24,7 +24,11 @@ func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
 
 // Observe takes a single command if the machine has the binary.
 func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observation, err error) {
-	hopeful := &Agent{Host: a.Host, Operation: a.Operation, Patience: a.Patience, binary: a.binary, pushed: true}
+	path, err := a.Path()
+	if err != nil {
+		return seen, err
+	}
+	hopeful := &Agent{Host: a.Host, Operation: a.Operation, Patience: a.Patience, pushed: path}
 	err = hopeful.ask(ctx, ask, &seen, "observe")
 	if _, failed := asRunError(err); failed { // shells and sudo tell of a missing program in different ways
 		err = a.ask(ctx, ask, &seen, "observe")

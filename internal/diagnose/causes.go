@@ -29,7 +29,7 @@ func check(e *Evidence) (all []*finding) {
 		all = append(all, checkMachine(e, &e.Machines[i])...)
 	}
 	for _, more := range []func(*Evidence) []*finding{
-		checkControlPlane, checkObjectDrift, checkNodes, checkDaemons, checkWebhooks, checkAPIServices, checkEgress, checkControllers,
+		checkControlPlane, checkObjectDrift, checkNodes, checkDaemons, checkWebhooks, checkAPIServices, checkGuardedDNS, checkEgress, checkControllers,
 		checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade, checkStatus,
 	} {
 		all = append(all, more(e)...)

@@ -41,7 +41,7 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(n.Resolver.Silent != "", warning.about(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
 		add(l.Down && (l.Name == "flannel.1" || l.Name == "cni0"), failure.about(podNetwork.of(m.Name), "the interface %s is down", l.Name).
-			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("kube-flannel", m.Name)))
+			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("flannel", m.Name)))
 	}
 	return append(out, checkRoutes(e, m)...)
 }
@@ -62,7 +62,7 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 		if err != nil || other == own || other.Annotations[flannelBackend] == "" || !to.Addr().Is4() {
 			continue
 		}
-		f := failure.about(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("kube-flannel", m.Name))
+		f := failure.about(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
 		routed := false
 		for _, r := range m.Network.Routes {
 			if r.To.Overlaps(to) && (r.To.Bits() > to.Bits() || r.To == to && r.Drops) {
@@ -88,7 +88,7 @@ func interfaces(m *Machine) string {
 
 // checkDaemons finds nodes without kube-proxy or flannel. Their rules outlive them, so that nothing fails at first.
 func checkDaemons(e *Evidence) (out []*finding) {
-	for _, name := range []string{"kube-proxy", "kube-flannel"} {
+	for _, name := range []string{"kube-proxy", "flannel"} {
 		set := find(e.DaemonSets.Items, metav1.NamespaceSystem, name)
 		if set == nil || int(set.Status.DesiredNumberScheduled) >= len(e.Nodes.Items) {
 			continue

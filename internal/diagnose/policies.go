@@ -35,6 +35,17 @@ func (s serviceCase) allowed() *finding {
 		fix("add an ingress rule: kubectl -n %s edit networkpolicy %s", s.Namespace, policies[0].Name)
 }
 
+// checkGuardedDNS suspects every policy that limits who reaches the cluster's DNS.
+func checkGuardedDNS(e *Evidence) (out []*finding) {
+	for _, p := range e.selected(metav1.NamespaceSystem, map[string]string{"k8s-app": "kube-dns"}) {
+		for _, policy := range policiesOf(e, p, networkingv1.PolicyTypeIngress) {
+			out = append(out, suspect.about(networkPolicy.of("dns"), "NetworkPolicy %s limits who reaches the cluster's DNS", id(policy)).seen("it selects pod "+p.Name).
+				fix("allow UDP and TCP port 53 from all pods: kubectl -n kube-system edit networkpolicy %s", policy.Name))
+		}
+	}
+	return out
+}
+
 func checkEgress(e *Evidence) (out []*finding) {
 	for i := range e.Pods.Items {
 		p := &e.Pods.Items[i]

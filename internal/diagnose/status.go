@@ -68,10 +68,10 @@ func place(e *Evidence, f *finding, p status.Problem) {
 		onNodes(proxy, podNetwork, firewall)
 		f.maybeFrom(ofControlPlanes(e, apiServer)...) // the test uses the Service kubernetes
 	case status.AboutNames:
-		f.maybeFrom(service.of("kube-system/kube-dns"), systemWorkload("coredns"), config.of("dns"), paths.of(anyOne))
+		f.maybeFrom(service.of("kube-system/kube-dns"), systemWorkload("coredns"), config.of("dns"), networkPolicy.of("dns"), paths.of(anyOne))
 		onNodes(proxy, podNetwork, firewall)
 	case status.AboutPolicies:
-		f.maybeFrom(systemWorkload("kube-flannel"), config.of("flannel"))
+		f.maybeFrom(systemWorkload("flannel"), config.of("flannel"))
 		onNodes(readiness)
 	default:
 		f.part = programKind(string(p.About)).of(p.Node)

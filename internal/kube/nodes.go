@@ -76,6 +76,15 @@ func (c *Client) SetNodes(ctx context.Context, wishes []NodeWish) error {
 	return all.Wait()
 }
 
+// SetNode is SetNodes for one, and needs no right to list the others.
+func (c *Client) SetNode(ctx context.Context, w NodeWish) error {
+	live, err := c.Typed.CoreV1().Nodes().Get(ctx, w.Name, metav1.GetOptions{})
+	if err != nil {
+		return fmt.Errorf("read node %s: %w", w.Name, err)
+	}
+	return c.setNode(ctx, w, live)
+}
+
 func (c *Client) setNode(ctx context.Context, w NodeWish, live *corev1.Node) error {
 	if live == nil {
 		return fmt.Errorf("node %s is not registered", w.Name)

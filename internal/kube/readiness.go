@@ -63,7 +63,7 @@ func (c *Client) SystemReady(ctx context.Context, only ...string) error {
 
 // SystemReadyWithout is SystemReady that expects nothing of the pods on some nodes.
 func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...string) error {
-	excused := map[string]int32{} // pods by workload
+	excused := map[string]int32{} // pods that are not ready, by workload
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	pods, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
@@ -71,7 +71,9 @@ func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...
 	}
 	waiting := podsInTrouble(slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { // pods first: they say why
 		if slices.Contains(away, p.Spec.NodeName) {
-			excused[WorkloadName(&p)]++
+			if podTrouble(&p) != "" {
+				excused[WorkloadName(&p)]++
+			}
 			return true
 		}
 		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
@@ -83,7 +85,6 @@ func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...
 	}
 	for _, d := range daemons.Items {
 		d.Status.NumberReady += excused[d.Name]
-		d.Status.UpdatedNumberScheduled += excused[d.Name]
 		if counts(d.Name) && !daemonReady(&d) {
 			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready", d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled))
 		}

@@ -13,6 +13,17 @@ import (
 
 const statusName = "slipway-status"
 
+// Reads is Ready with a real read. A server that has just lost its etcd still says that it is ready.
+func (c *Client) Reads(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	if err := c.Ready(ctx); err != nil {
+		return err
+	}
+	_, err := c.Typed.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
+	return err
+}
+
 // AcceptsWrites renews the Lease kube-system/slipway-status, which nothing reads. A dry run would not reach etcd.
 func (c *Client) AcceptsWrites(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)

@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"reflect"
+	"slices"
 )
 
 // Stale says why p, stored earlier, is no longer what now would be done; nil when it still is.
@@ -21,10 +22,13 @@ func (p *Plan) Stale(now *Plan) error {
 		was, known := before[n.Name]
 		// Empty and absent are the same; JSON keeps them apart.
 		same := len(was.Changes)+len(n.Changes) == 0 || reflect.DeepEqual(was.Changes, n.Changes)
-		if !known || was.Removed != n.Removed || !same {
+		if !known && !slices.Contains(p.Skipped, n.Name) || was.Removed != n.Removed || !same {
 			return fmt.Errorf("%s has changed since the plan was made: plan again", n.Name)
 		}
 		delete(before, n.Name)
+	}
+	for _, name := range now.Skipped {
+		delete(before, name)
 	}
 	for name := range before {
 		return fmt.Errorf("%s has changed since the plan was made: plan again", name)

@@ -1,0 +1,46 @@
+package apply
+
+import (
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+func TestCanSpare(t *testing.T) {
+	silent := new(host.UnreachableError)
+	for name, c := range map[string]struct {
+		away         []int // of three control planes and three workers
+		why          error
+		served, want bool
+	}{
+		"a worker":                         {[]int{3}, silent, false, true},
+		"most workers":                     {[]int{3, 4}, silent, true, false},
+		"a wrong host key":                 {[]int{3}, new(host.HostKeyError), true, false},
+		"a control plane":                  {[]int{0}, silent, true, true},
+		"a control plane of a new cluster": {[]int{0}, silent, false, false},
+		"most control planes":              {[]int{0, 1}, silent, true, false},
+	} {
+		f := fleettest.New(t)
+		f.Machines = nil
+		for i := range 6 {
+			f.Machines = append(f.Machines, f.NewMachine(spec.Node{Role: []spec.Role{spec.ControlPlane, spec.Worker}[i/3]}))
+		}
+		var away []*fleet.Machine
+		for _, i := range c.away {
+			f.Machines[i].Unreached, away = c.why, append(away, f.Machines[i])
+		}
+		if c.served {
+			if err := f.Dir.Put(journal.ServedFile, time.Now()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got := New(f, Options{}).canSpare(away); got != c.want {
+			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
