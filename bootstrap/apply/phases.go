@@ -27,7 +27,7 @@ func (r *Apply) carryOut(ctx context.Context) error {
 		r.changeMachines,    // by an install, a rollout or a take-over
 		r.recallLate,        // which nodes there were, where no API server could tell before
 		r.rejoin,            // nodes whose Node somebody deleted
-		r.removeGone,        // nodes that are no longer declared
+		r.skip.removeGone,   // nodes that are no longer declared
 		r.forgetStaying,     // by the others' balancers
 		r.bringNetwork,      // of the user's, from the manifests: no node is Ready without it
 		r.waitReady,         // every node, kube-system and the endpoint

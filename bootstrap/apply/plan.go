@@ -22,6 +22,7 @@ import (
 type Apply struct {
 	*rollout.Rollout
 	*Options
+	skip       skipping
 	removal    *scale.Removal
 	manifests  *manifests.Manifests // nil if they are left alone
 	policyRisk string               // which NetworkPolicies gain or lose their effect; "" if none
@@ -42,7 +43,9 @@ type Options struct {
 // New is an apply on r's cluster.
 func New(r *fleet.Fleet, o Options) *Apply {
 	members := &scale.MemberChanges{Fleet: r}
-	return &Apply{Rollout: &rollout.Rollout{MemberChanges: members}, Options: &o, removal: &scale.Removal{MemberChanges: members, Forget: o.Forget}}
+	a := &Apply{Rollout: &rollout.Rollout{MemberChanges: members}, Options: &o, removal: &scale.Removal{MemberChanges: members, Forget: o.Forget}}
+	a.skip = skipping{a}
+	return a
 }
 
 // Plan finds out what an apply would change. It changes nothing on a machine, except that it leaves
@@ -58,7 +61,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := r.OpenBundle(); err != nil {
 		return nil, err
 	}
-	if err := r.connect(ctx); err != nil {
+	if err := r.skip.connect(ctx); err != nil {
 		return nil, err
 	}
 	if err := keys.Load(ctx, r.Fleet, r.TakeOver); err != nil {
@@ -98,7 +101,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		}
 		err = r.AddStages(p)
 	}
-	return p, errors.Join(err, r.guardSkipped(p), r.compareManifests(ctx, p))
+	return p, errors.Join(err, r.skip.guardSkipped(p), r.compareManifests(ctx, p))
 }
 
 // observe fills in every machine's facts, wanted state and differences.
@@ -106,7 +109,7 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := r.EachStage("facts", r.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Observe(ctx) }); err != nil {
 		return err
 	}
-	r.dropSkipped()
+	r.skip.dropSkipped()
 	if err := takeover.Find(ctx, r.Fleet, r.TakeOver); err != nil {
 		return err
 	}
@@ -134,7 +137,7 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := fleet.CompareAll(ctx, r.Fleet); err != nil {
 		return err
 	}
-	r.dropSkipped()
+	r.skip.dropSkipped()
 	if err := r.adoptRejoined(ctx); err != nil {
 		return err
 	}

@@ -17,8 +17,11 @@ import (
 	"github.com/slipway/slipway/internal/spec"
 )
 
+// skipping is the part of an apply that decides which machines it can do without.
+type skipping struct{ *Apply }
+
 // connect goes on without machines that are silent, where the options allow it. guardSkipped has the last word.
-func (r *Apply) connect(ctx context.Context) error {
+func (r skipping) connect(ctx context.Context) error {
 	if r.SkipsWorkers = r.SkipSilent && !r.TakeOver && r.Change == nil; r.SkipsWorkers {
 		r.WorkerPatience = max(r.Patience(), time.Minute)
 	}
@@ -38,7 +41,7 @@ func (r *Apply) connect(ctx context.Context) error {
 }
 
 // canSpare is false if most machines of a role are away: that is the network's fault, or the file's. A new cluster can spare only workers.
-func (r *Apply) canSpare(away []*fleet.Machine) bool {
+func (r skipping) canSpare(away []*fleet.Machine) bool {
 	served, err := r.Dir.Get(journal.ServedFile, new(time.Time))
 	count := map[spec.Role]int{}
 	for _, m := range away {
@@ -54,10 +57,10 @@ func (r *Apply) canSpare(away []*fleet.Machine) bool {
 	return err == nil
 }
 
-func (r *Apply) dropSkipped() { r.Machines = slices.DeleteFunc(r.Machines, (*fleet.Machine).Skipped) }
+func (r skipping) dropSkipped() { r.Machines = slices.DeleteFunc(r.Machines, (*fleet.Machine).Skipped) }
 
 // guardSkipped refuses a plan that is not safe without the machines that are skipped.
-func (r *Apply) guardSkipped(p *plan.Plan) error {
+func (r skipping) guardSkipped(p *plan.Plan) error {
 	if r.Change != nil || r.Network != nil || r.TakingOver || replaces(p, "kube-proxy") || replaces(p, "flannel") {
 		r.SkipsWorkers = false
 	}
@@ -81,7 +84,7 @@ func replaces(p *plan.Plan, name string) bool {
 }
 
 // removeGone removes no node while a new one is skipped: that may be meant to take its pods.
-func (r *Apply) removeGone(ctx context.Context) error {
+func (r skipping) removeGone(ctx context.Context) error {
 	if skipped := fleet.SkipLost(r.Fleet); len(skipped) > 0 && slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Left == "" }) {
 		client, err := r.AnyAPI(ctx)
 		if err != nil {
@@ -101,7 +104,7 @@ func (r *Apply) removeGone(ctx context.Context) error {
 }
 
 // neededFor is "" if the plan can do without n.
-func (r *Apply) neededFor(p *plan.Plan, n spec.Node) string {
+func (r skipping) neededFor(p *plan.Plan, n spec.Node) string {
 	member, known := quorum.FindMember(r.Members, n)
 	switch {
 	case !r.SkipsWorkers:

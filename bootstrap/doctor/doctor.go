@@ -89,7 +89,7 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 		x.skip(seen.Name, m.Unreached)
 		all.Go(func() {
 			var err error
-			if seen.Vitals, err = m.Agent.Vitals(ctx); err != nil {
+			if seen.Vitals, err = m.Agent.Vitals(ctx, f.Cluster.VolumesOn(m.Node)); err != nil {
 				seen.Unreached = err.Error()
 			}
 		})

@@ -16,7 +16,7 @@ import (
 
 // Here examines this very machine, whoever has made it a node. On a control plane it reads the API, too. It needs root.
 func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) {
-	v := vitals.Take(ctx, machine.Machine{})
+	v := vitals.Take(ctx, machine.Machine{}, "")
 	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}
 	x.Name, x.Machines = v.Name, []diagnose.Machine{{Name: v.Name, Vitals: v}}
 	x.Repair = "slipway apply, or slipway join if the machine has joined by hand"

@@ -83,8 +83,8 @@ func newNodeFacts() *cobra.Command {
 }
 
 func newNodeVitals() *cobra.Command {
-	return nodeVerb("vitals", "Print how the machine is doing", "nothing", func(cmd *cobra.Command, _ struct{}) error {
-		return printJSON(cmd.OutOrStdout(), vitals.Take(cmd.Context(), machine.Machine{}))
+	return nodeVerb("vitals", "Print how the machine is doing", "a directory", func(cmd *cobra.Command, volumes string) error {
+		return printJSON(cmd.OutOrStdout(), vitals.Take(cmd.Context(), machine.Machine{}, volumes))
 	})
 }
 

@@ -36,9 +36,9 @@ func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observatio
 	return seen, err
 }
 
-// Vitals asks the machine how it is doing.
-func (a *Agent) Vitals(ctx context.Context) (v node.Vitals, err error) {
-	err = a.ask(ctx, struct{}{}, &v, "vitals")
+// Vitals asks the machine how it is doing, also in the directory of its volumes.
+func (a *Agent) Vitals(ctx context.Context, volumes string) (v node.Vitals, err error) {
+	err = a.ask(ctx, volumes, &v, "vitals")
 	return v, err
 }
 

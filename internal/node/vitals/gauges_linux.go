@@ -2,7 +2,6 @@ package vitals
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -17,7 +16,7 @@ import (
 )
 
 // gauges has each file system once, under the first of its paths. A Total is 0 where the kernel has no such limit.
-func gauges(_ context.Context, m machine.Machine) (out []node.Gauge, failed error) {
+func gauges(m machine.Machine, volumes string) (out []node.Gauge, failed error) {
 	total, available := number(m.Field("/proc/meminfo", "MemTotal:"))<<10, number(m.Field("/proc/meminfo", "MemAvailable:"))<<10
 	_, threads, _ := strings.Cut(m.Line("/proc/loadavg"), "/")
 	sysctl := func(name string) int64 { return number(m.Line("/proc/sys/" + name)) }
@@ -31,7 +30,7 @@ func gauges(_ context.Context, m machine.Machine) (out []node.Gauge, failed erro
 		readOnly bool
 	}
 	seen := map[mount]bool{}
-	for _, dir := range []string{"/var", layout.Containerd, layout.Kubelet, layout.Etcd, "/var/log", "/var/log/pods", "/var/lib/cni", "/run"} {
+	for _, dir := range []string{"/var", layout.Containerd, layout.Kubelet, layout.Etcd, "/var/log", "/var/log/pods", "/var/lib/cni", "/run", cmp.Or(volumes, "/var")} {
 		var disk unix.Statfs_t
 		var on unix.Stat_t
 		if err := cmp.Or(unix.Statfs(m.Path(dir), &disk), unix.Stat(m.Path(dir), &on)); err != nil {

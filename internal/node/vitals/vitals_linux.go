@@ -28,7 +28,8 @@ const (
 var errHung = errors.New("no result")
 
 // Take runs all checks at once. One that fails or hangs, as on a dead disk, does not keep the others from their results.
-func Take(ctx context.Context, m machine.Machine) node.Vitals {
+// volumes is the directory of local volumes; "" if it is not known.
+func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()
 	v := node.Vitals{Time: time.Now()}
@@ -39,7 +40,7 @@ func Take(ctx context.Context, m machine.Machine) node.Vitals {
 		start(ctx, m, "name", &v.Name, nodeName),
 		start(ctx, m, "services", &v.Services, services),
 		start(ctx, m, "static pods", &v.StaticPods, staticPods),
-		start(ctx, m, "disks and memory", &v.Gauges, gauges),
+		start(ctx, m, "disks and memory", &v.Gauges, func(context.Context, machine.Machine) ([]node.Gauge, error) { return gauges(m, volumes) }),
 		start(ctx, m, "kernel messages", &v.Kernel, kernelMessages),
 		start(ctx, m, "certificates", &v.Certificates, certificates),
 		start(ctx, m, "changed files", &v.Drift, converge.Drift),
