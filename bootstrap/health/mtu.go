@@ -48,7 +48,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *stat
 		case p.From == "":
 			continue
 		case failures[i] != nil:
-			s.Problems = append(s.Problems, status.Problem{Node: p.From, What: "the MTU could not be verified: " + failures[i].Error()})
+			s.Problems = append(s.Problems, status.Problem{About: status.AboutPaths, Node: p.From, What: "the MTU could not be verified: " + failures[i].Error()})
 		case p.Largest > 0 && p.Largest < p.Size:
 			s.Problems = append(s.Problems, tooLarge(f, p))
 		}

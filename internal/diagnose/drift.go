@@ -23,6 +23,8 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 		case strings.HasPrefix(c.ID, "file "+layout.EtcdMark):
 			f.weight, f.what = failure, "etcd's data is missing from "+layout.Etcd
 			f.fix("mount the disk that holds it; slipway plan says what to do if it is lost")
+		case strings.HasPrefix(c.Reason, layout.Etcd):
+			f.what = "etcd's data belongs to another user"
 		case c.Action == node.Create && strings.HasPrefix(c.ID, "file "+layout.Manifests):
 			f.weight = failure
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/spec"
 )
 
 const (
@@ -45,6 +46,9 @@ func unreached(e *Evidence, m *Machine) *finding {
 	if beat := heartbeat(e, m.Name); e.Now.Sub(beat) < 12*time.Second { // a kubelet reports every 10 s
 		f.part, f.what = symptom.of(""), "the machine cannot be examined over SSH, although its kubelet runs"
 		return f.fix("check sshd, the firewall and the disk on its console")
+	}
+	if e.NoAPI != "" && m.Role == spec.ControlPlane {
+		return f.fix("check its power and its network; if it is gone for good, slipway etcd status says how to go on")
 	}
 	if n := find(e.Nodes.Items, "", m.Name); n == nil || kube.NotReady(n) == "" {
 		return f.fix("check its power, its network and its sshd")
@@ -120,6 +124,9 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 			out = append(out, brokenEtcd(e, broken(m, p).fix("%s", logs), p))
 		case p.Trouble != "":
 			out = append(out, broken(m, p).fix("%s", logs))
+		case p.Name == "kube-scheduler" && strings.Contains(p.Said, "forbidden"):
+			out = append(out, suspect.about(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.Said).
+				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
 		case p.Restarts >= mostRestarts:
 			out = append(out, warning.about(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))
 		}

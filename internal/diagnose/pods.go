@@ -87,7 +87,7 @@ func (p podCase) images() *finding {
 func (p podCase) start() *finding {
 	for _, c := range containers(p.Pod) {
 		if w := c.State.Waiting; w != nil && strings.HasSuffix(w.Reason, "Error") {
-			return p.fails("cannot start its container %s", c.Name).seen(w.Reason + ": " + w.Message).maybeFrom(containerRuntime.of(p.Spec.NodeName))
+			return p.fails("cannot start its container %s", c.Name).seen(w.Reason+": "+w.Message, tinyLimit(p.Pod, c.Name)).maybeFrom(containerRuntime.of(p.Spec.NodeName))
 		}
 	}
 	return nil
@@ -103,7 +103,7 @@ func (p podCase) crash() *finding {
 		if (c.Ready || c.State.Running != nil) && !flaps {
 			continue
 		}
-		f := p.fails("crashes").seen(lastExit(c), p.log(c)).fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, word(c.Name))
+		f := p.fails("crashes").seen(lastExit(c), tinyLimit(p.Pod, c.Name), p.log(c)).fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, word(c.Name))
 		switch probe := p.e.lastWarning(p, "Unhealthy"); {
 		case last.Reason == "OOMKilled":
 			f.what = "pod " + id(p) + " runs out of memory"

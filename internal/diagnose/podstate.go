@@ -68,3 +68,13 @@ func lastExit(c corev1.ContainerStatus) string {
 	}
 	return text
 }
+
+// tinyLimit is "" unless a container's memory limit may kill runc itself, which then reports something else.
+func tinyLimit(p *corev1.Pod, name string) string {
+	for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+		if limit := c.Resources.Limits.Memory(); c.Name == name && !limit.IsZero() && limit.Value() < 16<<20 {
+			return "its memory limit is only " + limit.String() + ", which may be too little to start"
+		}
+	}
+	return ""
+}

@@ -23,7 +23,9 @@ func (p podCase) placement() *finding {
 		f.weight, f.what = suspect, "pod "+id(p)+" waits for the scheduling gate "+p.Spec.SchedulingGates[0].Name
 	case c.Type == "":
 		f.what = "pod " + id(p) + " is Pending: no scheduler has placed it"
-		f.seen("its schedulerName is "+p.Spec.SchedulerName).maybeFrom(scheduling.of(""), scheduler.of(anyOne))
+		if f.seen("its schedulerName is " + p.Spec.SchedulerName); p.Spec.SchedulerName == corev1.DefaultSchedulerName {
+			f.maybeFrom(scheduling.of(""), scheduler.of(anyOne))
+		}
 	case strings.Contains(c.Message, "Insufficient"):
 		for _, container := range p.Spec.Containers {
 			asks := container.Resources.Requests
