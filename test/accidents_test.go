@@ -23,7 +23,8 @@ func TestAccidents(t *testing.T) {
 		t.Fatal(err)
 	}
 	scheduled := fmt.Sprintf("backup {\n schedule = \"yearly\"\n verify = \"yearly\"\n recipients = [%q]\n}\n", bytes.TrimSpace(key))
-	c.must("apply", "-f", c.writeSingle(scheduled+nodeBlock("cp-1", "control-plane", "11")+nodeBlock("w-1", "worker", "21")))
+	const balanced = "load_balancer \"node_local\" {}\n" // its image has a shell, for the test's own pods
+	c.must("apply", "-f", c.writeSingle(scheduled+balanced+nodeBlock("cp-1", "control-plane", "11")+nodeBlock("w-1", "worker", "21")))
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop(c.webShop(1))
 	c.inShop("rollout", "status", "deployment/web", "--timeout=3m")

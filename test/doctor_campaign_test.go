@@ -49,7 +49,7 @@ func TestDoctor(t *testing.T) {
 	t.Log("healthy:", took)
 	var rows []string
 	right := 0
-	for _, file := range []string{"blind", "known"} {
+	for _, file := range []string{"known", "blind-again", "blind"} {
 		for _, f := range readFaults(t, file) {
 			c.part(f.Name, func(t *testing.T) {
 				defer c.doctorFindsNothing()

@@ -20,7 +20,6 @@ func TestSilentMachines(t *testing.T) {
 	// Its cable takes the program and a part of the payload, and then nothing more.
 	c.firewall("w-2", "input", "quota over 120 mbytes drop")
 	r := c.run("apply")
-	t.Log(r.took, r.stderr)
 	c.says(r, 8, "skipped: w-1 and w-2", "w-1 (10.74.0.21:22): TCP connect", "w-2 (10.74.0.22:22): SSH connection lost", "gets its files from this computer")
 	c.becomesReady("cp-1", "w-3")
 

@@ -72,7 +72,7 @@ func TestLab(t *testing.T) {
 }
 
 func testFacts(t *testing.T, m *machine) {
-	out, err := m.verb(node.Look{Ask: node.Ask{Ports: []int{22, 6443}, Routes: []string{"10.80.0.1", "240.0.0.1"}}}, "observe")
+	out, err := m.verb(node.Ask{Ports: []int{22, 6443}, Routes: []string{"10.80.0.1", "240.0.0.1"}}, "observe")
 	if err != nil {
 		t.Fatal(err)
 	}
