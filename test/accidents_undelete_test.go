@@ -100,7 +100,8 @@ func (c *cluster) undeletesNamespace(t *testing.T) {
 	c.exec("cp-1", "systemctl", "start", "slipway-backup.service")
 	c.exec("cp-1", "systemctl", "start", "slipway-verify.service")
 	others := func() string {
-		return c.kubectl("get", "pods", "-n", "kube-system", "-o", "jsonpath={..containerID}") + c.kubectl("get", "service", "later", "-o", "yaml")
+		const running = "crictl ps -q --namespace kube-system"
+		return c.exec("cp-1", "sh", "-c", running) + c.exec("w-1", "sh", "-c", running) + c.kubectl("get", "service", "later", "-o", "yaml")
 	}
 	address := c.field("service/web", ".spec.clusterIP")
 	c.deleteShop()
