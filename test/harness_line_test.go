@@ -1,4 +1,4 @@
-//go:build lab || bench
+//go:build torture || bench
 
 package test
 
