@@ -43,6 +43,7 @@ type Gaps struct {
 type Machine struct {
 	Name            string
 	Role            spec.Role // "" if it is not known
+	MTU             int       // of the interface with its node's address; 0 if it is not known
 	SlowDiskAllowed bool
 	Unreached       string        // why it told nothing
 	Skew            time.Duration // of its clock

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net/netip"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,6 +24,9 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 			out = append(out, f)
 		}
 	}
+	widest := slices.MaxFunc(e.Machines, func(a, b Machine) int { return a.MTU - b.MTU })
+	add(m.MTU > 0 && m.MTU < widest.MTU, suspect.about(firewall.of(m.Name), "its MTU is smaller than that of other nodes, so large packets may be lost").
+		seen(interfaces(m), fmt.Sprintf("%s has MTU %d", widest.Name, widest.MTU)).fix("give all machines on one link the same MTU"))
 	add(len(n.Firewall) > 0, suspect.about(firewall.of(m.Name), "its firewall drops packets, probably those of the cluster").seen(n.Firewall...).
 		fix("nft list ruleset on the machine; nodes need TCP 6443, 10250 and 2379-2380, UDP 8472, VRRP, and forwarding"))
 	if m.Role == spec.LoadBalancer {

@@ -24,7 +24,7 @@ type kind int
 const (
 	// Each node has these.
 	hardware kind = iota
-	firewall
+	firewall      // or whatever else drops its packets
 	containerRuntime
 	kubelet
 	etcdProcess

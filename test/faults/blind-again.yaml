@@ -3,7 +3,8 @@
   do: |
     cd /etc/kubernetes/pki
     cp -p apiserver.crt /opt/apiserver.crt
-    openssl x509 -in /opt/apiserver.crt -CA ca.crt -CAkey ca.key -set_serial 4711 -days 0 -out /opt/expired.crt
+    openssl x509 -x509toreq -in apiserver.crt -key apiserver.key -copy_extensions copy -ext subjectAltName |
+      openssl x509 -req -copy_extensions copy -CA ca.crt -CAkey ca.key -set_serial 4711 -days 0 -out /opt/expired.crt
     sleep 2
     cat /opt/expired.crt >apiserver.crt
   undo: |
