@@ -75,7 +75,7 @@ func TestDoctor(t *testing.T) {
 		c.lab("kill", "cp-2")
 		r := c.run("doctor")
 		t.Log(r.took, r.stdout)
-		c.says(r, 5, "2 findings", "cp-1: the machine does not answer", "cp-2: the machine does not answer")
+		c.says(r, 5, "✗ cp-1, cp-2: the machine does not answer", "effects cp-3: etcd has no leader")
 	})
 }
 
