@@ -32,7 +32,7 @@ func TestUndeleteAfterUpgrade(t *testing.T) {
 	c.must("etcd", "backup", "--recipient", strings.TrimSpace(string(recipient)), "new.slipway")
 
 	c.says(c.run("undelete", "-n", "shop", "--from", "new.slipway"), 3, "the archive has no namespace shop", "use an older one")
-	c.says(c.run("undelete", "-n", "shop", "--from", "old.slipway", "--yes"), 0, "runs again", "5 objects brought back")
+	c.says(c.run("undelete", "-n", "shop", "--from", "old.slipway", "--yes"), 0, "runs again", "6 objects brought back")
 	c.putFile("cp-1", "shop.yaml", c.webShop(2))
 	c.kubectl("apply", "--server-side", "-n", "shop", "-f", "/opt/shop.yaml") // its fields are still kubectl's
 	c.inShop("rollout", "status", "deployment/web", "--timeout=2m")

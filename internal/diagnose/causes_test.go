@@ -27,6 +27,7 @@ func TestRoots(t *testing.T) {
 		"a firewall is blamed last":         {`machines: [{Name: a, network: {firewall: [policy drop]}, services: [{name: kubelet, trouble: is stopped}]}]` + silent, "kubelet is stopped [a: the node is not Ready]"},
 		"a full disk explains what follows": {`machines: [{Name: a, gauges: [{kind: disk space, used: 9, total: 9}], services: [{name: containerd, trouble: fails}]}]` + silent, "run out of disk space [a: containerd fails a: the node"},
 		"another node explains nothing":     {`machines: [{Name: b, unreached: away}]` + silent, "[b] the machine does not answer []", "[a] the node is not Ready"},
+		"a smaller MTU may be to blame":     {`machines: [{Name: a, MTU: 1400}, {Name: b, MTU: 1500}]` + silent, "[a] its MTU is smaller"},
 		"a large disk has room":             {`machines: [{Name: a, gauges: [{kind: disk space, used: 950000000000, total: 1000000000000}]}]`},
 		"equal findings are one":            {`machines: [{Name: a, kernel: [x]}, {Name: b, kernel: [x]}]`, "[a b] its kernel"},
 		"failures come before warnings":     {`machines: [{Name: b, skew: 60000000000}]` + silent, "not Ready", "clock is 1m0s off"},

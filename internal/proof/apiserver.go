@@ -60,7 +60,7 @@ func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 	if err := r.await(ctx, server, "the API server is ready", func(ctx context.Context) error { return r.ready(ctx, a) }); err != nil {
 		return err
 	}
-	r.did("run kube-apiserver "+r.report.Manifest.Versions.Kubernetes, "it is ready over the restored data", began)
+	r.did("run kube-apiserver "+r.version, "it is ready over the restored data", began)
 	if r.use != nil {
 		return errors.Join(r.use(ctx, a), server.alive())
 	}

@@ -51,6 +51,7 @@ type run struct {
 	dir     *scratch.Dir
 	keys    map[string][]byte // nil without an identity and without Keys
 	cluster *spec.Cluster
+	version string                            // of Kubernetes, whose programs run
 	sum     string                            // that the file must have; "" for any
 	use     func(context.Context, *api) error // takes the place of the census; nil in a proof
 }
@@ -195,8 +196,8 @@ func (r *run) link(ctx context.Context) (why, err error) {
 		return nil, fmt.Errorf("%s kube-apiserver --version: %w", filepath.Join(r.Programs, "kube"), err)
 	}
 	want := r.report.Manifest.Versions.Kubernetes
-	if is := strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes v")); !r.fits(is) {
-		return fmt.Errorf("the programs in %s are of Kubernetes %s, and the archive of %s", r.Programs, is, want), nil
+	if r.version = strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes v")); !r.fits(r.version) {
+		return fmt.Errorf("the programs in %s are of Kubernetes %s, and the archive of %s", r.Programs, r.version, want), nil
 	}
 	return nil, nil
 }
@@ -217,6 +218,7 @@ func (r *run) programs() (*bundle.Bundle, error) {
 	case m.Arch != runtime.GOARCH:
 		err = fmt.Errorf("bundle %s is for %s machines, and this is one of %s", b.Path(), m.Arch, runtime.GOARCH)
 	default:
+		r.version = m.Kubernetes
 		return b, nil
 	}
 	return nil, errors.Join(err, b.Close())
