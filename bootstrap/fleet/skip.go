@@ -62,9 +62,13 @@ func SkipLost(f *Fleet) []string {
 			}
 		}
 	}
-	f.skipped.mu.Lock()
-	defer f.skipped.mu.Unlock()
-	return slices.Sorted(maps.Keys(f.skipped.why))
+	return f.skipped.names()
+}
+
+func (s *skipped) names() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Sorted(maps.Keys(s.why))
 }
 
 // WhySkipped has an error for each machine that is skipped; nil if none is.

@@ -20,7 +20,7 @@ import (
 // Input is what components are computed from.
 func (f *Fleet) Input() *components.Input {
 	in := &components.Input{Cluster: withStaying(f), Certs: f.Certs, Facts: map[string]node.Facts{}, Payload: Payload(f.Bundle.Manifest()), Members: f.Entries, Unsealed: unsealed(f)}
-	in.Copy, in.Away = IsCopy(f), SkipLost(f)
+	in.Copy, in.Away = IsCopy(f), f.skipped.names()
 	for _, m := range f.Machines {
 		in.Facts[m.Node.Name] = m.Facts
 		if m.Unreached != nil {

@@ -20,7 +20,7 @@ type dialer struct {
 	keys      *keyring
 	timeout   time.Duration
 	keepAlive time.Duration
-	depth     int // hops logged in to so far
+	depth     int // hops before the next
 }
 
 // newDialer makes a dialer for the way to the machine that o describes. Its keyring must be closed.
