@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -83,6 +84,7 @@ func (f *doctorFlags) add(cmd *cobra.Command) {
 }
 
 func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
+	klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about errors that it also returns
 	o, err := output(cmd)
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -32,6 +33,7 @@ On a control plane that was created or joined by hand, no file is needed. It the
 machine, and what the others show to the network.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about errors that it also returns
 			o, err := output(cmd)
 			if err != nil {
 				return err

@@ -33,10 +33,11 @@ func TestRoots(t *testing.T) {
 		"failures come before warnings":     {`machines: [{Name: b, skew: 60000000000}]` + silent, "not Ready", "clock is 1m0s off"},
 		"an expired certificate": {`{noAPI: refused, machines: [{Name: a, time: "2026-01-01T00:00:00Z", certificates: {/pki/apiserver.crt: "2025-01-01T00:00:00Z"}}]}`,
 			"has expired [no API server answers]"},
-		"a slow disk":            {`machines: [{Name: a, fsync: 200000000}, {Name: b, fsync: 200000000, slowDiskAllowed: true}]`, "[a] etcd's disk is slow"},
-		"a new pod may wait":     {`pods: {items: [{metadata: {name: p, creationTimestamp: "2026-01-01T11:59:50Z"}}]}`},
-		"an old pod may not":     {`pods: {items: [{metadata: {name: p, creationTimestamp: "2026-01-01T11:00:00Z"}}]}`, "no scheduler has placed it"},
-		"machines write no code": {`machines: [{Name: a, services: [{name: kubelet, trouble: "\e[2J\nx"}]}]`, "kubelet [2J; x"},
+		"a slow disk":                          {`machines: [{Name: a, fsync: 200000000}, {Name: b, fsync: 200000000, slowDiskAllowed: true}]`, "[a] etcd's disk is slow"},
+		"a new pod may wait":                   {`pods: {items: [{metadata: {name: p, creationTimestamp: "2026-01-01T11:59:50Z"}}]}`},
+		"a Job succeeds at its second attempt": {`pods: {items: [{spec: {nodeName: a, restartPolicy: OnFailure}, status: {containerStatuses: [{restartCount: 1, state: {terminated: {exitCode: 0}}}]}}]}`},
+		"an old pod may not":                   {`pods: {items: [{metadata: {name: p, creationTimestamp: "2026-01-01T11:00:00Z"}}]}`, "no scheduler has placed it"},
+		"machines write no code":               {`machines: [{Name: a, services: [{name: kubelet, trouble: "\e[2J\nx"}]}]`, "kubelet [2J; x"},
 	} {
 		var got []string
 		for _, f := range Cluster(evidence(t, c[0])).Findings {

@@ -96,7 +96,8 @@ func (p podCase) start() *finding {
 func (p podCase) crash() *finding {
 	for _, c := range containers(p.Pod) {
 		last := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-		if last == nil || c.RestartCount == 0 {
+		finished := c.State.Terminated != nil && last.ExitCode == 0 && p.Spec.RestartPolicy != corev1.RestartPolicyAlways
+		if last == nil || c.RestartCount == 0 || finished {
 			continue
 		}
 		flaps := c.State.Running != nil && c.RestartCount > 1 && p.e.Now.Sub(last.StartedAt.Time) < time.Minute
