@@ -10,11 +10,7 @@ import (
 // rejoin restarts the kubelets of nodes that the API does not know, although they ran before and nothing on their
 // machines has changed: a kubelet registers itself when it starts, and not again after somebody deleted its Node.
 func (r *Apply) rejoin(ctx context.Context) error {
-	client, err := r.AnyAPI(ctx)
-	if err != nil {
-		return err
-	}
-	registered, err := client.NodeNames(ctx)
+	registered, err := fleet.Registered(ctx, r.Fleet)
 	if err != nil {
 		return err
 	}

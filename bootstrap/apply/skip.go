@@ -86,11 +86,7 @@ func replaces(p *plan.Plan, name string) bool {
 // removeGone removes no node while a new one is skipped: that may be meant to take its pods.
 func (r skipping) removeGone(ctx context.Context) error {
 	if skipped := fleet.SkipLost(r.Fleet); len(skipped) > 0 && slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Left == "" }) {
-		client, err := r.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		registered, err := client.NodeNames(ctx)
+		registered, err := fleet.Registered(ctx, r.Fleet)
 		if err != nil {
 			return err
 		}

@@ -113,6 +113,15 @@ func ReachAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
 	return client, err
 }
 
+// Registered are the names of the Nodes in the API.
+func Registered(ctx context.Context, f *Fleet) (map[string]bool, error) {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return client.NodeNames(ctx)
+}
+
 // Bare reports whether no control plane was ever made for this cluster.
 func (f *Fleet) Bare() bool {
 	for _, m := range f.ControlPlanes() {

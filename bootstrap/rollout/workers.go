@@ -16,11 +16,7 @@ func (r *Rollout) rollWorkers(ctx context.Context, workers []*fleet.Machine) err
 	if len(workers) == 0 {
 		return nil
 	}
-	client, err := r.AnyAPI(ctx)
-	if err != nil {
-		return err
-	}
-	registered, err := client.NodeNames(ctx)
+	registered, err := fleet.Registered(ctx, r.Fleet)
 	if err != nil {
 		return err
 	}

@@ -97,13 +97,9 @@ func unclean(f *fleet.Fleet, m *fleet.Machine) string {
 
 // registered returns the names of the nodes in the API. There are none if no API server answers.
 func registered(ctx context.Context, f *fleet.Fleet) map[string]bool {
-	client, err := f.AnyAPI(ctx)
+	names, err := fleet.Registered(ctx, f)
 	if err != nil {
 		return nil // nothing can be removed then, and the next apply asks again
-	}
-	names, err := client.NodeNames(ctx)
-	if err != nil {
-		return nil
 	}
 	return names
 }
