@@ -6,6 +6,8 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"syscall"
+	"time"
 
 	"go.etcd.io/etcd/etcdctl/v3/ctlv3"
 	"go.etcd.io/etcd/server/v3/etcdmain"
@@ -20,6 +22,8 @@ func main() {
 	case "etcdutl":
 		runEtcdutl()
 	default:
+		// Threads may wake a millisecond late; distro/kube/slack.go says why. If the kernel refuses, etcd works as upstream's does.
+		_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0)
 		etcdmain.Main(args)
 	}
 }

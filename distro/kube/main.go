@@ -20,6 +20,9 @@ func main() {
 	}
 	// cobra, klog and kubectl's plugins all read os.Args themselves.
 	os.Args = args
+	if name != "kubectl" { // it starts the user's programs, which would inherit this
+		relaxTimers()
+	}
 	os.Exit(programs()[name]())
 }
 
