@@ -1,7 +1,9 @@
 package agent
 
 import (
+	"bufio"
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"embed"
 	"encoding/hex"
@@ -13,6 +15,7 @@ import (
 	"path"
 	"runtime"
 	"sync"
+	"sync/atomic"
 
 	"github.com/klauspost/compress/gzip"
 
@@ -31,7 +34,7 @@ type Binary struct {
 
 	open     func() (io.ReadCloser, error)
 	identity func() (identity, error) // reads all of it, once: many commands reach no machine
-	packed   func() ([]byte, error)   // compresses it, once for all machines
+	packed   func() (io.ReadCloser, error)
 }
 
 type identity struct {
@@ -48,9 +51,9 @@ func (b Binary) SHA256() (string, error) {
 	return is.digest, err
 }
 
-// Packed is the executable as gzip compresses it, which unpacks it on every machine. A third of the bytes pass through the machines' sshd, which
+// Packed reads the executable as gzip compresses it, which unpacks it on every machine. A third of the bytes pass through the machines' sshd, which
 // takes longer than gzip does.
-func (b Binary) Packed() ([]byte, error) { return b.packed() }
+func (b Binary) Packed() (io.ReadCloser, error) { return b.packed() }
 
 // Known is an executable of which only the digest is here: it serves machines that have it.
 func Known(digest string) Binary {
@@ -58,7 +61,7 @@ func Known(digest string) Binary {
 	return Binary{
 		open:     func() (io.ReadCloser, error) { return nil, missing },
 		identity: func() (identity, error) { return identity{digest: digest}, nil },
-		packed:   func() ([]byte, error) { return nil, missing },
+		packed:   func() (io.ReadCloser, error) { return nil, missing },
 	}
 }
 
@@ -108,23 +111,43 @@ func opened(path string, open func() (io.ReadCloser, error)) (Binary, error) {
 	return Binary{
 		Path: path, open: open,
 		identity: sync.OnceValues(func() (identity, error) { return identify(path, open) }),
-		packed:   sync.OnceValues(func() ([]byte, error) { return pack(path, open) }),
+		packed:   packer(path, open),
 	}, f.Close()
 }
 
-func pack(path string, open func() (io.ReadCloser, error)) ([]byte, error) {
+// packer compresses for the first machine while that one unpacks. Usually the others get the program from there. If they do not, it is compressed
+// once more, and kept for all of them.
+func packer(path string, open func() (io.ReadCloser, error)) func() (io.ReadCloser, error) {
+	var asked atomic.Bool
+	kept := sync.OnceValues(func() ([]byte, error) {
+		var out bytes.Buffer
+		err := pack(&out, path, open)
+		return out.Bytes(), err
+	})
+	return func() (io.ReadCloser, error) {
+		if asked.Swap(true) {
+			packed, err := kept()
+			return io.NopCloser(bytes.NewReader(packed)), err
+		}
+		r, w := io.Pipe()
+		go func() { w.CloseWithError(pack(w, path, open)) }()
+		return r, nil
+	}
+}
+
+func pack(out io.Writer, path string, open func() (io.ReadCloser, error)) error {
 	f, err := open()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer f.Close()
-	var out bytes.Buffer
-	w := gzip.NewWriter(&out)
+	buffered := bufio.NewWriterSize(out, 256<<10) // gzip writes a few hundred bytes at a time
+	w := gzip.NewWriter(buffered)
 	_, err = io.Copy(w, f)
-	if err = errors.Join(err, w.Close()); err != nil {
-		return nil, fmt.Errorf("compress %s: %w", path, err)
+	if err = cmp.Or(err, w.Close(), buffered.Flush()); err != nil {
+		return fmt.Errorf("compress %s: %w", path, err)
 	}
-	return out.Bytes(), nil
+	return nil
 }
 
 func identify(path string, open func() (io.ReadCloser, error)) (identity, error) {

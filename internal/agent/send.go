@@ -1,12 +1,12 @@
 package agent
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -57,19 +57,21 @@ func (a *Agent) uploadProgram(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	return a.install(ctx, path, "sh", "gzip -dc", bytes.NewReader(packed))
+	defer packed.Close()
+	return a.install(ctx, path, "sh", "gzip -dc", packed)
 }
 
-// install makes what source prints the binary at path, if it has the right digest.
-func (a *Agent) install(ctx context.Context, path, shell, source string, stdin io.Reader) error {
+// install writes what source prints to a file, if it has the binary's digest. Where a machine has openssl, that is five times as fast as sha256sum.
+func (a *Agent) install(ctx context.Context, to, shell, source string, stdin io.Reader) error {
 	digest, err := a.binary.SHA256()
 	if err != nil {
 		return err
 	}
 	script := `set -e; umask 077; mkdir -p "$1"; t=$(mktemp "$1/.push.XXXXXX"); trap 'rm -f "$t"' EXIT
-{ ` + source + `; } >"$t"; echo "$2  $t" | sha256sum --status -c - || { echo "the binary arrived damaged" >&2; exit 1; }
+{ ` + source + `; } >"$t"; sum=$(openssl dgst -sha256 -r <"$t" 2>/dev/null) || sum=$(sha256sum <"$t")
+[ "${sum%% *}" = "$2" ] || { echo "the binary arrived damaged" >&2; exit 1; }
 chmod 0755 "$t"; sync "$t"; mv -f "$t" "$3"`
-	if err := a.run(ctx, host.Command{Args: []string{shell, "-c", script, "slipway-push", Dir, digest, path}, Stdin: stdin, Root: true}); err != nil {
+	if err := a.run(ctx, host.Command{Args: []string{shell, "-c", script, "slipway-push", path.Dir(to), digest, to}, Stdin: stdin, Root: true}); err != nil {
 		return fmt.Errorf("send the slipway binary: %w", err)
 	}
 	return nil

@@ -129,7 +129,7 @@ func (b binary) apply(ctx context.Context, p *Pass) error {
 }
 
 func (b binary) unpack(ctx context.Context, path string, user int, packed io.Reader) error {
-	unpacked, err := blob.Decompress(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+	unpacked, err := blob.Decompress(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
 	if err != nil {
 		return err
 	}

@@ -117,7 +117,7 @@ func (b binary) extract(p *Pass, layer, path string) error {
 		return err
 	}
 	defer f.Close()
-	unpacked, err := blob.Decompress(f, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true))
+	unpacked, err := blob.Decompress(f, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(false))
 	if err != nil {
 		return err
 	}
