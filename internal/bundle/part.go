@@ -9,7 +9,7 @@ import (
 // Part is one executable of the distribution and how it is compiled. It stands for:
 //
 //	cd distro/<Dir>
-//	CGO_ENABLED=0|1 GOFLAGS=-buildvcs=false go build -trimpath [-modfile=<Modfile>] \
+//	CGO_ENABLED=0|1 go build <goFlags> -buildvcs=false [-modfile=<Modfile>] \
 //	    -tags <Tags, by commas> -ldflags "-s -w <LDFlags, by spaces>" -o <Output> <Package>
 //
 // The same Part, Go release and (with CGO) C toolchain give the same bytes.
@@ -128,6 +128,7 @@ func containerdParts() []Part {
 	shim := containerd
 	shim.Name, shim.Output, shim.Links = "containerd-shim-runc-v2", "containerd-shim-runc-v2", nil
 	shim.Package = module + "/cmd/containerd-shim-runc-v2"
+	shim.Tags = []string{"no_grpc"} // as upstream builds it: it speaks only ttrpc
 	// All of crictl is in a package main, so it cannot be part of another program.
 	crictl := Part{
 		Name: "crictl", Version: crictlVersion, Dir: "containerd", Package: "sigs.k8s.io/cri-tools/cmd/crictl",
