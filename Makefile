@@ -24,14 +24,18 @@ VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon
 VM_BOX     := build/vm/bookworm.box
 
 export CGO_ENABLED = 0
-.PHONY: up down build bundle bundles release deps vm-deps lab-deps torture-deps lint unit lab-test test test-vm torture bench conformance fuzz clean
+# As in internal/bundle/goenv.go: with the same flags everywhere, Go compiles each package once. With more memory, it compiles faster.
+export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
+ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
+
+.PHONY: up down build bundle bundles release deps vm-deps lab-deps torture-deps lint unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
 
 # Go itself decides what is stale.
 .PHONY: $(SLIPWAY)
 $(SLIPWAY):
-	go build -trimpath -buildvcs=$(VCS) -ldflags "-s -w" -o $@ ./cmd/slipway
+	$(ROOMY) go build -buildvcs=$(VCS) -ldflags "-s -w" -o $@ ./cmd/slipway
 
 # Debian's packages, once per machine: nothing is asked of the network when all are there.
 deps: WANTED = $(PACKAGES)
@@ -50,7 +54,7 @@ bundles: deps $(SLIPWAY)
 	for v in $(SUPPORTED); do $(SLIPWAY) bundle build --kubernetes $$v || exit 1; done
 
 $(NFPM):
-	GOBIN=$(CURDIR)/build/tools go install github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
+	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 
 # The folder that users install from: build/release/VERSION. KEY signs it; docs/releasing.md says more. FLAGS are those of cmd/release.
 release: deps $(NFPM)
@@ -75,33 +79,48 @@ down: $(SLIPWAY)
 	$(SLIPWAY) lab down
 
 $(LINT):
-	GOBIN=$(CURDIR)/build/tools go install github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
+	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$(LINT_VERSION)
 
-# With the program's own flags, what is compiled for it serves the linter too. The linter sees the tests of all build tags at once:
+# The linter sees the tests of all build tags at once. It includes go vet, so go test need not run that again.
 lint: $(LINT)
-	GOFLAGS=-trimpath $(LINT) run ./...
+	$(LINT) run ./...
 
+DISTRO_TESTS := "addons ./..." "etcd ./..." "pause ./..." \
+                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./lost ./flannel ./metrics ./policy"
+
+# Many tests mostly wait, so more packages run at once than there are processors. Without GORACE, each process would sleep for a second at its end.
 unit: deps
-	CGO_ENABLED=1 go test -race -timeout 20m ./...
-	go test -trimpath -vet=off -run TestErrorsAboutStoredText ./internal/spec
-	for m in addons etcd pause; do (cd distro/$$m && go test -trimpath ./...) || exit 1; done
-	cd distro/kube && go test -trimpath -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./lost ./flannel ./metrics ./policy
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(ROOMY) go test -vet=off -race -count=1 -p $$(($$(nproc) + 1)) -timeout 20m ./...
+	go test -vet=off -run TestErrorsAboutStoredText ./internal/spec
+	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests || exit 1; done
 
-# RUN=TestVariants makes one. Labs share this machine, so one package runs after the other. The machine's side builds the program
-# itself: with the same flags, most is compiled already.
+# Compiles what the unit tests need, and runs none.
+unit-build: deps
+	CGO_ENABLED=1 $(ROOMY) go list -race -export -test ./... >/dev/null
+	for tests in $(DISTRO_TESTS); do $(ROOMY) go test -C distro/$$tests -exec true >/dev/null || exit 1; done
+	$(ROOMY) go list -C test/s3 -export github.com/versity/versitygw/cmd/versitygw >/dev/null
+	$(ROOMY) go list -C test/rclone -export . >/dev/null
+
+# RUN=TestVariants makes one. A large lab has this machine to itself. Small ones run two at a time.
 VERBOSE ?= -v
 lab-test: bundle lab-deps $(NFPM)
-	go test -trimpath -tags lab -count=1 -timeout 60m $(VERBOSE) -run '$(RUN)' ./test/...
-	GOFLAGS=-trimpath go test -tags lab -count=1 -timeout 20m $(VERBOSE) -p 1 -run '$(or $(RUN),^TestLab)' ./internal/node/...
+	go test -vet=off -tags lab -count=1 -parallel 2 -timeout 60m $(VERBOSE) -run '$(RUN)' ./test/...
+	go test -vet=off -tags lab -count=1 -timeout 20m $(VERBOSE) -run '$(or $(RUN),^TestLab)' ./internal/node
 
-test: lint unit lab-test
+# Lab tests often wait for their clusters. The linter and the compiler use that time. For a quick answer, run make lint unit.
+test: bundle lab-deps
+	$(MAKE) -j2 -o bundle lab-test meanwhile
+	$(MAKE) unit
+
+meanwhile:
+	test/idle.sh $(MAKE) lint unit-build
 
 $(VM_BOX): $(addprefix test/vm/,box.sh packages.txt setup.sh syslinux.cfg) | vm-deps
 	test/vm/box.sh $@
 
 # At least one control plane and one worker: SLIPWAY_CONTROL_PLANES, SLIPWAY_WORKERS.
 test-vm: bundle vm-deps $(VM_BOX)
-	go test -tags vm -c -o build/vm/vm.test ./test
+	go test -vet=off -tags vm -c -o build/vm/vm.test ./test
 	cd test && vm/libvirt.sh ../$(VM_BOX) ../build/vm/vm.test -test.count=1 -test.timeout 110m -test.v
 
 # What programs take, as they say themselves: internal/flags holds it, and plans are checked by it. Without UPDATE=-update the tables are only compared.
@@ -109,28 +128,28 @@ test-vm: bundle vm-deps $(VM_BOX)
 .PHONY: flags flags-check
 flags: UPDATE = -update
 flags flags-check:
-	(cd distro/etcd && go test -trimpath -run TestTable . -args $(UPDATE))
-	for v in $(SUPPORTED); do (cd distro/kube && go test -trimpath -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . -args $(UPDATE)) || exit 1; done
+	(cd distro/etcd && go test -vet=off -run TestTable . -args $(UPDATE))
+	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . -args $(UPDATE)) || exit 1; done
 
 # All of them take hours. RUN=TestKilledApplies makes one.
 torture: bundles flags-check torture-deps
-	go test -trimpath -tags torture -count=1 -timeout 6h -v -run '$(RUN)' ./test/...
+	go test -vet=off -tags torture -count=1 -timeout 6h -v -run '$(RUN)' ./test/...
 
 # An upgrade goes from one of these versions to the other.
 bench: SUPPORTED = $(sort $(KUBERNETES) 1.35.4 1.36.3)
 bench: bundles
-	go test -trimpath -tags bench -count=1 -timeout 2h -v -run '$(RUN)' ./test/...
+	go test -vet=off -tags bench -count=1 -timeout 2h -v -run '$(RUN)' ./test/...
 
 # Kubernetes' own tests, on the cluster of make up or, if the command line names one, that of KUBECONFIG. One from the environment could be any cluster.
 # FILE is its cluster file. FOCUS and SKIP choose tests by regular expressions. docs/manual/conformance.md says more.
 PROCESSES ?= 8
 conformance: CLUSTER = $(if $(filter command,$(origin KUBECONFIG)),--kubeconfig '$(KUBECONFIG)' --file '$(FILE)',--kubeconfig build/lab/kubeconfig --file examples/ha.hcl)
 conformance: deps
-	go build -trimpath -buildvcs=$(VCS) -o build/tools/conformance ./cmd/conformance
+	$(ROOMY) go build -buildvcs=$(VCS) -o build/tools/conformance ./cmd/conformance
 	build/tools/conformance $(CLUSTER) --processes $(PROCESSES) --focus '$(FOCUS)' --skip '$(SKIP)'
 
 fuzz:
-	go test -run '^$$' -fuzz FuzzLoad -fuzztime 60s ./internal/spec
+	go test -vet=off -run '^$$' -fuzz FuzzLoad -fuzztime 60s ./internal/spec
 
 clean: down
 	rm -rf bin build

@@ -12,6 +12,7 @@ import (
 // TestFailuresNameTheMachineAndTheRemedy breaks one of two machines in the ways that machines break, and wants
 // an error that says which and what to do, an untouched rest, and an apply that finishes once it is mended.
 func TestFailuresNameTheMachineAndTheRemedy(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, "broken", "10.82.0", "cp-1=11", "w-1=21")
 	body := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
 	file := c.writeSingle(body)

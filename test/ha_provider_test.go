@@ -47,7 +47,7 @@ func newProvider(t *testing.T, dir, host string) *provider {
 		}
 	}
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", program, ".")
-	build.Dir, build.Env = "oidc", append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
+	build.Dir, build.Env = "oidc", append(os.Environ(), "CGO_ENABLED=0")
 	if said, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the provider: %v\n%s", err, said)
 	}

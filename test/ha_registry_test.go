@@ -32,7 +32,7 @@ func (c *cluster) serveImages() (address, blocks string) {
 		}
 	}
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", program, ".")
-	build.Dir, build.Env = "registry", append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
+	build.Dir, build.Env = "registry", append(os.Environ(), "CGO_ENABLED=0")
 	if said, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("build the registry: %v\n%s", err, said)
 	}

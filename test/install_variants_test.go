@@ -6,6 +6,7 @@ import "testing"
 
 // TestVariants brings up the other ways to reach the API and to carry traffic, each on fresh machines. One has all protections that a file can ask for.
 func TestVariants(t *testing.T) {
+	t.Parallel()
 	for _, v := range []struct {
 		name, net, body string
 		machines, nodes []string

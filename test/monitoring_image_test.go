@@ -22,7 +22,7 @@ import (
 func (c *cluster) compilePrometheus() {
 	const commands = "github.com/prometheus/prometheus/cmd/"
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-tags", "remove_all_sd,enable_kubernetes_sd", "-ldflags", "-s -w", "-o", c.dir+"/", commands+"prometheus", commands+"promtool")
-	build.Dir, build.Env = "prometheus", append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
+	build.Dir, build.Env = "prometheus", append(os.Environ(), "CGO_ENABLED=0")
 	if said, err := build.CombinedOutput(); err != nil {
 		c.t.Fatalf("build Prometheus: %v\n%s", err, said)
 	}

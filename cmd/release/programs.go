@@ -17,6 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/slipway/slipway/internal/agent"
+	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/release"
 )
 
@@ -75,11 +76,11 @@ func (m *maker) program(platform string) string {
 func (m *maker) goBuild(ctx context.Context, platform string, flags ...string) error {
 	system, arch, _ := strings.Cut(platform, "/")
 	known := exec.CommandContext(ctx, "git", "rev-parse", "HEAD").Run() == nil
-	args := append([]string{"build", "-trimpath", fmt.Sprintf("-buildvcs=%t", known)}, flags...)
+	args := append([]string{"build", fmt.Sprintf("-buildvcs=%t", known)}, flags...)
 	args = append(args, "-ldflags=-s -w -X github.com/slipway/slipway/internal/release.key="+m.signer.Encoded(),
 		"-o", m.program(platform), "./cmd/slipway")
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0", "GOFLAGS=", "GOWORK=off")
+	cmd.Env = bundle.GoEnv("GOOS="+system, "GOARCH="+arch)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("for %s: %w\n%s", platform, err, out)
 	}

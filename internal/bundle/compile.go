@@ -60,7 +60,7 @@ func (c compiler) build(ctx context.Context, p Part, out string, sink event.Sink
 	if p.Test {
 		args = []string{"test", "-c", "-vet=off"} // upstream has vetted them
 	}
-	args = append(args, "-trimpath", "-buildvcs=false")
+	args = append(args, "-buildvcs=false")
 	if p.Modfile != "" {
 		args = append(args, "-modfile="+p.Modfile)
 	}
@@ -89,7 +89,7 @@ func (c compiler) build(ctx context.Context, p Part, out string, sink event.Sink
 func (c compiler) command(ctx context.Context, p Part, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Dir = filepath.Join(c.distro, p.Dir)
-	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH="+c.arch, "GOWORK=off", "CGO_ENABLED=0")
+	cmd.Env = GoEnv("GOOS=linux", "GOARCH="+c.arch)
 	if p.CGO {
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
 	}

@@ -53,7 +53,7 @@ func compiled(module, source, name string) func() (string, error) {
 		}
 		defer func() { err = errors.Join(err, lock.Close()) }()
 		cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", path, source)
-		cmd.Dir, cmd.Env = filepath.Join(dir, module), append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
+		cmd.Dir, cmd.Env = filepath.Join(dir, module), append(os.Environ(), "CGO_ENABLED=0")
 		if said, err := cmd.CombinedOutput(); err != nil {
 			return "", fmt.Errorf("build the S3 server %s: %w: %s", name, err, said)
 		}
