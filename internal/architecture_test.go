@@ -175,7 +175,7 @@ func TestOnePackageKnows(t *testing.T) {
 		"github.com/minio/minio-go":        {"internal/store", "internal/store/storetest"},
 		"github.com/containerd/containerd": {"internal/node/containerd"},
 		"github.com/spf13/cobra":           {"cmd/release", "cmd/slipway", "cmd/conformance"},
-		"testing":                          {"internal/archive/archivetest", "internal/host/hosttest", "internal/bundle/bundletest", "internal/store/storetest", "bootstrap/fleet/fleettest", "internal/node/nodetest", "internal/node/converge/convergetest"},
+		"testing":                          {"internal/archive/archivetest", "internal/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/store/storetest", "bootstrap/fleet/fleettest", "internal/node/nodetest", "internal/node/converge/convergetest"},
 	} {
 		users := map[string]bool{}
 		for name, imports := range found(t) {

@@ -13,6 +13,9 @@ import (
 	"sync"
 	"testing"
 	"text/template"
+
+	"github.com/slipway/slipway/internal/lab"
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 // newCluster starts a lab of machines and takes it down when the test ends, however it ends.
@@ -25,7 +28,7 @@ func newCluster(t *testing.T, name, net string, nodes ...string) *cluster {
 func newLimitedCluster(t *testing.T, cpus, name, net string, nodes ...string) *cluster {
 	t.Helper()
 	root := sourceTree(t)
-	c := &cluster{t: t, name: name, net: net, cpus: cpus, dir: t.TempDir(), root: root, binary: filepath.Join(root, "bin", "slipway")}
+	c := &cluster{t: t, name: name, net: net, cpus: cpus, dir: filepath.Dir(labtest.Dir(t, lab.Remove)), root: root, binary: filepath.Join(root, "bin", "slipway")}
 	if _, err := os.Stat(c.binary); err != nil {
 		t.Fatalf("%v: run it through make, which builds the program and its bundle", err)
 	}

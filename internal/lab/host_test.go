@@ -16,6 +16,7 @@ import (
 	"github.com/vishvananda/netlink"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 // The test binary stands in for slipway where a test needs a second process.
@@ -64,7 +65,7 @@ func upTest(t *testing.T, name, subnet string) *Lab {
 	if os.Geteuid() != 0 {
 		t.Skip("makes machines, which needs root")
 	}
-	dir := filepath.Join(t.TempDir(), "lab")
+	dir := labtest.Dir(t, Remove)
 	if left := traces(t, name, dir); len(left) > 0 {
 		t.Fatalf("before the lab: %q", left)
 	}

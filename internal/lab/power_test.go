@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 func testPowerLoss(t *testing.T, l *Lab) {
@@ -98,7 +100,7 @@ func TestRemoveAfterKilledUp(t *testing.T) {
 		t.Skip("makes machines, which needs root")
 	}
 	for _, after := range []time.Duration{5, 20, 60, 120, 200, 300, 450, 700, 1200} {
-		dir := filepath.Join(t.TempDir(), "lab")
+		dir := labtest.Dir(t, Remove)
 		cmd := exec.Command(os.Args[0], "lab-up", "killed", dir, "10.79.2.0/28")
 		var said bytes.Buffer
 		cmd.Stderr = &said

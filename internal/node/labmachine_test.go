@@ -18,6 +18,7 @@ import (
 
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/lab"
+	"github.com/slipway/slipway/internal/lab/labtest"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -36,7 +37,7 @@ func newLabMachine(t *testing.T) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir+"/slipway", "./cmd/slipway")
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-s -w", "-o", dir+"/slipway", "./cmd/slipway")
 	build.Dir = root
 	build.Env = append(build.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -46,19 +47,12 @@ func newLabMachine(t *testing.T) *machine {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := lab.Config{Dir: dir + "/lab", Name: "nodetest", Subnet: netip.MustParsePrefix("10.80.0.0/24"),
+	c := lab.Config{Dir: labtest.Dir(t, lab.Remove), Name: "nodetest", Subnet: netip.MustParsePrefix("10.80.0.0/24"),
 		Nodes: []lab.Machine{{Name: "n1", Address: netip.MustParseAddr("10.80.0.5")}}}
 	if len(bases) > 0 {
 		c.Cache = slices.Max(bases)
 	}
 	l, err := lab.Up(context.Background(), c, event.Discard)
-	if l != nil {
-		t.Cleanup(func() {
-			if err := l.Down(); err != nil {
-				t.Error(err)
-			}
-		})
-	}
 	if err != nil {
 		t.Fatal(err)
 	}

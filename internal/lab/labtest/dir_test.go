@@ -1,0 +1,39 @@
+package labtest
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"github.com/gofrs/flock"
+)
+
+func TestOnlyLabsOfKilledTestsAreRemoved(t *testing.T) {
+	var removed []string
+	all := folders{t.TempDir(), func(dir string) error {
+		removed = append(removed, filepath.Dir(dir))
+		return nil
+	}}
+	take := func() *flock.Flock {
+		held, err := all.take()
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { held.Close() })
+		return held
+	}
+	running, killed := take(), take()
+	if err := killed.Close(); err != nil { // as the kernel does when a process ends
+		t.Fatal(err)
+	}
+	take()
+	if want := []string{killed.Path()}; !slices.Equal(removed, want) {
+		t.Errorf("removed %q, want %q", removed, want)
+	}
+	for dir, want := range map[string]bool{running.Path(): true, killed.Path(): false} {
+		if _, err := os.Stat(dir); (err == nil) != want {
+			t.Errorf("%s should exist: %t, but: %v", dir, want, err)
+		}
+	}
+}
