@@ -145,7 +145,8 @@ func (c *cluster) exportKubeadm(file string) {
 	if err := copyFile(c.binary, c.inside("cp-1", "opt/slipway")); err != nil {
 		c.t.Fatal(err)
 	}
-	if there := c.exec("cp-1", append([]string{"/opt/slipway", "export"}, ssh...)...); there != text {
+	c.exec("cp-1", append([]string{"/opt/slipway", "export", "--out", "/tmp/exported.hcl"}, ssh...)...)
+	if there := c.exec("cp-1", "cat", "/tmp/exported.hcl"); there != text {
 		c.t.Errorf("exported on the control plane:\n%s\nand from here:\n%s", there, text)
 	}
 	c.t.Log(text)

@@ -14,11 +14,13 @@ import (
 	"github.com/slipway/slipway/bootstrap/takeover"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/userfile"
 )
 
 func newExport() *cobra.Command {
 	var flags clusterFlags
-	var user, key, knownHosts, kubeconfig string
+	var user, key, knownHosts, kubeconfig, out string
+	var overwrite bool
 	cmd := &cobra.Command{
 		Use:   "export",
 		Short: "Write the cluster file of a running cluster",
@@ -38,10 +40,17 @@ such as another runtime than containerd or an external etcd: export lists them a
 file. Nothing changes in the cluster before slipway apply --take-over.`,
 		Example: `  slipway export > cluster.hcl
   slipway export --ssh-user debian --private-key ~/.ssh/id_ed25519 --known-hosts known_hosts > cluster.hcl
-  slipway export --kubeconfig admin.conf --ssh-user debian > cluster.hcl`,
+  slipway export --kubeconfig admin.conf --ssh-user debian --out cluster.hcl`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := vacant(out, overwrite); err != nil {
+				return err
+			}
 			write := func(text []byte) error {
-				_, err := fmt.Fprintf(cmd.OutOrStdout(), "%s\n%s", text, spec.WriteSSH(user, key, knownHosts))
+				text = fmt.Appendf(text, "\n%s", spec.WriteSSH(user, key, knownHosts))
+				if out != "-" {
+					return userfile.Write(out, text)
+				}
+				_, err := cmd.OutOrStdout().Write(text)
 				return err
 			}
 			if kubeconfig == "" && !cmd.Flags().Changed("file") && onKubeadm() {
@@ -74,6 +83,8 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 	cmd.Flags().StringVar(&key, "private-key", "", "SSH key for the file's ssh block (default: the ssh-agent)")
 	cmd.Flags().StringVar(&knownHosts, "known-hosts", "", "known_hosts file for the file's ssh block")
 	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", "", "the administrator's kubeconfig of a cluster that kubeadm made")
+	cmd.Flags().StringVar(&out, "out", "-", "the file to write; - for standard output")
+	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "replace the file if it exists")
 	cmd.MarkFlagsMutuallyExclusive("kubeconfig", "file")
 	return cmd
 }
