@@ -3,6 +3,7 @@ package ui
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,7 +66,8 @@ func (w *planWriter) course(p *plan.Plan) {
 		whole += time.Duration(stage.Estimate * float64(time.Second))
 	}
 	w.WriteString(w.Table([]string{"", "stage", "nodes", "what", "takes"}, rows))
-	if whole > 0 {
+	// A stage that never ran here may be the longest, so a sum without it would mislead.
+	if !slices.ContainsFunc(p.Course, func(s plan.Stage) bool { return s.Estimate == 0 }) {
 		w.printf("%s\n", w.Dim.Render("About "+whole.Round(time.Second).String()+" in all, as measured on this cluster."))
 	}
 }

@@ -112,6 +112,15 @@ func upgrade() *plan.Plan {
 	return p
 }
 
+func TestPlanHasNoSumWithoutAllEstimates(t *testing.T) {
+	p := upgrade()
+	p.Course[1].Estimate = 0
+	o, stdout, _ := output(Text)
+	if err := o.Plan(p, false); err != nil || strings.Contains(stdout.String(), " in all") {
+		t.Errorf("%v\n%s", err, stdout)
+	}
+}
+
 func TestPlan(t *testing.T) {
 	for name, p := range map[string]*plan.Plan{
 		"fresh": fresh(), "drift": drift(), "upgrade": upgrade(),
