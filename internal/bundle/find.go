@@ -6,10 +6,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 )
+
+// usualArch is that of a cluster's machines, whichever the operator's computer has. Releases have no other bundles.
+const usualArch = "amd64"
 
 // FileName is the usual name of a bundle.
 func FileName(kubernetes, arch string) string {
@@ -17,8 +19,8 @@ func FileName(kubernetes, arch string) string {
 }
 
 // Find looks for the bundle of a Kubernetes version beside the spec, in the working directory, in
-// ./build and beside the executable, in this order. In each it takes the one for this machine's
-// architecture, or else the first for another one: operators have laptops. Whether others may have put it there, Open judges: one
+// ./build and beside the executable, in this order. In each it takes the one for the usual
+// architecture, or else the first for another one. Whether others may have put it there, Open judges: one
 // that is not safe to use is refused there, not passed over here. The error names the places, and how to get a bundle.
 func Find(specDir, exePath, version string) (string, error) {
 	var places []string
@@ -37,7 +39,7 @@ func Find(specDir, exePath, version string) (string, error) {
 			return path, err
 		}
 	}
-	name := FileName(version, runtime.GOARCH)
+	name := FileName(version, usualArch)
 	return "", &AbsentError{fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
 		version, name, strings.Join(places, ", "), version)}
 }
@@ -58,7 +60,7 @@ func findIn(dir, version string) (string, error) {
 	prefix = strings.TrimSuffix(prefix, ".bundle")
 	for _, entry := range entries {
 		name := entry.Name()
-		if name == FileName(version, runtime.GOARCH) {
+		if name == FileName(version, usualArch) {
 			return filepath.Join(dir, name), nil
 		}
 		if other == "" && strings.HasPrefix(name, prefix) && filepath.Ext(name) == ".bundle" {

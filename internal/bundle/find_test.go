@@ -3,7 +3,6 @@ package bundle
 import (
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 )
@@ -23,7 +22,7 @@ func TestFindLooksInOrder(t *testing.T) {
 	if err == nil {
 		t.Fatal("found a bundle where there is none")
 	}
-	name := FileName("1.36.3", runtime.GOARCH)
+	name := FileName("1.36.3", "amd64")
 	for _, want := range []string{at("spec"), at("work"), at("work/build"), at("bin"), name, "slipway bundle build --kubernetes 1.36.3"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in: %v", want, err)
@@ -33,7 +32,7 @@ func TestFindLooksInOrder(t *testing.T) {
 	for _, path := range []string{
 		at("bin", "slipway-1.36.3-riscv64.bundle"), at("bin", name), at("work/build", name), at("work", name), at("spec", name),
 	} {
-		for _, other := range []string{path, filepath.Join(filepath.Dir(path), FileName("1.36.33", runtime.GOARCH))} {
+		for _, other := range []string{path, filepath.Join(filepath.Dir(path), FileName("1.36.33", "amd64"))} {
 			if err := os.WriteFile(other, nil, 0o644); err != nil {
 				t.Fatal(err)
 			}
