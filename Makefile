@@ -96,10 +96,10 @@ unit: deps
 
 # Compiles what the unit tests need, and runs none.
 unit-build: deps
-	CGO_ENABLED=1 $(ROOMY) go list -race -export -test ./... >/dev/null
+	CGO_ENABLED=1 $(ROOMY) go list -race -buildvcs=false -export -test ./... >/dev/null
 	for tests in $(DISTRO_TESTS); do $(ROOMY) go test -C distro/$$tests -exec true >/dev/null || exit 1; done
-	$(ROOMY) go list -C test/s3 -export github.com/versity/versitygw/cmd/versitygw >/dev/null
-	$(ROOMY) go list -C test/rclone -export . >/dev/null
+	$(ROOMY) go list -C test/s3 -buildvcs=false -export github.com/versity/versitygw/cmd/versitygw >/dev/null
+	$(ROOMY) go list -C test/rclone -buildvcs=false -export . >/dev/null
 
 # RUN=TestVariants makes one. A large lab has this machine to itself. Small ones run two at a time.
 VERBOSE ?= -v
@@ -113,7 +113,7 @@ test: bundle lab-deps
 	$(MAKE) unit
 
 meanwhile:
-	test/idle.sh $(MAKE) lint unit-build
+	test/idle.sh env MAKEFLAGS= make lint unit-build KUBERNETES=$(KUBERNETES)
 
 $(VM_BOX): $(addprefix test/vm/,box.sh packages.txt setup.sh syslinux.cfg) | vm-deps
 	test/vm/box.sh $@

@@ -15,7 +15,8 @@ import (
 )
 
 // TestDrill upgrades a cluster under load, and wants the report to tell the truth about it: nothing that was acknowledged is lost, every
-// node's turn is a stage with requests of its own, and whatever goal is missed is named. DRILL_REPORT names a file to keep the page in.
+// node's turn is a stage with requests of its own, and whatever goal is missed is named. DRILL_REPORT names a file to keep the page in,
+// and DRILL_RATE sets the requests per second.
 func TestDrill(t *testing.T) {
 	t.Setenv("KUBERNETES", "1.35.4")
 	c := newCluster(t, "drill", "10.90.0", highlyAvailableMachines()...)
@@ -31,7 +32,8 @@ func TestDrill(t *testing.T) {
 		t.Errorf("of a cluster at rest: %+v, %+v, %+v", calm.API, calm.Writes, calm.Watch)
 	}
 
-	r := c.drill(-1, "upgrade", "-f", file, "--to", "1.36.3", "--agree", "drill", "--report", cmp.Or(os.Getenv("DRILL_REPORT"), filepath.Join(c.dir, "drill.html")), "--write")
+	r := c.drill(-1, "upgrade", "-f", file, "--to", "1.36.3", "--agree", "drill", "--rate", cmp.Or(os.Getenv("DRILL_RATE"), "20"),
+		"--report", cmp.Or(os.Getenv("DRILL_REPORT"), filepath.Join(c.dir, "drill.html")), "--write")
 	if r.Failure != "" || r.From != "1.35.4" || r.To != "1.36.3" {
 		t.Errorf("from %s to %s: %s", r.From, r.To, r.Failure)
 	}

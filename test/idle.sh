@@ -7,5 +7,5 @@ if [ -d /run/systemd/system ]; then
 	exec systemd-run --quiet --scope --slice=-.slice --property=CPUWeight=1 chrt --idle 0 "$@"
 fi
 setsid sh -c '[ ! -e /proc/self/autogroup ] || echo 19 >/proc/self/autogroup; exec chrt --idle 0 "$@"' idle "$@" &
-trap 'kill -- -$!' INT TERM HUP # Ctrl-C does not reach another session
+trap 'kill -- -$!; wait' INT TERM HUP QUIT # Ctrl-C does not reach another session
 wait $!

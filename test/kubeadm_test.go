@@ -15,7 +15,6 @@ import (
 // TestKubeadmIsTakenOver makes a cluster with kubeadm, uses it, and makes it Slipway's, without losing an object. KUBEADM_MACHINES
 // names other machines, such as cp-1,cp-2,cp-3,w-1, which take some minutes more.
 func TestKubeadmIsTakenOver(t *testing.T) {
-	t.Parallel()
 	machines := []string{"cp-1", "w-1"}
 	if list := os.Getenv("KUBEADM_MACHINES"); list != "" {
 		machines = strings.Split(list, ",")

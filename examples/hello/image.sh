@@ -5,7 +5,7 @@ out=$(realpath "$1")
 from=$(dirname "$0")
 to=$(mktemp -d)
 trap 'rm -rf "$to"' EXIT
-go build -C "$from" -trimpath -ldflags "-s -w" -o "$to/hello" .
+go build -C "$from" -trimpath -buildvcs=false -ldflags "-s -w" -o "$to/hello" .
 cd "$to"
 tar -cf layer.tar --owner=0 --group=0 hello
 cat >config.json <<END

@@ -24,13 +24,13 @@ func slim(name string) bool {
 			"usr/lib/*/gconv",
 			// These install packages and manage accounts.
 			"usr/bin/dpkg*", "usr/bin/deb*", "usr/bin/update-alternatives", "sbin/start-stop-daemon",
-			"usr/sbin/user*", "usr/sbin/group*", "usr/sbin/grp*", "usr/sbin/pw*", "usr/sbin/newusers", "usr/sbin/vi??", "usr/sbin/faillock",
+			"usr/sbin/user*", "usr/sbin/group*", "usr/sbin/grp*", "usr/sbin/pw*", "usr/sbin/newusers", "usr/sbin/vi??", "usr/sbin/cp??", "usr/sbin/faillock",
 			"usr/*bin/*passwd", "usr/bin/chage", "usr/bin/chfn", "usr/bin/chsh", "usr/bin/expiry", "sbin/*_helper", "sbin/unix_*", "usr/sbin/pam_*",
 			"lib/*/security", "lib/*/libpam*", "lib/*/libaudit*", "lib/*/libsepol*", "usr/lib/*/libsemanage*",
 			// Of iproute2, ip and ss are enough.
 			"sbin/dcb", "sbin/devlink", "sbin/tipc", "sbin/vdpa", "sbin/tc", "usr/lib/*/tc", "usr/bin/rdma", "usr/sbin/arpd", "usr/sbin/genl",
 			// No program that is left loads these.
-			"usr/lib/*/libdb-*", "usr/lib/*/libgdbm*", "lib/*/libmvec*", "usr/lib/*/libsnmp.*", "usr/lib/*/liblua*-c++*", "usr/lib/*/libopentracing_mock*",
+			"usr/lib/*/sasl2", "usr/lib/*/libdb-*", "usr/lib/*/libgdbm*", "lib/*/libmvec*", "usr/lib/*/libsnmp.*", "usr/lib/*/liblua*-c++*", "usr/lib/*/libopentracing_mock*",
 		} {
 			if ok, _ := path.Match(pattern, name); ok {
 				return true
