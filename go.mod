@@ -2,6 +2,9 @@ module github.com/slipway/slipway
 
 go 1.26.0
 
+// It holds the file systems of lab machines, which ./... must not search.
+ignore ./build
+
 require (
 	filippo.io/age v1.3.2
 	github.com/go-logr/logr v1.4.4
