@@ -19,12 +19,17 @@ func FileName(kubernetes, arch string) string {
 }
 
 // Find looks for the bundle of a Kubernetes version beside the spec, in the working directory, in
-// ./build and beside the executable, in this order. In each it takes the one for the usual
+// ./build, beside the executable, and in the source tree that holds the executable, in this order. In each it takes the one for the usual
 // architecture, or else the first for another one. Whether others may have put it there, Open judges: one
 // that is not safe to use is refused there, not passed over here. The error names the places, and how to get a bundle.
 func Find(specDir, exePath, version string) (string, error) {
+	dirs := []string{specDir, ".", "build", filepath.Dir(exePath)}
+	tree := filepath.Dir(filepath.Dir(exePath)) // make writes bin/slipway and build/*.bundle
+	if _, err := os.Stat(filepath.Join(tree, "distro", "kube")); err == nil {
+		dirs = append(dirs, filepath.Join(tree, "build"))
+	}
 	var places []string
-	for _, dir := range []string{specDir, ".", "build", filepath.Dir(exePath)} {
+	for _, dir := range dirs {
 		dir, err := filepath.Abs(dir)
 		if err != nil {
 			return "", err

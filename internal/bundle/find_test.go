@@ -10,7 +10,7 @@ import (
 func TestFindLooksInOrder(t *testing.T) {
 	root := t.TempDir()
 	at := func(parts ...string) string { return filepath.Join(append([]string{root}, parts...)...) }
-	for _, dir := range []string{"spec", "work/build", "bin"} {
+	for _, dir := range []string{"spec", "work/build", "bin", "build", "distro/kube"} {
 		if err := os.MkdirAll(at(dir), 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestFindLooksInOrder(t *testing.T) {
 	}
 	// From the last place to the first: each new one is found before those after it.
 	for _, path := range []string{
-		at("bin", "slipway-1.36.3-riscv64.bundle"), at("bin", name), at("work/build", name), at("work", name), at("spec", name),
+		at("build", name), at("bin", "slipway-1.36.3-riscv64.bundle"), at("bin", name), at("work/build", name), at("work", name), at("spec", name),
 	} {
 		for _, other := range []string{path, filepath.Join(filepath.Dir(path), FileName("1.36.33", "amd64"))} {
 			if err := os.WriteFile(other, nil, 0o644); err != nil {
