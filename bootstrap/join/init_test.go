@@ -219,3 +219,11 @@ func TestBegunAlready(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
+	t.Chdir(t.TempDir())
+	supported := spec.SupportedKubernetes()
+	if _, err := versionAt(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+supported[len(supported)-1]) {
+		t.Errorf("of %v: %v", supported, err)
+	}
+}

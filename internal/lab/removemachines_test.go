@@ -57,3 +57,26 @@ func TestRemedyOfABrokenMachine(t *testing.T) {
 		}
 	}
 }
+
+// A machine goes with all that it had on the host, and the other one keeps running.
+func TestRemoveOneMachine(t *testing.T) {
+	l := upTest(t, "less", "10.79.9.0/28")
+	if err := RemoveMachines(l.dir, "a"); err != nil {
+		t.Fatal(err)
+	}
+	l, err := Open(l.dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if left := l.Machines(); len(left) != 1 || left[0].Name != "b" {
+		t.Fatalf("the lab has %v", left)
+	}
+	if _, err := l.Exec(t.Context(), "b", "true"); err != nil {
+		t.Errorf("the other machine: %v", err)
+	}
+	for _, trace := range traces(t, "less", l.dir) {
+		if trace == "link v-less-1" || strings.Contains(trace, "lab-less-a") {
+			t.Errorf("left behind: %s", trace)
+		}
+	}
+}
