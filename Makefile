@@ -1,7 +1,7 @@
 # make up     a five-machine cluster with an application on this machine, from source
 # make down   takes it away again
 # make test   the linter, the unit tests and the tests on a lab
-# make test-vm  a cluster in emulated VMs that Vagrant makes; not part of make test, since it takes half an hour
+# make test-vm  a cluster in emulated VMs that Vagrant makes; not part of make test, since it takes 20 minutes
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
 SHELL      := /bin/bash
