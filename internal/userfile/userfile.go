@@ -10,10 +10,12 @@ import (
 	"syscall"
 
 	"github.com/google/renameio/v2"
+
+	"github.com/slipway/slipway/internal/trust"
 )
 
 // Write gives a file that text, whole or not at all. If the file exists, it keeps its permissions and, where root writes, its owner; a link to
-// it stays a link.
+// it stays a link. It refuses devices, and another user's file or link in a folder such as /tmp.
 func Write(path string, text []byte) error { return write(path, text, 0) }
 
 // WriteSecret is Write for what others must not read: the file gets exactly that mode, whatever it had.
@@ -21,11 +23,8 @@ func WriteSecret(path string, text []byte, mode fs.FileMode) error { return writ
 
 // write keeps the mode of a file if mode is 0.
 func write(path string, text []byte, mode fs.FileMode) error {
-	target, err := filepath.EvalSymlinks(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Lstat(path); err == nil {
-			return fmt.Errorf("%s is a link to a file that is not there: make the file, or delete the link", path)
-		}
+	entry, err := os.Lstat(path)
+	if errors.Is(err, fs.ErrNotExist) { // what appears there meanwhile is replaced, never followed
 		if mode != 0 {
 			return replace(path, text, renameio.WithStaticPermissions(mode), nil)
 		}
@@ -34,14 +33,39 @@ func write(path string, text []byte, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
+	if err := notPlanted(path, entry); err != nil {
+		return err
+	}
+	target, err := filepath.EvalSymlinks(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s is a link to a file that is not there: make the file, or delete the link", path)
+	}
+	if err != nil {
+		return err
+	}
 	was, err := os.Stat(target)
 	if err != nil {
 		return err
+	}
+	if !was.Mode().IsRegular() {
+		return fmt.Errorf("%s is not a regular file, and was not changed: name another file", path)
 	}
 	if mode == 0 {
 		mode = was.Mode().Perm()
 	}
 	return replace(target, text, renameio.WithStaticPermissions(mode), was)
+}
+
+// notPlanted refuses another user's file or link in a folder such as /tmp. That user would own the text, or choose which file is replaced.
+func notPlanted(path string, entry fs.FileInfo) error {
+	dir, err := os.Stat(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	if everybodyWrites := dir.Mode().Perm()&0o002 != 0; everybodyWrites && trust.Owned(path, entry) != nil {
+		return fmt.Errorf("%s belongs to another user, and everybody can write to its folder; it was not changed: name a file in a folder of your own", path)
+	}
+	return nil
 }
 
 func replace(path string, text []byte, mode renameio.Option, was fs.FileInfo) error {

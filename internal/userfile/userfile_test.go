@@ -1,8 +1,10 @@
 package userfile
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 )
@@ -44,5 +46,44 @@ func TestWriteKeepsWhatAFileIs(t *testing.T) {
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) != 2 {
 		t.Errorf("%v, %v", left, err)
+	}
+}
+
+func TestWhatAnotherUserPlantedIsRefused(t *testing.T) {
+	if os.Getuid() != 0 {
+		t.Skip("makes files of another user, which needs root")
+	}
+	shared, precious := t.TempDir(), filepath.Join(t.TempDir(), "shadow")
+	file, link := filepath.Join(shared, "file"), filepath.Join(shared, "link")
+	const stranger = 54321
+	if err := errors.Join(os.Chmod(shared, 0o777|os.ModeSticky), os.WriteFile(precious, nil, 0o600), os.WriteFile(file, nil, 0o600),
+		os.Symlink(precious, link), os.Lchown(file, stranger, stranger), os.Lchown(link, stranger, stranger)); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range []string{file, link} {
+		if err := WriteSecret(path, []byte("secret"), 0o600); err == nil || !strings.Contains(err.Error(), "belongs to another user") {
+			t.Errorf("%s: %v", path, err)
+		}
+		if text, err := os.ReadFile(path); len(text) > 0 || err != nil && !os.IsPermission(err) { // the kernel may refuse the link, too
+			t.Errorf("%s holds %q, %v", path, text, err)
+		}
+	}
+	if text, err := os.ReadFile(precious); err != nil || len(text) > 0 {
+		t.Errorf("the link's target holds %q, %v", text, err)
+	}
+	for range 2 { // the second time, the file exists
+		if err := Write(filepath.Join(shared, "own"), nil); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestOnlyRegularFilesAreReplaced(t *testing.T) {
+	pipe := filepath.Join(t.TempDir(), "pipe")
+	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := Write(pipe, nil); err == nil || !strings.Contains(err.Error(), "not a regular file") {
+		t.Errorf("%v", err)
 	}
 }
