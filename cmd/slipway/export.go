@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
@@ -53,7 +54,7 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 				_, err := cmd.OutOrStdout().Write(text)
 				return err
 			}
-			if kubeconfig == "" && !cmd.Flags().Changed("file") && onKubeadm() {
+			if kubeconfig == "" && !cmd.Flags().Changed("file") && onKubeadm(out) {
 				kubeconfig = layout.AdminConf
 			}
 			if kubeconfig != "" {
@@ -89,14 +90,15 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 	return cmd
 }
 
-// onKubeadm reports whether this machine is a control plane that Slipway did not make.
-func onKubeadm() bool {
+// onKubeadm reports whether this machine is a control plane that Slipway did not make. A cluster file says otherwise, unless export is to replace it.
+func onKubeadm(out string) bool {
 	if _, _, err := declaration.Own(); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
-	if file, err := os.Stat("cluster.hcl"); err == nil && file.Size() > 0 { // the shell makes an empty one for export > cluster.hcl
+	file, err := os.Stat("cluster.hcl")
+	if err == nil && file.Size() > 0 && filepath.Clean(out) != "cluster.hcl" { // the shell makes an empty one for export > cluster.hcl
 		return false
 	}
-	_, err := os.Stat(layout.AdminConf)
+	_, err = os.Stat(layout.AdminConf)
 	return err == nil
 }
