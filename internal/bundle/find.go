@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/slipway/slipway/internal/trust"
 )
 
 // usualArch is that of a cluster's machines, whichever the operator's computer has. Releases have no other bundles.
@@ -25,7 +27,7 @@ func FileName(kubernetes, arch string) string {
 func Find(specDir, exePath, version string) (string, error) {
 	dirs := []string{specDir, ".", "build", filepath.Dir(exePath)}
 	tree := filepath.Dir(filepath.Dir(exePath)) // make writes bin/slipway and build/*.bundle
-	if _, err := os.Stat(filepath.Join(tree, "distro", "kube")); err == nil {
+	if trust.Check(filepath.Join(tree, "go.mod")) == nil {
 		dirs = append(dirs, filepath.Join(tree, "build"))
 	}
 	var places []string

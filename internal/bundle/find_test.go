@@ -10,10 +10,13 @@ import (
 func TestFindLooksInOrder(t *testing.T) {
 	root := t.TempDir()
 	at := func(parts ...string) string { return filepath.Join(append([]string{root}, parts...)...) }
-	for _, dir := range []string{"spec", "work/build", "bin", "build", "distro/kube"} {
+	for _, dir := range []string{"spec", "work/build", "bin", "build"} {
 		if err := os.MkdirAll(at(dir), 0o755); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if err := os.WriteFile(at("go.mod"), nil, 0o644); err != nil {
+		t.Fatal(err)
 	}
 	t.Chdir(at("work"))
 	find := func() (string, error) { return Find(at("spec"), at("bin", "slipway"), "1.36.3") }

@@ -69,7 +69,7 @@ func (f folders) take() (*flock.Flock, error) {
 	return held, held.Lock()
 }
 
-// makeParent refuses a folder of another user, who could make root remove anything.
+// makeParent refuses a link, and a folder that another user can change: that user could make root remove anything.
 func (f folders) makeParent() error {
 	if err := os.MkdirAll(f.parent, 0o700); err != nil {
 		return err
@@ -77,6 +77,9 @@ func (f folders) makeParent() error {
 	info, err := os.Lstat(f.parent)
 	if err != nil {
 		return err
+	}
+	if !info.IsDir() || info.Mode().Perm()&0o077 != 0 {
+		return fmt.Errorf("%s has the mode %s, expected a folder that is closed to other users: remove it", f.parent, info.Mode())
 	}
 	return trust.Owned(f.parent, info)
 }

@@ -1,6 +1,7 @@
 package labtest
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,7 +12,7 @@ import (
 
 func TestOnlyLabsOfKilledTestsAreRemoved(t *testing.T) {
 	var removed []string
-	all := folders{t.TempDir(), func(dir string) error {
+	all := folders{filepath.Join(t.TempDir(), "labs"), func(dir string) error {
 		removed = append(removed, filepath.Dir(dir))
 		return nil
 	}}
@@ -35,5 +36,19 @@ func TestOnlyLabsOfKilledTestsAreRemoved(t *testing.T) {
 		if _, err := os.Stat(dir); (err == nil) != want {
 			t.Errorf("%s should exist: %t, but: %v", dir, want, err)
 		}
+	}
+}
+
+func TestNothingIsRemovedBehindALink(t *testing.T) {
+	link, elsewhere := filepath.Join(t.TempDir(), "labs"), t.TempDir()
+	precious := filepath.Join(elsewhere, "precious")
+	if err := errors.Join(os.Mkdir(precious, 0o700), os.Symlink(elsewhere, link)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := (folders{link, func(string) error { return nil }}).take(); err == nil {
+		t.Error("the link is taken for the folder of labs")
+	}
+	if _, err := os.Stat(precious); err != nil {
+		t.Error(err)
 	}
 }
