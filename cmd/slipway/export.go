@@ -90,7 +90,8 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 	return cmd
 }
 
-// onKubeadm reports whether this machine is a control plane that Slipway did not make. A cluster file says otherwise, unless export is to replace it.
+// onKubeadm reports whether this machine is a control plane that Slipway did not make. If cluster.hcl exists, export uses that cluster instead,
+// unless the file is export's own output.
 func onKubeadm(out string) bool {
 	if _, _, err := declaration.Own(); !errors.Is(err, fs.ErrNotExist) {
 		return false
