@@ -64,7 +64,21 @@ func (r *reader) file(path string, info fs.FileInfo) {
 		r.refuse(at, "Unusable manifest", "It cannot be read: %s.", reason(err))
 		return
 	}
-	r.text(at.File, text)
+	r.requireObjects(at, func() { r.text(at.File, text) })
+}
+
+// requireObjects calls read, and refuses the file at the given place if read finds neither an object nor a problem.
+// A generator that fails leaves such a file, and apply would delete all objects that were in it.
+func (r *reader) requireObjects(at Place, read func()) {
+	before := len(r.objects) + len(r.problems)
+	if read(); len(r.objects)+len(r.problems) == before {
+		r.refuseEmpty(at)
+	}
+}
+
+func (r *reader) refuseEmpty(at Place) {
+	r.refuse(at, "Manifest without objects", "Expected at least one Kubernetes object. If a program wrote this file, "+
+		"run it again and check that it succeeds. To delete the objects that were here, remove the file.")
 }
 
 // reason strips the path from an error about it.

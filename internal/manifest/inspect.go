@@ -54,7 +54,11 @@ func (r *reader) inspect(dir string, seen map[string]bool) (file string) {
 	for _, path := range bases {
 		inner := filepath.Join(dir, path)
 		info, err := os.Stat(inner)
-		if remote(path) || err != nil || !info.IsDir() { // kustomize says what is wrong with a file
+		if remote(path) || err != nil { // kustomize reports a missing file
+			continue
+		}
+		if !info.IsDir() {
+			r.inspectResource(inner, info)
 			continue
 		}
 		if !r.within(inner) {

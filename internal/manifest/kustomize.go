@@ -1,12 +1,15 @@
 package manifest
 
 import (
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
 	"sigs.k8s.io/kustomize/api/konfig"
 	"sigs.k8s.io/kustomize/api/krusty"
+	"sigs.k8s.io/kustomize/api/resource"
 	"sigs.k8s.io/kustomize/api/types"
 	"sigs.k8s.io/kustomize/kyaml/filesys"
 )
@@ -31,12 +34,29 @@ func (r *reader) folder(path string) {
 		r.refuse(at, "Kustomize fails", "%s.", strings.ReplaceAll(strings.TrimRight(err.Error(), ".\n"), filepath.Dir(path)+"/", ""))
 		return
 	}
-	for _, o := range built.Resources() {
-		text, err := o.AsYAML()
-		if err != nil {
-			r.refuse(at, "Kustomize fails", "%s: %s.", o.GetName(), err)
-			continue
+	r.requireObjects(at, func() {
+		for _, o := range built.Resources() {
+			text, err := o.AsYAML()
+			if err != nil {
+				r.refuse(at, "Kustomize fails", "%s: %s.", o.GetName(), err)
+				continue
+			}
+			r.document(document{file: at.File, text: text})
 		}
-		r.document(document{file: at.File, text: text})
+	})
+}
+
+// inspectResource refuses a resource file without objects, which kustomize would accept. Kustomize reports all
+// other problems of the file.
+func (r *reader) inspectResource(path string, info fs.FileInfo) {
+	if !info.Mode().IsRegular() || info.Size() > maxFile {
+		return
+	}
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return
+	}
+	if objects, err := resource.NewFactory(nil).SliceFromBytes(text); err == nil && len(objects) == 0 {
+		r.refuseEmpty(Place{File: r.shown(path)})
 	}
 }

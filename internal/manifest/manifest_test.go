@@ -123,3 +123,27 @@ rules: []
 		t.Error("rules were kept that Kubernetes fills in")
 	}
 }
+
+// TestFilesWithoutObjects: such a file is refused by name, also beside good ones and as an input of kustomize.
+func TestFilesWithoutObjects(t *testing.T) {
+	for name, text := range map[string]string{
+		"empty": "", "blank": " \n\n", "comments": "# Source: chart/a.yaml\n", "separators": "---\n# a\n---\n...\n",
+		"null": "null\n", "byte order mark": "\xef\xbb\xbf\n", "empty map": "{}\n", "empty array": "[]\n",
+		"empty list":         "apiVersion: v1\nkind: List\nitems: []\n",
+		"list without items": "apiVersion: v1\nkind: List\nitems:\n",
+		"list of lists":      "apiVersion: v1\nkind: List\nitems: [{apiVersion: v1, kind: List, items: []}]\n",
+	} {
+		files := "-- a/good.yaml --\n" + configMap + "-- a/x.yaml --\n" + text
+		if _, problems := read(t, files, "a/*.yaml"); !strings.HasPrefix(problems, "0 a/x.yaml") {
+			t.Errorf("%s: got %q", name, problems)
+		}
+		files += "-- a/kustomization.yaml --\nresources: [good.yaml, x.yaml]\n-- b/kustomization.yaml --\nresources: [../a]\n"
+		if _, problems := read(t, files, "b"); !strings.Contains(problems, "x.yaml") {
+			t.Errorf("%s, in a kustomization: got %q", name, problems)
+		}
+	}
+	_, problems := read(t, "-- a/kustomization.yaml --\nnamespace: a\nresources: []\n", "a")
+	if !strings.Contains(problems, "a/kustomization.yaml: Manifest without objects") {
+		t.Errorf("a kustomization that builds nothing: got %q", problems)
+	}
+}
