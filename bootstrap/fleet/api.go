@@ -35,9 +35,11 @@ func (m *Machine) API() (*kube.Client, error) {
 		return m.Kube, nil
 	}
 	a := adminAccess(m.fleet, m.Node.Address)
-	a.Dial = m.Host.Dial
+	a.Dial = m.dialer()
 	client, err := kube.Connect(a)
-	m.Kube = client
+	if m.Host != nil { // otherwise a later connection needs a new client
+		m.Kube = client
+	}
 	return client, err
 }
 

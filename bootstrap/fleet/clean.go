@@ -55,6 +55,6 @@ func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string
 func RestartKubelets(ctx context.Context, f *Fleet, machines []*Machine, why string) error {
 	return f.EachStage("rejoin", machines, func(m *Machine, sink event.Sink) error {
 		sink.Emit(event.Event{Kind: event.Changed, Subject: "unit kubelet.service", Message: "restart: " + why})
-		return m.Host.Run(ctx, host.Command{Args: []string{"systemctl", "restart", "kubelet.service"}, Root: true})
+		return m.run(ctx, host.Command{Args: []string{"systemctl", "restart", "kubelet.service"}, Root: true})
 	})
 }

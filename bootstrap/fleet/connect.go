@@ -1,8 +1,11 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 
@@ -62,6 +65,28 @@ func (f *Fleet) Dial(ctx context.Context, n spec.Node) (host.Host, error) {
 		return nil, err
 	}
 	return reported{h, n.Name, f.Sink}, nil
+}
+
+// notConnected is the error of a request to a machine that has no connection.
+func (m *Machine) notConnected() error {
+	return cmp.Or(m.Unreached, errors.New("there is no connection to the machine"))
+}
+
+// dialer returns a function that opens connections from m. That function fails if m is not connected now.
+func (m *Machine) dialer() func(ctx context.Context, network, address string) (net.Conn, error) {
+	if m.Host != nil {
+		return m.Host.Dial
+	}
+	err := m.notConnected()
+	return func(context.Context, string, string) (net.Conn, error) { return nil, err }
+}
+
+// run runs a command on m. It fails if m is not connected.
+func (m *Machine) run(ctx context.Context, c host.Command) error {
+	if m.Host == nil {
+		return m.notConnected()
+	}
+	return m.Host.Run(ctx, c)
 }
 
 // UseThis makes m the very machine that this runs on.

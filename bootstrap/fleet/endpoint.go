@@ -45,7 +45,7 @@ func askEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
 	}
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return from.Host.Dial(ctx, network, server.Host)
+			return from.dialer()(ctx, network, server.Host)
 		},
 		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.Kubernetes), MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true, // a fresh connection each time, as a new client would make

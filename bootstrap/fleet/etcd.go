@@ -26,7 +26,7 @@ func (m *Machine) MemberAccess() etcd.Access {
 	if a.Cert == nil { // it left the file, and its certificates with it: another's do as well
 		a = m.fleet.EtcdAccess(a.Endpoint, m.fleet.Cluster.ControlPlanes()[0].Name)
 	}
-	a.Dial = m.Host.Dial
+	a.Dial = m.dialer()
 	return a
 }
 

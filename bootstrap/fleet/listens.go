@@ -17,7 +17,7 @@ import (
 func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 	dials := []func(context.Context, string, string) (net.Conn, error){(&net.Dialer{}).DialContext}
 	for _, m := range f.Machines {
-		dials = append(dials, m.Host.Dial)
+		dials = append(dials, m.dialer())
 	}
 	found := make(chan int, len(dials)*3)
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

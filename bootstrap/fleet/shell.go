@@ -16,7 +16,7 @@ import (
 func Shell(ctx context.Context, m *Machine, script string, args ...string) (string, error) {
 	var out host.Answer
 	command := append([]string{"sh", "-c", script, "slipway"}, args...)
-	err := m.Host.Run(ctx, host.Command{Args: command, Stdout: &out, Root: true})
+	err := m.run(ctx, host.Command{Args: command, Stdout: &out, Root: true})
 	return strings.TrimSpace(string(out.Bytes())), err
 }
 
@@ -30,7 +30,7 @@ func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
 	const script = `i=0; for f; do test ! -e "$f" || { printf '%d ' $i; base64 -w0 -- "$f" || exit; echo; }; i=$((i + 1)); done`
 	var text host.Answer
-	if err := m.Host.Run(ctx, host.Command{Args: append([]string{"sh", "-c", script, "slipway-fetch"}, paths...), Stdout: &text, Root: true}); err != nil {
+	if err := m.run(ctx, host.Command{Args: append([]string{"sh", "-c", script, "slipway-fetch"}, paths...), Stdout: &text, Root: true}); err != nil {
 		return nil, err
 	}
 	files := map[string][]byte{}

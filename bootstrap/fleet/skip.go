@@ -42,7 +42,7 @@ func (m *Machine) Skipped() bool { return m.skipped.Load() }
 
 // skipIfSilent reports whether m is skipped because of err.
 func (m *Machine) skipIfSilent(err error) bool {
-	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != spec.Worker {
+	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != spec.Worker || m.Host == nil {
 		return false
 	}
 	// The silence may be that of a control plane, through which the API is reached.

@@ -1,0 +1,37 @@
+package fleet_test
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/host"
+)
+
+// TestNeverReached: requests to a machine without a connection fail with the reason, and it is not skipped.
+func TestNeverReached(t *testing.T) {
+	f := fleettest.New(t)
+	f.SkipsWorkers = true
+	silent := &host.UnreachableError{Host: "w-1", Phase: host.PhaseConnect, Err: errors.New("no route to host")}
+	plane, worker := f.Machines[0], f.Machines[1]
+	plane.Unreached = silent
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+
+	err := f.EachStage("remove", []*fleet.Machine{worker}, func(*fleet.Machine, event.Sink) error { return silent })
+	if !errors.Is(err, silent) || worker.Skipped() {
+		t.Errorf("got %v, skipped: %t", err, worker.Skipped())
+	}
+	fleettest.Says(t, plane.APIReady(ctx), "no route to host")
+	_, err = fleet.Fetch(ctx, plane, []string{"/etc/hosts"})
+	fleettest.Says(t, err, "no route to host")
+	if _, err := plane.MemberAccess().Dial(ctx, "tcp", "127.0.0.1:1"); !errors.Is(err, silent) {
+		t.Errorf("dial etcd: %v", err)
+	}
+	fleet.Listens(ctx, f, netip.MustParseAddr("127.0.0.1")) // must not panic
+}
