@@ -1,29 +1,26 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
 )
 
-// Abandon takes a node out whose machine does not answer. A machine that has just died is Ready for some time
-// yet; one that stays Ready lives, and its pods must not run twice.
+// Abandon removes the node of a dead machine from the cluster. It waits until the heartbeats have ended, calls
+// [DeclareDead], waits for the volumes, and deletes the Node. The error is an [*AliveError] at any sign of life.
+// Idempotent.
 func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
 	name := m.Node.Name
-	within, cancel := f.Within(ctx)
-	defer cancel()
-	err := check.Wait(within, sink, check.Condition{Name: "the node of a machine that does not answer is not Ready", Node: name, Test: func(ctx context.Context) error {
-		return client.Abandon(ctx, name)
-	}})
-	if errors.Is(err, kube.ErrAtWork) {
-		return fmt.Errorf("it cannot be reached, but it is not dead either, since its kubelet is at work: make it reachable, or power it off, and apply again: %w", m.Unreached)
-	}
-	if err != nil {
+	if err := awaitDeath(ctx, f, client, m, sink); err != nil {
 		return err
 	}
 	if err := detach(ctx, client, m, sink); err != nil {
@@ -33,9 +30,32 @@ func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sin
 		return err
 	}
 	// DaemonSets made theirs again until the Node was gone.
-	within, cancel = f.Within(ctx)
+	within, cancel := f.Within(ctx)
 	defer cancel()
 	return check.Wait(within, sink, PodsDropped(client, name))
+}
+
+// heartbeatTimeout limits the wait until the API sees that a machine is dead. That takes about 50 s.
+const heartbeatTimeout = 3 * time.Minute
+
+// awaitDeath calls DeclareDead until the last heartbeat is old enough. Any other sign of life ends the wait.
+func awaitDeath(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+	within, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, heartbeatTimeout))
+	defer cancel()
+	var running error
+	declare := func(ctx context.Context) error {
+		_, err := DeclareDead(ctx, client, m)
+		if alive, is := errors.AsType[*AliveError](err); is && !alive.heartbeat {
+			running = alive
+			cancel()
+		}
+		if apierrors.IsNotFound(err) {
+			return nil
+		}
+		return err
+	}
+	err := check.Wait(within, sink, check.Condition{Name: "its kubelet is silent", Node: m.Node.Name, Test: declare})
+	return cmp.Or(running, err)
 }
 
 // detach waits a while for m's volumes, so that pods that need them start elsewhere at once.

@@ -5,13 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/lock"
-	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
@@ -49,9 +47,6 @@ func (e *healthyError) Error() string {
 
 // Remedy is the way on.
 func (e *healthyError) Remedy() string { return e.hint }
-
-// removeGiveUp is how long to wait until the API sees that a machine is dead. That takes 40 s.
-const removeGiveUp = 90 * time.Second
 
 // Remove removes a member from etcd, if the others still have a quorum. On a machine of a cluster without a file, it also deletes a dead
 // control plane's Node and removes it from the declaration: joins and resets would wait for it. If it is interrupted, it can be run
@@ -196,19 +191,8 @@ func removeFromCluster(ctx context.Context, f *fleet.Fleet, q *Members, e *Membe
 // giveUp deletes the Node of a dead control plane, and removes it from the declaration.
 func giveUp(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.Client, out *status.MembershipChange) error {
 	m := e.M
-	m.Unreached = e.err
-	err := f.Stage("node", func(sink event.Sink) error {
-		within, cancel := context.WithTimeout(ctx, min(removeGiveUp, f.Patience()))
-		defer cancel()
-		err := check.Wait(within, sink, check.Condition{Name: "the node of a machine that is dead is not Ready", Node: m.Node.Name, Test: func(ctx context.Context) error {
-			return left.Abandon(ctx, m.Node.Name)
-		}})
-		if err != nil {
-			return err
-		}
-		return fleet.Abandon(ctx, f, left, m, sink)
-	})
-	if errors.Is(err, kube.ErrAtWork) {
+	err := f.Stage("node", func(sink event.Sink) error { return fleet.Abandon(ctx, f, left, m, sink) })
+	if errors.As(err, new(*fleet.AliveError)) {
 		out.Notes = append(out.Notes, fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run slipway reset there, which takes it out of the cluster, too.", m.Node.Name))
 		return nil
 	}

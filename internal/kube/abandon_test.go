@@ -1,7 +1,6 @@
 package kube
 
 import (
-	"errors"
 	"slices"
 	"testing"
 
@@ -14,10 +13,6 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/utils/ptr"
 )
-
-func worker(name string, ready corev1.ConditionStatus) *corev1.Node {
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}}}
-}
 
 func podOn(node, name string, finalizers ...string) *corev1.Pod {
 	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: name, UID: types.UID(name), Finalizers: finalizers}, Spec: corev1.PodSpec{NodeName: node}}
@@ -42,19 +37,12 @@ func selecting(client *fake.Clientset, pods ...*corev1.Pod) *fake.Clientset {
 	return client
 }
 
-// TestAbandon: what was on a dead machine is given up at once; what is elsewhere, or alive, is left alone.
-func TestAbandon(t *testing.T) {
+// TestDropPods: the pods of one node are deleted at once. One that only waits for a finalizer is left alone.
+func TestDropPods(t *testing.T) {
 	dead, alive, stuck := podOn("w-1", "dead"), podOn("w-2", "alive"), podOn("w-1", "stuck", "example.com/hold")
-	clientset := selecting(fake.NewClientset(worker("w-1", corev1.ConditionUnknown), worker("w-2", corev1.ConditionTrue), dead, alive, stuck), dead, alive, stuck)
-	client := &Client{Typed: clientset}
-	for range 2 { // the second time as after an interruption
-		if err := client.Abandon(t.Context(), "w-1"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	n, err := clientset.CoreV1().Nodes().Get(t.Context(), "w-1", metav1.GetOptions{})
-	if err != nil || len(n.Spec.Taints) != 1 || n.Spec.Taints[0].Key != "node.kubernetes.io/out-of-service" || n.Spec.Taints[0].Effect != corev1.TaintEffectNoExecute || !n.Spec.Unschedulable {
-		t.Errorf("%+v, %v", n.Spec, err)
+	clientset := selecting(fake.NewClientset(dead, alive, stuck), dead, alive, stuck)
+	if n, err := (&Client{Typed: clientset}).DropPods(t.Context(), "w-1"); n != 1 || err != nil {
+		t.Errorf("%d pods, %v", n, err)
 	}
 	var deleted []string
 	for _, a := range clientset.Actions() {
@@ -69,15 +57,6 @@ func TestAbandon(t *testing.T) {
 		t.Errorf("deleted %v", deleted)
 	}
 
-	if err := client.Abandon(t.Context(), "w-2"); !errors.Is(err, ErrAtWork) {
-		t.Errorf("a node at work: %v", err)
-	}
-	if n, err := clientset.CoreV1().Nodes().Get(t.Context(), "w-2", metav1.GetOptions{}); err != nil || n.Spec.Unschedulable || len(n.Spec.Taints) > 0 {
-		t.Errorf("a node at work became %+v, %v", n.Spec, err)
-	}
-	if err := client.Abandon(t.Context(), "w-3"); err != nil {
-		t.Errorf("a node that is gone: %v", err)
-	}
 }
 
 func TestAttached(t *testing.T) {

@@ -89,6 +89,7 @@ type node struct {
 	Address    netip.Addr `json:"address"`
 	SSHAddress string     `json:"sshAddress,omitempty"`
 	SSH        spec.SSH   `json:"ssh"`            // paths of keys, never keys
+	BMC        *spec.BMC  `json:"bmc,omitempty"`  // the path of the password, never the password
 	Left       string     `json:"left,omitempty"` // id of the cluster that it is out of, the machine not cleaned yet
 }
 
@@ -102,10 +103,10 @@ type Left struct {
 func (d *Dir) PutNodes(nodes []spec.Node, left ...Left) error {
 	out := make([]node, 0, len(nodes)+len(left))
 	for _, n := range nodes {
-		out = append(out, node{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, ""})
+		out = append(out, node{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, ""})
 	}
 	for _, n := range left {
-		out = append(out, node{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.Cluster})
+		out = append(out, node{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, n.Cluster})
 	}
 	return d.Put(nodesName, out)
 }
@@ -130,7 +131,7 @@ func (d *Dir) nodes() (nodes []spec.Node, left []Left, err error) {
 	}
 	nodes = make([]spec.Node, 0, len(kept))
 	for _, n := range kept {
-		one := spec.Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSH: n.SSH}
+		one := spec.Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSH: n.SSH, BMC: n.BMC}
 		if n.Left == "" {
 			nodes = append(nodes, one)
 		} else {

@@ -1,0 +1,111 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// AliveError is a sign of life from a machine that was to be declared dead. Its pods may still run.
+type AliveError struct {
+	sign, remedy string
+	heartbeat    bool // the sign is a recent heartbeat, which ends a minute after the machine has died
+}
+
+func (e *AliveError) Error() string { return e.sign + ", so its pods and volumes were left alone" }
+
+// Remedy returns what the user should do next.
+func (e *AliveError) Remedy() string { return e.remedy }
+
+// ExitCode is for exit.Code.
+func (*AliveError) ExitCode() int { return exit.Machine }
+
+// ProveDead returns an [*AliveError] at any sign of life from m: an answer over SSH, a BMC that does not report
+// Off, or a heartbeat of its kubelet. Silence proves nothing more, so the operator must confirm, too.
+// It changes nothing. If the API has no such Node, the error is a NotFound of the API.
+func ProveDead(ctx context.Context, client *kube.Client, m *Machine) error {
+	if _, err := silentNode(ctx, client, m.Node.Name); err != nil {
+		return err
+	}
+	return proveOff(ctx, m)
+}
+
+// DeclareDead repeats [ProveDead], takes m's node out of service, and deletes its pods without grace. Kubernetes
+// then detaches its volumes. It returns the pods as "namespace/name". Idempotent.
+func DeclareDead(ctx context.Context, client *kube.Client, m *Machine) (deleted []string, err error) {
+	if err := ProveDead(ctx, client, m); err != nil {
+		return nil, err
+	}
+	err = retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		n, err := silentNode(ctx, client, m.Node.Name)
+		if err == nil {
+			deleted, err = lost.Declare(ctx, client.Typed.CoreV1(), n)
+		}
+		return err
+	})
+	return deleted, err
+}
+
+// silentNode reads a Node whose kubelet is silent. A kubelet that reports "not Ready" is alive.
+func silentNode(ctx context.Context, client *kube.Client, name string) (*corev1.Node, error) {
+	n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("read node %s: %w", name, err)
+	}
+	if lost.Ready(n) != corev1.ConditionUnknown {
+		return nil, &AliveError{"its kubelet has sent a heartbeat within the last minute",
+			"switch the machine off, wait a minute, and run this again", true}
+	}
+	return n, nil
+}
+
+// probeTimeout limits the SSH connection that looks for a sign of life.
+const probeTimeout = 5 * time.Second
+
+// proveOff asks the machine itself and its BMC, because pods keep running without a kubelet.
+func proveOff(ctx context.Context, m *Machine) error {
+	if m.Apart { // this run has stopped its pods
+		return nil
+	}
+	if m.Node.BMC != nil && !IsCopy(m.fleet) && reportsOn(ctx, m.Node) { // a copy's BMCs are the original's
+		return &AliveError{sign: "its BMC reports that the machine is not off",
+			remedy: "switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + m.Node.Name}
+	}
+	if m.fleet.Here != "" || !m.Node.Address.IsValid() { // there is no way to it by SSH
+		return ctx.Err()
+	}
+	probe, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	err := m.fleet.NewMachine(m.Node).Reach(probe)
+	key, wrongKey := errors.AsType[*host.HostKeyError](err)
+	switch {
+	case err == nil:
+		return &AliveError{sign: "the machine answers over SSH", remedy: "start its kubelet, or switch the machine off"}
+	case Silent(err), probe.Err() != nil, wrongKey && key.Known != "": // with another key, it is another machine
+		return ctx.Err()
+	}
+	return &AliveError{sign: fmt.Sprintf("the machine may be running (%v)", err),
+		remedy: "repair the SSH login, or switch the machine off; then run this again"}
+}
+
+// reportsOn reports whether n's BMC answers with another state than Off. A dead machine's BMC may be dead, too.
+func reportsOn(ctx context.Context, n spec.Node) bool {
+	b, err := BMCOf(n)
+	if err != nil {
+		return false
+	}
+	state, err := b.Read(ctx)
+	return err == nil && state.Power != bmc.Off
+}

@@ -1,0 +1,70 @@
+package fleet_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// TestAbandonNeedsProof: a node is taken out of service only without any sign of life.
+func TestAbandonNeedsProof(t *testing.T) {
+	up, down := fleettest.Reachable(t)
+	refusing := up
+	refusing.PrivateKey, _ = hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
+	t.Setenv("SSH_AUTH_SOCK", "")
+	for name, c := range map[string]struct {
+		ready corev1.ConditionStatus
+		ssh   spec.SSH
+		sign  string
+	}{
+		"dead":                          {corev1.ConditionUnknown, down, ""},
+		"Ready":                         {corev1.ConditionTrue, down, "heartbeat"},
+		"reports that it is not Ready":  {corev1.ConditionFalse, down, "heartbeat"},
+		"no kubelet, but SSH":           {corev1.ConditionUnknown, up, "answers over SSH"},
+		"no kubelet, and login refused": {corev1.ConditionUnknown, refusing, "may be running"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := fleettest.New(t)
+			if c.sign == "heartbeat" {
+				f.Timeout = 100 * time.Millisecond
+			}
+			m := f.Machines[1]
+			m.Node.SSHAddress, m.Node.SSH = "127.0.0.1", c.ssh
+			n := fleettest.Registered("w-1", "worker", "10.0.0.21")
+			n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: c.ready}}
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: corev1.PodSpec{NodeName: "w-1"}}
+			api := fake.NewClientset(&n, pod)
+
+			err := fleet.Abandon(t.Context(), f, &kube.Client{Typed: api}, m, event.Discard)
+			var writes []string
+			for _, a := range api.Actions() {
+				if a.GetVerb() != "get" && a.GetVerb() != "list" {
+					writes = append(writes, a.GetVerb()+" "+a.GetResource().Resource)
+				}
+			}
+			if c.sign != "" {
+				if fleettest.Says(t, err, c.sign); len(writes) > 0 {
+					t.Errorf("a living node got %q", writes)
+				}
+				return
+			}
+			if want := []string{"update nodes", "delete pods", "delete nodes"}; err != nil || !slices.Equal(writes, want) {
+				t.Errorf("got %q and %v, want %q", writes, err, want)
+			}
+			if err := fleet.Abandon(t.Context(), f, &kube.Client{Typed: api}, m, event.Discard); err != nil {
+				t.Errorf("the second time: %v", err)
+			}
+		})
+	}
+}
