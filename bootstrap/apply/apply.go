@@ -22,7 +22,10 @@ func (r *Apply) Run(ctx context.Context, p *plan.Plan) (err error) {
 	}
 	left := slices.ContainsFunc(r.Machines, func(m *fleet.Machine) bool { return m.Facts.Operation != nil }) // to be forgotten
 	if p.Empty() && !r.TakingOver && r.Change == nil && !left && install.Settled(ctx, r.Fleet) == nil {
-		return errors.Join(r.removal.Remember(r.Applied()), r.markApplied(ctx)) // nothing to do, and all is well: do not wait for anything
+		if err := r.removal.Remember(r.Applied()); err != nil {
+			return err
+		}
+		return r.markApplied(ctx) // nothing to do, and all is well: do not wait for anything
 	}
 	return lock.Alone(ctx, r.Fleet, "apply", r.carryOut)
 }

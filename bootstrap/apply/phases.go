@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/declaration"
@@ -54,7 +53,10 @@ func (r *Apply) keepLock(ctx context.Context) error {
 
 // remember writes down what is applied, so that a run which is cut off is not forgotten either.
 func (r *Apply) remember(context.Context) error {
-	return errors.Join(r.removal.Remember(r.Applied()), r.BeginTakeBack())
+	if err := r.removal.Remember(r.Applied()); err != nil {
+		return err
+	}
+	return r.BeginTakeBack()
 }
 
 func (r *Apply) beginTakeOver(ctx context.Context) error { return takeover.Begin(ctx, r.Fleet) }
@@ -107,5 +109,8 @@ func (r *Apply) markApplied(ctx context.Context) error {
 	if r.Here != "" {
 		return nil
 	}
-	return errors.Join(r.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)), declaration.Update(ctx, r.Fleet))
+	if err := r.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {
+		return err
+	}
+	return declaration.Update(ctx, r.Fleet)
 }

@@ -85,7 +85,10 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Tic
 	if err != nil {
 		return Ticket{}, err
 	}
-	if err := errors.Join(client.Apply(ctx, objects), client.Retire(ctx, components.Weakening())); err != nil {
+	if err := client.Retire(ctx, components.Weakening()); err != nil {
+		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
+	}
+	if err := client.Apply(ctx, objects); err != nil {
 		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
 	}
 	if s.Open && s.UpToDate { // it may be in an older form

@@ -68,7 +68,10 @@ func Abandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 
 func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	if p.Replaced { // how members entered since, the next apply learns from them
-		return errors.Join(f.Dir.Drop(journal.MembersFile), f.Dir.Drop(journal.RecoveryFile))
+		if err := f.Dir.Drop(journal.MembersFile); err != nil {
+			return err
+		}
+		return f.Dir.Drop(journal.RecoveryFile)
 	}
 	err := f.EachStage("abandon", []*fleet.Machine{planeOf(f, p.Survivor)}, func(m *fleet.Machine, sink event.Sink) error {
 		// A copy that was not used goes first: once the member runs again, it has more than the copy.
@@ -78,7 +81,10 @@ func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 		if p.Forced {
 			return quorum.MoveDataAside(ctx, f, m, sink)
 		}
-		return errors.Join(putManifest(ctx, f, m, "etcd", p.Etcd, sink), putManifest(ctx, f, m, fleet.APIServerPod, p.APIServer, sink))
+		if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
+			return err
+		}
+		return putManifest(ctx, f, m, fleet.APIServerPod, p.APIServer, sink)
 	})
 	if err != nil {
 		return err

@@ -165,5 +165,8 @@ func finishRecovery(f *fleet.Fleet, p *journal.Recovery) error {
 	if known {
 		f.Entries[p.Survivor] = kept
 	}
-	return errors.Join(scale.SaveEntries(f), f.Dir.Drop(journal.RecoveryFile))
+	if err := scale.SaveEntries(f); err != nil {
+		return err
+	}
+	return f.Dir.Drop(journal.RecoveryFile)
 }

@@ -49,7 +49,13 @@ func Abandon(ctx context.Context, f *fleet.Fleet) (err error) {
 		return cmp.Or(err, error(&journal.RestoreError{What: j.HalfWay() + ", and " + old, Hint: journal.ReadBack(f)}))
 	}
 	j.Finished = time.Now().UTC().Truncate(time.Second) // it stays, for the revisions that it may have given out
-	return errors.Join(f.Dir.Drop(journal.MembersFile), f.Dir.Drop(journal.RecoveryFile), f.Dir.Put(journal.RestoreFile, j))
+	if err := f.Dir.Drop(journal.MembersFile); err != nil {
+		return err
+	}
+	if err := f.Dir.Drop(journal.RecoveryFile); err != nil {
+		return err
+	}
+	return f.Dir.Put(journal.RestoreFile, j)
 }
 
 // connect reaches the declared machines, or only this one in a cluster made by hand.

@@ -30,7 +30,10 @@ func (r *Restore) Run(ctx context.Context) (err error) {
 
 // restore does the work of Run while it holds the cluster's lock.
 func (r *Restore) restore(ctx context.Context) error {
-	if err := errors.Join(keepHere(r.Fleet, false), r.Dir.Save(r.Certs)); err != nil {
+	if err := keepHere(r.Fleet, false); err != nil {
+		return err
+	}
+	if err := r.Dir.Save(r.Certs); err != nil {
 		return err
 	}
 	if r.journal.HasData {
@@ -75,7 +78,10 @@ func (r *Restore) replaceData(ctx context.Context) error {
 	} else if r.Snapshot != "" {
 		r.Sink.Emit(event.Event{Kind: event.Warning, Message: "the cluster has served since this restore was begun: what it held until now is in " + r.Snapshot})
 	}
-	if err := errors.Join(r.Dir.Put(journal.RestoreFile, j), scale.SaveEntries(r.Fleet)); err != nil {
+	if err := r.Dir.Put(journal.RestoreFile, j); err != nil {
+		return err
+	}
+	if err := scale.SaveEntries(r.Fleet); err != nil {
 		return err
 	}
 	if err := keepHere(r.Fleet, true); err != nil {

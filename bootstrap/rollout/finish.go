@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/journal"
@@ -21,7 +20,10 @@ func (r *Rollout) Finish(ctx context.Context) error {
 		return nil
 	}
 	r.Change.Finished = time.Now().UTC().Truncate(time.Second)
-	return errors.Join(r.Dir.Put(journal.VersionChangeFile, r.Change), r.Dir.Put(journal.AppliedFile, journal.Wished(r.Cluster)))
+	if err := r.Dir.Put(journal.AppliedFile, journal.Wished(r.Cluster)); err != nil {
+		return err
+	}
+	return r.Dir.Put(journal.VersionChangeFile, r.Change)
 }
 
 // Applied is what the cluster was made with, as long as a change of version is not finished.

@@ -1,7 +1,6 @@
 package scale
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -15,7 +14,13 @@ func (r *Removal) Remember(was journal.Applied) error {
 	if r.AppliedUnknown {
 		return nil
 	}
-	return errors.Join(r.rememberNodes(), r.Dir.Put(journal.AppliedFile, was), SaveEntries(r.Fleet))
+	if err := r.rememberNodes(); err != nil {
+		return err
+	}
+	if err := r.Dir.Put(journal.AppliedFile, was); err != nil {
+		return err
+	}
+	return SaveEntries(r.Fleet)
 }
 
 // rememberNodes records the declared nodes, and the removed ones until their machines are cleaned or forgotten.

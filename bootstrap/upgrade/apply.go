@@ -140,7 +140,10 @@ func prepare(ctx context.Context, f *fleet.Fleet) error {
 	for _, text := range warnings {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
 	}
-	return errors.Join(f.Dir.Save(f.Certs), scale.SaveEntries(f))
+	if err := f.Dir.Save(f.Certs); err != nil {
+		return err
+	}
+	return scale.SaveEntries(f)
 }
 
 // sendAhead copies to this machine what it lacks, and imports images. That disturbs nothing.
@@ -180,7 +183,13 @@ func (r *Upgrade) changeHere(ctx context.Context) error {
 func (r *Upgrade) recordChanged(ctx context.Context) (u Progress, err error) {
 	j := *r.Change
 	j.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := errors.Join(declaration.SaveHere(r.Fleet), r.Dir.Put(journal.AppliedFile, journal.Wished(r.Cluster)), r.Dir.Put(journal.VersionChangeFile, &j)); err != nil {
+	if err := declaration.SaveHere(r.Fleet); err != nil {
+		return u, err
+	}
+	if err := r.Dir.Put(journal.AppliedFile, journal.Wished(r.Cluster)); err != nil {
+		return u, err
+	}
+	if err := r.Dir.Put(journal.VersionChangeFile, &j); err != nil {
 		return u, err
 	}
 	client, err := r.AnyAPI(ctx)

@@ -3,7 +3,6 @@ package upgrade
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
@@ -121,5 +120,8 @@ func (r *Upgrade) withdraw(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.endUpgrade(ctx, client, r.Change.From), r.Dir.Drop(journal.VersionChangeFile))
+	if err := r.endUpgrade(ctx, client, r.Change.From); err != nil {
+		return err
+	}
+	return r.Dir.Drop(journal.VersionChangeFile)
 }

@@ -116,7 +116,10 @@ func (s *suite) test(ctx context.Context, bin string, variables ...string) (err 
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.RemoveAll(results), os.MkdirAll(results, 0o755)); err != nil {
+	if err := os.RemoveAll(results); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(results, 0o755); err != nil {
 		return err
 	}
 	log, err := os.Create(filepath.Join(results, "e2e.log"))

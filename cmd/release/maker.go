@@ -97,7 +97,10 @@ func (m *maker) prepare() (err error) {
 		return err
 	}
 	m.dir = filepath.Join(m.out, "unfinished")
-	if err := errors.Join(os.RemoveAll(m.dir), os.Mkdir(m.dir, 0o755)); err != nil {
+	if err := os.RemoveAll(m.dir); err != nil {
+		return err
+	}
+	if err := os.Mkdir(m.dir, 0o755); err != nil {
 		return err
 	}
 	m.scratch, err = os.MkdirTemp(m.out, "scratch-")

@@ -40,5 +40,14 @@ func as(user, group int, do func() error) (err error) {
 
 // become goes by way of root, who alone may change groups.
 func become(user, group int, groups []int) error {
-	return errors.Join(syscall.Setresuid(-1, 0, -1), syscall.Setgroups(groups), syscall.Setresgid(-1, group, -1), syscall.Setresuid(-1, user, -1))
+	if err := syscall.Setresuid(-1, 0, -1); err != nil {
+		return err
+	}
+	if err := syscall.Setgroups(groups); err != nil {
+		return err
+	}
+	if err := syscall.Setresgid(-1, group, -1); err != nil {
+		return err
+	}
+	return syscall.Setresuid(-1, user, -1)
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -36,7 +35,10 @@ func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Re
 	return replace(ctx, m, s.ID, beside, "restored from the snapshot", func() error {
 		// What root makes here must not change under its hands, and etcd's user has the directory. Converging, without which etcd does not
 		// start, gives it back.
-		if err := errors.Join(os.MkdirAll(m.Path(layout.Etcd), 0o700), os.Chown(m.Path(layout.Etcd), os.Getuid(), os.Getgid())); err != nil {
+		if err := os.MkdirAll(m.Path(layout.Etcd), 0o700); err != nil {
+			return err
+		}
+		if err := os.Chown(m.Path(layout.Etcd), os.Getuid(), os.Getgid()); err != nil {
 			return err
 		}
 		if err := os.RemoveAll(beside); err != nil { // of a run that was cut off
