@@ -150,8 +150,9 @@ func (c *cluster) readsArchive(t *testing.T) {
 	name := list.Archives[0].Name
 	c.inShop("patch", "secret", "db", "-p", `{"stringData":{"password":"other"}}`)
 	c.says(c.run("etcd", "diff", name), 2, "created Service default/later", "changed ConfigMap shop/c0", "+ a: new", "- password: (hash ")
-	c.says(c.run("undelete", "-n", "shop", "cm/c0", "--overwrite", "--yes", "--from", name), 0, "- a: new", " 1 object brought back")
+	c.says(c.run("undelete", "-n", "shop", "cm/c0", "--overwrite", "--yes", "--from", name), 0, "- a: new", " 1 object brought back", "-before-undelete.db")
 	c.wantField("configmap/c0", ".data.a", "old")
+	c.says(c.run("undelete", "-n", "kube-system", "cm/coredns", "--overwrite", "--yes", "--from", name), 1, "belongs to Slipway")
 	// Without a bundle here, a control plane reads it.
 	c.says(c.run("etcd", "show", name, "-n", "shop", "secret/db", "-o", "yaml", "--show-secrets", "--bundle", "none"), 0, "password: aHVudGVyMg==", "node: cp-1")
 	if left := c.exec("cp-1", "find", "/var/lib/slipway", "-name", "read-*", "-o", "-name", "slipway-verify-*"); left != "" {

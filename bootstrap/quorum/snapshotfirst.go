@@ -13,12 +13,13 @@ import (
 
 // What a snapshot may be taken before; its file is named after it.
 const (
-	BeforeMembers = "members" // come or go, as the file says
-	beforeRemove  = "remove"  // of a member by hand
-	beforeSpace   = "space"   // is made by forgetting history
-	beforeDefrag  = "defrag"
-	BeforeRestore = "restore" // of another state, over a cluster that serves
-	BeforeRecover = "recover" // of a cluster from one member
+	BeforeMembers  = "members" // come or go, as the file says
+	beforeRemove   = "remove"  // of a member by hand
+	beforeSpace    = "space"   // is made by forgetting history
+	beforeDefrag   = "defrag"
+	BeforeRestore  = "restore"  // of another state, over a cluster that serves
+	BeforeRecover  = "recover"  // of a cluster from one member
+	BeforeUndelete = "undelete" // with --overwrite
 )
 
 // noSnapshotHint ends the remedy where a user may skip the snapshot.
@@ -58,6 +59,19 @@ func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path str
 		return "", nil
 	}
 	return SnapshotFirstFrom(ctx, f, q, before, "")
+}
+
+// RequireSnapshot is SnapshotFirst for a change that needs a quorum. If no member votes, it returns an error.
+func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) error {
+	if f.Snapshot != "" {
+		return nil
+	}
+	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
+	if len(q.HealthyVoters()) == 0 {
+		return fmt.Errorf("no member of etcd votes, so no snapshot could be taken, and nothing was changed: %w", why)
+	}
+	_, err := SnapshotFirstFrom(ctx, f, q, before, "")
+	return err
 }
 
 // ConnectMembers connects to the members on the given machines and checks whether they vote. The error says why some do not.

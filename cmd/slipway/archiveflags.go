@@ -28,6 +28,7 @@ type archiveFlags struct {
 	reader     backups.Reader
 	identities []string
 	bundle     string
+	exclusive  bool // the command needs the state directory for itself
 }
 
 func (f *archiveFlags) add(cmd *cobra.Command) {
@@ -57,7 +58,11 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 	if !needsCluster && len(f.identities) > 0 {
 		return coded(work(o))
 	}
-	return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error {
+	open := viewHere
+	if f.exclusive {
+		open = aloneHere
+	}
+	return onClusterWith(cmd, &f.clusterFlags, open, func(r *fleet.Fleet) error {
 		f.reader.Fleet = r
 		return work(o)
 	})

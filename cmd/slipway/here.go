@@ -44,11 +44,16 @@ func viewHere(here string) opener {
 
 // onCluster runs a short query on the cluster that -f names, or else on the one that this machine keeps.
 func onCluster(cmd *cobra.Command, flags *clusterFlags, work func(*fleet.Fleet) error) error {
+	return onClusterWith(cmd, flags, viewHere, work)
+}
+
+// onClusterWith is onCluster with viewHere or aloneHere as open.
+func onClusterWith(cmd *cobra.Command, flags *clusterFlags, open func(here string) opener, work func(*fleet.Fleet) error) error {
 	c, here, err := flags.which(cmd)
 	if err != nil {
 		return err
 	}
-	r, err := viewHere(here)(c, logOf(cmd).orDiscard())
+	r, err := open(here)(c, logOf(cmd).orDiscard())
 	if err != nil {
 		return err
 	}

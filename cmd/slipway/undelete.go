@@ -1,12 +1,20 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/lock"
+	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
@@ -31,12 +39,16 @@ exist. If it is interrupted, run it again.
 Without --from it takes the newest backup that was proven. Without -n and without names it looks at
 the whole cluster, and also offers what was deleted on purpose.
 
+With --overwrite it takes the cluster's lock and a snapshot of etcd first. Slipway's own objects are
+never written: slipway apply repairs them.
+
 Exit code 0 if all is back, 1 if something was refused, 2 if --plan shows something to do.`,
 		Example: `  slipway undelete -n shop
   slipway undelete -n shop deployment/web secret/db --from prod-20261129T020000Z.slipway
   slipway undelete -n shop configmap/settings --overwrite`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f.exclusive = f.overwrite && !f.onlyPlan
 			return f.with(cmd, true, func(o *ui.Output) error { return f.run(cmd, o, args) })
 		},
 	}
@@ -59,7 +71,12 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		return err
 	}
 	archived := undelete.NewSet(past.Contents)
-	p, err := undelete.NewPlan(archived, undelete.NewSet(now), undelete.Selection{Namespace: f.reader.Namespace, Names: names}, f.overwrite)
+	reserved, err := (&components.Input{Cluster: f.reader.Fleet.Cluster}).Owns()
+	if err != nil {
+		return err
+	}
+	selected := undelete.Selection{Namespace: f.reader.Namespace, Names: names}
+	p, err := undelete.NewPlan(archived, undelete.NewSet(now), selected, undelete.Options{Overwrite: f.overwrite, Reserved: reserved})
 	if err != nil {
 		return fmt.Errorf("%s: %w", past.Archive, err)
 	}
@@ -79,9 +96,12 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 			o.Note("If you have to run this again, add: --from %s", past.Archive)
 		}
 		feed := o.Follow(live.Course{Title: "undelete", Query: true})
-		err = p.Apply(ctx, client, feed)
+		err = f.apply(ctx, p, client, feed)
 		if feed.Close(); err != nil {
-			return fmt.Errorf("%w: run it again to finish", err)
+			return err
+		}
+		if snapshot := f.reader.Fleet.Snapshot; snapshot != "" {
+			o.Note("What the cluster held before is in %s", snapshot)
 		}
 		u.Objects, u.Applied = p.Recoveries(), true
 	}
@@ -94,4 +114,29 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		return &exitError{code: exit.Changes}
 	}
 	return nil
+}
+
+// apply carries out p. With --overwrite it holds the cluster's lock, and takes a snapshot of etcd first.
+func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kube.Client, sink event.Sink) error {
+	write := func(ctx context.Context) error {
+		if err := p.Apply(ctx, client, sink); err != nil {
+			return fmt.Errorf("%w: run it again to finish", err)
+		}
+		return nil
+	}
+	if !f.overwrite {
+		return write(ctx)
+	}
+	r := f.reader.Fleet
+	defer func(was event.Sink) { r.Sink = was }(r.Sink)
+	r.Sink = sink
+	if err := fleet.Each(r.Machines, func(m *fleet.Machine) error { return m.Ask(ctx, node.Ask{}) }); err != nil {
+		return err
+	}
+	return lock.Alone(ctx, r, "undelete", func(ctx context.Context) error {
+		if err := quorum.RequireSnapshot(ctx, r, quorum.BeforeUndelete); err != nil {
+			return err
+		}
+		return write(ctx)
+	})
 }

@@ -7,7 +7,9 @@ import (
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -17,6 +19,7 @@ type Plan struct {
 	byKey      map[key]*step
 	past, live *Set
 	secrets    *Hasher
+	options    Options
 }
 
 // step is what happens to one object.
@@ -33,16 +36,29 @@ func (s *step) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// NewPlan compares the selected objects of an archive with a cluster. Those that differ stay as they are, unless overwrite is set.
-func NewPlan(past, live *Set, sel Selection, overwrite bool) (*Plan, error) {
+// Options say what an undelete may write.
+type Options struct {
+	Overwrite bool // objects that differ get their old content back
+
+	// Reserved reports whether Slipway uses an object's name. Such objects are never written, and neither are those
+	// that Slipway has applied. It may be nil.
+	Reserved func(*unstructured.Unstructured) bool
+}
+
+// NewPlan compares the selected objects of an archive with a cluster.
+func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
 	chosen, err := sel.Of(past)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewHasher()}
+	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewHasher(), options: options}
 	for _, o := range withDependents(past, chosen) {
-		if !leftOut(past, o) {
-			p.add(o, overwrite)
+		switch own := p.slipwaysOwn(o); {
+		case own && len(sel.Names) > 0 && sel.has(o) && o.kind() != namespaceKind:
+			refused := plan.Recovery{ID: o.ID(), Action: plan.Keep, Refused: "it belongs to Slipway: slipway apply repairs it"}
+			p.steps = append(p.steps, &step{Recovery: refused, was: o})
+		case !own && !leftOut(past, o):
+			p.add(o, options.Overwrite)
 		}
 	}
 	for i := 0; i < len(p.steps); i++ { // it grows
@@ -53,6 +69,15 @@ func NewPlan(past, live *Set, sel Selection, overwrite bool) (*Plan, error) {
 		s.holdBack()
 	}
 	return p, nil
+}
+
+// slipwaysOwn reports whether o belongs to Slipway, in the archive or in the cluster. An old copy of such an object
+// would contradict the machines and the record of applies.
+func (p *Plan) slipwaysOwn(o *Object) bool {
+	applied := func(o *Object) bool {
+		return o != nil && slices.Contains(kube.Appliers(o.Unstructured), kube.FieldManager)
+	}
+	return applied(o) || applied(p.live.byKey[o.key()]) || p.options.Reserved != nil && p.options.Reserved(o.Unstructured)
 }
 
 // add returns nil if there is nothing to do or to say.
@@ -125,7 +150,7 @@ func (p *Plan) addNeeds(s *step) {
 
 func (p *Plan) need(s *step, k key) {
 	needed, was, is := p.byKey[k], p.past.byKey[k], p.live.byKey[k]
-	if needed == nil && was != nil && !leftOut(p.past, was) && (is == nil || k.kind == claimKind || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
+	if needed == nil && was != nil && !leftOut(p.past, was) && !p.slipwaysOwn(was) && (is == nil || k.kind == claimKind || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
 		needed = p.add(was, false)
 	}
 	if needed != nil && (needed.Action == plan.Create || needed.Refused != "") {

@@ -49,7 +49,7 @@ func TestData(t *testing.T) {
 	} {
 		past := set(t, volume("v", c.policy, "data-db-0"), "kind: PersistentVolumeClaim, metadata: {namespace: default, name: data-db-0}, spec: {volumeName: v}",
 			"apiVersion: apps/v1, kind: StatefulSet, metadata: {namespace: default, name: db}, spec: {volumeClaimTemplates: [{metadata: {name: data}}]}")
-		p, err := NewPlan(past, set(t, c.live...), Selection{Names: []string{"statefulset/db"}}, true)
+		p, err := NewPlan(past, set(t, c.live...), Selection{Names: []string{"statefulset/db"}}, Options{Overwrite: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -73,7 +73,7 @@ func TestWhatStaysDeleted(t *testing.T) {
 		`apiVersion: batch/v1, kind: Job, metadata: {name: migrate}, status: {conditions: [{type: Complete, status: "True"}]}`,
 		"kind: Pod, metadata: {name: web, ownerReferences: [{kind: ReplicaSet, controller: true}]}",
 		"kind: Secret, metadata: {name: token}, type: bootstrap.kubernetes.io/token", "kind: Node, metadata: {name: w}",
-	), set(t), Selection{}, false)
+	), set(t), Selection{}, Options{})
 	if err != nil || len(p.steps) > 0 {
 		t.Error(p.Recoveries(), err)
 	}
@@ -91,8 +91,29 @@ func TestSecretsAreHashed(t *testing.T) {
 
 func TestOverwriteDeletesNoVolume(t *testing.T) {
 	const db = "apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}, replicas: "
-	p, err := NewPlan(set(t, db+"3}"), set(t, db+"5}"), Selection{}, true)
+	p, err := NewPlan(set(t, db+"3}"), set(t, db+"5}"), Selection{}, Options{Overwrite: true})
 	if err != nil || p.steps[0].Writes() {
 		t.Error(p.Recoveries(), err)
+	}
+}
+
+// TestOwnObjectsAreLeftAlone: they are neither created nor overwritten, and a user who names one learns why.
+func TestOwnObjectsAreLeftAlone(t *testing.T) {
+	const applied = ", managedFields: [{manager: slipway, operation: Apply}]"
+	configMap := func(name, metadata, value string) string {
+		return "kind: ConfigMap, metadata: {namespace: default, name: " + name + metadata + "}, data: {a: " + value + "}"
+	}
+	past := set(t, configMap("record", "", "old"), configMap("dns", applied, "old"), configMap("taken", "", "old"), configMap("users", "", "old"))
+	changed := set(t, configMap("record", "", "new"), configMap("dns", applied, "new"), configMap("taken", applied, "new"), configMap("users", "", "new"))
+	options := Options{Overwrite: true, Reserved: func(o *unstructured.Unstructured) bool { return o.GetName() == "record" }}
+	for name, live := range map[string]*Set{"changed": changed, "deleted": set(t, configMap("taken", applied, "new"))} {
+		p, err := NewPlan(past, live, Selection{}, options)
+		if err != nil || len(p.steps) != 1 || p.steps[0].ID != "ConfigMap default/users" {
+			t.Errorf("%s: %+v, %v", name, p.Recoveries(), err)
+		}
+	}
+	p, err := NewPlan(past, changed, Selection{Names: []string{"configmap/record"}}, options)
+	if err != nil || len(p.steps) != 1 || !strings.Contains(p.steps[0].Refused, "belongs to Slipway") {
+		t.Errorf("named: %+v, %v", p.Recoveries(), err)
 	}
 }
