@@ -71,7 +71,8 @@ func (in *Input) retiredAddresses() []*unstructured.Unstructured {
 	if len(in.pools()) > 0 {
 		return in.retiredPools()
 	}
-	out := []*unstructured.Unstructured{object("v1", "Namespace", "", AddressesNamespace)}
+	// The pools would go with the namespace. They are listed so that a plan names them.
+	out := append(in.retiredPools(), object("v1", "Namespace", "", AddressesNamespace))
 	for _, name := range []string{metallb, speaker} {
 		out = append(out, object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "slipway:"+name), object("rbac.authorization.k8s.io/v1", "ClusterRole", "", "slipway:"+name))
 	}

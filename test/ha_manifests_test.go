@@ -74,7 +74,8 @@ func (c *cluster) manifestsFollow(file, body string) {
 		"colours/kustomization.yaml": "namespace: shop\nconfigMapGenerator:\n  - name: colours\n    literals: [sky=grey]\n",
 	})
 	c.says(c.run("plan", "-f", file), 2, "- replicas: 1", "+ replicas: 2", "no manifest declares it any more", "your manifests: 1 to create, 1 to change, 1 to delete")
-	c.must("apply", "-f", file, "--yes=false") // what its file can bring back goes without a question
+	c.says(c.run("apply", "-f", file, "--yes=false"), 3, "nothing was changed", "ConfigMap shop/colours-")
+	c.must("apply", "-f", file)
 	if now := get("jsonpath={.metadata.uid}", "deployment", "shop"); now != uid {
 		t.Errorf("the Deployment that moved to another file was made anew: %s, before %s", now, uid)
 	}

@@ -31,10 +31,10 @@ func guardEmpty(f *fleet.Fleet) error {
 
 // guardRecovered refuses to take the place of another operator's recovery while other control planes serve. The data of the one where it was cut
 // off may say that they were removed: they would learn that from its etcd, and stop.
-func guardRecovered(ctx context.Context, f *fleet.Fleet) error {
+func guardRecovered(ctx context.Context, f *fleet.Fleet, down bool) error {
 	for _, m := range f.ControlPlanes() {
 		o := m.Facts.Operation
-		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Verb, "etcd recover") || m.Serves(ctx) || !f.AnyServes(ctx) {
+		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Verb, "etcd recover") || m.Serves(ctx) || down && !f.AnyServes(ctx) {
 			continue
 		}
 		return fleet.Unfit(m.Node.Name, "a recovery of etcd was cut off there, and other control planes serve: its data may tell them that they were removed",

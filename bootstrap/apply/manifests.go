@@ -22,7 +22,7 @@ func (r *Apply) readManifests() (digest string, err error) {
 
 // compareManifests adds to p what changes for the user's objects. They come last.
 func (r *Apply) compareManifests(ctx context.Context, p *plan.Plan) error {
-	if r.manifests == nil {
+	if r.manifests == nil || r.Down != nil {
 		return nil
 	}
 	if err := r.manifests.Compare(ctx, p); err != nil {

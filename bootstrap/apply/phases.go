@@ -72,17 +72,24 @@ func (r *Apply) announceNodes(ctx context.Context) error {
 	return declaration.AnnounceNodes(ctx, r.Fleet)
 }
 
-// changeMachines brings machines what they lack, makes them what the file says, and starts the cluster on them. In a cluster that serves,
-// what the API holds follows what runs on the machines.
-func (r *Apply) changeMachines(ctx context.Context) error {
+// changeMachines makes the machines what the file says, and applies the cluster's objects. Only a cluster that has
+// never served is installed all at once.
+func (r *Apply) changeMachines(ctx context.Context) (err error) {
 	machines := fleet.Changed(r.Machines)
 	switch {
 	case r.TakingOver:
 		return takeover.Run(ctx, r.Fleet, machines)
-	case r.AnyServes(ctx):
-		return r.RollOut(ctx, machines)
+	case !fleet.HasServed(r.Fleet):
+		return install.Install(ctx, r.Fleet, machines)
+	case r.Down != nil:
+		if machines, err = r.StartControlPlanes(ctx, machines); err != nil {
+			return err
+		}
+		if err := r.compareAfterOutage(ctx); err != nil {
+			return err
+		}
 	}
-	return install.Install(ctx, r.Fleet, machines)
+	return r.RollOut(ctx, machines)
 }
 
 // forgetStaying lets the balancers of those that stay forget the control planes that have left: as long as a keepalived of theirs ran,

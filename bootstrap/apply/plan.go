@@ -5,12 +5,10 @@ import (
 	"errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/install"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/manifests"
-	"github.com/slipway/slipway/bootstrap/netchange"
 	"github.com/slipway/slipway/bootstrap/rollout"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/bootstrap/takeover"
@@ -80,10 +78,9 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := r.removal.FindGone(ctx, p); err != nil {
 		return nil, err
 	}
-	if err := install.ObserveObjects(ctx, r.Fleet, p); err != nil {
-		return nil, err
-	}
-	if err := r.comparePolicies(ctx, p); err != nil {
+	if r.Down != nil {
+		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+r.Down.Error())
+	} else if err := r.compareAPI(ctx, p); err != nil {
 		return nil, err
 	}
 	if err := takeover.ReplacedObjects(ctx, r.Fleet, p); err != nil {
@@ -95,8 +92,8 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		}
 	}
 	r.PlanMembers(p)
-	if r.Change != nil || r.AnyServes(ctx) && !r.TakingOver {
-		if r.Network, err = netchange.Find(r.Cluster, p); err != nil {
+	if r.Change != nil || fleet.HasServed(r.Fleet) && !r.TakingOver {
+		if err := r.FindIdle(ctx); err != nil {
 			return nil, err
 		}
 		err = r.AddStages(p)
@@ -113,6 +110,9 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := takeover.Find(ctx, r.Fleet, r.TakeOver); err != nil {
 		return err
 	}
+	if err := r.FindOutage(ctx); err != nil {
+		return err
+	}
 	if err := r.recall(ctx); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := journal.GuardMachines(r.Fleet); err != nil {
 		return err
 	}
-	if err := errors.Join(guardEmpty(r.Fleet), guardData(r.Fleet, r.DataLost), guardRecovered(ctx, r.Fleet)); err != nil {
+	if err := errors.Join(guardEmpty(r.Fleet), guardData(r.Fleet, r.DataLost), guardRecovered(ctx, r.Fleet, r.Down != nil)); err != nil {
 		return err
 	}
 	if err := r.CompareMembers(ctx); err != nil {

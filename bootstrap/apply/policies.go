@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -11,7 +12,7 @@ import (
 // comparePolicies finds the NetworkPolicies that this apply starts or stops to enforce. Helm charts often bring some that nobody has ever tried.
 func (r *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
 	r.policyRisk = ""
-	if len(p.Objects) == 0 || r.Bare() { // also without an API, of which the plan has warned
+	if len(p.Objects) == 0 || !fleet.HasServed(r.Fleet) {
 		return nil
 	}
 	client, err := r.AnyAPI(ctx)

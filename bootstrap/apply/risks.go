@@ -4,14 +4,21 @@ import (
 	"slices"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/spec"
 )
 
-// Risks says what of a plan an operator should agree to: nodes that leave, programs of a running control plane that start again with another
-// image or other flags, changes of the network, and objects of the user's that cannot be made again from their files. What apply does by itself, such as renewing
-// certificates or repairing a machine, is no risk, so that a regular apply never has to ask.
-func (r *Apply) Risks(p *plan.Plan) (risks []string) {
-	var leaving, changing []string
+// Risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
+// with another image or other flags, changes of the network, and every deletion of an object, an add-on or an image
+// of the user's. Renewing certificates or repairing a machine is no risk, so that a regular apply never has to ask.
+func (r *Apply) Risks(p *plan.Plan) []string {
+	var leaving, dead, changing, images []string
 	for _, m := range r.removal.Gone {
 		if m.Left == "" { // the others have left before, and are only cleaned
 			leaving = append(leaving, m.Node.Name)
@@ -22,20 +29,60 @@ func (r *Apply) Risks(p *plan.Plan) (risks []string) {
 			changing = append(changing, n.Name)
 		}
 	}
-	if len(leaving) > 0 {
-		risks = append(risks, "These nodes leave the cluster, and their machines are cleaned: "+strings.Join(leaving, ", "))
-	}
-	risks = append(risks, r.Network.Risks()...)
-	if len(changing) > 0 {
-		risks = append(risks, "These control planes restart programs with another version or other flags, one machine at a time: "+strings.Join(changing, ", "))
-	}
-	if r.manifests != nil {
-		if lasting := r.manifests.Lasting(); len(lasting) > 0 {
-			risks = append(risks, "These objects left your manifests. They are deleted for good, with everything that is in them or belongs to them: "+strings.Join(lasting, ", "))
+	for _, n := range p.Nodes {
+		if n.Unreachable && n.Role != string(spec.LoadBalancer) {
+			dead = append(dead, n.Name)
+		}
+		for _, c := range n.Changes {
+			if ref, user := node.UserImage(c.ID); user && c.Action == node.Delete && !slices.Contains(images, ref) {
+				images = append(images, ref)
+			}
 		}
 	}
+	risks := slices.Concat(
+		risk("These nodes leave the cluster, and their machines are cleaned", leaving),
+		risk("These machines do not answer. Make sure that they are off, because their volumes are detached "+
+			"and their pods start elsewhere", dead),
+		r.apiRisks(p),
+		risk("These control planes restart programs with another version or other flags, one machine at a time", changing),
+		risk("These images are no longer in the bundle, and are deleted from the nodes", images),
+	)
+	if r.manifests == nil {
+		return risks
+	}
+	return slices.Concat(risks,
+		risk("These objects left your manifests. They are deleted for good, with everything that is in them "+
+			"or belongs to them", r.manifests.Deletions()),
+		risk("These Jobs are deleted with their pods, and run again", r.manifests.ReplacedJobs()),
+	)
+}
+
+// apiRisks returns the risks that compareAPI has found.
+func (r *Apply) apiRisks(p *plan.Plan) (risks []string) {
+	for _, n := range p.Nodes {
+		risks = slices.Concat(risks,
+			risk("These claims are stranded, because their volumes stay on "+n.Name, n.StrandedClaims),
+			risk("These pods on "+n.Name+" are deleted, and no controller creates them again", n.LostPods))
+	}
+	var retired []string
+	for _, o := range p.Objects {
+		weakens := func(w *unstructured.Unstructured) bool { return kube.ID(w) == o.ID }
+		if o.Action == node.Delete && !slices.ContainsFunc(components.Weakening(), weakens) {
+			retired = append(retired, o.ID)
+		}
+	}
+	risks = slices.Concat(risks, r.Network.Risks(), risk("The cluster file no longer asks for these objects. "+
+		"They are deleted, with everything that is in them or belongs to them", retired))
 	if r.policyRisk != "" {
 		risks = append(risks, r.policyRisk)
 	}
 	return risks
+}
+
+// risk returns one sentence that ends with names, or none if there are no names.
+func risk(what string, names []string) []string {
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{what + ": " + strings.Join(quote.Lines(names, len(names)), ", ")}
 }

@@ -29,6 +29,20 @@ func TestRisks(t *testing.T) {
 		"an object's image changes":                {plan: plan.Plan{Programs: []plan.Program{{Name: "coredns"}}}},
 		"a machine that left before answers again": {gone: []*fleet.Machine{cleaned}},
 		"a node leaves":                            {gone: []*fleet.Machine{{Node: member("w-2", spec.Worker)}}, want: "These nodes leave the cluster, and their machines are cleaned: w-2"},
+		"a dead node leaves with data": {plan: plan.Plan{Nodes: []plan.Node{
+			{Name: "w-2", Removed: true, Unreachable: true, StrandedClaims: []string{"shop/data"}, LostPods: []string{"shop/debug"}}}},
+			want: "These machines do not answer. Make sure that they are off, because their volumes are detached and their pods start elsewhere: w-2; " +
+				"These claims are stranded, because their volumes stay on w-2: shop/data; " +
+				"These pods on w-2 are deleted, and no controller creates them again: shop/debug"},
+		"a pool and the StorageClass go": {plan: plan.Plan{Objects: []plan.Object{
+			{ID: "IPAddressPool metallb-system/lan", Action: node.Delete}, {ID: "StorageClass local", Action: node.Delete},
+			{ID: "ClusterRoleBinding kubeadm:node-autoapprove-bootstrap", Action: node.Delete}, {ID: "ConfigMap kube-system/coredns", Action: node.Update}}},
+			want: "The cluster file no longer asks for these objects. They are deleted, with everything that is in them or belongs to them: " +
+				"IPAddressPool metallb-system/lan, StorageClass local"},
+		"images go": {plan: plan.Plan{Nodes: []plan.Node{{Name: "w-1", Changes: []node.Change{
+			{ID: "image slipway.local/coredns:v1", Action: node.Delete}, {ID: "image example.com/app:1", Action: node.Delete},
+			{ID: "image example.com/app:2", Action: node.Create}}}}},
+			want: "These images are no longer in the bundle, and are deleted from the nodes: example.com/app:1"},
 		"API servers get a flag": {plan: plan.Plan{Programs: []plan.Program{{Name: "kube-apiserver", Nodes: []string{"cp-1", "cp-2"}}}},
 			want: "These control planes restart programs with another version or other flags, one machine at a time: cp-1, cp-2"},
 	} {

@@ -42,6 +42,12 @@ func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*drill.Report, err
 	if a.Change == nil {
 		return nil, nothingToUpgrade(f.Cluster.Kubernetes)
 	}
+	others := *p
+	others.Programs = nil // the operator has agreed to the restarts
+	if risks := a.Risks(&others); len(risks) > 0 {
+		return nil, fmt.Errorf("the drill would do more than upgrade, so nothing was changed: %s. Apply these changes first",
+			strings.Join(risks, "; "))
+	}
 	about := drill.Report{Drill: "upgrade", From: a.Change.From, To: a.Change.To}
 	return underLoad(ctx, f, o, about, scenario{run: func(ctx context.Context, _ *drilling) error { return a.Run(ctx, p) }})
 }

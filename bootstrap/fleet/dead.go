@@ -88,10 +88,11 @@ func proveOff(ctx context.Context, m *Machine) error {
 	}
 	probe, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	err := m.fleet.NewMachine(m.Node).Reach(probe)
+	h, err := m.fleet.Dial(probe, m.Node)
 	key, wrongKey := errors.AsType[*host.HostKeyError](err)
 	switch {
 	case err == nil:
+		_ = h.Close() // nothing was written
 		return &AliveError{sign: "the machine answers over SSH", remedy: "start its kubelet, or switch the machine off"}
 	case Silent(err), probe.Err() != nil, wrongKey && key.Known != "": // with another key, it is another machine
 		return ctx.Err()

@@ -3,9 +3,12 @@ package fleet
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -52,6 +55,34 @@ func (f *Fleet) NodesReady(ctx context.Context) error {
 		names = append(names, m.Node.Name)
 	}
 	return client.NodesReady(ctx, names)
+}
+
+// HasServed reports whether the cluster has ever served, whether or not it does now. The control planes report
+// that: one of them has, or once had, etcd data. It needs their facts.
+func HasServed(f *Fleet) bool {
+	return slices.ContainsFunc(f.ControlPlanes(), func(m *Machine) bool {
+		return m.Taken || m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData != node.NoEtcdData
+	})
+}
+
+// outageTime is how long a test must keep failing before it counts as an outage. One failure may be an election or
+// a busy machine.
+const outageTime = 10 * time.Second
+
+// Outage repeats test until it passes, and then returns nil. It returns the last error if test fails for ten
+// seconds. Use it wherever a failure leads to a less careful path.
+func Outage(ctx context.Context, test func(context.Context) error) error {
+	for end := time.Now().Add(outageTime); ; {
+		err := test(ctx)
+		if err == nil || time.Now().After(end) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(time.Second):
+		}
+	}
 }
 
 // AnyServes reports whether some control plane is at work.

@@ -139,14 +139,32 @@ func List(ctx context.Context, f *fleet.Fleet, nodes []string) ([]Held, error) {
 	return out, err
 }
 
-// Remove makes nodes forget images. It returns their full names.
-func Remove(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []string, err error) {
+// Find returns the named images with the nodes that hold them. It leaves out images that no node holds.
+func Find(ctx context.Context, f *fleet.Fleet, names, nodes []string) ([]Held, error) {
+	refs, err := fullNames(names)
+	if err != nil {
+		return nil, err
+	}
+	held, err := List(ctx, f, nodes)
+	return slices.DeleteFunc(held, func(h Held) bool { return !slices.Contains(refs, h.Ref) }), err
+}
+
+// fullNames adds the default registry and tag to names that have none.
+func fullNames(names []string) (refs []string, err error) {
 	for _, name := range names {
 		ref, err := reference.ParseDockerRef(name)
 		if err != nil {
 			return nil, inputError{fmt.Errorf("%q: %w", name, err)}
 		}
 		refs = append(refs, ref.String())
+	}
+	return refs, nil
+}
+
+// Remove makes nodes forget images. It returns their full names.
+func Remove(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []string, err error) {
+	if refs, err = fullNames(names); err != nil {
+		return nil, err
 	}
 	if err := reach(ctx, f, nodes); err != nil {
 		return nil, err

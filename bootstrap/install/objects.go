@@ -14,23 +14,22 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// ObserveObjects adds to p what the cluster's API holds otherwise than it should: on bare machines
-// everything. Where there is a cluster whose API does not answer, nothing can be said, and that is said.
+// ObserveObjects adds to p what the cluster's API holds otherwise than it should: everything,
+// if the cluster has never served. Otherwise it needs an API server.
 func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	objects, err := fleet.Objects(f)
 	if err != nil {
 		return err
 	}
 	client, err := f.AnyAPI(ctx)
-	if err != nil && f.Bare() {
+	if err != nil && !fleet.HasServed(f) {
 		for _, o := range objects {
 			p.Objects = append(p.Objects, plan.Object{ID: kube.ID(o), Action: node.Create})
 		}
 		return nil
 	}
 	if err != nil {
-		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+err.Error())
-		return nil
+		return err
 	}
 	changes, err := client.Diff(ctx, objects)
 	if err != nil {

@@ -81,6 +81,10 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 		m.left[i].late = true
 		p.Warnings = append(p.Warnings, kube.ID(l.Unstructured)+" is in the cluster, but no longer in your manifests: the next apply deletes it")
 	}
+	for _, id := range m.replaced {
+		m.changed = slices.DeleteFunc(m.changed, func(o manifest.Object) bool { return kube.ID(o.Unstructured) == id })
+		p.Warnings = append(p.Warnings, id+" was in no plan, so the next apply replaces it")
+	}
 	for _, text := range p.Warnings {
 		m.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
 	}

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/manifest"
@@ -26,8 +27,8 @@ func (m *Manifests) Compare(ctx context.Context, p *plan.Plan) error {
 	if err == nil {
 		return m.compare(ctx, client.ForUsers(), p)
 	}
-	if !m.Bare() { // the plan says already that nothing could be compared
-		return nil
+	if fleet.HasServed(m.Fleet) {
+		return err
 	}
 	m.compared, m.pending, m.changed = true, len(m.objects) > 0, m.objects
 	for _, o := range m.objects {
@@ -56,10 +57,13 @@ func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Pl
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	m.changed = nil
+	m.changed, m.replaced = nil, nil
 	for i, o := range m.objects {
 		if warnings[i] != "" {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %s %s", o.Place, kube.ID(o.Unstructured), warnings[i]))
+		}
+		if warnings[i] == replacedJob {
+			m.replaced = append(m.replaced, kube.ID(o.Unstructured))
 		}
 		if found[i] != nil {
 			m.changed = append(m.changed, o)
@@ -81,7 +85,7 @@ func (m *Manifests) diff(ctx context.Context, client *kube.Client, o manifest.Ob
 	}
 	changes, err := client.Diff(ctx, []*unstructured.Unstructured{o.Unstructured})
 	if unchangeable(o.Unstructured, err) {
-		return &kube.Change{ID: kube.ID(o.Unstructured)}, "is deleted and made again, since the pods of a Job cannot be changed", nil
+		return &kube.Change{ID: kube.ID(o.Unstructured)}, replacedJob, nil
 	}
 	if err == nil && len(changes) == 1 && changes[0].Create {
 		if m.has(o.Unstructured) {

@@ -49,6 +49,12 @@ func unchangeable(o *unstructured.Unstructured, err error) bool {
 	return isJob(o) && apierrors.IsInvalid(err) && strings.Contains(err.Error(), "field is immutable")
 }
 
+// replacedJob is the warning about a Job for which unchangeable holds.
+const replacedJob = "is deleted and made again, since the pods of a Job cannot be changed"
+
+// ReplacedJobs returns the IDs of the Jobs that are deleted and created again.
+func (m *Manifests) ReplacedJobs() []string { return m.replaced }
+
 // makeWay deletes the Job that the API holds in o's place, so that the next attempt creates o. The error says why o is not there yet.
 func makeWay(ctx context.Context, client *kube.Client, o *unstructured.Unstructured, refused error) error {
 	live, err := client.Get(ctx, o)

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -93,19 +92,6 @@ func keepNeeded(left []leaver) {
 	}
 }
 
-// lasting reports whether more may be lost with o than its file can bring back: data, and objects that others made.
-func lasting(o *unstructured.Unstructured) bool {
-	kind := o.GroupVersionKind()
-	switch {
-	case isNamespace(o), kind.Group == "" && strings.HasPrefix(kind.Kind, "PersistentVolume"):
-		return true
-	case kind.Group == appsv1.GroupName && kind.Kind == "StatefulSet":
-		policy, _, _ := unstructured.NestedString(o.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
-		return policy == string(appsv1.DeletePersistentVolumeClaimRetentionPolicyType)
-	}
-	return isCustom(o) || isDefinition(o) // what a controller deletes with an object of its kind is not known here: a database, for example
-}
-
 func isNamespace(o *unstructured.Unstructured) bool {
 	return o.GroupVersionKind().GroupKind() == schema.GroupKind{Kind: "Namespace"}
 }
@@ -120,12 +106,12 @@ func isCustom(o *unstructured.Unstructured) bool {
 	return !isDefinition(o) && group != "apiregistration.k8s.io" && !scheme.Scheme.IsGroupRegistered(group)
 }
 
-// Lasting names the objects whose deletion an operator should agree to.
-func (m *Manifests) Lasting() (names []string) {
+// Deletions returns the IDs of the objects that left the manifests and are deleted.
+func (m *Manifests) Deletions() (ids []string) {
 	for _, l := range m.left {
-		if l.stays == "" && l.GetDeletionTimestamp() == nil && lasting(l.Unstructured) {
-			names = append(names, kube.ID(l.Unstructured))
+		if l.stays == "" && l.GetDeletionTimestamp() == nil {
+			ids = append(ids, kube.ID(l.Unstructured))
 		}
 	}
-	return names
+	return ids
 }

@@ -68,19 +68,15 @@ func TestHandedOverWithNamespace(t *testing.T) {
 	}
 }
 
-// TestLasting: an operator is asked before anything goes that its file does not bring back.
-func TestLasting(t *testing.T) {
-	volumes := object("apps/v1", "StatefulSet", "web", "volumes")
-	volumes.Object["spec"] = map[string]any{"persistentVolumeClaimRetentionPolicy": map[string]any{"whenDeleted": "Delete"}}
+// TestDeletions: an operator is asked about every object that is deleted, of whatever kind.
+func TestDeletions(t *testing.T) {
 	m := &Manifests{left: []leaver{
-		{Unstructured: object("apps/v1", "Deployment", "web", "a")}, {Unstructured: object("apps/v1", "StatefulSet", "web", "a")},
-		{Unstructured: object("rbac.authorization.k8s.io/v1", "ClusterRole", "", "a")}, {Unstructured: object("networking.k8s.io/v1", "Ingress", "web", "a")},
+		{Unstructured: object("apps/v1", "Deployment", "web", "a")}, {Unstructured: object("v1", "Secret", "web", "a")},
 		{Unstructured: object("v1", "Namespace", "", "kept"), stays: "others need it"},
-		{Unstructured: object("v1", "Namespace", "", "web")}, {Unstructured: object("v1", "PersistentVolumeClaim", "web", "data")}, {Unstructured: object("v1", "PersistentVolume", "", "disk")},
-		{Unstructured: object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "x")}, {Unstructured: object("postgresql.cnpg.io/v1", "Cluster", "web", "db")}, {Unstructured: volumes},
+		{Unstructured: object("v1", "Namespace", "", "web")},
 	}}
-	const want = "Namespace web, PersistentVolumeClaim web/data, PersistentVolume disk, CustomResourceDefinition x, Cluster web/db, StatefulSet web/volumes"
-	if got := strings.Join(m.Lasting(), ", "); got != want {
+	const want = "Deployment web/a, Secret web/a, Namespace web"
+	if got := strings.Join(m.Deletions(), ", "); got != want {
 		t.Errorf("got %s\nwant %s", got, want)
 	}
 }

@@ -26,6 +26,7 @@ type Manifests struct {
 	changed  []manifest.Object // to be applied
 	nextWave int               // of changed; those before it are applied
 	left     []leaver          // no longer declared
+	replaced []string          // IDs of the Jobs among changed that must be deleted first
 
 	unlisted []schema.GroupKind // kinds of the inventory whose objects the API cannot list for now
 	ran      map[string]bool    // digests of the Jobs that were applied, and are deleted once they have ended

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -48,7 +49,7 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 					wg.Go(func() {
 						turns <- struct{}{}
 						defer func() { <-turns }()
-						if err := putOne(ctx, client, a.Unstructured); err == nil || ctx.Err() == nil || a.err == nil { // one cut off says less than the one before
+						if err := m.putOne(ctx, client, a.Unstructured); err == nil || ctx.Err() == nil || a.err == nil { // one cut off says less than the one before
 							a.err = err
 						}
 						a.done = a.err == nil || m.final(a.Object, a.err) && time.Since(began) > refusalPatience
@@ -79,7 +80,7 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 func placed(a attempt) error { return fmt.Errorf("%s: %w", a.Place, a.err) }
 
 // putOne applies o. A definition counts when its kind is served.
-func putOne(ctx context.Context, client *kube.Client, o *unstructured.Unstructured) error {
+func (m *Manifests) putOne(ctx context.Context, client *kube.Client, o *unstructured.Unstructured) error {
 	served, err := client.Locate(o)
 	if err != nil {
 		return err
@@ -89,7 +90,7 @@ func putOne(ctx context.Context, client *kube.Client, o *unstructured.Unstructur
 	}
 	live, err := client.Put(ctx, o)
 	switch {
-	case unchangeable(o, err):
+	case unchangeable(o, err) && slices.Contains(m.replaced, kube.ID(o)):
 		return makeWay(ctx, client, o, err)
 	case err != nil:
 		return err

@@ -27,7 +27,7 @@ func Adding(f *fleet.Fleet, p *plan.Plan) (add func(name, does string, nodes ...
 	}, nil
 }
 
-// AddStages tells in p what Run does with a cluster that serves, in its order, and how long each stage should take.
+// AddStages tells in p what Run does with a cluster that has served, in its order, and how long each stage should take.
 func (r *Rollout) AddStages(p *plan.Plan) error {
 	add, err := Adding(r.Fleet, p)
 	if err != nil {
@@ -45,7 +45,7 @@ func (r *Rollout) AddStages(p *plan.Plan) error {
 		default:
 			free = append(free, m.Node.Name)
 		}
-		if slices.ContainsFunc(m.Changes, install.IsImage) {
+		if slices.ContainsFunc(m.Changes, install.IsImage) && (r.Down == nil || m.Node.Role == spec.Worker) {
 			images = append(images, m.Node.Name)
 		}
 	}
@@ -69,6 +69,20 @@ func (r *Rollout) AddStages(p *plan.Plan) error {
 		}
 	}
 	members(scale.StepRemove)
+	addOthers := func() {
+		if len(r.idle) > 0 {
+			add("machines", "changed and started at once, since they do not serve", fleet.Names(r.idle)...)
+		}
+		for _, m := range holderLast(r.Fleet, rest) {
+			if !r.Joins(m) && !slices.Contains(r.idle, m) {
+				add(rollStage(m), Disturbs(m.Changes), m.Node.Name)
+			}
+		}
+	}
+	if r.Down != nil {
+		addOthers()
+		add("control-plane", "waited for, since no API server answers; then the cluster's objects are compared")
+	}
 	if len(images) > 0 {
 		add("images", "sent and unpacked ahead of time, which disturbs nothing", images...)
 	}
@@ -83,10 +97,8 @@ func (r *Rollout) AddStages(p *plan.Plan) error {
 	if r.Back() {
 		addWorkers()
 	}
-	for _, m := range holderLast(r.Fleet, rest) {
-		if !r.Joins(m) {
-			add(rollStage(m), Disturbs(m.Changes), m.Node.Name)
-		}
+	if r.Down == nil {
+		addOthers()
 	}
 	members(scale.StepJoin)
 	if r.Network != nil {

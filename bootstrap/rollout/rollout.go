@@ -20,6 +20,9 @@ type Rollout struct {
 	*scale.MemberChanges
 	Change  *journal.VersionChange // nil where the version stays
 	Network *netchange.Change      // nil where the network stays
+	Down    error                  // why no API server answers; nil if one does. See FindOutage
+
+	idle []*fleet.Machine // control planes and balancers with changes that did not serve during planning
 }
 
 // RollOut changes a cluster that serves without its ever ceasing to: of another version, a snapshot of etcd first, and what
@@ -36,14 +39,17 @@ func (r *Rollout) RollOut(ctx context.Context, machines []*fleet.Machine) error 
 	if err := install.FetchAhead(ctx, r.Fleet, machines); err != nil {
 		return err
 	}
-	workers := slices.DeleteFunc(slices.Clone(machines), func(m *fleet.Machine) bool { return m.Node.Role != spec.Worker })
+	workers, others := splitWorkers(machines)
 	if r.Back() {
 		if err := r.rollWorkers(ctx, workers); err != nil {
 			return err
 		}
 		workers = nil
 	}
-	if err := r.rollOthers(ctx, slices.DeleteFunc(slices.Clone(machines), func(m *fleet.Machine) bool { return m.Node.Role == spec.Worker })); err != nil {
+	if err := r.rollOthers(ctx, others); err != nil {
+		return err
+	}
+	if err := r.JoinMembers(ctx); err != nil {
 		return err
 	}
 	if err := r.Network.Run(ctx, r.Fleet); err != nil {
@@ -74,12 +80,13 @@ func (r *Rollout) rollOthers(ctx context.Context, machines []*fleet.Machine) err
 		if r.Joins(m) {
 			continue
 		}
-		if m.Node.Role == spec.LoadBalancer && m.Facts.Cluster != "" || m.Node.Role == spec.ControlPlane && m.Serves(ctx) {
+		if !slices.Contains(r.idle, m) || r.serves(ctx, m) {
 			serving = append(serving, m)
 		} else {
 			idle = append(idle, m)
 		}
 	}
+	r.idle = nil // an apply may roll out twice
 	if err := install.Converge(ctx, r.Fleet, idle); err != nil {
 		return err
 	}
@@ -92,7 +99,19 @@ func (r *Rollout) rollOthers(ctx context.Context, machines []*fleet.Machine) err
 			return err
 		}
 	}
-	return r.JoinMembers(ctx)
+	return nil
+}
+
+// splitWorkers separates the workers from the other machines.
+func splitWorkers(machines []*fleet.Machine) (workers, others []*fleet.Machine) {
+	for _, m := range machines {
+		if m.Node.Role == spec.Worker {
+			workers = append(workers, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	return workers, others
 }
 
 // holderLast puts the machine that has the shared address last: the address then moves once, to one that is done.

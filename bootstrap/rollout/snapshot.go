@@ -21,8 +21,7 @@ func (r *Rollout) KeepBeforeMembers(ctx context.Context) error {
 	if err := r.KeepSnapshot(ctx); err != nil {
 		return err
 	}
-	_, err := quorum.SnapshotFirst(ctx, r.Fleet, quorum.BeforeMembers)
-	return err
+	return quorum.RequireSnapshot(ctx, r.Fleet, quorum.BeforeMembers)
 }
 
 // KeepSnapshot keeps what etcd holds in the state directory, once per change of version, before anything changes, and what

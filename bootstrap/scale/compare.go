@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -40,7 +42,7 @@ func (c *MemberChanges) CompareMembers(ctx context.Context) error {
 		if len(c.Former) > 0 {
 			return fleet.Unfit(c.Former[0].Node.Name, "it is out of the file, and of the control planes that are in it none is at work: "+err.Error(), "put it back into the file and apply, which mends what can be mended")
 		}
-		return nil // no member votes: this apply repairs the machines, and the next one compares the members
+		return guardNewcomers(ctx, c.Fleet, err) // this apply repairs the machines, and the next one compares the members
 	}
 	c.Members = members
 	if err := client.Close(); err != nil {
@@ -64,7 +66,7 @@ func (c *MemberChanges) findHealthy(ctx context.Context) error {
 	var mu sync.Mutex
 	healthy := map[string]bool{}
 	err := fleet.Each(c.AllControlPlanes(), func(m *fleet.Machine) error {
-		if m.Host != nil && m.Voting(ctx) == nil {
+		if m.Host != nil && c.votes(ctx, m) {
 			mu.Lock()
 			defer mu.Unlock()
 			healthy[components.PeerURL(m.Node)] = true
@@ -73,6 +75,41 @@ func (c *MemberChanges) findHealthy(ctx context.Context) error {
 	})
 	c.Healthy = healthy
 	return err
+}
+
+// votes reports whether m's member votes. A member that leaves without a vote is removed without drain or
+// hand-over, so one failed request does not decide that.
+func (c *MemberChanges) votes(ctx context.Context, m *fleet.Machine) bool {
+	if _, member := c.memberOf(m.Node); member && slices.Contains(c.Former, m) {
+		return fleet.Outage(ctx, m.Voting) == nil
+	}
+	return m.Voting(ctx) == nil
+}
+
+// guardNewcomers refuses a new control plane while no member votes, for the reason why. It would start without a
+// snapshot and without being a member. One that the others name as an initial member may start: they wait for it.
+func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
+	bare := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
+	if len(bare) == 0 || !fleet.HasServed(f) {
+		return nil
+	}
+	var initial []string
+	for _, m := range f.ControlPlanes() {
+		entry, there, err := ReadEntry(ctx, f, m)
+		if err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+		if there {
+			initial = append(initial, strings.Split(entry.Initial, ",")...)
+		}
+	}
+	for _, m := range bare {
+		if len(initial) > 0 && !slices.Contains(initial, m.Node.Name+"="+components.PeerURL(m.Node)) {
+			return fleet.Unfit(m.Node.Name, "it is a new control plane, and cannot join now: "+why.Error(),
+				"take it out of the file and apply, which starts the others; then put it back")
+		}
+	}
+	return nil
 }
 
 // votingClient connects to the first member that votes, and returns the members that it knows. The caller closes the client.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/event"
@@ -36,11 +37,60 @@ func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 		r.Gone = append(r.Gone, r.formerMachine(n))
 	}
 	r.AddLeft(left)
-	r.tryLeft(ctx, p)
+	_ = fleet.Each(r.Gone, func(m *fleet.Machine) error { // each failure is kept in its machine
+		if m.Host == nil && m.Unreached == nil {
+			m.Unreached = m.Reach(ctx)
+		}
+		return nil
+	})
+	r.judgeLeft(ctx, p)
+	r.PlanGone(p)
+	return ctx.Err()
+}
+
+// PlanGone adds the nodes in Gone to p, apart from those that have left and cannot be cleaned now.
+func (r *Removal) PlanGone(p *plan.Plan) {
 	for _, m := range r.Gone {
 		if m.Left == "" || m.Host != nil {
-			p.Nodes = append(p.Nodes, plan.Node{Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(), Removed: true})
+			p.Nodes = append(p.Nodes, plan.Node{
+				Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(),
+				Removed: true, Unreachable: m.Host == nil,
+			})
 		}
+	}
+}
+
+// FindLosses adds to each removed node of p the claims that it strands and the pods that nothing creates again.
+func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	var leaving []string
+	for _, n := range p.Nodes {
+		if n.Removed && !f.Declares(n.Name) {
+			leaving = append(leaving, n.Name)
+		}
+	}
+	if len(leaving) == 0 {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	claims, err := client.StrandedClaims(ctx, leaving)
+	if err != nil {
+		return err
+	}
+	for i, n := range p.Nodes {
+		if !n.Removed || f.Declares(n.Name) {
+			continue
+		}
+		pods, err := client.BarePods(ctx, map[string]bool{n.Name: true})
+		if err != nil {
+			return err
+		}
+		for j := range pods {
+			pods[j] = strings.TrimSuffix(pods[j], " on "+n.Name)
+		}
+		p.Nodes[i].StrandedClaims, p.Nodes[i].LostPods = claims[n.Name], pods
 	}
 	return nil
 }
@@ -56,22 +106,12 @@ func (r *Removal) AddLeft(left []statedir.Left) {
 	}
 }
 
-// tryLeft connects to the machines that left the cluster and were not cleaned. Such a machine still has its kubelet: if it was started
-// since, it has joined again by itself, and its Node has to be removed once more.
-func (r *Removal) tryLeft(ctx context.Context, p *plan.Plan) {
-	var left []*fleet.Machine
-	for _, m := range r.Gone {
-		if m.Left != "" {
-			left = append(left, m)
-		}
-	}
-	if len(left) == 0 {
+// judgeLeft decides about the machines that left the cluster and were not cleaned. Such a machine still has its
+// kubelet: if it was started since, it has joined again by itself, and its Node has to be removed once more.
+func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
+	if !slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.Left != "" }) {
 		return
 	}
-	_ = fleet.Each(left, func(m *fleet.Machine) error {
-		m.Unreached = m.Reach(ctx)
-		return nil
-	})
 	registered := registered(ctx, r.Fleet)
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool {
 		switch {

@@ -40,9 +40,9 @@ At the end it applies the manifests that the cluster file names, waits for the w
 and deletes objects that are no longer there. If one fails, the cluster itself is up to date all the
 same.
 
-Before a node leaves, a running control plane gets another version or other flags, or data could go
-with an object of the manifests, apply shows the plan and asks for the cluster's name. Without a
-terminal, such an apply needs --yes or a saved PLAN.
+Before a node leaves, a running control plane gets another version or other flags, or an object, an
+add-on or an image of yours is deleted, apply shows the plan and asks for the cluster's name. Without
+a terminal, such an apply needs --yes or a saved PLAN.
 
 Control planes are added and removed one at a time: dead ones leave first, then new ones join, then
 live ones leave. Plan shows the order and how many may fail at each step. If etcd has lost its

@@ -51,14 +51,20 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 func newImageRemove() *cobra.Command {
 	var flags clusterFlags
 	var nodes []string
+	var yes bool
 	cmd := &cobra.Command{
 		Use:   "remove NAME…",
 		Short: "Remove images from the nodes",
 		Long: `Remove deletes images from the nodes, whether they were loaded or fetched. Containers that use them
-keep running. Images of the cluster's bundle stay.`,
+keep running. Images of the cluster's bundle stay. It lists what it will delete, and asks.`,
 		Example: "  slipway image remove registry.example.com/team/app:1.4 -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if !yes {
+				if err := confirmImageRemoval(cmd, &flags, args, nodes); err != nil {
+					return err
+				}
+			}
 			return toldImages(cmd, &flags, "removed", func(f *fleet.Fleet) ([]string, error) {
 				return images.Remove(cmd.Context(), f, args, nodes)
 			})
@@ -66,7 +72,29 @@ keep running. Images of the cluster's bundle stay.`,
 	}
 	flags.add(cmd)
 	nodesFlag(cmd, &nodes)
+	yesFlag(cmd, &yes)
 	return cmd
+}
+
+// confirmImageRemoval lists the nodes that hold the named images, and asks for the cluster's name if there are any.
+func confirmImageRemoval(cmd *cobra.Command, flags *clusterFlags, names, nodes []string) error {
+	o, err := output(cmd)
+	if err != nil {
+		return err
+	}
+	var cluster, list string
+	_, err = follow(o, flags, "image list", true, fleet.View, func(f *fleet.Fleet) error {
+		held, err := images.Find(cmd.Context(), f, names, nodes)
+		for _, i := range held {
+			list += "  " + i.Ref + " on " + strings.Join(i.Nodes, ", ") + "\n"
+		}
+		cluster = f.Cluster.Name
+		return err
+	})
+	if err != nil || list == "" {
+		return err
+	}
+	return agreed(cmd, cluster, "These images are deleted:\n%sType the cluster's name, %s, to go on: ", list, cluster)
 }
 
 // toldImages runs what changes images, and tells which.

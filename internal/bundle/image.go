@@ -14,7 +14,7 @@ import (
 )
 
 // registry is the host in the names of our images. It exists nowhere: nothing is ever pulled.
-const registry = "slipway.local"
+const registry = node.OwnRegistry
 
 var notInTag = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
 

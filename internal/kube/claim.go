@@ -22,7 +22,7 @@ func (c *Client) Foreign(ctx context.Context, objects []*unstructured.Unstructur
 	return slices.DeleteFunc(live, func(o *unstructured.Unstructured) bool { return !foreign(o) }), err
 }
 
-// existing lists, as they are, those of objects that the API holds. One without a name stands for all others of its kind: see others.
+// existing lists, as they are, those of objects that the API holds, sorted by ID. One without a name stands for all others of its kind: see others.
 func (c *Client) existing(ctx context.Context, objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
 	var out []*unstructured.Unstructured
 	var lock sync.Mutex
@@ -37,7 +37,9 @@ func (c *Client) existing(ctx context.Context, objects []*unstructured.Unstructu
 			return err
 		})
 	}
-	return out, g.Wait()
+	err := g.Wait()
+	slices.SortFunc(out, func(a, b *unstructured.Unstructured) int { return strings.Compare(ID(a), ID(b)) })
+	return out, err
 }
 
 func (c *Client) live(ctx context.Context, o *unstructured.Unstructured) ([]*unstructured.Unstructured, error) {

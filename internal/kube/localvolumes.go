@@ -3,9 +3,11 @@ package kube
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
 // TiedPod can run on one node only, because the volume of a claim is there.
@@ -52,4 +54,48 @@ func onlyNode(a *corev1.VolumeNodeAffinity) string {
 		}
 	}
 	return ""
+}
+
+// StrandedClaims returns the bound claims whose volumes can be used on leaving nodes only, as sorted
+// "namespace/name" by node name.
+func (c *Client) StrandedClaims(ctx context.Context, leaving []string) (map[string][]string, error) {
+	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list volumes: %w", err)
+	}
+	list, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list nodes: %w", err)
+	}
+	nodes := list.Items
+	for _, name := range leaving { // its Node may be deleted already
+		if !slices.ContainsFunc(nodes, func(n corev1.Node) bool { return n.Name == name }) {
+			meta := metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}
+			nodes = append(nodes, corev1.Node{ObjectMeta: meta})
+		}
+	}
+	stranded := map[string][]string{}
+	for _, v := range volumes.Items {
+		claim, affinity := v.Spec.ClaimRef, v.Spec.NodeAffinity
+		if claim == nil || v.Status.Phase != corev1.VolumeBound || affinity == nil || affinity.Required == nil {
+			continue
+		}
+		selector := nodeaffinity.NewLazyErrorNodeSelector(affinity.Required)
+		var usable []string
+		for _, n := range nodes {
+			if matches, _ := selector.Match(&n); matches { // an invalid term matches no node, as in the scheduler
+				usable = append(usable, n.Name)
+			}
+		}
+		if slices.ContainsFunc(usable, func(name string) bool { return !slices.Contains(leaving, name) }) {
+			continue
+		}
+		for _, name := range usable {
+			stranded[name] = append(stranded[name], claim.Namespace+"/"+claim.Name)
+		}
+	}
+	for _, claims := range stranded {
+		slices.Sort(claims)
+	}
+	return stranded, nil
 }

@@ -1,6 +1,9 @@
 package node
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // Action is what a Change does to its resource.
 type Action string
@@ -32,4 +35,13 @@ const Unfinished = "unfinished change"
 // IsUnfinished reports whether changes say so.
 func IsUnfinished(changes []Change) bool {
 	return slices.ContainsFunc(changes, func(c Change) bool { return c.ID == Unfinished })
+}
+
+// OwnRegistry is the host in the names of Slipway's own images. No image of a user has it.
+const OwnRegistry = "slipway.local"
+
+// UserImage returns the name of the image with that resource ID, if it is one that a user has added to the bundle.
+func UserImage(id string) (ref string, ok bool) {
+	ref, ok = strings.CutPrefix(id, "image ")
+	return ref, ok && !strings.HasPrefix(ref, OwnRegistry+"/")
 }

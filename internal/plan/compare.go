@@ -22,6 +22,8 @@ func (p *Plan) Stale(now *Plan) error {
 		was, known := before[n.Name]
 		// Empty and absent are the same; JSON keeps them apart.
 		same := len(was.Changes)+len(n.Changes) == 0 || reflect.DeepEqual(was.Changes, n.Changes)
+		same = same && was.Unreachable == n.Unreachable && slices.Equal(was.StrandedClaims, n.StrandedClaims) &&
+			slices.Equal(was.LostPods, n.LostPods)
 		if !known && !slices.Contains(p.Skipped, n.Name) || was.Removed != n.Removed || !same {
 			return fmt.Errorf("%s has changed since the plan was made: plan again", n.Name)
 		}

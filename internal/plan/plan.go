@@ -73,6 +73,11 @@ type Node struct {
 	Address string        `json:"address"`
 	Removed bool          `json:"removed,omitempty"` // no longer declared: drained, deleted, cleaned
 	Changes []node.Change `json:"changes"`
+
+	// Of a removed node. Claims and pods are "namespace/name".
+	Unreachable    bool     `json:"unreachable,omitempty"`    // it is treated as dead
+	StrandedClaims []string `json:"strandedClaims,omitempty"` // no other node can use their volumes
+	LostPods       []string `json:"lostPods,omitempty"`       // no controller creates them again
 }
 
 // Object is one Kubernetes object that would change.

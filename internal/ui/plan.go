@@ -172,9 +172,6 @@ func (w *planWriter) nodes(group []plan.Node) {
 		about += " " + w.Dot + " " + group[0].Address
 	}
 	w.printf("\n%s  %s\n", w.Bold.Render(strings.Join(names, ", ")), w.Dim.Render(about))
-	if group[0].Removed {
-		w.printf("  %s no longer declared: drained, deleted from the cluster, cleaned\n", w.Bad.Render("-"))
-	}
 	w.body(group[0])
 	if bytes := toSend(group[0].Changes); bytes > 0 {
 		each := ""

@@ -17,6 +17,9 @@ const few = 3
 // body writes a node's changes in the order in which they would be made; creations of a kind that are many
 // are summed up where the first of them stands.
 func (w *planWriter) body(n plan.Node) {
+	if n.Removed {
+		w.removal(n)
+	}
 	many := map[string][]node.Change{}
 	for _, c := range n.Changes {
 		if kind, _ := split(c.ID); c.Action == node.Create {
@@ -35,6 +38,21 @@ func (w *planWriter) body(n plan.Node) {
 			head := fmt.Sprintf("  %s %-12s", w.sign(node.Create), look.Plural(len(of), kind))
 			w.printf("%s %s\n", head, w.Dim.Render(w.TrimEnd(names(kind, of), w.width-18)))
 		}
+	}
+}
+
+// removal writes what happens to a node that is no longer declared.
+func (w *planWriter) removal(n plan.Node) {
+	does := "drained, deleted from the cluster, cleaned"
+	if n.Unreachable {
+		does = "it does not answer, and is deleted from the cluster as dead"
+	}
+	w.printf("  %s no longer declared: %s\n", w.sign(node.Delete), does)
+	for _, claim := range n.StrandedClaims {
+		w.printf("  %s claim %s is stranded: its volume stays on this machine\n", w.sign(node.Delete), look.OneLine(claim))
+	}
+	for _, pod := range n.LostPods {
+		w.printf("  %s pod %s is deleted, and no controller creates it again\n", w.sign(node.Delete), look.OneLine(pod))
 	}
 }
 

@@ -1,0 +1,46 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/install"
+	"github.com/slipway/slipway/bootstrap/netchange"
+	"github.com/slipway/slipway/bootstrap/scale"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// compareAPI adds to p all that only the API can tell, apart from the user's manifests.
+func (r *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
+	if err := install.ObserveObjects(ctx, r.Fleet, p); err != nil {
+		return err
+	}
+	if err := r.comparePolicies(ctx, p); err != nil {
+		return err
+	}
+	if !fleet.HasServed(r.Fleet) {
+		return nil
+	}
+	if err := scale.FindLosses(ctx, r.Fleet, p); err != nil || r.TakingOver {
+		return err
+	}
+	r.Network, err = netchange.Find(r.Cluster, p)
+	return err
+}
+
+// compareAfterOutage calls compareAPI once this run has started the control planes. The operator could not agree to
+// what it finds, so any risk ends the run.
+func (r *Apply) compareAfterOutage(ctx context.Context) error {
+	p := new(plan.Plan)
+	r.removal.PlanGone(p)
+	if err := r.compareAPI(ctx, p); err != nil {
+		return err
+	}
+	if risks := r.apiRisks(p); len(risks) > 0 {
+		return fmt.Errorf("the control planes run again, but the plan could not show these changes: %s. "+
+			"Run the same command again to make them", strings.Join(risks, "; "))
+	}
+	return r.skip.guardSkipped(p)
+}
