@@ -13,7 +13,7 @@ import (
 )
 
 // compareAPI adds to p all that only the API can tell, apart from the user's manifests.
-func (r *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
+func compareAPI(ctx context.Context, r *Apply, p *plan.Plan) (err error) {
 	if err := install.ObserveObjects(ctx, r.Fleet, p); err != nil {
 		return err
 	}
@@ -32,13 +32,13 @@ func (r *Apply) compareAPI(ctx context.Context, p *plan.Plan) (err error) {
 
 // compareAfterOutage calls compareAPI once this run has started the control planes. The operator could not agree to
 // what it finds, so any risk ends the run.
-func (r *Apply) compareAfterOutage(ctx context.Context) error {
+func compareAfterOutage(ctx context.Context, r *Apply) error {
 	p := new(plan.Plan)
 	r.removal.PlanGone(p)
-	if err := r.compareAPI(ctx, p); err != nil {
+	if err := compareAPI(ctx, r, p); err != nil {
 		return err
 	}
-	if risks := r.apiRisks(p); len(risks) > 0 {
+	if risks := apiRisks(r, p); len(risks) > 0 {
 		return fmt.Errorf("the control planes run again, but the plan could not show these changes: %s. "+
 			"Run the same command again to make them", strings.Join(risks, "; "))
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/install"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/lock"
+	"github.com/slipway/slipway/bootstrap/rollout"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/bootstrap/takeover"
 )
@@ -82,10 +83,10 @@ func (r *Apply) changeMachines(ctx context.Context) (err error) {
 	case !fleet.HasServed(r.Fleet):
 		return install.Install(ctx, r.Fleet, machines)
 	case r.Down != nil:
-		if machines, err = r.StartControlPlanes(ctx, machines); err != nil {
+		if machines, err = rollout.StartControlPlanes(ctx, r.Rollout, machines); err != nil {
 			return err
 		}
-		if err := r.compareAfterOutage(ctx); err != nil {
+		if err := compareAfterOutage(ctx, r); err != nil {
 			return err
 		}
 	}

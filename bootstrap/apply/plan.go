@@ -80,7 +80,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	}
 	if r.Down != nil {
 		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+r.Down.Error())
-	} else if err := r.compareAPI(ctx, p); err != nil {
+	} else if err := compareAPI(ctx, r, p); err != nil {
 		return nil, err
 	}
 	if err := takeover.ReplacedObjects(ctx, r.Fleet, p); err != nil {
@@ -93,7 +93,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	}
 	r.PlanMembers(p)
 	if r.Change != nil || fleet.HasServed(r.Fleet) && !r.TakingOver {
-		if err := r.FindIdle(ctx); err != nil {
+		if err := rollout.FindIdle(ctx, r.Rollout); err != nil {
 			return nil, err
 		}
 		err = r.AddStages(p)
@@ -110,7 +110,7 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := takeover.Find(ctx, r.Fleet, r.TakeOver); err != nil {
 		return err
 	}
-	if err := r.FindOutage(ctx); err != nil {
+	if err := rollout.FindOutage(ctx, r.Rollout); err != nil {
 		return err
 	}
 	if err := r.recall(ctx); err != nil {

@@ -43,7 +43,7 @@ func (r *Apply) Risks(p *plan.Plan) []string {
 		risk("These nodes leave the cluster, and their machines are cleaned", leaving),
 		risk("These machines do not answer. Make sure that they are off, because their volumes are detached "+
 			"and their pods start elsewhere", dead),
-		r.apiRisks(p),
+		apiRisks(r, p),
 		risk("These control planes restart programs with another version or other flags, one machine at a time", changing),
 		risk("These images are no longer in the bundle, and are deleted from the nodes", images),
 	)
@@ -58,7 +58,7 @@ func (r *Apply) Risks(p *plan.Plan) []string {
 }
 
 // apiRisks returns the risks that compareAPI has found.
-func (r *Apply) apiRisks(p *plan.Plan) (risks []string) {
+func apiRisks(r *Apply, p *plan.Plan) (risks []string) {
 	for _, n := range p.Nodes {
 		risks = slices.Concat(risks,
 			risk("These claims are stranded, because their volumes stay on "+n.Name, n.StrandedClaims),

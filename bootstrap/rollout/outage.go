@@ -14,28 +14,26 @@ import (
 
 // FindOutage sets Down if the cluster has served and no API server answers for some time. It needs the facts of the
 // control planes. The error is that of ctx.
-func (r *Rollout) FindOutage(ctx context.Context) error {
+func FindOutage(ctx context.Context, r *Rollout) error {
 	if r.Down = nil; fleet.HasServed(r.Fleet) {
-		r.Down = fleet.Outage(ctx, r.apiAnswers)
+		r.Down = fleet.Outage(ctx, func(ctx context.Context) error {
+			_, err := r.AnyAPI(ctx)
+			return err
+		})
 	}
 	return ctx.Err()
 }
 
-func (r *Rollout) apiAnswers(ctx context.Context) error {
-	_, err := r.AnyAPI(ctx)
-	return err
-}
-
 // FindIdle finds the control planes and balancers with changes that do not serve. Only these are changed at once.
 // Call it before AddStages and RollOut. The error is that of ctx.
-func (r *Rollout) FindIdle(ctx context.Context) error {
+func FindIdle(ctx context.Context, r *Rollout) error {
 	_, others := splitWorkers(fleet.Changed(r.Machines))
 	others = slices.DeleteFunc(others, r.Joins)
 	var mu sync.Mutex
 	serving := map[*fleet.Machine]bool{}
 	err := fleet.Each(others, func(m *fleet.Machine) error {
 		test := func(ctx context.Context) error {
-			if r.serves(ctx, m) {
+			if serves(ctx, r, m) {
 				return nil
 			}
 			return errors.New("it does not serve")
@@ -54,7 +52,7 @@ func (r *Rollout) FindIdle(ctx context.Context) error {
 }
 
 // serves reports whether clients may depend on a control plane or balancer at this moment.
-func (r *Rollout) serves(ctx context.Context, m *fleet.Machine) bool {
+func serves(ctx context.Context, r *Rollout, m *fleet.Machine) bool {
 	if m.Node.Role == spec.LoadBalancer {
 		return m.Facts.Cluster != "" && (r.Down == nil || r.AnyServes(ctx))
 	}
@@ -63,7 +61,7 @@ func (r *Rollout) serves(ctx context.Context, m *fleet.Machine) bool {
 
 // StartControlPlanes ends an outage: it changes the control planes and balancers among machines, and waits until
 // they are ready. It returns the other machines, which are for RollOut.
-func (r *Rollout) StartControlPlanes(ctx context.Context, machines []*fleet.Machine) ([]*fleet.Machine, error) {
+func StartControlPlanes(ctx context.Context, r *Rollout, machines []*fleet.Machine) ([]*fleet.Machine, error) {
 	rest, first := splitWorkers(machines)
 	for _, m := range first {
 		if r.Joins(m) {

@@ -35,10 +35,10 @@ func TestOneFailedRequestIsNoOutage(t *testing.T) {
 	fleettest.ServeNodes(t, r.Fleet)
 	plane := r.Machines[0]
 	plane.Host = &failingOnce{Host: plane.Host}
-	if err := r.FindOutage(t.Context()); err != nil || r.Down != nil {
+	if err := FindOutage(t.Context(), r); err != nil || r.Down != nil {
 		t.Fatalf("%v, down: %v", err, r.Down)
 	}
-	if err := r.FindIdle(t.Context()); err != nil || len(r.idle) > 0 {
+	if err := FindIdle(t.Context(), r); err != nil || len(r.idle) > 0 {
 		t.Errorf("%v, idle: %v", err, fleet.Names(r.idle))
 	}
 }

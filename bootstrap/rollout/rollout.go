@@ -80,7 +80,7 @@ func (r *Rollout) rollOthers(ctx context.Context, machines []*fleet.Machine) err
 		if r.Joins(m) {
 			continue
 		}
-		if !slices.Contains(r.idle, m) || r.serves(ctx, m) {
+		if !slices.Contains(r.idle, m) || serves(ctx, r, m) {
 			serving = append(serving, m)
 		} else {
 			idle = append(idle, m)

@@ -55,7 +55,7 @@ func TestProblems(t *testing.T) {
 		"wrong type":    {"-- a.yaml --\napiVersion: v1\nkind: Secret\nmetadata:\n  name: a\nstringData:\n  password: 5\n", "a.yaml line 5: Bad Secret: a: cannot unmarshal number"},
 		"twice": {"-- a.yaml --\napiVersion: v1\nkind: Secret\nmetadata: {name: a}\n-- b.yaml --\n---\napiVersion: v1\nkind: Secret\nmetadata: {name: a, namespace: default}\n",
 			"b.yaml line 2: Object declared twice: Secret a is declared in a.yaml line 1, too."},
-		"kustomization": {"-- a.yaml --\n-- kustomization.yaml --\n", "kustomization.yaml: Part of a kustomize folder"},
+		"kustomization": {"-- kustomization.yaml --\n", "kustomization.yaml: Part of a kustomize folder"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, problems := read(t, c.archive, "*.yaml")
