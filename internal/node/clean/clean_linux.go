@@ -74,13 +74,23 @@ func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory,
 	if err := step(p, "mounts", func() error { return unmountAll(m) }); err != nil {
 		return err
 	}
-	return errors.Join(
+	err := errors.Join(
 		step(p, "interfaces", func() error { return removeLinks(m, inv.Found.Links, c.Addresses) }),
 		step(p, "packet filter", func() error { return removeRules(ctx, m) }),
 		step(p, "IP sets", func() error { return removeSets(ctx, m) }),
 		step(p, "cgroups", func() error { return removeCgroups(ctx, m) }),
 		step(p, "drills", func() error { return fault.EmptyIfFilled(ctx, m) }), // moving etcd's data may take some room
-		step(p, "etcd data", func() error { return errors.Join(etcddata.PutAside(m, c.Purge), etcddata.GiveAsideToRoot(m)) }),
+	)
+	// The steps that follow delete files, so etcd's data must be safe first.
+	if unsafe := step(p, "etcd data", func() error {
+		if err := etcddata.PutAside(m, c.Purge); err != nil {
+			return err
+		}
+		return etcddata.GiveAsideToRoot(m)
+	}); unsafe != nil {
+		return errors.Join(err, unsafe)
+	}
+	return errors.Join(err,
 		step(p, "files", func() error {
 			return releaseAll(ctx, p, func(e *inventory.Entry) bool { return kindOf(e) != "unit" && kindOf(e) != "image" })
 		}),

@@ -19,8 +19,11 @@ const AsidePrefix = "removed-"
 // PutAside moves the data aside: where layout.Removed is on another disk, within its own.
 func PutAside(m machine.Machine, purge bool) error {
 	member := m.Path(layout.EtcdMember)
-	if _, err := os.Lstat(member); err != nil || purge {
-		return errors.Join(machine.Ignore(os.ErrNotExist, err), os.RemoveAll(member))
+	if _, err := os.Lstat(member); err != nil {
+		return machine.Ignore(os.ErrNotExist, err)
+	}
+	if purge {
+		return os.RemoveAll(member)
 	}
 	now := time.Now().UTC().Format("20060102T150405Z")
 	aside := m.Path(layout.Removed, now, "etcd")
