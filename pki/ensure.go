@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -71,6 +72,7 @@ func (s *Set) Ensure(cluster *spec.Cluster, now time.Time) ([]Issued, error) {
 	group.SetLimit(runtime.GOMAXPROCS(0)) // RSA keys take a second each
 	for i, p := range wanted {
 		group.Go(func() error {
+			defer exit.OnPanic()
 			ca, old := signers[p.CA], s.leaves[p.node.Name][p.Name]
 			reasons[i] = p.fault(old, cluster, ca.cert, now)
 			if made[i] = old; reasons[i] == "" {

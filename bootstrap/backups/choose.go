@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/backup"
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/store"
@@ -87,6 +88,7 @@ func fetch(ctx context.Context, f *fleet.Fleet, a KeptArchive, dir *scratch.Dir)
 		r, w := io.Pipe()
 		defer r.Close()
 		go func() {
+			defer exit.OnPanic()
 			w.CloseWithError(f.Machines[i].Host.Run(ctx, host.Command{Args: []string{"cat", "--", a.Path}, Stdout: w, Root: true}))
 		}()
 		return dir.Path(name), dir.Receive(name, r)

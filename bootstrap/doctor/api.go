@@ -17,6 +17,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/quote"
@@ -36,7 +37,10 @@ func (x *Examination) readAPI(ctx context.Context, connect func(context.Context)
 	x.api = client
 	var usage sync.WaitGroup
 	defer usage.Wait()
-	usage.Go(func() { x.skip("removed APIs and slow webhooks", x.readUsage(ctx)) })
+	usage.Go(func() {
+		defer exit.OnPanic()
+		x.skip("removed APIs and slow webhooks", x.readUsage(ctx))
+	})
 	if s, err := client.Snapshot(ctx); err != nil {
 		x.Unlisted = err.Error()
 	} else {
@@ -92,8 +96,14 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 	dials := slices.DeleteFunc(diagnose.Dials(&x.Evidence, explained), func(d diagnose.Dial) bool { return x.hosts[d.From] == nil })
 	failing := diagnose.FailingContainers(&x.Evidence, explained)
 	var all sync.WaitGroup
-	all.Go(func() { x.Kubelets = askAll(ctx, x, "kubelets", nodes, x.askKubelet) })
-	all.Go(func() { x.Dials = askAll(ctx, x, "ports of pods", dials, x.dial) })
+	all.Go(func() {
+		defer exit.OnPanic()
+		x.Kubelets = askAll(ctx, x, "kubelets", nodes, x.askKubelet)
+	})
+	all.Go(func() {
+		defer exit.OnPanic()
+		x.Dials = askAll(ctx, x, "ports of pods", dials, x.dial)
+	})
 	x.Logs = askAll(ctx, x, "logs of failing pods", failing, x.lastError)
 	all.Wait()
 	for _, m := range x.Machines {
@@ -116,6 +126,7 @@ func askAll[Q comparable](ctx context.Context, x *Examination, what string, ques
 	var all sync.WaitGroup
 	for _, q := range questions {
 		all.Go(func() {
+			defer exit.OnPanic()
 			answer, err := ask(ctx, q)
 			if apierrors.IsForbidden(err) && x.hosts == nil { // the user's own kubeconfig may not allow it
 				x.skip(what, err)

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/health"
 	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/kube"
 )
@@ -39,12 +40,24 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 	}
 	finish := health.Begin(ctx, f)
 	var all sync.WaitGroup
-	all.Go(func() { x.examineMachines(ctx, f) })
+	all.Go(func() {
+		defer exit.OnPanic()
+		x.examineMachines(ctx, f)
+	})
 	if f.Certs == nil {
-		all.Go(func() { x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return borrowAdmin(ctx, f) }) })
+		all.Go(func() {
+			defer exit.OnPanic()
+			x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return borrowAdmin(ctx, f) })
+		})
 	} else {
-		all.Go(func() { x.readAPI(ctx, f.AnyAPI) })
-		all.Go(func() { x.skip("Slipway's own objects", x.compareObjects(ctx, f)) })
+		all.Go(func() {
+			defer exit.OnPanic()
+			x.readAPI(ctx, f.AnyAPI)
+		})
+		all.Go(func() {
+			defer exit.OnPanic()
+			x.skip("Slipway's own objects", x.compareObjects(ctx, f))
+		})
 		x.Status = finish()
 	}
 	all.Wait()
@@ -89,6 +102,7 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 		x.hosts[seen.Name] = m.Host
 		x.skip(seen.Name, m.Unreached)
 		all.Go(func() {
+			defer exit.OnPanic()
 			var err error
 			if seen.Vitals, err = m.Agent.Vitals(ctx, f.Cluster.VolumesOn(m.Node)); err != nil {
 				seen.Unreached = err.Error()

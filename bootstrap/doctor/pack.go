@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/redact"
@@ -77,6 +78,7 @@ func (x *Examination) readMachines(ctx context.Context, filter *redact.Filter) m
 	for name, h := range x.hosts {
 		for file, script := range machineFiles() {
 			all.Go(func() error {
+				defer exit.OnPanic()
 				ctx, cancel := context.WithTimeout(ctx, patience)
 				defer cancel()
 				var said host.Answer

@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/load"
 	"github.com/slipway/slipway/internal/spec"
@@ -42,6 +43,7 @@ func (d *drilling) updateCanary(ctx context.Context, e event.Event) {
 		return
 	}
 	d.watchers.Go(func() { // the sender of the event must not wait
+		defer exit.OnPanic()
 		client, err := d.AnyAPI(ctx)
 		if err == nil {
 			err = load.UseImage(ctx, client.Typed, image)

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/drill"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/load"
 )
 
@@ -178,6 +179,12 @@ func (d *drilling) calm(ctx context.Context, name string) error {
 
 // startLoad sends requests to the API and polls the canary, until ctx ends.
 func (d *drilling) startLoad(ctx context.Context, all *sync.WaitGroup) {
-	all.Go(func() { d.api.Run(ctx, d.Rate) })
-	all.Go(func() { load.Poll(ctx, d.rec, d.ways(), d.canary.url, d.PollRate) })
+	all.Go(func() {
+		defer exit.OnPanic()
+		d.api.Run(ctx, d.Rate)
+	})
+	all.Go(func() {
+		defer exit.OnPanic()
+		load.Poll(ctx, d.rec, d.ways(), d.canary.url, d.PollRate)
+	})
 }

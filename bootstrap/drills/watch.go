@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/drill"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/load"
 	"github.com/slipway/slipway/internal/spec"
@@ -24,8 +25,12 @@ const lookInterval = time.Second
 
 // startWatching records etcd's leader, the node with the endpoint's address, and the state of the nodes, until ctx ends.
 func (d *drilling) startWatching(ctx context.Context) {
-	d.watchers.Go(func() { d.followLeader(ctx) })
 	d.watchers.Go(func() {
+		defer exit.OnPanic()
+		d.followLeader(ctx)
+	})
+	d.watchers.Go(func() {
+		defer exit.OnPanic()
 		if err := load.FollowNodes(ctx, d.access, d.rec); err != nil {
 			d.Sink.Emit(event.Event{Kind: event.Warning, Message: "nodes are not followed: " + err.Error()})
 		}
@@ -36,7 +41,10 @@ func (d *drilling) startWatching(ctx context.Context) {
 	holders := &holders{rec: d.rec, holds: map[string]bool{}}
 	for _, n := range d.Cluster.LoadBalancers() {
 		i := slices.IndexFunc(d.connections, func(c *connection) bool { return c.m.Node.Name == n.Name })
-		d.watchers.Go(func() { d.followAddress(ctx, d.connections[i], holders) })
+		d.watchers.Go(func() {
+			defer exit.OnPanic()
+			d.followAddress(ctx, d.connections[i], holders)
+		})
 	}
 }
 
@@ -136,6 +144,7 @@ func (d *drilling) followAddress(ctx context.Context, c *connection, h *holders)
 	for ctx.Err() == nil {
 		in, out := io.Pipe()
 		go func() {
+			defer exit.OnPanic()
 			for lines := bufio.NewScanner(in); lines.Scan(); {
 				h.report(c.m.Node.Name, lines.Text() == "1")
 			}

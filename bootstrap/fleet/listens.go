@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -27,6 +28,7 @@ func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 		for _, port := range []int{6443, 2380, 2379} {
 			waiting++
 			go func() {
+				defer exit.OnPanic()
 				conn, err := dial(ctx, "tcp", net.JoinHostPort(address.String(), strconv.Itoa(port)))
 				if err != nil {
 					found <- 0

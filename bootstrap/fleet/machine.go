@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/agent"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/node"
@@ -85,6 +86,7 @@ func Each(machines []*Machine, do func(*Machine) error) error {
 	var g errgroup.Group
 	for i, m := range machines {
 		g.Go(func() error {
+			defer exit.OnPanic()
 			if err := do(m); err != nil {
 				failures[i] = &NodeError{m.Node.Name, err}
 			}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"time"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // detachPatience is how long volumes are waited for to be detached from a dead machine. Kubernetes detaches
@@ -25,6 +27,7 @@ func (f *Fleet) Within(ctx context.Context) (context.Context, context.CancelFunc
 func WithinAfter(ctx context.Context, f *Fleet, since <-chan struct{}) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
+		defer exit.OnPanic()
 		select {
 		case <-ctx.Done():
 			return

@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/quote"
@@ -26,8 +27,14 @@ const mostTested = 12
 func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*status.Function, []status.Problem) {
 	var writes, webhooks error
 	var api sync.WaitGroup
-	api.Go(func() { writes = client.AcceptsWrites(ctx) })
-	api.Go(func() { webhooks = client.WebhooksAnswer(ctx) })
+	api.Go(func() {
+		defer exit.OnPanic()
+		writes = client.AcceptsWrites(ctx)
+	})
+	api.Go(func() {
+		defer exit.OnPanic()
+		webhooks = client.WebhooksAnswer(ctx)
+	})
 	function, problems := testNetwork(ctx, f, client)
 	if f.Cluster.Network.HasProxy() { // its rules outlive it, so the old Services still answer
 		if _, err := client.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "kube-proxy", metav1.GetOptions{}); err != nil {
@@ -109,7 +116,10 @@ func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes [
 			}
 		}
 		probes = append(probes, p)
-		all.Go(func() { p.found, p.err = m.Agent.Probe(ctx, ask) })
+		all.Go(func() {
+			defer exit.OnPanic()
+			p.found, p.err = m.Agent.Probe(ctx, ask)
+		})
 	}
 	return probes
 }

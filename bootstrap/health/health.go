@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
@@ -49,8 +50,15 @@ func Begin(ctx context.Context, f *fleet.Fleet) (finish func() *status.Status) {
 	return func() *status.Status {
 		var parts, kept status.Status
 		var all sync.WaitGroup
-		all.Go(func() { statusEtcd(ctx, f, &parts); statusControlPlane(ctx, f, &parts) })
-		all.Go(func() { statusBackups(ctx, f, &kept) })
+		all.Go(func() {
+			defer exit.OnPanic()
+			statusEtcd(ctx, f, &parts)
+			statusControlPlane(ctx, f, &parts)
+		})
+		all.Go(func() {
+			defer exit.OnPanic()
+			statusBackups(ctx, f, &kept)
+		})
 		statusNodes(ctx, f, s)
 		statusVolumes(f, s)
 		all.Wait()
@@ -111,7 +119,10 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	}
 	var tests sync.WaitGroup
 	var failed []status.Problem
-	tests.Go(func() { s.Function, failed = testFunction(ctx, f, client) })
+	tests.Go(func() {
+		defer exit.OnPanic()
+		s.Function, failed = testFunction(ctx, f, client)
+	})
 	noNetwork := statusNoNetwork(ctx, f, s)
 	for _, n := range live {
 		i, known := declared[n.Name]

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
@@ -38,6 +39,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *stat
 			ping.To = to.Pods.Addr() // the other end of the tunnel
 		}
 		wg.Go(func() {
+			defer exit.OnPanic()
 			pong, err := m.Agent.Ping(ctx, ping)
 			paths[i], failures[i] = status.Path{From: from.Name, To: to.Name, Size: ping.Size, Largest: pong.Largest}, err
 		})

@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
@@ -28,6 +29,7 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	var mu sync.Mutex
 	for i, m := range members {
 		wg.Go(func() {
+			defer exit.OnPanic()
 			found, err := statusMember(ctx, f, m)
 			s.Etcd[i] = found
 			if m.Facts.EtcdData == node.EtcdDataMissing {

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -54,6 +55,7 @@ func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Si
 	var wg sync.WaitGroup
 	for i, test := range tests {
 		wg.Go(func() {
+			defer exit.OnPanic()
 			broken[i] = check.Wait(short, event.Discard, check.Condition{Name: "to be well before the change", Test: test})
 		})
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -36,17 +37,20 @@ func Install(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) err
 	var machinesFailed, startFailed, prepareFailed, workersFailed error
 	var wg sync.WaitGroup
 	wg.Go(func() {
+		defer exit.OnPanic()
 		if machinesFailed = Converge(ctx, f, first); machinesFailed != nil {
 			cancel(errMachines)
 		}
 		close(converged)
 	})
 	wg.Go(func() {
+		defer exit.OnPanic()
 		if startFailed = StartCluster(ctx, f, converged, serves); startFailed != nil {
 			cancel(errMachines)
 		}
 	})
 	wg.Go(func() {
+		defer exit.OnPanic()
 		<-converged
 		if machinesFailed != nil {
 			return
@@ -107,8 +111,12 @@ func startWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine)
 func StartCluster(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}, serves chan<- struct{}) error {
 	var up, objects error
 	var wg sync.WaitGroup
-	wg.Go(func() { up = controlPlaneUp(ctx, f, converged) })
 	wg.Go(func() {
+		defer exit.OnPanic()
+		up = controlPlaneUp(ctx, f, converged)
+	})
+	wg.Go(func() {
+		defer exit.OnPanic()
 		if objects = applyObjects(ctx, f, converged); objects == nil {
 			close(serves)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -88,8 +89,12 @@ func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 		return err
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return install.Converge(ctx, f, f.Machines) })
 	g.Go(func() error {
+		defer exit.OnPanic()
+		return install.Converge(ctx, f, f.Machines)
+	})
+	g.Go(func() error {
+		defer exit.OnPanic()
 		return f.Stage("vote", func(sink event.Sink) error {
 			return scale.Promote(ctx, f, m, id, sink, func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return quorumClient(ctx, f, m.Node) })
 		})

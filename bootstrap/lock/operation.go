@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -74,6 +75,7 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	}}
 	var lost error
 	go func() {
+		defer exit.OnPanic()
 		defer close(ended)
 		lost = lock.Keep(keeping, func() {
 			if o.Leased.CompareAndSwap(false, true) {

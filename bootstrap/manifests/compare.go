@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/manifest"
 	"github.com/slipway/slipway/internal/node"
@@ -50,6 +51,7 @@ func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Pl
 	g.SetLimit(16)
 	for i, o := range m.objects {
 		g.Go(func() (err error) {
+			defer exit.OnPanic()
 			found[i], warnings[i], err = m.diff(inner, client, o)
 			return err
 		})

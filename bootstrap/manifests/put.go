@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/manifest"
 )
@@ -47,6 +48,7 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 			for i := range attempts {
 				if a := &attempts[i]; !a.done {
 					wg.Go(func() {
+						defer exit.OnPanic()
 						turns <- struct{}{}
 						defer func() { <-turns }()
 						if err := m.putOne(ctx, client, a.Unstructured); err == nil || ctx.Err() == nil || a.err == nil { // one cut off says less than the one before

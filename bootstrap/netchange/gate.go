@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
@@ -64,7 +65,10 @@ func (g *gate) failing(ctx context.Context, sink event.Sink) (names []string) {
 	failures := make([]error, len(g.checks))
 	var wg sync.WaitGroup
 	for i, c := range g.checks {
-		wg.Go(func() { failures[i] = c.Test(ctx) })
+		wg.Go(func() {
+			defer exit.OnPanic()
+			failures[i] = c.Test(ctx)
+		})
 	}
 	wg.Wait()
 	for i, c := range g.checks {

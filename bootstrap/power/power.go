@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -47,6 +48,7 @@ func Status(ctx context.Context, nodes ...spec.Node) ([]State, error) {
 	all.SetLimit(64)
 	for i, n := range nodes {
 		all.Go(func() error {
+			defer exit.OnPanic()
 			states[i], failures[i] = read(ctx, n)
 			return nil
 		})

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/status"
 )
 
@@ -70,7 +71,10 @@ func hashesAt(ctx context.Context, q *Members, asked []int, revision int64) ([]e
 	hashes, failures := make([]etcd.Hash, len(asked)), make([]error, len(asked))
 	var wg sync.WaitGroup
 	for at, i := range asked {
-		wg.Go(func() { hashes[at], failures[at] = q.All[i].Conn.HashKV(ctx, revision) })
+		wg.Go(func() {
+			defer exit.OnPanic()
+			hashes[at], failures[at] = q.All[i].Conn.HashKV(ctx, revision)
+		})
 	}
 	wg.Wait()
 	if err := errors.Join(failures...); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -61,7 +62,10 @@ func lookAtEtcd(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	}
 	var wg sync.WaitGroup
 	for _, e := range q.All {
-		wg.Go(func() { e.look(ctx) })
+		wg.Go(func() {
+			defer exit.OnPanic()
+			e.look(ctx)
+		})
 	}
 	wg.Wait()
 	return q, ctx.Err()
@@ -104,6 +108,7 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 		}
 		declared[i] = &Member{Member: etcd.Member{Name: m.Node.Name, Peer: components.PeerURL(m.Node)}, M: m, Conn: client}
 		wg.Go(func() {
+			defer exit.OnPanic()
 			e := declared[i]
 			if e.seen, e.err = client.Status(ctx); e.err == nil {
 				known[i], e.err = client.KnownMembers(ctx)

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/status"
 )
 
@@ -109,6 +110,7 @@ func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
 			continue
 		}
 		wg.Go(func() {
+			defer exit.OnPanic()
 			if l, err := etcd.FetchMetrics(ctx, "127.0.0.1:2381", e.M.Host.Dial); err == nil {
 				fsync, commit := l.Fsync.Seconds(), l.Commit.Seconds()
 				s.Members[i].Fsync, s.Members[i].Commit = &fsync, &commit

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // startAndVote runs start and vote at the same time, because each waits for the other. The error is a stuckMemberError,
@@ -18,8 +19,12 @@ import (
 func startAndVote(ctx context.Context, name string, start, vote func(context.Context) error) error {
 	votes := false
 	g, within := errgroup.WithContext(ctx)
-	g.Go(func() error { return start(within) })
 	g.Go(func() error {
+		defer exit.OnPanic()
+		return start(within)
+	})
+	g.Go(func() error {
+		defer exit.OnPanic()
 		err := vote(within)
 		votes = err == nil
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
@@ -139,6 +140,7 @@ func (r *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) e
 				continue
 			}
 			g.Go(func() {
+				defer exit.OnPanic()
 				if err := r.deleteImagesOn(ctx, client, name, event.On(sink, name, "settle")); err != nil {
 					sink.Emit(event.Event{Kind: event.Warning, Node: name, Message: "it keeps images of the version before until its next change, which does no harm: " + err.Error()})
 				}

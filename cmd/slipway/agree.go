@@ -36,6 +36,7 @@ func ask(cmd *cobra.Command, in *bufio.Reader, question string) (string, error) 
 	fmt.Fprint(cmd.ErrOrStderr(), question)
 	lines := make(chan string, 1)
 	go func() {
+		defer exit.OnPanic()
 		line, err := in.ReadString('\n')
 		if line != "" || err == nil {
 			lines <- strings.TrimSpace(line)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -27,7 +28,11 @@ func (e *exitError) Error() string {
 }
 func (e *exitError) Unwrap() error { return e.err }
 
-func main() { os.Exit(run()) }
+func main() {
+	defer exit.OnPanic()
+	exit.AbortOnFatalErrors()
+	os.Exit(run())
+}
 
 // run is main for tests: testscript calls it in-process.
 func run() int {

@@ -20,6 +20,7 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Carried is the file, below internal/agent, from which a slipway for another system takes the machines' program. It is compressed with zstd.
@@ -130,7 +131,10 @@ func packer(path string, open func() (io.ReadCloser, error)) func() (io.ReadClos
 			return io.NopCloser(bytes.NewReader(packed)), err
 		}
 		r, w := io.Pipe()
-		go func() { w.CloseWithError(pack(w, path, open)) }()
+		go func() {
+			defer exit.OnPanic()
+			w.CloseWithError(pack(w, path, open))
+		}()
 		return r, nil
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/quote"
 	"github.com/slipway/slipway/internal/relay"
@@ -83,6 +84,7 @@ func (a *Agent) serve(ctx context.Context, offer relay.Offer, open io.Reader) (n
 	defer r.Close()
 	defer time.AfterFunc(serveWithin, func() { w.CloseWithError(fmt.Errorf("it did not listen within %s", serveWithin)) }).Stop()
 	go func() {
+		defer exit.OnPanic()
 		w.CloseWithError(a.Host.Run(ctx, host.Command{Args: []string{program, "node", "serve"}, Stdin: io.MultiReader(bytes.NewReader(text), open), Stdout: w, Root: true}))
 	}()
 	var port uint16

@@ -8,6 +8,7 @@ import (
 	"io"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -37,6 +38,7 @@ func (a *Agent) RestoreEtcd(ctx context.Context, s node.EtcdRestore, write func(
 	var failed error
 	done := make(chan struct{})
 	go func() {
+		defer exit.OnPanic()
 		failed = write(w)
 		w.CloseWithError(failed)
 		close(done)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/relay"
@@ -100,7 +101,10 @@ func (a *Agent) Send(ctx context.Context, b *bundle.Bundle, changes []node.Chang
 		Upload: func(digests []string) error {
 			r, w := io.Pipe()
 			defer r.CloseWithError(errors.New("the machine stopped reading"))
-			go func() { w.CloseWithError(b.WriteTar(w, digests, progress)) }()
+			go func() {
+				defer exit.OnPanic()
+				w.CloseWithError(b.WriteTar(w, digests, progress))
+			}()
 			return a.call(ctx, r, nil, "store")
 		},
 	}, func(keys relay.Keys, from netip.AddrPort, digests []string) error {

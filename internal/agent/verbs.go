@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -125,6 +126,7 @@ func (a *Agent) events(ctx context.Context, stdin io.Reader, sink event.Sink, ve
 	var failures []string
 	done := make(chan error, 1)
 	go func() {
+		defer exit.OnPanic()
 		err := event.Decode(r, event.SinkFunc(func(e event.Event) {
 			e.Node, e.Stage = "", "" // whoever asked knows them: a machine does not speak for others
 			if e.Kind == event.Failed {

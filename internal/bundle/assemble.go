@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -109,6 +110,7 @@ func (b *builder) packAll(ctx context.Context) (map[string]packed, error) {
 	tasks.SetLimit(runtime.GOMAXPROCS(0))
 	for _, p := range todo {
 		tasks.Go(func() (err error) {
+			defer exit.OnPanic()
 			if err := ctx.Err(); err != nil {
 				return err
 			}

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Options say what to build and where.
@@ -76,8 +77,14 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 	b := builder{Options: o, recipe: r, arch: runtime.GOARCH, sink: sink,
 		parts: map[string]madePart{}, roots: map[string]rootfs{}}
 	tasks, taskCtx := errgroup.WithContext(ctx)
-	tasks.Go(func() error { return b.compileAll(taskCtx, &report) })
-	tasks.Go(func() error { return b.unpackAll(taskCtx, unpack, &report) }) // waits for the network meanwhile
+	tasks.Go(func() error {
+		defer exit.OnPanic()
+		return b.compileAll(taskCtx, &report)
+	})
+	tasks.Go(func() error { // waits for the network meanwhile
+		defer exit.OnPanic()
+		return b.unpackAll(taskCtx, unpack, &report)
+	})
 	if err := tasks.Wait(); err != nil {
 		return Report{}, err
 	}
@@ -142,6 +149,7 @@ func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Repo
 	tasks, ctx := errgroup.WithContext(ctx)
 	for i, list := range lists {
 		tasks.Go(func() error {
+			defer exit.OnPanic()
 			start := b.start("packages " + list)
 			root, err := unpack(ctx, list, b.sink)
 			if err != nil {

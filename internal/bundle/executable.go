@@ -117,7 +117,10 @@ func (b *Bundle) verifyInImages(ctx context.Context) error {
 			continue
 		}
 		hash := digest.SHA256.Digester()
-		err := errors.Join(ctx.Err(), b.writeExecutable(hash.Hash(), binary))
+		err := ctx.Err()
+		if err == nil {
+			err = b.writeExecutable(hash.Hash(), binary)
+		}
 		if got := hash.Digest().Encoded(); err == nil && got != binary.SHA256 {
 			err = fmt.Errorf("%s in image %s has sha256 %s, expected %s", binary.Path, binary.Image, got, binary.SHA256)
 		}

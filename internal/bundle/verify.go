@@ -20,6 +20,7 @@ import (
 
 	"github.com/slipway/slipway/internal/blob"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Verify reads the whole bundle and reports everything that is not as its manifest says: changed
@@ -43,6 +44,7 @@ func (b *Bundle) Verify(ctx context.Context, sink event.Sink) error {
 	var done counter
 	for _, d := range slices.Sorted(maps.Keys(names)) {
 		tasks.Go(func() error {
+			defer exit.OnPanic()
 			if err := b.verifyBlob(taskCtx, d, want[d]); err != nil {
 				problems.add(fmt.Errorf("%s: %w", names[d], err))
 			}

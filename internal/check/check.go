@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Condition is something that must become true, such as "etcd has 3 healthy voters".
@@ -34,6 +35,7 @@ func Wait(ctx context.Context, sink event.Sink, conditions ...Condition) error {
 	failures := make([]error, len(conditions))
 	for i, c := range conditions {
 		g.Go(func() error {
+			defer exit.OnPanic()
 			failures[i] = c.wait(ctx, sink)
 			return nil
 		})

@@ -10,6 +10,8 @@ import (
 	"os/exec"
 	"os/user"
 	"syscall"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Local is the machine that this process runs on. A command has this process's environment and
@@ -66,9 +68,15 @@ func (l *Local) run(j *job, args []string, signal func(*os.Process, string) erro
 	if err := cmd.Start(); err != nil {
 		return j.startError(err)
 	}
-	go j.feed(stdin, nil)
+	go func() {
+		defer exit.OnPanic()
+		j.feed(stdin, nil)
+	}()
 	done := make(chan error, 1)
-	go func() { done <- cmd.Wait() }()
+	go func() {
+		defer exit.OnPanic()
+		done <- cmd.Wait()
+	}()
 	err = j.await(done, func(name string) error { return signal(cmd.Process, name) })
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {

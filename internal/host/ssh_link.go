@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 var errClosed = errors.New("connection closed by this side")
@@ -50,13 +52,17 @@ func (p *pulse) Read(b []byte) (int, error) {
 // bastion is not taken for a dead machine behind it.
 func (l *link) watch(every time.Duration, depth int) {
 	go func() {
+		defer exit.OnPanic()
 		err := l.client.Wait()
 		if err == nil || errors.Is(err, io.EOF) {
 			err = errors.New("the machine closed the connection")
 		}
 		l.close(err)
 	}()
-	go l.keepAlive(every, strikes+depth)
+	go func() {
+		defer exit.OnPanic()
+		l.keepAlive(every, strikes+depth)
+	}()
 }
 
 func (l *link) keepAlive(every time.Duration, limit int) {
@@ -76,6 +82,7 @@ func (l *link) keepAlive(every time.Duration, limit int) {
 		select {
 		case asking <- struct{}{}:
 			go func() {
+				defer exit.OnPanic()
 				// Any answer is a sign of life, and it is seen by pulse; so is a lost connection by Wait.
 				_, _, _ = l.client.SendRequest("keepalive@openssh.com", true, nil)
 				<-asking

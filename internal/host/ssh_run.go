@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Run implements Host. At most eight commands run at once; others wait their turn.
@@ -55,7 +57,10 @@ func (s *SSH) run(ctx context.Context, c Command, root bool) error {
 		return s.explain(j, err)
 	}
 	done := make(chan error, 1)
-	go func() { done <- start(session, line, func() { j.feed(stdin, head) }) }()
+	go func() {
+		defer exit.OnPanic()
+		done <- start(session, line, func() { j.feed(stdin, head) })
+	}()
 	return s.explain(j, j.await(done, func(signal string) error { return s.signal(session, root, signal, id) }))
 }
 
@@ -64,7 +69,10 @@ func start(session *ssh.Session, line string, feed func()) error {
 	if err := session.Start(line); err != nil {
 		return fmt.Errorf("start: %w", err)
 	}
-	go feed()
+	go func() {
+		defer exit.OnPanic()
+		feed()
+	}()
 	return session.Wait()
 }
 
@@ -105,6 +113,7 @@ func (s *SSH) newSession(ctx context.Context) (*ssh.Session, error) {
 	}
 	result := make(chan opened, 1)
 	go func() {
+		defer exit.OnPanic()
 		session, err := s.last().client.NewSession()
 		result <- opened{session, err}
 	}()
@@ -113,6 +122,7 @@ func (s *SSH) newSession(ctx context.Context) (*ssh.Session, error) {
 		return o.session, o.err
 	case <-ctx.Done():
 		go func() {
+			defer exit.OnPanic()
 			if o := <-result; o.err == nil {
 				_ = o.session.Close() // unused
 			}

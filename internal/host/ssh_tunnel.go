@@ -3,6 +3,8 @@ package host
 import (
 	"io"
 	"net"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // tunnel is a connection made by a machine, seen from here. It gives an SSH channel what the
@@ -16,10 +18,12 @@ type tunnel struct {
 func newTunnel(ch net.Conn, network, addr string) *tunnel {
 	near, far := net.Pipe()
 	go func() {
+		defer exit.OnPanic()
 		_, _ = io.Copy(far, ch) // either side's end is seen by the caller as EOF
 		_ = far.Close()
 	}()
 	go func() {
+		defer exit.OnPanic()
 		_, _ = io.Copy(ch, far)
 		_ = ch.Close()
 		_ = far.Close()

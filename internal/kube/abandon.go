@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // DropPods deletes the node's pods without waiting for its kubelet, and tells how many there were. Pods that
@@ -27,6 +29,7 @@ func (c *Client) DropPods(ctx context.Context, name string) (int, error) {
 		}
 		dropped++
 		g.Go(func() error {
+			defer exit.OnPanic()
 			// Its id, so that a pod which another of that name has replaced elsewhere is left alone.
 			err := c.Typed.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0)), Preconditions: metav1.NewUIDPreconditions(string(p.UID))})
 			if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {

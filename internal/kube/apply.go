@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/client-go/dynamic"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Change is one object that the API holds otherwise than it should.
@@ -37,6 +39,7 @@ func (c *Client) Diff(ctx context.Context, objects []*unstructured.Unstructured)
 	g.SetLimit(16)
 	for i, o := range objects {
 		g.Go(func() (err error) {
+			defer exit.OnPanic()
 			found[i], err = c.diff(ctx, o)
 			return err
 		})
@@ -127,6 +130,7 @@ func (c *Client) Apply(ctx context.Context, objects []*unstructured.Unstructured
 	g.SetLimit(16)
 	for _, o := range rest {
 		g.Go(func() error {
+			defer exit.OnPanic()
 			o, err := c.withDefaultClass(ctx, o)
 			if err != nil || o == nil {
 				return err

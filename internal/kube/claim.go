@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/csaupgrade"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Foreign lists, as they are, those of objects that are there and were made by others than Slipway.
@@ -30,6 +32,7 @@ func (c *Client) existing(ctx context.Context, objects []*unstructured.Unstructu
 	g.SetLimit(16)
 	for _, o := range objects {
 		g.Go(func() error {
+			defer exit.OnPanic()
 			live, err := c.live(ctx, o)
 			lock.Lock()
 			defer lock.Unlock()

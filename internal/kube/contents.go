@@ -14,6 +14,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Collection is the objects of one resource.
@@ -63,6 +65,7 @@ func (c *Client) Contents(ctx context.Context, r Reading) ([]Collection, error) 
 	all.SetLimit(8)
 	for i, name := range slices.SortedFunc(maps.Keys(served), func(a, b schema.GroupResource) int { return cmp.Compare(a.String(), b.String()) }) {
 		all.Go(func() error {
+			defer exit.OnPanic()
 			for _, a := range served[name] { // without its webhook, a custom resource can be read only as it is stored
 				if out[i] = c.collection(ctx, a, r); out[i].Unread == "" {
 					break

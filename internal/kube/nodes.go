@@ -14,6 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // NodeWish is what the spec says of a node's object in the API. Labels and taints that others
@@ -71,7 +73,10 @@ func (c *Client) SetNodes(ctx context.Context, wishes []NodeWish) error {
 	var all errgroup.Group
 	all.SetLimit(16)
 	for _, w := range wishes {
-		all.Go(func() error { return c.setNode(ctx, w, nodes[w.Name]) })
+		all.Go(func() error {
+			defer exit.OnPanic()
+			return c.setNode(ctx, w, nodes[w.Name])
+		})
 	}
 	return all.Wait()
 }

@@ -18,6 +18,8 @@ import (
 	storagev1 "k8s.io/api/storage/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Snapshot is what the API holds at about one moment, as far as that tells of trouble. It has no Secrets and no ConfigMaps.
@@ -81,6 +83,7 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 		admission + "validatingwebhookconfigurations": &s.Validating, admission + "mutatingwebhookconfigurations": &s.Mutating,
 	} {
 		all.Go(func() error {
+			defer exit.OnPanic()
 			request := c.Typed.Discovery().RESTClient().Get().AbsPath(at)
 			if into == &s.Warnings {
 				request.Param("fieldSelector", "type=Warning").Param("limit", "5000") // anybody can make any number

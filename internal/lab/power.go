@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // nspawnArgs is the command that is the machine.
@@ -95,7 +97,10 @@ func (m instance) launch() error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	go func() { _ = cmd.Wait() }() // reaps it should it end before this process does
+	go func() { // reaps it should it end before this process does
+		defer exit.OnPanic()
+		_ = cmd.Wait()
+	}()
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Up makes the lab that c describes and returns when every machine answers. On a lab that exists it
@@ -110,6 +111,7 @@ func awaitAll(ctx context.Context, machines []instance, sink event.Sink) error {
 	faults := make([]error, len(machines))
 	for i, m := range machines {
 		wait.Go(func() error {
+			defer exit.OnPanic()
 			faults[i] = m.ready(ctx, sink)
 			return nil
 		})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 const (
@@ -35,6 +36,7 @@ func pace(ctx context.Context, rate float64, delay time.Duration, rec *drill.Rec
 		case <-timer.C:
 		}
 		calls.Go(func() {
+			defer exit.OnPanic()
 			rec.Late(time.Since(due))
 			do(n, due)
 		})

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // Way is how to reach the Service through one node.
@@ -28,6 +29,7 @@ func Poll(ctx context.Context, rec *drill.Recorder, ways []Way, url string, rate
 		// Not all at the same moment.
 		delay := time.Duration(float64(i) / float64(len(ways)) / rate * float64(time.Second))
 		all.Go(func() {
+			defer exit.OnPanic()
 			pace(ctx, rate, delay, rec, func(_ int, due time.Time) {
 				s := attempt(ctx, rec, drill.Sample{Kind: drill.Poll, Node: w.Node}, due, func(ctx context.Context, _ bool) error { return ask(ctx, client, url) })
 				if s.Error != "" {

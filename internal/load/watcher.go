@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 type (
@@ -49,7 +50,10 @@ func (a *API) Watch(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("begin to watch: %w", err)
 	}
-	go a.watch.follow(ctx, version)
+	go func() {
+		defer exit.OnPanic()
+		a.watch.follow(ctx, version)
+	}()
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/quote"
 	"github.com/slipway/slipway/internal/trust"
 )
@@ -65,6 +66,7 @@ func (r *run) start(ctx context.Context, name, file string, args ...string) (*pr
 		return nil, fmt.Errorf("start %s: %w", name, err)
 	}
 	go func() {
+		defer exit.OnPanic()
 		defer close(p.ended)
 		_ = p.cmd.Wait() // how it ended is told by its state
 	}()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // startWithin is how long a program may take until it serves. On a busy machine with a large database that is minutes.
@@ -16,6 +17,7 @@ func (r *run) await(ctx context.Context, p *program, what string, test func(cont
 	ctx, cancel := context.WithTimeoutCause(ctx, startWithin, fmt.Errorf("%s did not serve within %s", p.name, startWithin))
 	defer cancel()
 	go func() {
+		defer exit.OnPanic()
 		select {
 		case <-p.ended:
 			cancel()

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -44,12 +45,16 @@ func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 		return err
 	}
 	defer l.Close()
-	go accept(netutil.LimitListener(l, 64), func(conn net.Conn) error {
+	answer := func(conn net.Conn) error {
 		if o.Program {
 			return sendProgram(conn, o.Keys.Token)
 		}
 		return sendBlobs(tls.Server(conn, config), blobs)
-	})
+	}
+	go func() {
+		defer exit.OnPanic()
+		accept(netutil.LimitListener(l, 64), answer)
+	}()
 	if _, err := fmt.Fprintln(out, l.Addr().(*net.TCPAddr).Port); err != nil {
 		return err
 	}
@@ -60,6 +65,7 @@ func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 func accept(l net.Listener, answer func(net.Conn) error) {
 	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 		go func(conn net.Conn) {
+			defer exit.OnPanic()
 			defer conn.Close()
 			if conn.SetReadDeadline(time.Now().Add(silence)) == nil {
 				_ = answer(conn) // the receiver reports what it did not get

@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/renameio/v2"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // writeAll writes new files below dir and does not return before the disk has them.
@@ -25,7 +27,10 @@ func writeAll(dir string, files map[string][]byte) error {
 	var group errgroup.Group
 	group.SetLimit(16) // waiting for the disk, not for a processor
 	for name, content := range files {
-		group.Go(func() error { return writeSynced(filepath.Join(dir, filepath.FromSlash(name)), content) })
+		group.Go(func() error {
+			defer exit.OnPanic()
+			return writeSynced(filepath.Join(dir, filepath.FromSlash(name)), content)
+		})
 	}
 	if err := group.Wait(); err != nil {
 		return err

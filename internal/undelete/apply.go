@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/quote"
@@ -65,6 +66,7 @@ func each(client *kube.Client, steps []*step, do func(*step, dynamic.ResourceInt
 	for _, s := range steps {
 		if s.Writes() {
 			all.Go(func() error {
+				defer exit.OnPanic()
 				if err := do(s, client.Resource(s.was.of.Resource, s.was.GetNamespace())); err != nil {
 					s.Refused = quote.Line(err.Error())
 				}

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -93,7 +94,10 @@ func (b *batch) make(ctx context.Context) error {
 	links := errgroup.Group{}
 	links.SetLimit(runtime.NumCPU())
 	for _, blob := range b.blobs {
-		links.Go(func() error { return linkBlob(b.Machine, blob.Digest) })
+		links.Go(func() error {
+			defer exit.OnPanic()
+			return linkBlob(b.Machine, blob.Digest)
+		})
 	}
 	if err := links.Wait(); err != nil {
 		return err
@@ -114,6 +118,7 @@ func (b *batch) make(ctx context.Context) error {
 	work := errgroup.Group{}
 	for _, i := range b.images {
 		work.Go(func() error {
+			defer exit.OnPanic()
 			for _, chain := range i.chains {
 				if err := b.unpacks[chain](); err != nil {
 					return fmt.Errorf("unpack %s: %w", i.Ref, err)

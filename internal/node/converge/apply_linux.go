@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -69,6 +70,7 @@ func applyBatch(ctx context.Context, p *resource.Pass, batch []node.Resource, re
 		work.SetLimit(runtime.NumCPU())
 		for _, c := range changes {
 			work.Go(func() error {
+				defer exit.OnPanic()
 				return p.Apply(ctx, c.ID)
 			})
 		}

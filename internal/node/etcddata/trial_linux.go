@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -72,6 +73,7 @@ func try(ctx context.Context, m machine.Machine, dir, name string, room int64) (
 		return nil, fmt.Errorf("start etcd from a copy of its data: %w", err)
 	}
 	go func() {
+		defer exit.OnPanic()
 		defer close(t.ended)
 		_ = t.cmd.Wait() // how it ended is told by its state
 	}()

@@ -9,6 +9,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"github.com/vishvananda/netlink/nl"
 	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/exit"
 )
 
 // probe tries a feature for real on a kernel without loadable modules. known is false for a
@@ -52,6 +54,7 @@ func (k Kernel) probe(module string) (works, known bool) {
 func worksApart(try func() error) bool {
 	result := make(chan bool)
 	go func() {
+		defer exit.OnPanic()
 		// The thread is never unlocked: it ends with this goroutine, and the namespace with it.
 		runtime.LockOSThread()
 		result <- unix.Unshare(unix.CLONE_NEWNET) == nil && try() == nil

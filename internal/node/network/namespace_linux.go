@@ -13,6 +13,7 @@ import (
 
 	"github.com/vishvananda/netns"
 
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -42,6 +43,7 @@ func (n namespace) do(work func() error) error {
 	}
 	done := make(chan error)
 	go func() {
+		defer exit.OnPanic()
 		runtime.LockOSThread() // never unlocked, so the thread ends with this goroutine
 		handle, err := netns.GetFromPath(string(n))
 		if err == nil {

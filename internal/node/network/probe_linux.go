@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -27,6 +28,7 @@ func Probe(ctx context.Context, m machine.Machine, ask node.Probe) (found node.P
 	}
 	var all errgroup.Group
 	all.Go(func() error {
+		defer exit.OnPanic()
 		found.Service = thrice(ctx, func(ctx context.Context) error {
 			conn, err := from.dial(ctx, "tcp", ask.Service)
 			if err != nil {
@@ -39,6 +41,7 @@ func Probe(ctx context.Context, m machine.Machine, ask node.Probe) (found node.P
 	pongs := make([]node.Pong, len(ask.Peers))
 	for i, peer := range ask.Peers {
 		all.Go(func() error {
+			defer exit.OnPanic()
 			return from.do(func() (err error) {
 				pongs[i], err = Ping(ctx, m, node.Ping{To: peer, Size: smallEcho + 1})
 				return err

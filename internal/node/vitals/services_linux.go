@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/quote"
@@ -23,10 +24,12 @@ func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 	out := make([]node.Program, 2)
 	var both errgroup.Group
 	both.Go(func() (err error) {
+		defer exit.OnPanic()
 		out[0], err = service(ctx, "containerd", func() error { _, err := latestContainers(ctx, m); return err })
 		return err
 	})
 	both.Go(func() (err error) {
+		defer exit.OnPanic()
 		out[1], err = service(ctx, "kubelet", func() error { return askHealth(ctx, "http://127.0.0.1:10248/healthz") })
 		return err
 	})

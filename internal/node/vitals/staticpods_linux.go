@@ -18,6 +18,7 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -51,7 +52,10 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) 
 			out[i] = node.Program{Name: pod.Name, Trouble: "has two manifests", Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file}
 		default:
 			declared[pod.Name] = file
-			all.Go(func() { out[i] = staticPod(ctx, pod, containers[pod.Spec.Containers[0].Name], unlisted == nil) })
+			all.Go(func() {
+				defer exit.OnPanic()
+				out[i] = staticPod(ctx, pod, containers[pod.Spec.Containers[0].Name], unlisted == nil)
+			})
 		}
 	}
 	all.Wait()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
@@ -73,6 +74,7 @@ func start[T any](ctx context.Context, m machine.Machine, name string, into *T, 
 	ended, end := context.WithCancel(ctx)
 	var done atomic.Bool
 	go func() {
+		defer exit.OnPanic()
 		defer end()
 		found, err = look(ctx, m)
 		done.Store(true)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
@@ -28,7 +29,10 @@ func newLiveFeed(s look.Stream, c Course) *liveFeed {
 		record: newRecord(c), Stream: s, course: c, screen: screen{w: s.W},
 		stop: make(chan struct{}), done: make(chan struct{}),
 	}
-	go f.draw()
+	go func() {
+		defer exit.OnPanic()
+		f.draw()
+	}()
 	return f
 }
 
