@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -84,32 +83,6 @@ func (c *MemberChanges) votes(ctx context.Context, m *fleet.Machine) bool {
 		return fleet.Outage(ctx, m.Voting) == nil
 	}
 	return m.Voting(ctx) == nil
-}
-
-// guardNewcomers refuses a new control plane while no member votes, for the reason why. It would start without a
-// snapshot and without being a member. One that the others name as an initial member may start: they wait for it.
-func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
-	bare := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
-	if len(bare) == 0 || !fleet.HasServed(f) {
-		return nil
-	}
-	var initial []string
-	for _, m := range f.ControlPlanes() {
-		entry, there, err := ReadEntry(ctx, f, m)
-		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
-		}
-		if there {
-			initial = append(initial, strings.Split(entry.Initial, ",")...)
-		}
-	}
-	for _, m := range bare {
-		if len(initial) > 0 && !slices.Contains(initial, m.Node.Name+"="+components.PeerURL(m.Node)) {
-			return fleet.Unfit(m.Node.Name, "it is a new control plane, and cannot join now: "+why.Error(),
-				"take it out of the file and apply, which starts the others; then put it back")
-		}
-	}
-	return nil
 }
 
 // votingClient connects to the first member that votes, and returns the members that it knows. The caller closes the client.
