@@ -71,7 +71,7 @@ func TestOutageAndRemoval(t *testing.T) {
 
 // TestOutageDuringUpgrade kills an upgrade, and takes the API away. The next apply still drains the worker.
 func TestOutageDuringUpgrade(t *testing.T) {
-	c := newCluster(t, "outage-up", "10.84.0", "cp-1=11", "w-1=21")
+	c := newCluster(t, "halfway", "10.84.0", "cp-1=11", "w-1=21")
 	nodes := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
 	t.Setenv("KUBERNETES", "1.35.4")
 	c.must("apply", "-f", c.writeSingle(nodes))
