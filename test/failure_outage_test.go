@@ -14,7 +14,7 @@ import (
 // TestOutageAndRemoval applies a file to a cluster that is down, and then removes a worker that does not answer.
 // Nothing is deleted that no plan has shown, and no protection is skipped.
 func TestOutageAndRemoval(t *testing.T) {
-	c := newCluster(t, "outage", "10.56.0", "cp-1=11", "w-1=21")
+	c := newCluster(t, "outage", "10.41.0", "cp-1=11", "w-1=21")
 	const pool = "address_pool \"public\" {\n addresses = [\"NET.200-NET.201\"]\n}\n"
 	plane := "load_balancer \"node_local\" {}\n" + nodeBlock("cp-1", "control-plane", "11") // its image has a shell
 	worker := nodeBlock("w-1", "worker", "21")
@@ -71,7 +71,7 @@ func TestOutageAndRemoval(t *testing.T) {
 
 // TestOutageDuringUpgrade kills an upgrade, and takes the API away. The next apply still drains the worker.
 func TestOutageDuringUpgrade(t *testing.T) {
-	c := newCluster(t, "halfway", "10.57.0", "cp-1=11", "w-1=21")
+	c := newCluster(t, "halfway", "10.42.0", "cp-1=11", "w-1=21")
 	nodes := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
 	t.Setenv("KUBERNETES", "1.35.4")
 	c.must("apply", "-f", c.writeSingle(nodes))
