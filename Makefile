@@ -85,7 +85,7 @@ $(LINT):
 lint: $(LINT)
 	$(LINT) run ./...
 
-DISTRO_TESTS := "addons ./..." "etcd ./..." "pause ./..." \
+DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." \
                 "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./lost ./flannel ./metrics ./policy"
 
 # Many tests mostly wait, so more packages run at once than there are processors. Without GORACE, each process would sleep for a second at its end.

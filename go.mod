@@ -150,6 +150,7 @@ require (
 	github.com/rogpeppe/go-internal v1.16.0
 	github.com/russross/blackfriday/v2 v2.1.0 // indirect
 	github.com/sirupsen/logrus v1.10.2 // indirect
+	github.com/slipway/slipway/distro/addons/rmtree v0.0.0
 	github.com/slipway/slipway/distro/kube v0.0.0
 	github.com/spf13/cobra v1.10.2
 	github.com/spf13/pflag v1.0.10
@@ -211,3 +212,5 @@ require (
 )
 
 replace github.com/slipway/slipway/distro/kube => ./distro/kube
+
+replace github.com/slipway/slipway/distro/addons/rmtree => ./distro/addons/rmtree

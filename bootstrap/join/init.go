@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/spec"
@@ -90,7 +91,7 @@ func (b InitOptions) keep(home string) (*spec.Cluster, error) {
 		return nil, &existsError{file}
 	case !same:
 		// Nothing was installed yet: only this machine has the keys, and nothing uses them.
-		if err := os.RemoveAll(dir); err != nil {
+		if err := rmtree.RemoveAll(dir); err != nil {
 			return nil, err
 		}
 	}
@@ -114,7 +115,7 @@ func withdraw(home string) error {
 	if fleet.Exists(filepath.Join(home, "inventory.json")) {
 		return nil
 	}
-	return os.RemoveAll(dir)
+	return rmtree.RemoveAll(dir)
 }
 
 // grownError refuses to run init again after other control planes have joined.

@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/quorum"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // PlanAbandon returns the unfinished recovery, if it can be cancelled without loss: the survivor's data is unchanged, or the other members are
@@ -72,7 +72,7 @@ func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	}
 	err := f.EachStage("abandon", []*fleet.Machine{planeOf(f, p.Survivor)}, func(m *fleet.Machine, sink event.Sink) error {
 		// A copy that was not used goes first: once the member runs again, it has more than the copy.
-		if _, err := fleet.Shell(ctx, m, `rm -rf "$1"/recover-*`, layout.Etcd); err != nil {
+		if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecovery{Abandon: true}, sink); err != nil {
 			return err
 		}
 		if p.Forced {

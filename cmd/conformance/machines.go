@@ -131,7 +131,8 @@ func forget(f *fleet.Fleet) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
 	err := fleet.Each(f.Machines, func(m *fleet.Machine) error {
-		return m.Host.Run(ctx, host.Command{Root: true, Args: []string{"sh", "-c", dropImages + "rm -rf " + hosts}})
+		script := dropImages + `rm -f "$0/hosts.toml" && { test ! -d "$0" || rmdir "$0"; }`
+		return m.Host.Run(ctx, host.Command{Root: true, Args: []string{"sh", "-c", script, hosts}})
 	})
 	if err != nil {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Subject: hosts, Message: "is still there: " + err.Error()})

@@ -6,6 +6,7 @@ require (
 	github.com/coredns/coredns v1.15.0
 	github.com/pkg/errors v0.9.1
 	github.com/sirupsen/logrus v1.9.3
+	github.com/slipway/slipway/distro/addons/rmtree v0.0.0
 	github.com/urfave/cli/v3 v3.10.1
 	sigs.k8s.io/sig-storage-lib-external-provisioner/v11 v11.0.1
 )
@@ -199,6 +200,8 @@ tool (
 )
 
 replace go.universe.tf/metallb/slipway => ./metallb
+
+replace github.com/slipway/slipway/distro/addons/rmtree => ./rmtree
 
 exclude cel.dev/expr v0.25.2
 

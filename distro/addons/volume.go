@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"github.com/slipway/slipway/distro/addons/rmtree"
 )
 
 // volumeHelper makes or removes the folder of one volume. The provisioner starts it in a pod on the volume's node, with the action as -a
@@ -40,7 +42,7 @@ func changeVolume(action, path string) error {
 		// The cluster will know the volume, so it must be there after a power cut.
 		return errors.Join(sync(path), sync(filepath.Dir(path)))
 	case "delete":
-		return os.RemoveAll(path)
+		return rmtree.RemoveAll(path)
 	}
 	return fmt.Errorf("action %q is neither create nor delete", action)
 }

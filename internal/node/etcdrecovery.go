@@ -21,4 +21,6 @@ type EtcdRecovery struct {
 	ID       string `json:"id"`       // of the recovery: data that bears it is never made again by the same one
 	Member   string `json:"member"`   // the member's name
 	Revision int64  `json:"revision"` // to begin with, later than any that a client can have seen
+	// Abandon only deletes the copies that unfinished recoveries have left. The other fields are not used.
+	Abandon bool `json:"abandon,omitempty"`
 }

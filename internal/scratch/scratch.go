@@ -13,6 +13,8 @@ import (
 	"syscall"
 
 	"github.com/gofrs/flock"
+
+	"github.com/slipway/slipway/distro/addons/rmtree"
 )
 
 const lockName = "lock"
@@ -34,7 +36,7 @@ func New(parent, prefix string) (*Dir, error) {
 	}
 	d := &Dir{path, flock.New(filepath.Join(path, lockName), flock.SetPermissions(0o600))}
 	if got, err := d.lock.TryLock(); err != nil || !got {
-		return nil, errors.Join(fmt.Errorf("lock %s: it is taken already", path), err, os.RemoveAll(path))
+		return nil, errors.Join(fmt.Errorf("lock %s: it is taken already", path), err, rmtree.RemoveAll(path))
 	}
 	return d, nil
 }
@@ -43,7 +45,7 @@ func New(parent, prefix string) (*Dir, error) {
 func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
 
 // Remove deletes the folder with all that is in it.
-func (d *Dir) Remove() error { return errors.Join(os.RemoveAll(d.path), d.lock.Close()) }
+func (d *Dir) Remove() error { return errors.Join(rmtree.RemoveAll(d.path), d.lock.Close()) }
 
 // sweep deletes folders whose run has ended. Those of other users are left alone, also by root: the parent may be /tmp, and what
 // lies in their folders under the lock's name may be a link to anything.
@@ -72,7 +74,7 @@ func sweep(parent, prefix string) error {
 		if err != nil || !got { // held, or without a lock: then it is no folder of ours, or one that is just being made
 			continue
 		}
-		if err := errors.Join(os.RemoveAll(path), lock.Close()); err != nil {
+		if err := errors.Join(rmtree.RemoveAll(path), lock.Close()); err != nil {
 			return fmt.Errorf("delete what a run before left: %w", err)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"path"
 	"path/filepath"
 	"strconv"
+
+	"github.com/slipway/slipway/distro/addons/rmtree"
 )
 
 // A save first writes all that changes below journalDir, then commitFile, then moves each file into place.
@@ -33,7 +35,7 @@ func (d *Dir) journaled(c commit, name string) string { return d.at(path.Join(c.
 
 // stage writes files to the journal of c and commits to it.
 func (d *Dir) stage(files map[string][]byte, c commit) error {
-	if err := os.RemoveAll(d.at(journalDir)); err != nil {
+	if err := rmtree.RemoveAll(d.at(journalDir)); err != nil {
 		return err
 	}
 	if err := writeAll(d.at(c.Journal), files); err != nil {
@@ -57,7 +59,7 @@ func (d *Dir) recover() error {
 			return err
 		}
 	}
-	if err := os.RemoveAll(d.at(journalDir)); err != nil {
+	if err := rmtree.RemoveAll(d.at(journalDir)); err != nil {
 		return err
 	}
 	temporary, err := filepath.Glob(d.at(".*.json?*")) // of a replace that was cut off

@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/fault"
@@ -52,7 +51,7 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	if _, err := os.Stat(m.Path(node.KeptDir(inv.Cluster))); inv.Cluster != "" && err == nil {
 		m.Emit(event.Event{Kind: event.Warning, Subject: "files of kubeadm", Message: "are kept in " + node.KeptDir(inv.Cluster) + ": delete them when the cluster is not wanted any more"})
 	}
-	if err := errors.Join(os.RemoveAll(m.Blobs().Dir), os.RemoveAll(m.Path(layout.Home))); err != nil {
+	if err := removeHome(m); err != nil {
 		return err
 	}
 	if c.Binary != "" {
@@ -71,7 +70,7 @@ func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory,
 	if err := step(p, "pods", func() error { return killPods(ctx, m) }); err != nil {
 		return err
 	}
-	if err := step(p, "mounts", func() error { return unmountAll(m) }); err != nil {
+	if err := step(p, "mounts", func() error { return unmountAll(p) }); err != nil {
 		return err
 	}
 	return errors.Join(

@@ -9,45 +9,43 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// mounted are the places below which pods and containers mount. What is mounted at one of them
-// itself is the owner's disk.
-var mounted = [...]string{"/var/lib/kubelet/", "/var/lib/containerd/", "/run/containerd/", "/run/netns/cni-"}
-
-// mounts lists the mount points of this mount namespace, in the order they were mounted.
-func mounts(m machine.Machine) ([]string, error) {
-	b, err := os.ReadFile(m.Path("/proc/self/mountinfo"))
-	if err != nil {
-		return nil, machine.Ignore(os.ErrNotExist, err)
+// podMounts returns the mount points of pods and containers, in the order in which they were mounted. What is mounted
+// at one of their directories itself is the owner's disk.
+func podMounts(p *resource.Pass) ([]string, error) {
+	// The kernel lists mount points without links.
+	resolve := func(path string) string { return machine.Resolve(p.Path(path)) }
+	prefixes := []string{
+		resolve("/run/netns") + "/cni-", resolve(layout.Kubelet+"/pods") + "/", resolve(layout.Kubelet+"/plugins") + "/",
 	}
-	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
-	var out []string
-	for _, line := range strings.Split(string(b), "\n") {
-		// id parent major:minor root mountpoint …
-		if fields := strings.Fields(line); len(fields) > 4 {
-			out = append(out, unescape.Replace(fields[4]))
+	for _, place := range []string{layout.Kubelet, layout.Containerd, "/run/containerd"} {
+		// A link may lead to a directory in which the owner has mounts of their own.
+		if _, noLink := os.Readlink(p.Path(place)); noLink != nil || sharedBecause(p, place) == "" {
+			prefixes = append(prefixes, resolve(place)+"/")
 		}
 	}
-	return out, nil
+	kept := keptDirs(p)
+	all, err := machine.MountPoints()
+	return slices.DeleteFunc(all, func(point string) bool {
+		return holdsAny(point, kept) ||
+			!slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(point, prefix) })
+	}), err
 }
 
 // unmountAll unmounts until nothing is left: mounts may be stacked. What is busy is detached and
 // goes when its last user does.
-func unmountAll(m machine.Machine) error {
+func unmountAll(p *resource.Pass) error {
 	for try := 0; ; try++ {
-		mounts, err := mounts(m)
-		if err != nil {
+		mounts, err := podMounts(p)
+		if err != nil || len(mounts) == 0 {
 			return err
 		}
 		var errs []error
-		left := 0
 		for _, mount := range slices.Backward(mounts) {
-			if !slices.ContainsFunc(mounted[:], func(prefix string) bool { return strings.HasPrefix(mount, prefix) }) {
-				continue
-			}
-			left++
 			err := unix.Unmount(mount, unix.UMOUNT_NOFOLLOW)
 			if errors.Is(err, unix.EBUSY) {
 				err = unix.Unmount(mount, unix.UMOUNT_NOFOLLOW|unix.MNT_DETACH)
@@ -56,11 +54,8 @@ func unmountAll(m machine.Machine) error {
 				errs = append(errs, fmt.Errorf("unmount %s: %w", mount, err))
 			}
 		}
-		if left == 0 {
-			return nil
-		}
 		if try == 5 {
-			return errors.Join(append(errs, fmt.Errorf("%d mounts are left, such as %s", left, mounts[len(mounts)-1]))...)
+			return errors.Join(append(errs, fmt.Errorf("%d mounts are left, such as %s", len(mounts), mounts[len(mounts)-1]))...)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -20,7 +21,7 @@ const AsidePrefix = "removed-"
 func PutAside(m machine.Machine, purge bool) error {
 	member := m.Path(layout.EtcdMember)
 	if _, err := os.Lstat(member); err != nil || purge {
-		return errors.Join(machine.Ignore(os.ErrNotExist, err), os.RemoveAll(member))
+		return errors.Join(machine.Ignore(os.ErrNotExist, err), rmtree.RemoveAll(member))
 	}
 	now := time.Now().UTC().Format("20060102T150405Z")
 	aside := m.Path(layout.Removed, now, "etcd")

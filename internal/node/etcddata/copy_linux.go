@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -30,7 +31,7 @@ func copyData(ctx context.Context, m machine.Machine, to string, room int64) err
 		return fmt.Errorf("%s has %d MiB free, and %d MiB are needed beside the data: free some space there", layout.Etcd, disk.Free>>20, need>>20)
 	}
 	for range copyTries {
-		if err := errors.Join(os.RemoveAll(to), os.MkdirAll(filepath.Dir(to), 0o700)); err != nil {
+		if err := errors.Join(rmtree.RemoveAll(to), os.MkdirAll(filepath.Dir(to), 0o700)); err != nil {
 			return err
 		}
 		_, copyErr := machine.Output(ctx, nil, "cp", "-a", "--reflink=auto", from, to)

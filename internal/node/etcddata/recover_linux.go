@@ -11,23 +11,31 @@ import (
 	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 )
+
+// recoveryPrefix begins the name of the directory in which a recovery works on its copy.
+const recoveryPrefix = "recover-"
 
 // Recover makes the member on this machine the only one of its cluster, with all that it has. Cluster and member stay who they are, and the
 // data says that the others were removed. It is made of a copy beside the data, which is then moved aside, never deleted, and changes
 // places with it. Data that came from the same recovery already is left as it is, since it may have served. etcd must not run. It may be
 // killed at any point: run again, it finishes.
 func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error {
+	if v.Abandon {
+		return deleteRecoveryCopies(ctx, m)
+	}
 	if !operationID.MatchString(v.ID) {
 		return fmt.Errorf("etcd-recover: %q is no name of a recovery", v.ID)
 	}
-	beside := m.Path(layout.Etcd, "recover-"+v.ID)
+	beside := m.Path(layout.Etcd, recoveryPrefix+v.ID)
 	return replace(ctx, m, v.ID, beside, fmt.Sprintf("is that of the only member, at revision %d", v.Revision), func() error {
 		// The mark is written last: with it the copy is whole, and the data that it was made of may be moved aside already.
 		id, err := markIn(filepath.Join(beside, "data", "member"))
@@ -38,9 +46,22 @@ func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error 
 	})
 }
 
+func deleteRecoveryCopies(ctx context.Context, m machine.Machine) error {
+	release, err := lock.Take(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer release()
+	copies, err := filepath.Glob(m.Path(layout.Etcd, recoveryPrefix+"*"))
+	for _, path := range copies {
+		err = errors.Join(err, rmtree.RemoveAll(path))
+	}
+	return err
+}
+
 // makeAlone makes the data in a directory beside, with the mark in it.
 func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, beside string) error {
-	if err := errors.Join(os.RemoveAll(beside), os.MkdirAll(beside, 0o700)); err != nil { // of a run that was cut off
+	if err := errors.Join(rmtree.RemoveAll(beside), os.MkdirAll(beside, 0o700)); err != nil { // of a run that was cut off
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "copying it, and starting etcd from the copy alone"})

@@ -3,10 +3,10 @@ package etcddata
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 	"regexp"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -30,7 +30,7 @@ func replace(ctx context.Context, m machine.Machine, id, beside, done string, bu
 	}
 	switch {
 	case was.ID == id:
-		return os.RemoveAll(beside)
+		return rmtree.RemoveAll(beside)
 	case was.Running:
 		return errors.New("etcd runs: its data cannot be exchanged under it")
 	}
@@ -41,5 +41,5 @@ func replace(ctx context.Context, m machine.Machine, id, beside, done string, bu
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: done})
-	return os.RemoveAll(beside)
+	return rmtree.RemoveAll(beside)
 }

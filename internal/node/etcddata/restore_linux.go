@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strconv"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -39,7 +40,7 @@ func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Re
 		if err := errors.Join(os.MkdirAll(m.Path(layout.Etcd), 0o700), os.Chown(m.Path(layout.Etcd), os.Getuid(), os.Getgid())); err != nil {
 			return err
 		}
-		if err := os.RemoveAll(beside); err != nil { // of a run that was cut off
+		if err := rmtree.RemoveAll(beside); err != nil { // of a run that was cut off
 			return err
 		}
 		if err := os.MkdirAll(beside, 0o700); err != nil {

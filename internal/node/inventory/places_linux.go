@@ -10,7 +10,7 @@ import (
 
 // What can be at a place.
 const (
-	absent = "absent"
+	Absent = "Absent"
 	Empty  = "empty"
 	Used   = "used"
 )
@@ -51,5 +51,5 @@ func PlaceState(m machine.Machine, place string) string {
 	if _, err := os.Lstat(m.Path(place)); err == nil {
 		return Used // a file
 	}
-	return absent
+	return Absent
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -49,7 +50,7 @@ func KeepBelongings(m machine.Machine, cluster string) error {
 		return nil
 	}
 	unfinished := to + ".unfinished"
-	if err := os.RemoveAll(m.Path(unfinished)); err != nil {
+	if err := rmtree.RemoveAll(m.Path(unfinished)); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(m.Path(unfinished), 0o700); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -72,4 +73,4 @@ func (b binary) takeBack(p *Pass, path string) (bool, error) {
 }
 
 // DropAside forgets what lies aside, as soon as the machine is whole.
-func DropAside(m machine.Machine) error { return os.RemoveAll(m.Path(layout.Home, "aside")) }
+func DropAside(m machine.Machine) error { return rmtree.RemoveAll(m.Path(layout.Home, "aside")) }

@@ -55,22 +55,17 @@ func (d dir) apply(_ context.Context, p *Pass) error {
 	return files.SetAttributes(path, d.Mode, d.User, d.Group)
 }
 
-// releaseDir removes a directory of ours when nothing is in it, and puts another's attributes back.
-func (p *Pass) releaseDir(e *inventory.Entry, name string) error {
+// releaseDir removes a directory of ours when nothing is in it, and puts another's attributes back. gone is false if
+// ours stays because something is in it.
+func (p *Pass) releaseDir(e *inventory.Entry, name string) (gone bool, err error) {
 	path := p.Path(name)
 	if !e.Created {
 		mode, user, group, err := files.ParseAttributes(e.Before)
-		if err != nil {
-			return err
+		if err == nil {
+			err = machine.Ignore(fs.ErrNotExist, files.SetAttributes(path, mode, user, group))
 		}
-		return machine.Ignore(fs.ErrNotExist, files.SetAttributes(path, mode, user, group))
+		return err == nil, err
 	}
-	list, err := os.ReadDir(path)
-	if err != nil {
-		return machine.Ignore(fs.ErrNotExist, err)
-	}
-	if len(list) > 0 {
-		return nil
-	}
-	return os.Remove(path)
+	full, err := files.RemoveEmptyDir(path)
+	return err == nil && !full, err
 }

@@ -2,10 +2,7 @@ package resource
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"strings"
 
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -17,11 +14,7 @@ func (p *Pass) Release(ctx context.Context, e *inventory.Entry) (gone bool, err 
 	kind, name, _ := strings.Cut(e.ID, " ")
 	switch kind {
 	case "dir":
-		if err := p.releaseDir(e, name); err != nil {
-			return false, err
-		}
-		_, err := os.Stat(p.Path(name))
-		return !e.Created || errors.Is(err, fs.ErrNotExist), nil
+		return p.releaseDir(e, name)
 	case "file", "binary":
 		err = p.releaseFile(e, name)
 	case "image":
