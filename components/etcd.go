@@ -59,10 +59,12 @@ func (in *Input) etcd(n spec.Node) ([]node.Resource, error) {
 	}
 	mark, keys := MemberMark(in.token(n), n.Name), in.etcdKeys(n, user)
 	mark.User, mark.Group = user.User, user.Group
+	link := markLink(mark)
 	pod := staticPod{
 		name: "etcd", node: n.Name, image: in.Payload.Images["etcd"], command: in.flagged(in.etcdCommand(n)), cpu: "100m",
 		// The keys are where kubeadm's pod has them: people know their etcdctl commands by heart.
-		mounts: []mount{{path: layout.EtcdKeys, at: layout.EtcdPKI}, {path: layout.Etcd, write: true}, {path: mark.Path, file: true}},
+		mounts: []mount{{path: layout.EtcdKeys, at: layout.EtcdPKI}, {path: layout.Etcd, write: true}, {path: link.Path, file: true}},
+		env:    []corev1.EnvVar{{Name: markVariable, Value: mark.Path}},
 		inputs: keys,
 		security: &corev1.SecurityContext{
 			RunAsUser: ptr.To(int64(user.User)), RunAsGroup: ptr.To(int64(user.Group)), RunAsNonRoot: ptr.To(true),
@@ -77,7 +79,9 @@ func (in *Input) etcd(n spec.Node) ([]node.Resource, error) {
 		return nil, err
 	}
 	manifest.File.Data = &node.Data{Path: layout.EtcdMember, User: user.User, Group: user.Group}
-	out := append([]node.Resource{{Account: &user}, owned(dir(layout.Etcd, 0o700), user), {File: mark}, owned(dir(layout.EtcdKeys, 0o700), user)}, keys...)
+	out := append([]node.Resource{
+		{Account: &user}, owned(dir(layout.Etcd, 0o700), user), {File: mark}, {File: link}, owned(dir(layout.EtcdKeys, 0o700), user),
+	}, keys...)
 	for _, name := range []string{"etcdctl", "etcdutl"} {
 		b, err := in.binary(name, layout.Programs+"/"+name)
 		if err != nil {

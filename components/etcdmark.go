@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"strings"
 
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -19,4 +20,14 @@ func MemberMark(token, name string) *node.File {
 		Content: fmt.Appendf(nil, "This is the data of etcd member %s, which entered with the token %s. etcd does not start without this file.\n", name, token),
 		Once:    "etcd's data is missing: is the disk mounted that belongs at " + layout.Etcd + "?",
 	}
+}
+
+// markVariable gives distro/etcd the path of the mark, which it checks each time its container starts. The etcd of an
+// older bundle ignores it.
+const markVariable = "SLIPWAY_ETCD_MARK"
+
+// markLink returns the link by which etcd's pod mounts mark. The kubelet checks a hostPath only when the pod starts.
+// When a container restarts, containerd makes a directory in place of a missing source, but fails at a dangling link.
+func markLink(mark *node.File) *node.File {
+	return &node.File{Path: layout.EtcdMarkLink + strings.TrimPrefix(mark.Path, layout.EtcdMark), Link: mark.Path}
 }

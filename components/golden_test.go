@@ -171,7 +171,7 @@ func (in *Input) hide() func(string) string {
 	names := strings.NewReplacer(pairs...)
 	inputs := regexp.MustCompile(InputsAnnotation + `: "?[0-9a-f]{32}"?`)
 	uids := regexp.MustCompile(`(?m)^(.?\s+)uid: "?[0-9a-f]{32}"?$`)
-	marks := regexp.MustCompile(`(member.slipway-)[0-9a-f]{16}`)
+	marks := regexp.MustCompile(`(member.slipway-|etcd-mark-)[0-9a-f]{16}`)
 	return func(s string) string {
 		s = marks.ReplaceAllString(s, "${1}<of the member>")
 		return uids.ReplaceAllString(inputs.ReplaceAllString(names.Replace(s), InputsAnnotation+": <inputs>"), "${1}uid: <of the inputs>")

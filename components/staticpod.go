@@ -29,6 +29,7 @@ type staticPod struct {
 	node      string
 	image     node.Image
 	command   []string
+	env       []corev1.EnvVar
 	cpu       string
 	mounts    []mount
 	inputs    []node.Resource // files whose change must restart the pod
@@ -72,7 +73,7 @@ func (p staticPod) uid(mark string) types.UID {
 
 func (p staticPod) pod() *corev1.Pod {
 	container := corev1.Container{
-		Name: p.name, Image: p.image.Ref, ImagePullPolicy: corev1.PullNever, Command: p.command,
+		Name: p.name, Image: p.image.Ref, ImagePullPolicy: corev1.PullNever, Command: p.command, Env: p.env,
 		SecurityContext: p.security,
 		LivenessProbe:   probe(p.liveness, 10, 8), StartupProbe: probe(p.liveness, 1, 300), ReadinessProbe: probe(p.readiness, 2, 3),
 	}

@@ -2,6 +2,8 @@ package components
 
 import (
 	"encoding/json"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -34,7 +36,7 @@ func (in *Input) volumesDirectory(n spec.Node) ([]node.Resource, error) {
 	if in.Cluster.Volumes.Disabled || n.Role == spec.LoadBalancer {
 		return nil, nil
 	}
-	return []node.Resource{dir(in.Cluster.VolumesOn(n), 0o700)}, nil
+	return []node.Resource{{Dir: &node.Dir{Path: in.Cluster.VolumesOn(n), Mode: 0o700, Volumes: true}}}, nil
 }
 
 // volumes makes PersistentVolumes on the nodes' own disks.
@@ -107,11 +109,16 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 		Paths []string `json:"paths"`
 	}
 	places := []place{{"DEFAULT_PATH_FOR_NON_LISTED_NODES", []string{in.Cluster.Volumes.Directory}}}
+	directories := []string{in.Cluster.Volumes.Directory}
 	for _, n := range in.Cluster.Nodes {
 		if n.Role != spec.LoadBalancer && n.Volumes != "" {
 			places = append(places, place{n.Name, []string{n.Volumes}})
+			directories = append(directories, n.Volumes)
 		}
 	}
+	// The helper, distro/addons/volume.go, wants layout.VolumesMark in these. That of an older bundle ignores the variable.
+	slices.Sort(directories)
+	env := []corev1.EnvVar{{Name: "SLIPWAY_MARKED_DIRECTORIES", Value: strings.Join(slices.Compact(directories), "\n")}}
 	const helper = "/usr/local/bin/" + volumesHelper
 	config, err := json.MarshalIndent(map[string]any{"nodePathMap": places, "setupCommand": helper, "teardownCommand": helper}, "", "  ")
 	if err != nil {
@@ -121,7 +128,7 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 		"priorityClassName": "system-node-critical",
 		"tolerations":       []any{map[string]any{"operator": "Exists"}},
 		// The provisioner reads the log of a container of this name.
-		"containers": []any{map[string]any{"name": "helper-pod", "image": in.ref(provisioner), "imagePullPolicy": "Never"}},
+		"containers": []any{map[string]any{"name": "helper-pod", "image": in.ref(provisioner), "imagePullPolicy": "Never", "env": env}},
 	}})
 	return map[string]string{"config.json": string(config), "helperPod.yaml": string(pod)}, err
 }

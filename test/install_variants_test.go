@@ -29,14 +29,23 @@ func TestVariants(t *testing.T) {
 				return
 			}
 			logs := newCollector(t, c.dir, c.net+".1")
+			// destroy must not follow this link into a volume that a pod has mounted.
+			c.exec("w-1", "sh", "-c", "umount /var/lib/kubelet && rmdir /var/lib/kubelet && "+
+				"mkdir -p /data/kubelet && ln -s /data/kubelet /var/lib/kubelet")
 			before := map[string]string{"cp-1": c.inventory("cp-1"), "w-1": c.inventory("w-1")}
 			file := c.writeSingle(v.body + logs.block())
 			c.comesUp(file, v.nodes)
+			c.startClaim("data", "w-1")
 			logs.protects(c)
 			c.benchmarked("control-plane", "cp-1")
 			c.policiesAreEnforced("cp-1", "w-1")
 			c.enforcerFails(file)
+			c.awaitClaim("data", "w-1")
 			c.must("destroy", "-f", file, "--yes", "--purge")
+			if !c.claimHasFile("data", "w-1") {
+				t.Error("destroy has deleted the file in a claim")
+			}
+			c.exec("w-1", "rm", "-r", "/var/lib/volumes")
 			for m, was := range before {
 				if now := c.inventory(m); now != was {
 					t.Errorf("%s differs after destroy:\n%s", m, diff(was, now))

@@ -20,9 +20,9 @@ func Shell(ctx context.Context, m *Machine, script string, args ...string) (stri
 	return strings.TrimSpace(string(out.Bytes())), err
 }
 
-// HasEtcdData reports whether the machine holds the data of an etcd member.
+// HasEtcdData reports whether the machine holds the data of an etcd member, with a file in its write-ahead log.
 func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
-	found, err := Shell(ctx, m, `test ! -d "$1" || echo yes`, layout.EtcdWAL)
+	found, err := Shell(ctx, m, `set -- "$1"/*.wal; test ! -e "$1" || echo yes`, layout.EtcdWAL)
 	return found != "", err
 }
 

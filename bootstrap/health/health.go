@@ -75,7 +75,8 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		}
 		if m.Unreached = m.Reach(ctx); m.Unreached == nil {
 			m.Agent.Patience = cmp.Or(f.Timeout, 30*time.Second)
-			m.Unreached = m.Ask(ctx, node.Ask{Programs: []string{keepalived}, Disks: []string{f.Cluster.VolumesOn(m.Node)}, Servers: bgpServers(f.Cluster)})
+			volumes := f.Cluster.VolumesOn(m.Node)
+			m.Unreached = m.Ask(ctx, node.Ask{Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster)})
 		}
 		return nil
 	})

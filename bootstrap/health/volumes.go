@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/status"
 )
@@ -15,13 +16,18 @@ const (
 	leastFree  = 10 << 30
 )
 
-// statusVolumes warns of disks with volumes that fill.
+// statusVolumes warns of disks with volumes that fill, or are not mounted.
 func statusVolumes(f *fleet.Fleet, s *status.Status) {
 	if f.Cluster.Volumes.Disabled {
 		return
 	}
 	for _, m := range f.Machines {
 		dir := f.Cluster.VolumesOn(m.Node)
+		if m.Node.Role != spec.LoadBalancer && m.Facts.VolumesDisk != "" {
+			what, remedy := preflight.MissingVolumesDisk(dir, m.Facts.VolumesDisk)
+			s.Problems = append(s.Problems, status.Problem{Node: m.Node.Name, What: what, Remedy: remedy})
+			continue
+		}
 		free, total := m.Facts.DiskFree[dir], m.Facts.DiskTotal[dir]
 		if m.Node.Role == spec.LoadBalancer || total == 0 || free >= leastFree || free*100 >= total*leastShare {
 			continue

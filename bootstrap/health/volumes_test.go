@@ -30,6 +30,10 @@ func TestStatusVolumes(t *testing.T) {
 	if got := told(2); !strings.Contains(got, "/var/lib/volumes, has only 2.0 GiB free") {
 		t.Errorf("5 %% free: %q", got)
 	}
+	f.Machines[0].Facts.VolumesDisk = "/var"
+	if got := told(6); !strings.Contains(got, "is not mounted at /var, so no volume is made in /var/lib/volumes") {
+		t.Errorf("without the disk: %q", got)
+	}
 	f.Cluster.Volumes.Disabled = true
 	if got := told(2); got != "" {
 		t.Errorf("without volumes: %s", got)

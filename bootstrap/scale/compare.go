@@ -110,6 +110,10 @@ func (c *MemberChanges) findJoining(ctx context.Context) error {
 		if err != nil {
 			return &fleet.NodeError{Name: m.Node.Name, Err: err}
 		}
+		// A member that has lost only its log leaves a database, which the new member must not start with.
+		if m.Facts.EtcdData == node.EtcdDataMissing || known && member.Client != "" && !data {
+			c.staleData[m.Node.Name] = true
+		}
 		switch {
 		case known && m.Facts.EtcdData == node.EtcdDataOther: // the operator has said that its own is lost
 			c.lostData, c.staleData[m.Node.Name] = append(c.lostData, member), true

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
 )
@@ -31,6 +33,9 @@ func changeVolume(action, path string) error {
 	if !filepath.IsAbs(path) || filepath.Dir(path) == "/" {
 		return fmt.Errorf("%q is no folder of a volume", path)
 	}
+	if err := checkDisk(path); err != nil {
+		return err
+	}
 	switch action {
 	case "create":
 		if err := os.MkdirAll(path, 0o777); err != nil {
@@ -45,6 +50,23 @@ func changeVolume(action, path string) error {
 		return rmtree.RemoveAll(path)
 	}
 	return fmt.Errorf("action %q is neither create nor delete", action)
+}
+
+// checkDisk fails if the volume at path does not exist, and the disk that it belongs on is not mounted. A new volume
+// would land on the system disk, and a deleted one would stay on its own. Slipway puts a mark into the directories
+// that it lists in the environment, one to a line.
+func checkDisk(path string) error {
+	dir := filepath.Dir(path)
+	if !slices.Contains(strings.Split(os.Getenv("SLIPWAY_MARKED_DIRECTORIES"), "\n"), dir) {
+		return nil
+	}
+	if _, err := os.Lstat(path); err == nil {
+		return nil
+	}
+	if _, err := os.Lstat(filepath.Join(dir, ".slipway-volumes")); err != nil {
+		return fmt.Errorf("the disk of %s is not mounted, or is new to Slipway: mount it, or run slipway apply: %w", dir, err)
+	}
+	return nil
 }
 
 func sync(folder string) error {

@@ -33,3 +33,30 @@ func TestVolumeHelper(t *testing.T) {
 		}
 	}
 }
+
+func TestVolumeHelperNeedsTheDisk(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("SLIPWAY_MARKED_DIRECTORIES", "/other\n"+dir)
+	volume, mark := filepath.Join(dir, "pvc-1"), filepath.Join(dir, ".slipway-volumes")
+	for _, action := range []string{"create", "delete"} {
+		if err := changeVolume(action, volume); err == nil {
+			t.Errorf("%s succeeds without the disk", action)
+		}
+	}
+	if _, err := os.Stat(volume); !os.IsNotExist(err) {
+		t.Errorf("the volume was made on the system disk: %v", err)
+	}
+	if err := os.WriteFile(mark, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := changeVolume("create", volume); err != nil {
+		t.Fatal(err)
+	}
+	// A volume of an older cluster, in a directory that the node no longer uses, has no mark beside it.
+	if err := os.Remove(mark); err != nil {
+		t.Fatal(err)
+	}
+	if err := changeVolume("delete", volume); err != nil {
+		t.Error(err)
+	}
+}

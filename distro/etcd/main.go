@@ -1,9 +1,10 @@
 // Command etcd is etcd, etcdctl and etcdutl in one file, unmodified. It is etcdctl or etcdutl when
 // called by that name (a symlink) or with that name as its first argument, and else the server.
-// One binary holds the three in about half the space of three.
+// One binary holds the three in about half the space of three. guard.go checks the data before the server starts.
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -22,6 +23,12 @@ func main() {
 	case "etcdutl":
 		runEtcdutl()
 	default:
+		if mark := os.Getenv(markVariable); mark != "" {
+			if err := guardData(mark); err != nil {
+				fmt.Fprintln(os.Stderr, "etcd does not start:", err)
+				os.Exit(1)
+			}
+		}
 		// Threads may wake a millisecond late; distro/kube/slack.go says why. If the kernel refuses, etcd works as upstream's does.
 		_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0)
 		etcdmain.Main(args)

@@ -20,12 +20,16 @@ const (
 	EtcdMember     = Etcd + "/member" // the data, which etcd makes itself
 	EtcdWAL        = EtcdMember + "/wal"
 	EtcdMark       = EtcdMember + "/slipway-" // and 16 hexadecimal digits: whose data it is
+	EtcdStarted    = ".started"               // after the name of a mark: distro/etcd makes this file once the member has a log
 	CNIPlugins     = "/opt/cni/bin"
 	PodNetworks    = "/etc/cni/net.d"
 	Containerd     = "/var/lib/containerd"
 	ContainerdConf = "/etc/containerd/config.toml"
 	Registries     = "/etc/containerd/certs.d" // HOST/hosts.toml says how a registry is reached
 )
+
+// VolumesMark is a file in the directory of local volumes. Without it, the disk is not mounted and no volume is made.
+const VolumesMark = ".slipway-volumes"
 
 // Of the machine's owner.
 const (
@@ -39,5 +43,7 @@ const (
 	Removed  = "/var/lib/slipway-removed" // what cannot be made again, and was in the way
 	Settings = "/etc/slipway"
 	Network  = Settings + "/network.json" // on control planes whose pod network is the user's
-	Copy     = Home + "/copy"             // there on control planes of a restored cluster whose original may still run
+	// EtcdMarkLink and the digits of an [EtcdMark] is a symbolic link to that mark.
+	EtcdMarkLink = Home + "/etcd-mark-"
+	Copy         = Home + "/copy" // there on control planes of a restored cluster whose original may still run
 )

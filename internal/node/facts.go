@@ -46,6 +46,8 @@ type Facts struct {
 
 	Operation *Operation `json:"operation,omitempty"` // that has the machine for itself
 
+	// VolumesDisk is the mount point where the disk of Ask.Volumes is missing; "" if it is there.
+	VolumesDisk string `json:"volumesDisk,omitempty"`
 	// Routers are the next hops of those asked-for addresses that are not on a link of the machine.
 	Routers map[string]string `json:"routers,omitempty"`
 
@@ -59,9 +61,10 @@ type Facts struct {
 // Ask is what the operator wants looked into beyond the fixed list.
 type Ask struct {
 	Ports    []int    `json:"ports"`
-	Routes   []string `json:"routes"`          // addresses that must have a route from here
-	Programs []string `json:"programs"`        // names of processes, at most 15 bytes each, as the kernel keeps them
-	Disks    []string `json:"disks,omitempty"` // more paths to measure as DiskFree
+	Routes   []string `json:"routes"`            // addresses that must have a route from here
+	Programs []string `json:"programs"`          // names of processes, at most 15 bytes each, as the kernel keeps them
+	Disks    []string `json:"disks,omitempty"`   // more paths to measure as DiskFree
+	Volumes  string   `json:"volumes,omitempty"` // directory of local volumes, whose disk must be mounted
 	// Servers have IPv4 addresses, and something here should be connected to them.
 	Servers []netip.AddrPort `json:"servers,omitempty"`
 	// Schedules are calendar events that timers are to go by.

@@ -21,6 +21,8 @@ type Dir struct {
 	User int    `json:"user,omitempty"`
 	// Group is the owning group's number.
 	Group int `json:"group,omitempty"`
+	// Volumes is set for the directory of local volumes. It gets a mark, and is left alone while its disk is missing.
+	Volumes bool `json:"volumes,omitempty"`
 }
 
 // File is a file with exactly this content, or a link. Content of a Secret shows as a hash everywhere.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/quote"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -45,6 +46,21 @@ func (j *judge) slowDisk() {
 		return
 	}
 	j.warn(remedy, "%s", what)
+}
+
+// volumesDisk only warns: one node's missing disk must not block a change or the repair of the whole cluster.
+func (j *judge) volumesDisk() {
+	if point := j.machine.Facts.VolumesDisk; point != "" {
+		what, remedy := MissingVolumesDisk(j.cluster.VolumesOn(j.machine.Node), point)
+		j.warn(remedy, "%s", what)
+	}
+}
+
+// MissingVolumesDisk describes a machine whose directory of volumes lacks the disk that belongs at the mount point.
+func MissingVolumesDisk(dir, point string) (what, remedy string) {
+	return fmt.Sprintf("the disk with its volumes is not mounted at %s, so no volume is made in %s", quote.Line(point), dir),
+		fmt.Sprintf("mount it. If it is lost for good, mount another or none, and run on the machine: install -D /dev/null '%s'",
+			strings.ReplaceAll(dir+"/"+layout.VolumesMark, "'", `'\''`))
 }
 
 // disks asks each file system for what goes below all the paths that it holds, once.

@@ -48,6 +48,9 @@ const manyNodes = 100
 // Asks is what each machine must look into: its ports, and the way to every other node and to its routers.
 func Asks(c *spec.Cluster, n spec.Node) node.Ask {
 	ask := node.Ask{Ports: Ports(c, n), Sync: n.Role == spec.ControlPlane}
+	if !c.Volumes.Disabled && n.Role != spec.LoadBalancer {
+		ask.Volumes = c.VolumesOn(n)
+	}
 	if c.Backup != nil && n.Role == spec.ControlPlane {
 		for _, s := range []string{c.Backup.Schedule, c.Backup.Verify} {
 			if s != "" {

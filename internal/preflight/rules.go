@@ -26,6 +26,7 @@ func (j *judge) all() {
 	j.size()
 	j.disks()
 	j.slowDisk()
+	j.volumesDisk()
 	j.clock()
 	j.addresses()
 	j.paths()

@@ -56,6 +56,9 @@ func cleanKeeps(t *testing.T, m machine.Machine, files ...string) string {
 }
 
 func TestCleanWithLinksAndDisks(t *testing.T) {
+	if nodetest.RanWithOwnMounts(t) {
+		return
+	}
 	places := []string{layout.Kubelet, layout.Containerd, layout.Etcd}
 	for name, prepare := range map[string]func(*testing.T, machine.Machine){
 		"plain directories": func(*testing.T, machine.Machine) {},
@@ -99,6 +102,9 @@ func TestCleanWithLinksAndDisks(t *testing.T) {
 }
 
 func TestCleanLeavesMountsOfOthers(t *testing.T) {
+	if nodetest.RanWithOwnMounts(t) {
+		return
+	}
 	m := nodetest.NewWithMounts(t)
 	runCluster(t, m)
 	nodetest.Write(t, m, "/srv/file", "theirs")
@@ -115,6 +121,9 @@ func TestCleanLeavesMountsOfOthers(t *testing.T) {
 }
 
 func TestCleanLeavesWhatALaterLinkLeadsTo(t *testing.T) {
+	if nodetest.RanWithOwnMounts(t) {
+		return
+	}
 	m := nodetest.NewWithMounts(t)
 	runCluster(t, m)
 	if err := os.Rename(m.Path(layout.Kubelet), m.Path("/data")); err != nil {

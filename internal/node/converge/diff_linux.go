@@ -56,8 +56,7 @@ func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 		switch kind {
 		case "dir":
 			// One that still holds something of somebody's stays.
-			list, err := os.ReadDir(p.Path(name))
-			if err != nil || len(list) > 0 || !e.Created {
+			if !e.Created || !p.IsEmpty(name) {
 				continue
 			}
 		case "file":

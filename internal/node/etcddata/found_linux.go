@@ -2,6 +2,9 @@
 package etcddata
 
 import (
+	"errors"
+	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,11 +29,14 @@ func Find(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
 		}
 	}
 	ours := func(mark string) bool { return slices.Contains(made, mark) }
-	switch {
-	case m.Exists(layout.EtcdWAL) && len(made) > 0 && len(marks) > 0 && !slices.ContainsFunc(marks, ours):
+	started := func(mark string) bool { return ours(mark) && m.Exists(layout.EtcdMember+"/"+mark+layout.EtcdStarted) }
+	switch there := HasLog(m); {
+	case there && len(made) > 0 && len(marks) > 0 && !slices.ContainsFunc(marks, ours):
 		return node.EtcdDataOther, nil
-	case m.Exists(layout.EtcdWAL): // without any mark it is older than marks are
+	case there: // without any mark it is older than marks are
 		return node.EtcdDataHere, nil
+	case slices.ContainsFunc(marks, started): // only the log is lost
+		return node.EtcdDataMissing, nil
 	case len(made) == 0 || slices.ContainsFunc(marks, ours):
 		return node.NoEtcdData, nil
 	}
@@ -44,6 +50,15 @@ func Find(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
 		}
 	}
 	return node.EtcdDataMissing, nil
+}
+
+// HasLog reports whether the member's write-ahead log has a file. Without one, etcd would start as a new member.
+func HasLog(m machine.Machine) bool {
+	list, err := os.ReadDir(m.Path(layout.EtcdWAL))
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist) // a log that cannot be read is not known to be lost
+	}
+	return slices.ContainsFunc(list, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".wal") })
 }
 
 // Marks are the names of the marks in a folder.

@@ -98,6 +98,11 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 	if f.EtcdData, err = etcddata.Find(m, inv); err != nil {
 		return f, err
 	}
+	if ask.Volumes != "" {
+		if f.VolumesDisk, err = resource.MissingDisk(m, inv, ask.Volumes); err != nil {
+			return f, err
+		}
+	}
 	if _, err := os.Stat(m.Path(layout.Copy)); err == nil {
 		f.Copy = true
 	} else if !errors.Is(err, fs.ErrNotExist) {

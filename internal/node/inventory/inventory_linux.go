@@ -42,6 +42,7 @@ type Entry struct {
 	Secret  bool              `json:"secret,omitempty"`
 	Before  string            `json:"before,omitempty"`  // sysctl: the value; unit: "enabled", "active"; swap: the devices
 	Made    bool              `json:"made,omitempty"`    // file with Once: it has been there
+	Mount   string            `json:"mount,omitempty"`   // directory of volumes: the mount point of the disk that has its mark
 	Refused string            `json:"refused,omitempty"` // optional sysctl: the value that the kernel would not take
 	SHA256  string            `json:"sha256,omitempty"`  // binary: hex digest of the file with this Stamp
 	Stamp   *files.Stamp      `json:"stamp,omitempty"`

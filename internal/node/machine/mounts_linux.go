@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// MountPoints lists the mount points that the calling thread sees, in the order in which they were mounted.
+// MountPoints lists the mount points that this process sees, in the order in which they were mounted.
 // They contain no links: compare them with what [Resolve] returns.
 func MountPoints() ([]string, error) {
-	b, err := os.ReadFile("/proc/thread-self/mountinfo")
+	b, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return nil, err
 	}

@@ -3,7 +3,6 @@ package nodetest
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -22,61 +21,6 @@ func OwnNetwork(t *testing.T) {
 	}
 	runtime.LockOSThread() // never unlocked: the thread ends with the test, and the namespace with it
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// NewWithMounts is [New] in a mount namespace of its own. Only the test's goroutine sees its files and mounts.
-func NewWithMounts(t *testing.T) machine.Machine {
-	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("needs root, for a mount namespace")
-	}
-	runtime.LockOSThread() // as in OwnNetwork
-	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		t.Fatal(err)
-	}
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		t.Fatal(err)
-	}
-	m := New(t)
-	Mount(t, m, "", "/")
-	t.Cleanup(func() { Unmount(t, m, "/") })
-	return m
-}
-
-// Mount binds the directory source at target, and makes both if they are missing. For source "" it mounts an empty disk.
-func Mount(t *testing.T, m machine.Machine, source, target string) {
-	t.Helper()
-	flags := uintptr(unix.MS_BIND)
-	if source == "" {
-		flags = 0
-	}
-	err := errors.Join(os.MkdirAll(m.Path(source), 0o755), os.MkdirAll(m.Path(target), 0o755))
-	if err == nil {
-		err = unix.Mount(m.Path(source), m.Path(target), "tmpfs", flags, "")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// Unmount detaches what is mounted at and below target.
-func Unmount(t *testing.T, m machine.Machine, target string) {
-	t.Helper()
-	if err := unix.Unmount(m.Path(target), unix.MNT_DETACH); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// Link makes path a symbolic link to target, with the directories that both need.
-func Link(t *testing.T, m machine.Machine, target, path string) {
-	t.Helper()
-	err := errors.Join(os.MkdirAll(m.Path(target), 0o755), os.MkdirAll(filepath.Dir(m.Path(path)), 0o755))
-	if err == nil {
-		err = os.Symlink(m.Path(target), m.Path(path))
-	}
-	if err != nil {
 		t.Fatal(err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -55,10 +56,21 @@ func (d dir) apply(_ context.Context, p *Pass) error {
 	return files.SetAttributes(path, d.Mode, d.User, d.Group)
 }
 
+// IsEmpty reports whether the directory exists, and holds nothing except the mark of volumes.
+func (p *Pass) IsEmpty(name string) bool {
+	list, err := os.ReadDir(p.Path(name))
+	return err == nil && (len(list) == 0 || len(list) == 1 && list[0].Name() == layout.VolumesMark)
+}
+
 // releaseDir removes a directory of ours when nothing is in it, and puts another's attributes back. gone is false if
 // ours stays because something is in it.
 func (p *Pass) releaseDir(e *inventory.Entry, name string) (gone bool, err error) {
 	path := p.Path(name)
+	if e.Mount != "" && p.IsEmpty(name) { // while volumes are left, the mark stays with them
+		if err := machine.Ignore(fs.ErrNotExist, os.Remove(p.Path(name, layout.VolumesMark))); err != nil {
+			return false, err
+		}
+	}
 	if !e.Created {
 		mode, user, group, err := files.ParseAttributes(e.Before)
 		if err == nil {

@@ -39,7 +39,7 @@ func (f file) makeOnce(p *Pass) error {
 // mayBegin is nil where f may be made. Data without any mark is older than marks are, and is taken for this machine's.
 func (p *Pass) mayBegin(f *node.File) error {
 	marks, err := etcddata.Marks(p.Machine, layout.EtcdMember)
-	switch there := p.Exists(layout.EtcdWAL); {
+	switch there := etcddata.HasLog(p.Machine); {
 	case err != nil:
 		return err
 	case there && len(marks) > 0:

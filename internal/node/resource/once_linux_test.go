@@ -33,10 +33,15 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	data(node.NoEtcdData)
-	if err := os.MkdirAll(m.Path(layout.EtcdWAL), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	nodetest.Write(t, m, layout.EtcdWAL+"/0.wal", "log")
+	nodetest.Write(t, m, mark+layout.EtcdStarted, "")
 	data(node.EtcdDataHere)
+	for _, lost := range []string{layout.EtcdWAL + "/0.wal", layout.EtcdWAL} {
+		if err := os.Remove(m.Path(lost)); err != nil {
+			t.Fatal(err)
+		}
+		data(node.EtcdDataMissing)
+	}
 	if err := os.RemoveAll(m.Path(layout.EtcdMember)); err != nil {
 		t.Fatal(err)
 	}

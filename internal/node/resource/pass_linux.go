@@ -26,6 +26,8 @@ type kind interface {
 // kindOf returns the one field of r that is set.
 func kindOf(r node.Resource) kind {
 	switch {
+	case r.Dir != nil && r.Dir.Volumes:
+		return volumesDir{dir{r.Dir}}
 	case r.Dir != nil:
 		return dir{r.Dir}
 	case r.File != nil:
