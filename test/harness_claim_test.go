@@ -34,7 +34,7 @@ spec:
     securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
     volumeMounts: [{name: data, mountPath: /data}]
 `, name, machine, c.imageTag("loadbalancer"))
-	c.exec("cp-1", "sh", "-c", `echo "$0" | KUBECONFIG=/etc/kubernetes/admin.conf kubectl apply -f -`, objects)
+	c.exec("cp-1", "sh", "-c", `echo "$0" | `+strings.Join(adminEnvironment, " ")+" kubectl apply -f -", objects)
 }
 
 // claimHasFile reports whether the volume of the claim has the file that its pod writes.

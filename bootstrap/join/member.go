@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/lock"
@@ -64,16 +63,24 @@ func addMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (id uint64
 		return 0, err
 	}
 	defer client.Close()
-	_, known := quorum.FindMember(members, m.Node)
-	_, noData := os.Stat(layout.EtcdWAL)
-	if !known && noData == nil {
+	member, known := quorum.FindMember(members, m.Node)
+	data, err := fleet.HasEtcdData(ctx, m)
+	if err != nil {
+		return 0, err
+	}
+	if known && member.Client != "" && !data { // it would vote without knowing what it has acknowledged
+		return 0, fleet.Unfit(m.Node.Name, "its etcd member has run before, and the data is missing", quorum.MountHint+
+			"If it is lost for good, run slipway etcd remove "+m.Node.Name+" on another control plane. "+
+			"Then run slipway reset --force here, and join again")
+	}
+	if !known && data {
 		return 0, fleet.Unfit(m.Node.Name, layout.EtcdMember+" is of a member that was removed from etcd, and cannot be used again", "slipway reset, then join again")
 	}
 	self, members, err := client.AddLearner(ctx, components.PeerURL(m.Node))
 	if err != nil {
 		return 0, err
 	}
-	if f.Entries = nil; noData == nil { // it has run: how it entered must not change any more
+	if f.Entries = nil; data { // it has run: how it entered must not change any more
 		if err := scale.LoadEntries(ctx, f); err != nil {
 			return 0, err
 		}

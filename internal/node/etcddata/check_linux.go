@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -21,8 +20,8 @@ const trialPrefix = "copy-"
 
 // Check finds out whether etcd can start from the data on this machine, and what is in it. The data itself is not touched.
 func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error) {
-	if _, err := os.Stat(m.Path(layout.EtcdWAL)); err != nil {
-		return s, machine.Ignore(fs.ErrNotExist, err)
+	if !HasLog(m) {
+		return s, nil
 	}
 	s.Data = true
 	err = onCopy(ctx, m, 1, func(t *trial) error {

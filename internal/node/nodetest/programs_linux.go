@@ -5,7 +5,9 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -30,6 +32,10 @@ func Pod(t *testing.T, m machine.Machine, program string) (end func()) {
 	}
 	if err := os.Symlink("/proc/"+pid, m.Path("/proc", pid)); err != nil {
 		t.Fatal(err)
+	}
+	// Start returns before the kernel shows the new program's name.
+	for name := "/proc/" + pid + "/cmdline"; !strings.HasPrefix(m.Line(name), cmd.Args[0]); {
+		time.Sleep(time.Millisecond)
 	}
 	end = func() {
 		_ = cmd.Process.Kill() // it may have ended
