@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/distro/addons/rmtree"
 )
 
 // volumeHelper makes or removes the folder of one volume. The provisioner starts it in a pod on the volume's node, with the action as -a
@@ -29,6 +33,9 @@ func changeVolume(action, path string) error {
 	if !filepath.IsAbs(path) || filepath.Dir(path) == "/" {
 		return fmt.Errorf("%q is no folder of a volume", path)
 	}
+	if err := checkDisk(path); err != nil {
+		return err
+	}
 	switch action {
 	case "create":
 		if err := os.MkdirAll(path, 0o777); err != nil {
@@ -40,9 +47,26 @@ func changeVolume(action, path string) error {
 		// The cluster will know the volume, so it must be there after a power cut.
 		return errors.Join(sync(path), sync(filepath.Dir(path)))
 	case "delete":
-		return os.RemoveAll(path)
+		return rmtree.RemoveAll(path)
 	}
 	return fmt.Errorf("action %q is neither create nor delete", action)
+}
+
+// checkDisk fails if the volume at path does not exist, and the disk that it belongs on is not mounted. A new volume
+// would land on the system disk, and a deleted one would stay on its own. Slipway puts a mark into the directories
+// that it lists in the environment, one to a line.
+func checkDisk(path string) error {
+	dir := filepath.Dir(path)
+	if !slices.Contains(strings.Split(os.Getenv("SLIPWAY_MARKED_DIRECTORIES"), "\n"), dir) {
+		return nil
+	}
+	if _, err := os.Lstat(path); err == nil {
+		return nil
+	}
+	if _, err := os.Lstat(filepath.Join(dir, ".slipway-volumes")); err != nil {
+		return fmt.Errorf("the disk of %s is not mounted, or is new to Slipway: mount it, or run slipway apply: %w", dir, err)
+	}
+	return nil
 }
 
 func sync(folder string) error {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -23,7 +24,7 @@ func PutAside(m machine.Machine, purge bool) error {
 		return machine.Ignore(os.ErrNotExist, err)
 	}
 	if purge {
-		return os.RemoveAll(member)
+		return rmtree.RemoveAll(member)
 	}
 	now := time.Now().UTC().Format("20060102T150405Z")
 	aside := m.Path(layout.Removed, now, "etcd")
