@@ -16,9 +16,8 @@ NFPM_VERSION := v2.47.0
 # The program tells its version and commit, where git knows them.
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
 PACKAGES   := curl gcc libc6-dev libseccomp-dev mmdebstrap systemd-container openssh-server openssh-client \
-              iproute2 nftables procps sudo zstd
+              e2fsprogs iproute2 mount nftables procps sudo zstd
 LAB_PACKAGES := bird2
-TORTURE_PACKAGES := e2fsprogs
 VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iptables \
                mmdebstrap syslinux mtools dosfstools fdisk e2fsprogs
 VM_BOX     := build/vm/bookworm.box
@@ -28,7 +27,7 @@ export CGO_ENABLED = 0
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up down build bundle bundles release deps vm-deps lab-deps torture-deps lint unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
+.PHONY: up down build bundle bundles release deps vm-deps lab-deps lint unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
 
@@ -40,9 +39,8 @@ $(SLIPWAY):
 # Debian's packages, once per machine: nothing is asked of the network when all are there.
 deps: WANTED = $(PACKAGES)
 vm-deps: WANTED = $(VM_PACKAGES)
-torture-deps: WANTED = $(TORTURE_PACKAGES)
 lab-deps: WANTED = $(LAB_PACKAGES)
-deps vm-deps torture-deps lab-deps:
+deps vm-deps lab-deps:
 	@missing=; for p in $(WANTED); do dpkg-query -W -f '$${db:Status-Status}' $$p 2>/dev/null | grep -qx installed || missing="$$missing $$p"; done; \
 	if [ -n "$$missing" ]; then echo "installing$$missing"; apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends $$missing; fi
 
@@ -132,7 +130,7 @@ flags flags-check:
 	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . -args $(UPDATE)) || exit 1; done
 
 # All of them take hours. RUN=TestKilledApplies makes one.
-torture: bundles flags-check torture-deps
+torture: bundles flags-check deps
 	go test -vet=off -tags torture -count=1 -timeout 6h -v -run '$(RUN)' ./test/...
 
 # An upgrade goes from one of these versions to the other.

@@ -62,6 +62,7 @@ func newLabUp() *cobra.Command {
 	var subnet string
 	var controlPlanes, workers int
 	var cpus float64
+	var loopDisks bool
 	cmd := &cobra.Command{
 		Use:   "up",
 		Short: "Create the lab, start machines that are off, and add new ones",
@@ -80,7 +81,7 @@ func newLabUp() *cobra.Command {
 				return &exitError{exit.Input, fmt.Errorf("--cpus: %g is less than 0", cpus)}
 			}
 			for i := range c.Nodes {
-				c.Nodes[i].CPUs = cpus
+				c.Nodes[i].CPUs, c.Nodes[i].LoopDisk = cpus, loopDisks
 			}
 			_, err = lab.Up(cmd.Context(), c, labSink(cmd))
 			return err
@@ -92,6 +93,7 @@ func newLabUp() *cobra.Command {
 	f.IntVar(&workers, "workers", 0, "number of workers: w-1, w-2, … at .21, .22, … of the subnet")
 	f.StringVar(&subnet, "subnet", "10.77.0.0/24", "the lab's network, outside the cluster's pod and service ranges")
 	f.Float64Var(&cpus, "cpus", 0, "processors that each machine may use, such as 0.5 (default no limit)")
+	f.BoolVar(&loopDisks, "loop-disks", false, "keep each machine's disk in a file, so that lab kill loses what was not synced")
 	f.BoolVar(&c.NAT, "nat", false, "two interfaces per machine, as Vagrant makes them: eth0 is 10.0.2.15 everywhere, eth1 has the address")
 	f.StringVar(&c.Cache, "cache", "", "folder of the base system (default build/cache/lab-base-HASH)")
 	f.StringVar(&c.Mirror, "mirror", "", "Debian mirror to build the base system from (default mmdebstrap's own)")

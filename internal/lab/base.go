@@ -20,6 +20,7 @@ import (
 	"github.com/gofrs/flock"
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -74,7 +75,10 @@ func ensureBase(ctx context.Context, cache, mirror string, sink event.Sink) (str
 	if err := buildBase(ctx, building, mirror); err != nil {
 		return "", fmt.Errorf("build base system in %s: %w", cache, errors.Join(err, removeTree(building)))
 	}
-	if err := os.Rename(building, root); err != nil {
+	if err := durable.SyncFS(building); err != nil {
+		return "", err
+	}
+	if err := durable.Rename(building, root); err != nil {
 		return "", err
 	}
 	sink.Emit(event.Event{Kind: event.Done, Subject: "base system", Message: root})

@@ -154,5 +154,5 @@ func (b bmc) power(name string, on bool) error {
 	if on {
 		return l.locked(m.powerOn)
 	}
-	return l.locked(m.powerOff)
+	return l.locked(drive{m}.cutPower)
 }

@@ -43,6 +43,9 @@ type Machine struct {
 	Address netip.Addr `json:"address"`
 	Memory  int64      `json:"memory,omitempty"` // limit in bytes; 0 for none
 	CPUs    float64    `json:"cpus,omitempty"`   // limit in processors, such as 0.5; 0 for none
+
+	// LoopDisk gives the machine a file system of its own, in a file. [Lab.Kill] then loses all that was not synced.
+	LoopDisk bool `json:"loopDisk,omitempty"`
 }
 
 var (

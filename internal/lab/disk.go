@@ -50,6 +50,9 @@ func (m instance) makeFolders() error {
 
 // mountRoot lays the machine's own layer over the base system; idempotent.
 func (m instance) mountRoot() error {
+	if err := (drive{m}).mount(); err != nil {
+		return err
+	}
 	if err := m.makeFolders(); err != nil {
 		return err
 	}
@@ -133,6 +136,14 @@ func mountsUnder(dir string) ([]string, error) {
 // removeTree unmounts all that is mounted at or below dir and removes it. It never crosses a mount:
 // what cannot be unmounted stays, with the error that says so.
 func removeTree(dir string) error {
+	if err := unmountAll(dir); err != nil {
+		return err
+	}
+	return os.RemoveAll(dir)
+}
+
+// unmountAll unmounts all that is mounted at or below dir, the latest mount first.
+func unmountAll(dir string) error {
 	mounts, err := mountsUnder(dir)
 	if err != nil {
 		return err
@@ -147,5 +158,5 @@ func removeTree(dir string) error {
 			return fmt.Errorf("unmount %s: %w", mounts[i], err)
 		}
 	}
-	return os.RemoveAll(dir)
+	return nil
 }

@@ -8,4 +8,5 @@
 // even after Up was killed half way. A machine is weaker than a real one in three ways: it shares
 // the kernel, and with it the clock, kernel.* and vm.* sysctls and loaded modules; power loss does
 // not lose what the kernel holds in its page cache; and all machines share one disk's free space.
+// With [Machine.LoopDisk], a power loss does lose the page cache.
 package lab

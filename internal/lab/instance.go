@@ -17,8 +17,8 @@ func (l *Lab) instance(i int) instance {
 
 func (m instance) dir() string     { return filepath.Join(m.lab.dir, "machines", m.Name) }
 func (m instance) root() string    { return filepath.Join(m.dir(), "root") }
-func (m instance) upper() string   { return filepath.Join(m.dir(), "upper") } // the machine's own layer
-func (m instance) work() string    { return filepath.Join(m.dir(), "work") }  // overlayfs needs it
+func (m instance) upper() string   { return filepath.Join(drive{m}.path(), "upper") } // the machine's own layer
+func (m instance) work() string    { return filepath.Join(drive{m}.path(), "work") }  // overlayfs needs it
 func (m instance) hostKey() string { return filepath.Join(m.dir(), "ssh_host_ed25519_key") }
 func (m instance) console() string { return filepath.Join(m.dir(), "console.log") }
 
@@ -31,8 +31,8 @@ func (m instance) label() string { return "lab-" + m.lab.state.Name + "-" + m.Na
 // disks are the folders that bypass the root's overlay, on which containerd could not lay its own.
 func (m instance) disks() map[string]string {
 	return map[string]string{
-		filepath.Join(m.dir(), "disks", "containerd"): "/var/lib/containerd",
-		filepath.Join(m.dir(), "disks", "kubelet"):    "/var/lib/kubelet",
-		filepath.Join(m.dir(), "disks", "etcd"):       "/var/lib/etcd",
+		filepath.Join(drive{m}.path(), "disks", "containerd"): "/var/lib/containerd",
+		filepath.Join(drive{m}.path(), "disks", "kubelet"):    "/var/lib/kubelet",
+		filepath.Join(drive{m}.path(), "disks", "etcd"):       "/var/lib/etcd",
 	}
 }

@@ -13,9 +13,10 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/google/renameio/v2"
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // ensureKey returns the public half of the SSH key at path, making the pair when it is not there.
@@ -82,5 +83,5 @@ func writeFile(path string, raw []byte, mode fs.FileMode) error {
 	if err := makeFolder(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return renameio.WriteFile(path, raw, mode, renameio.WithTempDir(filepath.Dir(path)), renameio.IgnoreUmask())
+	return durable.WriteFile(path, raw, mode)
 }

@@ -48,13 +48,14 @@ func (l *Lab) Restart(name string) error {
 	})
 }
 
-// Kill is power loss: every process of the machine is gone at once, its disk stays. Idempotent.
+// Kill is power loss: every process of the machine is gone at once, its disk stays. A machine with
+// [Machine.LoopDisk] also loses all that it has not synced. Idempotent.
 func (l *Lab) Kill(name string) error {
 	m, err := l.machine(name)
 	if err != nil {
 		return err
 	}
-	return l.locked(m.powerOff)
+	return l.locked(drive{m}.cutPower)
 }
 
 // Down ends the machines and removes all that the lab made, its folder included. The cached base

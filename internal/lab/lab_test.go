@@ -30,6 +30,7 @@ func TestMachinesLive(t *testing.T) {
 	t.Run("cable", func(t *testing.T) { testCable(t, l) })
 	t.Run("power loss", func(t *testing.T) { testPowerLoss(t, l) })
 	t.Run("reboot", func(t *testing.T) { testReboot(t, l) })
+	t.Run("power cut", func(t *testing.T) { testPowerCut(t, l) })
 	t.Run("up again", func(t *testing.T) { testUpAgain(t, l) })
 	t.Run("exec", func(t *testing.T) { testExec(t, l) })
 }

@@ -50,6 +50,9 @@ func (m instance) awaitArgs(command []string) []string {
 
 // powerOn starts the machine and does not wait for it; a machine that is on is left as it is.
 func (m instance) powerOn() error {
+	if err := (drive{m}).finishCut(); err != nil {
+		return err
+	}
 	if pids, err := m.keepers(); err != nil || len(pids) > 0 {
 		return err
 	}
@@ -58,6 +61,9 @@ func (m instance) powerOn() error {
 		return err
 	}
 	if err := m.mountRoot(); err != nil {
+		return err
+	}
+	if err := (drive{m}).flush(); err != nil {
 		return err
 	}
 	if err := m.network().plugIn(); err != nil {

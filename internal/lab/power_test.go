@@ -48,6 +48,24 @@ func testPowerLoss(t *testing.T, l *Lab) {
 	}
 }
 
+// testPowerCut cuts b, which has a loop disk.
+func testPowerCut(t *testing.T, l *Lab) {
+	inMachine(t, l, "b", `for d in /etc /var/lib/etcd; do echo text >$d/empty; echo text >$d/synced; sync $d/synced $d; done
+		echo text | tee /etc/lost /var/lib/etcd/lost`)
+	for range 2 {
+		if err := l.Kill("b"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := l.Start(t.Context(), testSink(t), "b"); err != nil {
+		t.Fatal(err)
+	}
+	got := inMachine(t, l, "b", `for d in /etc /var/lib/etcd; do cd $d; stat -c '%n %s' synced empty lost 2>/dev/null || true; done`)
+	if want := "synced 5\nempty 0\nsynced 5\nempty 0"; got != want {
+		t.Errorf("after the cut, the disk holds\n%s\nwant\n%s", got, want)
+	}
+}
+
 func testReboot(t *testing.T, l *Lab) {
 	former, err := l.instance(1).leader()
 	if err != nil {

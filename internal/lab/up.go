@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,6 +25,11 @@ func Up(ctx context.Context, c Config, sink event.Sink) (*Lab, error) {
 	}
 	if err := errors.Join(requireRoot(), requireTools(toolNspawn, toolNsenter)); err != nil {
 		return nil, err
+	}
+	if slices.ContainsFunc(c.Nodes, func(m Machine) bool { return m.LoopDisk }) {
+		if err := requireTools(toolMkfs, toolMount); err != nil {
+			return nil, err
+		}
 	}
 	sink = event.On(sink, "", "lab")
 	base, err := ensureBase(ctx, c.Cache, c.Mirror, sink)
@@ -79,6 +85,8 @@ func (l *Lab) add(machines []Machine) error {
 		switch {
 		case err != nil:
 			l.state.include(m)
+		case have.LoopDisk != m.LoopDisk:
+			return fmt.Errorf("machine %s exists with --loop-disks=%t: use the same, or take the lab down first", m.Name, have.LoopDisk)
 		case have.Machine != m:
 			return fmt.Errorf("machine %s exists with %s, %d bytes of memory and %g processors (0 is no limit), not with %s, %d and %g: take the lab down first",
 				m.Name, have.Address, have.Memory, have.CPUs, m.Address, m.Memory, m.CPUs)
