@@ -13,10 +13,9 @@ import (
 	"runtime"
 	"strings"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/trust"
 	"github.com/slipway/slipway/internal/userfile"
@@ -121,15 +120,15 @@ func unpack(b *bundle.Bundle, dir string) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return "", err
 	}
-	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithStaticPermissions(0o500))
+	file, err := durable.Create(path, 0o500)
 	if err != nil {
 		return "", err
 	}
-	defer file.Cleanup() //nolint:errcheck // nothing is left once it has its name
+	defer file.Discard() //nolint:errcheck // nothing is left once it has its name
 	if err := b.Extract(kube, file); err != nil {
 		return "", err
 	}
-	if err := file.CloseAtomicallyReplace(); err != nil {
+	if err := file.Commit(); err != nil {
 		return "", err
 	}
 	return path, trust.Check(path)

@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/userfile"
 )
@@ -121,7 +122,7 @@ func (e *takenError) Remedy() string {
 
 // lock keeps kubectl and others from writing the file, in kubectl's way.
 func lock(path string) (unlock func(), err error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return nil, err
 	}
 	name := path + ".lock"

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/userfile"
 )
@@ -36,7 +36,7 @@ func Save(path string, kubeconfig []byte) error {
 			return &lostError{path, fmt.Sprintf("it also has the context %q, which would be lost", name)}
 		}
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // ~/.kube, as kubectl makes it
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil { // ~/.kube, as kubectl makes it
 		return err
 	}
 	return userfile.WriteSecret(path, kubeconfig, 0o600)

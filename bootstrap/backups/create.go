@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/backup"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/spec"
@@ -122,7 +123,7 @@ func backupPath(f *fleet.Fleet, how Options, name string) (path string, done fun
 		return path, func() error { return nil }, err
 	}
 	parent := filepath.Join(f.Dir.Path(), "backups")
-	if err := os.MkdirAll(parent, 0o700); err != nil {
+	if err := durable.MkdirAll(parent, 0o700); err != nil {
 		return "", nil, err
 	}
 	dir, err := scratch.New(parent, ".slipway-store-")

@@ -9,10 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
@@ -27,7 +26,7 @@ const (
 
 // Save writes the cluster file of c to path, and returns c as this machine reads it from there.
 func Save(path string, c *spec.Cluster, bundle string) (*spec.Cluster, error) {
-	if err := renameio.WriteFile(path, spec.Write(c), 0o600, renameio.WithTempDir(filepath.Dir(path))); err != nil {
+	if err := durable.WriteFile(path, spec.Write(c), 0o600); err != nil {
 		return nil, err
 	}
 	return spec.Complete(path, c, spec.LoadOptions{Growing: true, StateDir: filepath.Join(filepath.Dir(path), filepath.Base(StateDir)), Bundle: bundle})
@@ -35,7 +34,7 @@ func Save(path string, c *spec.Cluster, bundle string) (*spec.Cluster, error) {
 
 // SaveHere saves f.Cluster as this machine's own cluster, for commands that run on it later.
 func SaveHere(f *fleet.Fleet) error {
-	if err := os.MkdirAll(Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(Dir, 0o700); err != nil {
 		return err
 	}
 	_, err := Save(File, f.Cluster, f.Cluster.Bundle)

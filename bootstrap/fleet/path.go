@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/exit"
 )
 
@@ -21,7 +22,7 @@ func (*PathError) ExitCode() int { return exit.Input }
 func KeptPath(f *Fleet, path, folder, name string, force bool) (string, error) {
 	if path == "" {
 		dir := filepath.Join(f.Dir.Path(), folder)
-		return filepath.Join(dir, name), os.MkdirAll(dir, 0o700)
+		return filepath.Join(dir, name), durable.MkdirAll(dir, 0o700)
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {

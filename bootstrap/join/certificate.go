@@ -9,7 +9,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -23,6 +22,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -46,7 +46,7 @@ func renewClientCertificate(ctx context.Context, f *fleet.Fleet, m *fleet.Machin
 // clientCertificate requests the kubelet's client certificate, unless there is one that is valid for at least that long.
 func clientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string, least time.Duration, lifetime *time.Duration) error {
 	dir := filepath.Dir(components.KubeletClientCurrent)
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	store, err := certificate.NewFileStore("kubelet-client", dir, dir, "", "")
@@ -83,8 +83,10 @@ func clientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.In
 	if err != nil {
 		return fmt.Errorf("the kubelet's certificate, request %s: %w", name, err)
 	}
-	_, err = store.Update(text, keyText)
-	return err
+	if _, err := store.Update(text, keyText); err != nil {
+		return err
+	}
+	return durable.SyncDir(dir) // the store syncs the certificate, but not the link to it
 }
 
 // validFor reports whether pair is a certificate of this cluster for user, and valid for at least that long.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"os"
 	"slices"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/lock"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
@@ -130,7 +130,7 @@ func EnsureNodeCerts(f *fleet.Fleet, n spec.Node) error {
 // issued: new ones would restart what runs.
 func keepState(f *fleet.Fleet, n spec.Node) (err error) {
 	if f.Dir == nil {
-		if err := os.MkdirAll(declaration.Dir, 0o700); err != nil {
+		if err := durable.MkdirAll(declaration.Dir, 0o700); err != nil {
 			return err
 		}
 		if f.Dir, err = statedir.Open(declaration.StateDir); err != nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/spec"
@@ -94,7 +95,7 @@ func (b InitOptions) keep(home string) (*spec.Cluster, error) {
 			return nil, err
 		}
 	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
 	return declaration.Save(file, c, b.Bundle)

@@ -3,12 +3,12 @@ package rollout
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -43,7 +43,7 @@ func (r *Rollout) KeepSnapshot(ctx context.Context) error {
 			return err
 		}
 		dir := filepath.Join(r.Dir.Path(), "snapshots")
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := durable.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 		path := filepath.Join(dir, quorum.SnapshotName(r.Change.Begun, r.Change.To))

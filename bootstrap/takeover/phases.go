@@ -77,7 +77,7 @@ func Begin(ctx context.Context, f *fleet.Fleet) error {
 // restoreEtcd puts back the manifest of m's etcd if a takeover was interrupted while etcd's data changed its owner. The manifest is
 // kubeadm's, which runs etcd as root: root can read the data in either state.
 func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
-	_, err := fleet.Shell(ctx, m, `test -e "$1/etcd.yaml" || test ! -e "$2" || { cp "$2" "$1/.etcd.yaml.slipway" && sync "$1/.etcd.yaml.slipway" && mv "$1/.etcd.yaml.slipway" "$1/etcd.yaml"; }`,
+	_, err := fleet.Shell(ctx, m, `test -e "$1/etcd.yaml" || test ! -e "$2" || { cp "$2" "$1/.etcd.yaml.slipway" && sync "$1/.etcd.yaml.slipway" && mv "$1/.etcd.yaml.slipway" "$1/etcd.yaml" && sync "$1"; }`,
 		layout.Manifests, path.Join(layout.Home, node.Stopped, "etcd.yaml"))
 	return err
 }

@@ -10,13 +10,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
 	"github.com/slipway/slipway/bootstrap/drills"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -82,12 +82,12 @@ func (f *drillFlags) check() error {
 		if path == "" {
 			continue
 		}
-		t, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)))
+		t, err := durable.Create(path, 0o600)
 		if err != nil {
 			wrong = append(wrong, fmt.Sprintf("the report cannot be written to %s: %v", path, err))
 			continue
 		}
-		_ = t.Cleanup() // it was only to see whether it can be made
+		_ = t.Discard() // it was only to see whether it can be made
 	}
 	if len(wrong) > 0 {
 		return &exitError{exit.Input, errors.New(strings.Join(wrong, "; "))}
@@ -151,13 +151,13 @@ func writeFile(path string, write func(io.Writer) error) (err error) {
 	if err != nil {
 		return err
 	}
-	t, err := renameio.NewPendingFile(abs, renameio.WithTempDir(filepath.Dir(abs)), renameio.WithPermissions(0o644))
+	t, err := durable.Create(abs, 0o644)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.Cleanup()) }() // nothing where it was put in its place
+	defer func() { err = errors.Join(err, t.Discard()) }() // nothing where it was put in its place
 	if err := write(t); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return t.CloseAtomicallyReplace()
+	return t.Commit()
 }

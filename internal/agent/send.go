@@ -70,7 +70,7 @@ func (a *Agent) install(ctx context.Context, to, shell, source string, stdin io.
 	script := `set -e; umask 077; mkdir -p "$1"; t=$(mktemp "$1/.push.XXXXXX"); trap 'rm -f "$t"' EXIT
 { ` + source + `; } >"$t"; sum=$(openssl dgst -sha256 -r <"$t" 2>/dev/null) || sum=$(sha256sum <"$t")
 [ "${sum%% *}" = "$2" ] || { echo "the binary arrived damaged" >&2; exit 1; }
-chmod 0755 "$t"; sync "$t"; mv -f "$t" "$3"`
+chmod 0755 "$t"; sync "$t"; mv -f "$t" "$3"; sync "$1" "${1%/*}" "${1%/*/*}"`
 	if err := a.run(ctx, host.Command{Args: []string{shell, "-c", script, "slipway-push", path.Dir(to), digest, to}, Stdin: stdin, Root: true}); err != nil {
 		return fmt.Errorf("send the slipway binary: %w", err)
 	}

@@ -8,11 +8,10 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
-	"github.com/google/renameio/v2"
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/etcd"
 )
 
@@ -59,11 +58,11 @@ func create(path string, c Contents) (m Manifest, err error) {
 	if err != nil {
 		return m, fmt.Errorf("sign it: %w", err)
 	}
-	out, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(0o600))
+	out, err := durable.Create(path, 0o600)
 	if err != nil {
 		return m, err
 	}
-	defer func() { err = errors.Join(err, out.Cleanup()) }() // nothing where it was put in its place
+	defer func() { err = errors.Join(err, out.Discard()) }() // nothing where it was put in its place
 	for _, e := range []struct {
 		name    string
 		content []byte
@@ -78,7 +77,7 @@ func create(path string, c Contents) (m Manifest, err error) {
 	if err := finish(out.File); err != nil {
 		return m, err
 	}
-	return m, out.CloseAtomicallyReplace()
+	return m, out.Commit()
 }
 
 func (c Contents) check() error {

@@ -9,11 +9,9 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
-
-	"github.com/google/renameio/v2"
 
 	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/quote"
 )
 
@@ -251,13 +249,13 @@ func (f *failing) Write(p []byte) (n int, err error) {
 
 // ExtractSnapshot is WriteSnapshot to a file at path, mode 0600, which is whole or not there.
 func (a *Archive) ExtractSnapshot(path string, most int64) (err error) {
-	out, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(0o600))
+	out, err := durable.Create(path, 0o600)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, out.Cleanup()) }() // nothing where it was put in its place
+	defer func() { err = errors.Join(err, out.Discard()) }() // nothing where it was put in its place
 	if err := a.WriteSnapshot(out, most); err != nil {
 		return err
 	}
-	return out.CloseAtomicallyReplace()
+	return out.Commit()
 }

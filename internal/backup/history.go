@@ -9,9 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/quote"
 )
 
@@ -111,8 +110,8 @@ func note(path string, add History) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	return renameio.WriteFile(path, append(text, '\n'), 0o600, renameio.WithTempDir(filepath.Dir(path)))
+	return durable.WriteFile(path, append(text, '\n'), 0o600)
 }

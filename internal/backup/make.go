@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/store"
@@ -116,7 +117,7 @@ func (m *Maker) keep(ctx context.Context, s store.Store, t *Turn, path string) e
 
 // scratch is a folder for what is made and unpacked. What a turn that was killed left is deleted, before it is looked whether there is room.
 func (m *Maker) scratch() (*scratch.Dir, error) {
-	if err := os.MkdirAll(m.folder(), 0o700); err != nil {
+	if err := durable.MkdirAll(m.folder(), 0o700); err != nil {
 		return nil, err
 	}
 	return scratch.New(m.folder(), scratchPrefix)

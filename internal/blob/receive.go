@@ -11,6 +11,8 @@ import (
 	"time"
 
 	digest "github.com/opencontainers/go-digest"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // staleAfter is the age at which what a killed Receive left behind is swept away: longer than any
@@ -21,7 +23,7 @@ const staleAfter = time.Hour
 // Each is checked while it is written and appears only once it is whole: a changed byte is a
 // *CorruptError, and blobs before it stay. A blob that is there already is replaced.
 //
-// Nothing is synced to disk, for a blob can be sent again: Open checks what it reads. A stream cut
+// A blob is on the disk before it gets its name, so a power cut leaves no partial one. A stream cut
 // off between two entries is no error here; ask Missing for what did not come.
 func (s Store) Receive(r io.Reader) error {
 	if err := s.prepare(); err != nil {
@@ -59,7 +61,7 @@ func (s Store) Put(d string, r io.Reader) error {
 
 func (s Store) prepare() error {
 	dir := filepath.Join(s.Dir, digest.SHA256.String())
-	if err := cmp.Or(os.MkdirAll(dir, 0o700), sweep(dir)); err != nil {
+	if err := cmp.Or(durable.MkdirAll(dir, 0o700), sweep(dir)); err != nil {
 		return fmt.Errorf("receive blobs: %w", err)
 	}
 	return nil
@@ -82,13 +84,13 @@ func (s Store) store(d string, r io.Reader) (err error) {
 	}()
 	hash := digest.SHA256.Digester()
 	_, err = io.CopyBuffer(io.MultiWriter(tmp, hash.Hash()), r, make([]byte, 256<<10))
-	if err = errors.Join(err, tmp.Close()); err != nil {
+	if err = errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
 		return fmt.Errorf("blob %s: %w", d, err)
 	}
 	if got := hash.Digest().String(); got != d {
 		return &CorruptError{Digest: d, Got: got}
 	}
-	if err := os.Rename(tmp.Name(), path); err != nil {
+	if err := durable.Rename(tmp.Name(), path); err != nil {
 		return fmt.Errorf("blob %s: %w", d, err)
 	}
 	return nil

@@ -12,6 +12,8 @@ import (
 	"strings"
 
 	digest "github.com/opencontainers/go-digest"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // Store is a directory of blobs, each at sha256/HEX. It is made as needed. All methods are safe for
@@ -56,7 +58,7 @@ func (s Store) Missing(digests []string) ([]string, error) {
 		seen[d] = true
 		info, err := os.Stat(path)
 		switch {
-		// Blobs are not synced to disk: after a power loss one may be there and empty.
+		// An earlier Slipway did not sync blobs: after a power loss one may be there and empty.
 		case errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0:
 			missing = append(missing, d)
 		case err != nil:
@@ -111,7 +113,7 @@ func (s Store) Remove(d string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(path); err != nil {
 		return fmt.Errorf("remove blob %s: %w", d, err)
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/gofrs/flock"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -181,7 +182,7 @@ func (b *builder) done(subject string, t Took) {
 
 // lockCache waits until no other build uses the cache.
 func lockCache(ctx context.Context, dir string, sink event.Sink) (unlock func() error, err error) {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := durable.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
 	lock := flock.New(filepath.Join(dir, "lock"))
@@ -199,7 +200,7 @@ func lockCache(ctx context.Context, dir string, sink event.Sink) (unlock func() 
 // writeFile writes by way of a file beside path that the next try overwrites, so that a killed build
 // leaves neither half a bundle nor ever more rubbish.
 func writeFile(path string, write func(io.Writer) error) (err error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	f, err := os.Create(path + ".part")
@@ -214,7 +215,7 @@ func writeFile(path string, write func(io.Writer) error) (err error) {
 	if err := errors.Join(write(f), f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), path)
+	return durable.Rename(f.Name(), path)
 }
 
 // versions is Manifest.Versions.

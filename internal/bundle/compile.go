@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -52,7 +53,10 @@ func (c compiler) compile(ctx context.Context, p Part, sink event.Sink) (madePar
 	if err := c.build(ctx, p, unfinished, sink); err != nil {
 		return madePart{}, fmt.Errorf("compile %s %s: %w", p.Name, p.Version, err)
 	}
-	return madePart{p, path, false}, os.Rename(unfinished, path)
+	if err := durable.Sync(unfinished); err != nil {
+		return madePart{}, err
+	}
+	return madePart{p, path, false}, durable.Rename(unfinished, path)
 }
 
 func (c compiler) build(ctx context.Context, p Part, out string, sink event.Sink) error {

@@ -15,8 +15,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/renameio/v2"
-
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -64,7 +63,7 @@ func (d debian) unpack(ctx context.Context, list string, sink event.Sink) (rootf
 		return rootfs{}, err
 	}
 	// Written last: the note says that the archive is whole.
-	return rootfs{base + ".tar", versions, false}, renameio.WriteFile(base+".json", note, 0o644, renameio.WithTempDir(d.cache))
+	return rootfs{base + ".tar", versions, false}, durable.WriteFile(base+".json", note, 0o644)
 }
 
 // last is what was made last for wanted.

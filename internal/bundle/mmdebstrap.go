@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // suite is the Debian release whose packages go into images. mmdebstrap adds its updates and
@@ -54,7 +56,10 @@ func (d debian) bootstrap(ctx context.Context, versions map[string]string, path 
 	if _, err := d.mmdebstrap(ctx, "--include="+strings.Join(include, ","), "--format=tar", suite, unfinished); err != nil {
 		return errors.Join(err, os.RemoveAll(unfinished))
 	}
-	return os.Rename(unfinished, path)
+	if err := durable.Sync(unfinished); err != nil {
+		return err
+	}
+	return durable.Rename(unfinished, path)
 }
 
 // mmdebstrap runs it and returns what it printed.

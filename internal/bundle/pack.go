@@ -8,9 +8,10 @@ import (
 	"path/filepath"
 	"runtime/debug"
 
-	"github.com/google/renameio/v2"
 	"github.com/klauspost/compress/zstd"
 	digest "github.com/opencontainers/go-digest"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // packed is something compressed into the cache.
@@ -50,15 +51,15 @@ func pack(dir string, write func(io.Writer) error) (packed, error) {
 	if err != nil {
 		return packed{}, err
 	}
-	return p, renameio.WriteFile(base+".json", note, 0o644, renameio.WithTempDir(dir))
+	return p, durable.WriteFile(base+".json", note, 0o644)
 }
 
 func (p *packed) compress(write func(io.Writer) error) error {
-	out, err := renameio.NewPendingFile(p.Path, renameio.WithTempDir(filepath.Dir(p.Path)), renameio.WithPermissions(0o644))
+	out, err := durable.Create(p.Path, 0o644)
 	if err != nil {
 		return err
 	}
-	defer func() { _ = out.Cleanup() }() // a temporary file; what matters failed before
+	defer func() { _ = out.Discard() }() // a temporary file; what matters failed before
 	hash, count := digest.SHA256.Digester(), counter(0)
 	// One thread, for the same bytes everywhere.
 	enc, err := zstd.NewWriter(io.MultiWriter(out, hash.Hash(), &count),
@@ -73,7 +74,7 @@ func (p *packed) compress(write func(io.Writer) error) error {
 		return err
 	}
 	p.Digest, p.Size = hash.Digest(), int64(count)
-	return out.CloseAtomicallyReplace()
+	return out.Commit()
 }
 
 // level is the best one, unless so few bytes are not worth its large tables. It makes a bundle 6 % smaller than the next lower one does.

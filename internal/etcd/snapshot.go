@@ -8,9 +8,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
-	"github.com/google/renameio/v2"
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // Snapshot writes the member's database to path, mode 0600, whole or not at all, and returns its size in bytes. etcd sends
@@ -38,11 +37,11 @@ func (c *Client) SnapshotChecked(ctx context.Context, path string, came func(byt
 
 // Keep writes what write gives, a database with its sum, to path as Snapshot does, and lets check look at the file as SnapshotChecked does.
 func Keep(path string, write func(io.Writer) error, check func(draft string) error) (size int64, err error) {
-	out, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(0o600))
+	out, err := durable.Create(path, 0o600)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, out.Cleanup()) }() // nothing where it was put in its place
+	defer func() { err = errors.Join(err, out.Discard()) }() // nothing where it was put in its place
 	if err := write(out); err != nil {
 		return 0, err
 	}
@@ -54,7 +53,7 @@ func Keep(path string, write func(io.Writer) error, check func(draft string) err
 			return 0, err
 		}
 	}
-	return size, out.CloseAtomicallyReplace()
+	return size, out.Commit()
 }
 
 // counted tells how much was read.

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/userfile"
 )
 
@@ -60,7 +61,7 @@ func remember(file string, keys []HostKey) error {
 	if !added {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil { // ~/.ssh, as ssh makes it
+	if err := durable.MkdirAll(filepath.Dir(file), 0o700); err != nil { // ~/.ssh, as ssh makes it
 		return fmt.Errorf("write known_hosts: %w", err)
 	}
 	if err := userfile.Write(file, text); err != nil {

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 
 	"github.com/gofrs/flock"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // Dir is an open state directory. Its methods are not safe for concurrent use.
@@ -21,7 +23,7 @@ type Dir struct {
 // was cut off. It refuses a directory that others can read, and one that another run holds, which it names.
 func Open(path string) (*Dir, error) {
 	path = filepath.Clean(path)
-	if err := os.MkdirAll(path, 0o700); err != nil {
+	if err := durable.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("make the state directory: %w", err)
 	}
 	if err := checkModes(path); err != nil {
@@ -69,7 +71,7 @@ func (d *Dir) MoveAside(to string) error {
 	if err := d.writable(); err != nil {
 		return err
 	}
-	if err := os.Rename(d.path, to); err != nil {
+	if err := durable.Rename(d.path, to); err != nil {
 		return fmt.Errorf("move the state directory aside: %w", err)
 	}
 	d.path = filepath.Clean(to)

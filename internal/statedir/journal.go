@@ -9,6 +9,8 @@ import (
 	"path"
 	"path/filepath"
 	"strconv"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // A save first writes all that changes below journalDir, then commitFile, then moves each file into place.
@@ -43,7 +45,7 @@ func (d *Dir) stage(files map[string][]byte, c commit) error {
 	if err != nil {
 		return err
 	}
-	return replace(d.at(commitFile), text)
+	return durable.WriteFile(d.at(commitFile), text, 0o600)
 }
 
 // recover does what a committed save has left to do, and clears away what never got so far.
@@ -104,20 +106,20 @@ func (d *Dir) carryOut(c commit) error {
 		}
 	}
 	for _, name := range c.Remove {
-		if err := os.Remove(d.at(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := durable.Remove(d.at(name)); err != nil {
 			return err
 		}
 		removeEmpty(filepath.Dir(d.at(name)), d.path)
 	}
 	for dir := range dirs {
-		if err := syncDir(dir); err != nil {
+		if err := durable.SyncDir(dir); err != nil {
 			return err
 		}
 	}
 	if err := os.Remove(d.at(commitFile)); err != nil {
 		return err
 	}
-	return syncDir(d.at(journalDir))
+	return durable.SyncDir(d.at(journalDir))
 }
 
 // removeEmpty removes dir and its parents below root as far as they are empty.

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -32,7 +33,7 @@ func (d *Dir) Put(name string, v any) error {
 	if old, err := os.ReadFile(file); err == nil && bytes.Equal(old, text) {
 		return nil
 	}
-	if err := replace(file, text); err != nil {
+	if err := durable.WriteFile(file, text, 0o600); err != nil {
 		return fmt.Errorf("keep %s in the state directory: %w", name, err)
 	}
 	return nil
@@ -66,7 +67,7 @@ func (d *Dir) Drop(name string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.Remove(file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := durable.Remove(file); err != nil {
 		return fmt.Errorf("drop %s from the state directory: %w", name, err)
 	}
 	return nil

@@ -5,8 +5,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/google/renameio/v2"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // writeAll writes new files below dir and does not return before the disk has them.
@@ -18,7 +19,7 @@ func writeAll(dir string, files map[string][]byte) error {
 		}
 	}
 	for dir := range dirs {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
+		if err := durable.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 	}
@@ -31,7 +32,7 @@ func writeAll(dir string, files map[string][]byte) error {
 		return err
 	}
 	for dir := range dirs {
-		if err := syncDir(dir); err != nil {
+		if err := durable.SyncDir(dir); err != nil {
 			return err
 		}
 	}
@@ -45,20 +46,4 @@ func writeSynced(path string, content []byte) error {
 	}
 	_, err = f.Write(content)
 	return errors.Join(err, f.Sync(), f.Close())
-}
-
-// replace puts content at path so that a reader, and a machine that lost its power, sees all of it or none.
-func replace(path string, content []byte) error {
-	if err := renameio.WriteFile(path, content, 0o600, renameio.WithTempDir(filepath.Dir(path))); err != nil {
-		return err
-	}
-	return syncDir(filepath.Dir(path))
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/scratch"
 )
 
@@ -23,7 +24,7 @@ func (d dir) Put(ctx context.Context, name, path string) (err error) {
 	if err := checkName(name); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(d.path, 0o700); err != nil {
+	if err := durable.MkdirAll(d.path, 0o700); err != nil {
 		return err
 	}
 	if _, err := os.Lstat(d.Path(name)); err == nil {
@@ -47,7 +48,7 @@ func (d dir) Put(ctx context.Context, name, path string) (err error) {
 			return err
 		}
 	}
-	return d.sync()
+	return durable.SyncDir(d.path)
 }
 
 // copyFile is whole and on disk when it returns nil.
@@ -63,15 +64,6 @@ func copyFile(ctx context.Context, from, to string) error {
 	}
 	_, err = io.Copy(out, &reader{ctx, in})
 	return errors.Join(err, out.Sync(), out.Close())
-}
-
-// sync makes a change of names last.
-func (d dir) sync() error {
-	f, err := os.Open(d.path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
 }
 
 func (d dir) List(context.Context) ([]Entry, error) {
@@ -123,7 +115,7 @@ func (d dir) Delete(_ context.Context, name string) error {
 	if err := os.Remove(d.Path(name)); err != nil {
 		return err
 	}
-	return d.sync()
+	return durable.SyncDir(d.path)
 }
 
 // reader ends with its context.

@@ -9,11 +9,10 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"regexp"
 	"time"
 
-	"github.com/google/renameio/v2"
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // Store keeps files under names. Safe for concurrent use.
@@ -87,11 +86,11 @@ func Fetch(ctx context.Context, s Store, name, path string, most int64) (err err
 		return err
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	out, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), renameio.WithPermissions(0o600))
+	out, err := durable.Create(path, 0o600)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, out.Cleanup()) }() // nothing where it was put in its place
+	defer func() { err = errors.Join(err, out.Discard()) }() // nothing where it was put in its place
 	n, err := io.Copy(out, io.LimitReader(r, max(0, most)+1))
 	if err != nil {
 		return fmt.Errorf("read %s: %w", s.Path(name), err)
@@ -99,7 +98,7 @@ func Fetch(ctx context.Context, s Store, name, path string, most int64) (err err
 	if n > most {
 		return fmt.Errorf("read %s: %w: expected %d bytes at most", s.Path(name), ErrTooLarge, most)
 	}
-	return out.CloseAtomicallyReplace()
+	return out.Commit()
 }
 
 // plain reports whether name is one that a store takes.

@@ -9,8 +9,7 @@ import (
 	"path/filepath"
 	"syscall"
 
-	"github.com/google/renameio/v2"
-
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/trust"
 )
 
@@ -25,10 +24,7 @@ func WriteSecret(path string, text []byte, mode fs.FileMode) error { return writ
 func write(path string, text []byte, mode fs.FileMode) error {
 	entry, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) { // what appears there meanwhile is replaced, never followed
-		if mode != 0 {
-			return replace(path, text, renameio.WithStaticPermissions(mode), nil)
-		}
-		return replace(path, text, renameio.WithPermissions(0o644), nil)
+		return replace(path, text, mode, nil)
 	}
 	if err != nil {
 		return err
@@ -53,7 +49,7 @@ func write(path string, text []byte, mode fs.FileMode) error {
 	if mode == 0 {
 		mode = was.Mode().Perm()
 	}
-	return replace(target, text, renameio.WithStaticPermissions(mode), was)
+	return replace(target, text, mode, was)
 }
 
 // notPlanted refuses another user's file or link in a folder such as /tmp. That user would own the text, or choose which file is replaced.
@@ -68,12 +64,22 @@ func notPlanted(path string, entry fs.FileInfo) error {
 	return nil
 }
 
-func replace(path string, text []byte, mode renameio.Option, was fs.FileInfo) error {
-	file, err := renameio.NewPendingFile(path, renameio.WithTempDir(filepath.Dir(path)), mode)
+// replace gives the file exactly mode. For a new file, 0 means 0644 less the umask.
+func replace(path string, text []byte, mode fs.FileMode, was fs.FileInfo) error {
+	exact := mode != 0 || was != nil
+	if !exact {
+		mode = 0o644
+	}
+	file, err := durable.Create(path, mode)
 	if err != nil {
 		return err
 	}
-	defer file.Cleanup() //nolint:errcheck // nothing is left once it has its name
+	defer file.Discard() //nolint:errcheck // nothing is left once it has its name
+	if exact {
+		if err := file.Chmod(mode); err != nil {
+			return err
+		}
+	}
 	if _, err := file.Write(text); err != nil {
 		return err
 	}
@@ -84,5 +90,5 @@ func replace(path string, text []byte, mode renameio.Option, was fs.FileInfo) er
 			}
 		}
 	}
-	return file.CloseAtomicallyReplace()
+	return file.Commit()
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -48,6 +49,10 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 		if err := takeApart(ctx, m, inv, c); err != nil {
 			return err
 		}
+		// The inventory must not go before the files that it lists.
+		if err := syncPlaces(m, inventory.Places()...); err != nil {
+			return err
+		}
 	}
 	if _, err := os.Stat(m.Path(node.KeptDir(inv.Cluster))); inv.Cluster != "" && err == nil {
 		m.Emit(event.Event{Kind: event.Warning, Subject: "files of kubeadm", Message: "are kept in " + node.KeptDir(inv.Cluster) + ": delete them when the cluster is not wanted any more"})
@@ -55,8 +60,11 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	if err := errors.Join(os.RemoveAll(m.Blobs().Dir), os.RemoveAll(m.Path(layout.Home))); err != nil {
 		return err
 	}
+	if err := syncPlaces(m, layout.Home); err != nil {
+		return err
+	}
 	if c.Binary != "" {
-		return machine.Ignore(os.ErrNotExist, os.Remove(m.Path(c.Binary)))
+		return durable.Remove(m.Path(c.Binary))
 	}
 	return nil
 }

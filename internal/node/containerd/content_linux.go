@@ -17,6 +17,7 @@ import (
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -41,7 +42,7 @@ func Stored(m machine.Machine, digest string) bool {
 // Where there can be no link from one to the other, linkBlob does nothing, and adopt sends the bytes.
 func linkBlob(m machine.Machine, digest string) error {
 	to := ContentPath(m, digest)
-	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
 	// The new name replaces whatever is there: a link of an import before a power loss may be empty.
@@ -141,13 +142,4 @@ func (c Client) label(ctx context.Context, digest string, labels map[string]stri
 	_, err := contentapi.NewContentClient(c.conn).Update(ctx, &contentapi.UpdateRequest{
 		Info: &contentapi.Info{Digest: digest, Labels: labels}, UpdateMask: mask})
 	return err
-}
-
-// syncContent makes the names of linked blobs last.
-func syncContent(m machine.Machine) error {
-	dir, err := os.Open(ContentPath(m, ""))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

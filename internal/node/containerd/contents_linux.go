@@ -38,6 +38,15 @@ func readContents(i *node.Image, decode func(d string, v any) error) (contents, 
 	return c, nil
 }
 
+// layer returns layer n of the image; 0 is the lowest.
+func (c contents) layer(n int) layer {
+	l := layer{blob: c.manifest.Layers[n], diff: c.diffs[n], chain: c.chains[n]}
+	if n > 0 {
+		l.parent = c.chains[n-1].String()
+	}
+	return l
+}
+
 // references are the labels by which containerd knows what the image's manifest refers to.
 // https://github.com/containerd/containerd/blob/v2.4.2/core/images/mediatypes.go
 func (c contents) references() map[string]string {

@@ -39,28 +39,29 @@ func (c Client) Images(ctx context.Context) (list map[string]Image, down bool, e
 	return list, false, nil
 }
 
-// Unpacked reports whether the layers of the image with this configuration lie ready to run.
-func (c Client) Unpacked(ctx context.Context, config string) (bool, error) {
+// Unpacked reports whether the layers of the image with this configuration lie ready to run, and whether they are known
+// to be on the disk. [Verify] makes sure of the latter.
+func (c Client) Unpacked(ctx context.Context, config string) (unpacked, synced bool, err error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
 	answer, err := contentapi.NewContentClient(c.conn).Info(ctx, &contentapi.InfoRequest{Digest: config})
 	if status.Code(err) == codes.NotFound {
-		return false, nil
+		return false, false, nil
 	}
 	if err != nil {
-		return false, fmt.Errorf("ask containerd for %s: %w", config, err)
+		return false, false, fmt.Errorf("ask containerd for %s: %w", config, err)
 	}
 	for label, chain := range answer.Info.GetLabels() {
 		name, ok := strings.CutPrefix(label, snapshotLabel)
 		if !ok {
 			continue
 		}
-		_, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{Snapshotter: name, Key: chain})
+		stat, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{Snapshotter: name, Key: chain})
 		if status.Code(err) != codes.NotFound {
-			return err == nil, err
+			return err == nil, name != snapshotter || stat.GetInfo().GetLabels()[syncedLabel] != "", err
 		}
 	}
-	return false, nil
+	return false, false, nil
 }
 
 // Remove forgets an image; what nothing else uses of it goes too.

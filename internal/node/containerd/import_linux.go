@@ -11,6 +11,7 @@ import (
 	digest "github.com/opencontainers/go-digest"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -98,7 +99,7 @@ func (b *batch) make(ctx context.Context) error {
 	if err := links.Wait(); err != nil {
 		return err
 	}
-	if err := syncContent(b.Machine); err != nil {
+	if err := durable.SyncDir(ContentPath(b.Machine, "")); err != nil {
 		return err
 	}
 	labels := map[string]map[string]string{}
@@ -135,15 +136,12 @@ func (b *batch) plan(ctx context.Context) {
 			if b.unpacks[chain] != nil {
 				continue
 			}
-			l := layer{blob: i.manifest.Layers[n], diff: i.diffs[n], chain: chain}
-			if n > 0 {
-				l.parent = i.chains[n-1].String()
-			}
+			l := i.layer(n)
 			total += l.blob.Size
 			b.unpacks[chain] = sync.OnceValue(func() error {
 				slots <- struct{}{}
 				defer func() { <-slots }()
-				err := b.unpack(ctx, l)
+				err := b.unpack(ctx, b.Machine, l)
 				lock.Lock()
 				defer lock.Unlock()
 				done += l.blob.Size

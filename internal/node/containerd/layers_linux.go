@@ -44,9 +44,13 @@ func (c Client) LayerDir(ctx context.Context, chain string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("ask containerd for snapshot %s: %w", chain, err)
 	}
-	dir := answer.Info.GetLabels()[upperLabel]
+	return layerDir(answer.Info)
+}
+
+func layerDir(snapshot *snapshotsapi.Info) (string, error) {
+	dir := snapshot.GetLabels()[upperLabel]
 	if dir == "" {
-		return "", fmt.Errorf("containerd does not tell where snapshot %s lies: it runs with another configuration than Slipway's", chain)
+		return "", fmt.Errorf("containerd does not tell where snapshot %s lies: it runs with another configuration than Slipway's", snapshot.GetName())
 	}
 	return dir, nil
 }

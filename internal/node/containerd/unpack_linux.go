@@ -16,6 +16,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
+
+	"github.com/slipway/slipway/internal/node/machine"
 )
 
 // Labels that containerd's own unpacker sets.
@@ -35,8 +37,9 @@ type layer struct {
 	parent string // chain of those below; "" for the lowest
 }
 
-// unpack makes the layer's snapshot, unless there is one. A snapshot bears its name only once it is complete.
-func (c Client) unpack(ctx context.Context, l layer) (err error) {
+// unpack makes the layer's snapshot, unless there is one. A snapshot bears its name only once it is complete and
+// on the disk: containerd syncs its record of a snapshot, but not the files, unless it is asked to.
+func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err error) {
 	snapshots := snapshotsapi.NewSnapshotsClient(c.conn)
 	labels := map[string]string{targetLabel: l.chain.String(), diffLabel: l.diff.String()}
 	if l.parent != "" {
@@ -45,7 +48,7 @@ func (c Client) unpack(ctx context.Context, l layer) (err error) {
 	key := "extract-" + strconv.FormatInt(time.Now().UnixNano(), 10) + " " + l.chain.String()
 	prepared, err := snapshots.Prepare(ctx, &snapshotsapi.PrepareSnapshotRequest{Snapshotter: snapshotter, Key: key, Parent: l.parent, Labels: labels})
 	if status.Code(err) == codes.AlreadyExists {
-		return nil
+		return c.verify(ctx, m, l)
 	}
 	if err != nil {
 		return err
@@ -56,13 +59,15 @@ func (c Client) unpack(ctx context.Context, l layer) (err error) {
 			err = errors.Join(err, removeErr)
 		}
 	}()
-	applied, err := diffapi.NewDiffClient(c.conn).Apply(ctx, &diffapi.ApplyRequest{Diff: descriptor(l.blob), Mounts: prepared.Mounts})
+	applied, err := diffapi.NewDiffClient(c.conn).Apply(ctx, &diffapi.ApplyRequest{
+		Diff: descriptor(l.blob), Mounts: prepared.Mounts, SyncFs: true})
 	if err != nil {
 		return err
 	}
 	if got := applied.Applied.GetDigest(); got != l.diff.String() {
 		return fmt.Errorf("layer %s holds %s, expected %s: build the bundle again", l.blob.Digest, got, l.diff)
 	}
+	labels[syncedLabel] = "true"
 	_, err = snapshots.Commit(ctx, &snapshotsapi.CommitSnapshotRequest{Snapshotter: snapshotter, Name: l.chain.String(), Key: key, Labels: labels})
 	if err != nil {
 		return err

@@ -8,11 +8,9 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 
-	"github.com/google/renameio/v2"
-
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -39,7 +37,7 @@ func writeLast(m machine.Machine, s node.State) error {
 	if err != nil {
 		return err
 	}
-	return renameio.WriteFile(lastPath(m), text, 0o600, renameio.WithTempDir(filepath.Dir(lastPath(m))))
+	return durable.WriteFile(lastPath(m), text, 0o600)
 }
 
 // last is what keepLast remembered; the error is fs.ErrNotExist where the machine was never whole.

@@ -6,8 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/google/renameio/v2"
-
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -17,18 +16,13 @@ import (
 func partPath(m machine.Machine) string { return m.Path(layout.Home, "part") }
 
 func beginPart(m machine.Machine) error {
-	if err := os.MkdirAll(filepath.Dir(partPath(m)), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(partPath(m)), 0o700); err != nil {
 		return err
 	}
-	return renameio.WriteFile(partPath(m), nil, 0o600, renameio.WithTempDir(filepath.Dir(partPath(m))))
+	return durable.WriteFile(partPath(m), nil, 0o600)
 }
 
-func endPart(m machine.Machine) error {
-	if err := os.Remove(partPath(m)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+func endPart(m machine.Machine) error { return durable.Remove(partPath(m)) }
 
 // unfinished is the change that ends parts, if there are any to end.
 func unfinished(m machine.Machine, s node.State) ([]node.Change, error) {

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -24,17 +25,17 @@ func PutAside(m machine.Machine, purge bool) error {
 	}
 	now := time.Now().UTC().Format("20060102T150405Z")
 	aside := m.Path(layout.Removed, now, "etcd")
-	if err := os.MkdirAll(aside, 0o700); err != nil {
+	if err := durable.MkdirAll(aside, 0o700); err != nil {
 		return err
 	}
 	to := aside + "/member"
-	if err := os.Rename(member, to); err != nil {
+	if err := durable.Rename(member, to); err != nil {
 		if err := errors.Join(os.Remove(aside), os.Remove(m.Path(layout.Removed, now))); err != nil {
 			return err
 		}
 		_ = os.Remove(m.Path(layout.Removed)) // unless something else is in it
 		to = m.Path(layout.Etcd, AsidePrefix+now)
-		if err := os.Rename(member, to); err != nil {
+		if err := durable.Rename(member, to); err != nil {
 			return err
 		}
 	}
@@ -65,13 +66,13 @@ func exchange(m machine.Machine, data string, there bool) error {
 		if err := os.Mkdir(aside, 0o700); err != nil {
 			return err
 		}
-		if err := os.Rename(place, filepath.Join(aside, "member")); err != nil {
+		if err := durable.SyncDir(filepath.Dir(aside)); err != nil {
+			return err
+		}
+		if err := durable.Rename(place, filepath.Join(aside, "member")); err != nil {
 			return err
 		}
 		m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: "what was there was moved to " + aside})
 	}
-	if err := os.Rename(data, place); err != nil {
-		return err
-	}
-	return files.SyncDir(filepath.Dir(place))
+	return durable.Rename(data, place)
 }

@@ -8,14 +8,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/google/renameio/v2"
-	"golang.org/x/sys/unix"
-
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -62,17 +59,12 @@ func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, besi
 
 // seal makes the data last over a power loss, and then says in it where it came from.
 func seal(member, id string) error {
-	dir, err := os.Open(member)
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(unix.Syncfs(int(dir.Fd())), dir.Close()); err != nil {
+	if err := durable.SyncFS(member); err != nil {
 		return fmt.Errorf("write %s to its disk: %w", member, err)
 	}
 	text, err := json.Marshal(mark{id})
 	if err != nil {
 		return err
 	}
-	err = renameio.WriteFile(filepath.Join(member, seedMark), text, 0o600, renameio.WithTempDir(member))
-	return errors.Join(err, files.SyncDir(member))
+	return durable.WriteFile(filepath.Join(member, seedMark), text, 0o600)
 }

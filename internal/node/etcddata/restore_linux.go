@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -80,14 +79,9 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestore,
 	if err != nil {
 		return err
 	}
-	text, err := json.Marshal(mark{s.ID})
-	if err != nil {
+	member := filepath.Join(data, "member")
+	if err := files.ReplaceOwn(filepath.Join(member, filepath.Base(s.Mark.Path)), s.Mark.Content); err != nil {
 		return err
 	}
-	for name, content := range map[string][]byte{seedMark: text, filepath.Base(s.Mark.Path): s.Mark.Content} {
-		if err := files.ReplaceOwn(filepath.Join(data, "member", name), content); err != nil {
-			return err
-		}
-	}
-	return nil
+	return seal(member, s.ID)
 }

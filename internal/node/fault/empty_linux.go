@@ -2,14 +2,12 @@ package fault
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"time"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -35,7 +33,7 @@ func emptyLater(ctx context.Context, m machine.Machine, after time.Duration) err
 		_, err := io.WriteString(w, emptying)
 		return err
 	})
-	if err = errors.Join(err, files.SyncDir(filepath.Dir(m.Path(bootEmptier)))); err != nil {
+	if err != nil {
 		return err
 	}
 	when := fmt.Sprintf("--on-active=%d", int(after/time.Second))
@@ -46,7 +44,7 @@ func emptyLater(ctx context.Context, m machine.Machine, after time.Duration) err
 // Empty gives the space back. A disk that was not filled is left as it is.
 func Empty(ctx context.Context, m machine.Machine) error {
 	for _, path := range []string{node.Ballast, bootEmptier} { // in this order: cut off between them, the next boot finishes
-		if err := machine.Ignore(fs.ErrNotExist, os.Remove(m.Path(path))); err != nil {
+		if err := durable.Remove(m.Path(path)); err != nil {
 			return err
 		}
 	}

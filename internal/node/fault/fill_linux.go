@@ -9,10 +9,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
-	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -24,7 +24,7 @@ func Fill(ctx context.Context, m machine.Machine, f node.Fill) error {
 	if err := emptyLater(ctx, m, f.For); err != nil {
 		return fmt.Errorf("see to it that the disk is emptied again: %w", err)
 	}
-	return errors.Join(fill(m), files.SyncDir(m.Path(layout.Etcd)))
+	return errors.Join(fill(m), durable.SyncDir(m.Path(layout.Etcd)))
 }
 
 // fillSlack is left to be filled by writing: file systems need some room for what they know of a large file.

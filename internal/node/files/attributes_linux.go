@@ -5,6 +5,8 @@ import (
 	"io/fs"
 	"os"
 	"syscall"
+
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // Attributes is mode and owner as a reader sees them, and as the inventory keeps them.
@@ -24,7 +26,7 @@ func ParseAttributes(s string) (mode uint32, user, group int, err error) {
 	return mode, user, group, err
 }
 
-// SetAttributes leaves alone what is right, so that it works without privilege where it can.
+// SetAttributes leaves alone what is right, so that it works without privilege where it can. It syncs the file.
 func SetAttributes(path string, mode uint32, user, group int) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -37,9 +39,11 @@ func SetAttributes(path string, mode uint32, user, group int) error {
 	}
 	// After chown, which clears set-id bits.
 	if info.Mode().Perm() != fs.FileMode(mode).Perm() {
-		return os.Chmod(path, fs.FileMode(mode).Perm())
+		if err := os.Chmod(path, fs.FileMode(mode).Perm()); err != nil {
+			return err
+		}
 	}
-	return nil
+	return durable.Sync(path)
 }
 
 // Owner is the numeric owner of a file and its group.

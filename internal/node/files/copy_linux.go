@@ -7,7 +7,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/durable"
 )
 
 // Copy puts a copy of from, with its mode and owner, at to in one step. A link stays a link.
@@ -16,7 +16,7 @@ func Copy(from, to string) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
 	if info.Mode()&fs.ModeSymlink != 0 {
@@ -24,10 +24,7 @@ func Copy(from, to string) error {
 		if err != nil {
 			return err
 		}
-		if err := machine.Ignore(fs.ErrNotExist, os.Remove(to)); err != nil {
-			return err
-		}
-		return os.Symlink(target, to)
+		return ReplaceLink(to, target)
 	}
 	if !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is neither a file nor a link: move it away", from)

@@ -1,14 +1,12 @@
 package files
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -50,9 +48,5 @@ func SetOwner(m machine.Machine, d *node.Data) error {
 	if err := walkOthers(m, d, func(root *os.Root, name string, _, _ int) error { return root.Lchown(name, d.User, d.Group) }); err != nil {
 		return err
 	}
-	place, err := os.Open(m.Path(d.Path))
-	if err != nil {
-		return machine.Ignore(fs.ErrNotExist, err)
-	}
-	return errors.Join(unix.Syncfs(int(place.Fd())), place.Close())
+	return machine.Ignore(fs.ErrNotExist, durable.SyncFS(m.Path(d.Path)))
 }

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -27,7 +28,7 @@ func ReplaceOwn(path string, content []byte) error {
 // ReplaceIn puts what write produces at name below place in one step: on disk and complete, or as before. Missing parents are made.
 // Below place no link leads out of it, and nothing but the new file gets mode and owner: others may have the right to rename there.
 func ReplaceIn(place, name string, mode uint32, user, group int, write func(io.Writer) error) (err error) {
-	if err := os.MkdirAll(filepath.Dir(filepath.Join(place, name)), 0o755); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(filepath.Join(place, name)), 0o755); err != nil {
 		return err
 	}
 	root, err := os.OpenRoot(place)
@@ -45,7 +46,7 @@ func ReplaceIn(place, name string, mode uint32, user, group int, write func(io.W
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, machine.Ignore(os.ErrClosed, w.Close()), root.Remove(tmp))
+			err = errors.Join(err, machine.Ignore(os.ErrClosed, w.Close()), machine.Ignore(fs.ErrNotExist, root.Remove(tmp)))
 		}
 	}()
 	if err := write(w); err != nil {
@@ -63,20 +64,32 @@ func ReplaceIn(place, name string, mode uint32, user, group int, write func(io.W
 	if err := w.Close(); err != nil {
 		return err
 	}
-	return root.Rename(tmp, name)
+	if err := root.Rename(tmp, name); err != nil {
+		return err
+	}
+	return durable.SyncDir(filepath.Dir(filepath.Join(place, name)))
+}
+
+// ReplaceLink makes path a symbolic link to target, in one step and on disk. Missing parents are made.
+func ReplaceLink(path, target string) error {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
+	}
+	tmp := TempPath(path)
+	if err := durable.Remove(tmp); err != nil {
+		return err
+	}
+	if err := os.Symlink(target, tmp); err != nil {
+		return err
+	}
+	if err := durable.Rename(tmp, path); err != nil {
+		return errors.Join(err, durable.Remove(tmp))
+	}
+	return nil
 }
 
 // TempPath is where a new file waits until it is complete: hidden, so that the kubelet overlooks it in its manifest
 // directory; of one name, so that a crash leaves at most one.
 func TempPath(path string) string {
 	return filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".slipway")
-}
-
-// SyncDir makes what was renamed into or out of the directory last over a power loss.
-func SyncDir(path string) error {
-	dir, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }

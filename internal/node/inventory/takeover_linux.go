@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -52,7 +53,7 @@ func KeepBelongings(m machine.Machine, cluster string) error {
 	if err := os.RemoveAll(m.Path(unfinished)); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(m.Path(unfinished), 0o700); err != nil {
+	if err := durable.MkdirAll(m.Path(unfinished), 0o700); err != nil {
 		return err
 	}
 	for _, place := range belongings {
@@ -60,7 +61,7 @@ func KeepBelongings(m machine.Machine, cluster string) error {
 			return fmt.Errorf("keep %s in %s: %w", place, to, err)
 		}
 	}
-	if err := os.Rename(m.Path(unfinished), m.Path(to)); err != nil {
+	if err := durable.Rename(m.Path(unfinished), m.Path(to)); err != nil {
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Progress, Subject: "files of kubeadm", Message: "copied to " + to})

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -50,11 +50,7 @@ func Release(ctx context.Context, m machine.Machine, o node.Operation) error {
 	if err != nil || was == nil || was.Operator != o.Operator {
 		return err
 	}
-	path := m.Path(node.OperationFile)
-	if err := os.Remove(path); err != nil {
-		return err
-	}
-	return files.SyncDir(filepath.Dir(path))
+	return durable.Remove(m.Path(node.OperationFile))
 }
 
 // Operation is the one that is kept here, nil for none.
@@ -72,11 +68,7 @@ func keep(m machine.Machine, o node.Operation) error {
 	if err != nil {
 		return err
 	}
-	path := m.Path(node.OperationFile)
-	if err := files.ReplaceOwn(path, text); err != nil {
-		return err
-	}
-	return files.SyncDir(filepath.Dir(path)) // what comes next must not outlive it in a power failure
+	return files.ReplaceOwn(m.Path(node.OperationFile), text)
 }
 
 // heed refuses to change a machine that another operator has for himself, or that has been taken from this one. It keeps how far he is.

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node/lock"
@@ -55,7 +56,7 @@ func Adopt(ctx context.Context, m machine.Machine) error {
 		return err
 	}
 	for path := range before {
-		if err := os.Rename(path, path+retiredHint); err != nil {
+		if err := durable.Rename(path, path+retiredHint); err != nil {
 			return err
 		}
 		m.Emit(event.Event{Kind: event.Changed, Subject: "network", Message: filepath.Base(path) + " is no longer used"})

@@ -8,13 +8,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"path/filepath"
 	"strconv"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"k8s.io/apimachinery/pkg/util/wait"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -30,7 +29,7 @@ func Yield(ctx context.Context, m machine.Machine, y node.Yield) error {
 		return machine.Ignore(fs.ErrNotExist, os.Remove(path))
 	}
 	until := strconv.FormatInt(time.Now().Add(y.For).Unix(), 10)
-	if err := renameio.WriteFile(path, []byte(until+"\n"), 0o644, renameio.WithTempDir(filepath.Dir(path))); err != nil {
+	if err := durable.WriteFile(path, []byte(until+"\n"), 0o644); err != nil {
 		return err
 	}
 	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, yieldPatience, true, func(context.Context) (bool, error) {

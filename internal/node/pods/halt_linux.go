@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -90,17 +91,17 @@ func moveManifest(m machine.Machine, pod, aside string) error {
 		return err
 	}
 	to := m.Path(layout.Home, aside, pod+".yaml")
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
 	if err := files.ReplaceOwn(to, content); err != nil {
 		return err
 	}
-	if err := os.Remove(from); err != nil {
+	if err := durable.Remove(from); err != nil {
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Changed, Subject: "static pod " + pod, Message: "its manifest was moved to " + to})
-	return files.SyncDir(filepath.Dir(from))
+	return nil
 }
 
 func kubeletWorks(ctx context.Context, m machine.Machine) bool {
@@ -114,7 +115,10 @@ func stopKubelet(ctx context.Context, m machine.Machine) error {
 		return machine.Ignore(fs.ErrNotExist, err)
 	}
 	_, err := machine.Output(ctx, nil, "systemctl", "disable", "--now", "kubelet.service")
-	return err
+	if err != nil {
+		return err
+	}
+	return files.SyncUnitLinks(m)
 }
 
 // renewKubelet starts the kubelet anew where it is at work. One that has not heard from its API server since it started takes no pod out,

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -151,5 +152,8 @@ func shadow(ctx context.Context, m machine.Machine, program string, args ...stri
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w: install the distribution's package with it (passwd or shadow-utils)", err)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return durable.SyncDir(m.Path("/etc")) // the program syncs the new files, but not their names
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -34,13 +35,13 @@ func (b binary) putAside(p *Pass, e *inventory.Entry) error {
 		return nil // somebody else's, or changed: nothing to go back to
 	}
 	to := aside(p.Machine, b.Path, e.SHA256)
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
 	err = os.Link(path, to)
 	switch {
-	case errors.Is(err, fs.ErrExist):
-		return nil
+	case err == nil, errors.Is(err, fs.ErrExist):
+		return durable.SyncDir(filepath.Dir(to))
 	case !errors.Is(err, unix.EXDEV):
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/files"
@@ -82,7 +83,7 @@ func openIn(dir, path string) (*os.File, error) {
 
 // place gives the open file, if its bytes are b's, the name path, which until then stays as it is.
 func (b binary) place(p *Pass, from *os.File, path string) (err error) {
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
 	tmp := files.TempPath(path)
@@ -101,13 +102,10 @@ func (b binary) place(p *Pass, from *os.File, path string) (err error) {
 	if err := b.copy(io.Discard, from); err != nil {
 		return err
 	}
-	if err := files.SetAttributes(tmp, b.Mode, b.user(p), b.user(p)); err != nil {
+	if err := files.SetAttributes(tmp, b.Mode, b.user(p), b.user(p)); err != nil { // syncs the content, too
 		return err
 	}
-	if err := from.Sync(); err != nil { // containerd does not sync what it unpacks
-		return err
-	}
-	return os.Rename(tmp, path)
+	return durable.Rename(tmp, path)
 }
 
 // extract makes path out of a layer in containerd's content store.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -52,7 +53,7 @@ func (p *Pass) editConf(name, line string, match func(string) bool) error {
 	}
 	slices.Sort(lines)
 	if len(lines) == 0 {
-		return machine.Ignore(fs.ErrNotExist, os.Remove(p.Path(name)))
+		return durable.Remove(p.Path(name))
 	}
 	if slices.Equal(lines, was) {
 		return nil

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -49,7 +50,7 @@ func (d dir) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
 
 func (d dir) apply(_ context.Context, p *Pass) error {
 	path := p.Path(d.Path)
-	if err := os.MkdirAll(path, 0o755); err != nil {
+	if err := durable.MkdirAll(path, 0o755); err != nil {
 		return err
 	}
 	return files.SetAttributes(path, d.Mode, d.User, d.Group)
@@ -72,5 +73,5 @@ func (p *Pass) releaseDir(e *inventory.Entry, name string) error {
 	if len(list) > 0 {
 		return nil
 	}
-	return os.Remove(path)
+	return durable.Remove(path)
 }

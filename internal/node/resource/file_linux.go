@@ -83,7 +83,7 @@ func (f file) apply(ctx context.Context, p *Pass) error {
 	}
 	switch {
 	case f.Link != "":
-		return f.link(p)
+		return files.ReplaceLink(p.Path(f.Path), f.Link)
 	case f.Once != "":
 		return f.makeOnce(p)
 	}

@@ -68,7 +68,7 @@ func (i image) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 	if got.Digest != want {
 		return missing, nil
 	}
-	unpacked, err := list.client.Unpacked(ctx, i.config())
+	unpacked, synced, err := list.client.Unpacked(ctx, i.config())
 	switch {
 	case err != nil:
 		return nil, err
@@ -76,6 +76,8 @@ func (i image) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 		missing.Reason = "not unpacked"
 	case !got.Pinned:
 		missing.Reason = "not pinned, the kubelet might delete it"
+	case !synced:
+		return &node.Change{Action: node.Update, Reason: "not verified, a power cut may have emptied its files"}, nil
 	default:
 		return nil, nil
 	}
@@ -98,17 +100,24 @@ func (i image) config() string {
 func (i image) claim(context.Context, *Pass, *inventory.Entry) error { return nil }
 
 func (i image) apply(ctx context.Context, p *Pass) error {
-	return p.ImportImages(ctx, []node.Change{{ID: i.id()}})
+	return p.ImportImages(ctx, []node.Change{{ID: i.id(), Blobs: node.Resource{Image: i.Image}.Blobs()}})
 }
 
-// ImportImages makes containerd hold the images named by changes, and remembers that they are there.
+// ImportImages makes containerd hold the images named by changes, and remembers that they are there. A change
+// without blobs names an image that containerd holds: its files are verified.
 func (p *Pass) ImportImages(ctx context.Context, changes []node.Change) error {
 	var images []*node.Image
 	for _, c := range changes {
-		images = append(images, p.resources[c.ID].Image)
+		if i := p.resources[c.ID].Image; len(c.Blobs) > 0 {
+			images = append(images, i)
+		} else if err := containerd.Verify(ctx, p.Machine, i); err != nil {
+			return err
+		}
 	}
-	if err := containerd.Import(ctx, p.Machine, images); err != nil {
-		return err
+	if len(images) > 0 {
+		if err := containerd.Import(ctx, p.Machine, images); err != nil {
+			return err
+		}
 	}
 	p.ForgetImages()
 	for _, c := range changes {

@@ -4,14 +4,11 @@ import (
 	"errors"
 	"io/fs"
 	"os"
-	"path/filepath"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
-	"github.com/slipway/slipway/internal/node/machine"
 )
 
 // linked reports whether f.Path is the link that f is.
@@ -51,23 +48,4 @@ func (f file) diffLink(p *Pass) (*node.Change, error) {
 		c.Before = "a link to " + to
 	}
 	return c, nil
-}
-
-// link puts the link in the place of what is there, in one step.
-func (f file) link(p *Pass) error {
-	path := p.Path(f.Path)
-	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-		return err
-	}
-	tmp := files.TempPath(path)
-	if err := machine.Ignore(fs.ErrNotExist, os.Remove(tmp)); err != nil {
-		return err
-	}
-	if err := os.Symlink(f.Link, tmp); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp, path); err != nil {
-		return errors.Join(err, os.Remove(tmp))
-	}
-	return files.SyncDir(filepath.Dir(path))
 }

@@ -3,9 +3,9 @@ package resource
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
@@ -26,7 +26,7 @@ func (f file) makeOnce(p *Pass) error {
 			return err
 		}
 	}
-	if err := os.MkdirAll(filepath.Dir(p.Path(f.Path)), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(p.Path(f.Path)), 0o700); err != nil {
 		return err
 	}
 	if err := f.write(p); err != nil {

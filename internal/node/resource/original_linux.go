@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
-	"github.com/slipway/slipway/internal/node/machine"
 )
 
 // claimFile notes who made the file at path, and saves one that somebody else made. A file that is
@@ -63,11 +63,11 @@ func (p *Pass) originalPath(path string) string { return p.Path(layout.Home, "be
 // releaseFile removes a file of ours, or puts back what was there before.
 func (p *Pass) releaseFile(e *inventory.Entry, name string) error {
 	path, original := p.Path(name), p.originalPath(name)
-	if err := machine.Ignore(fs.ErrNotExist, os.Remove(files.TempPath(path))); err != nil { // of a run that was killed
+	if err := durable.Remove(files.TempPath(path)); err != nil { // of a run that was killed
 		return err
 	}
 	if !e.Saved {
-		return machine.Ignore(fs.ErrNotExist, os.Remove(path))
+		return durable.Remove(path)
 	}
 	if _, err := os.Lstat(original); errors.Is(err, fs.ErrNotExist) {
 		return nil // put back by a run that was interrupted before it could note it
@@ -75,5 +75,5 @@ func (p *Pass) releaseFile(e *inventory.Entry, name string) error {
 	if err := files.Copy(original, path); err != nil {
 		return fmt.Errorf("put back what was there before: %w", err)
 	}
-	return os.Remove(original)
+	return durable.Remove(original)
 }

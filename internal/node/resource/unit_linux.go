@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -135,6 +136,9 @@ func (u unit) apply(ctx context.Context, p *Pass) error {
 			}
 		}
 	}
+	if err := files.SyncUnitLinks(p.Machine); err != nil {
+		return err
+	}
 	if c.Action == node.Update {
 		return nil
 	}
@@ -169,7 +173,7 @@ func (p *Pass) releaseUnit(ctx context.Context, e *inventory.Entry, name string)
 		_, err = machine.Output(ctx, nil, "systemctl", "disable", "--", name)
 	}
 	_, stopErr := machine.Output(ctx, nil, "systemctl", "stop", "--", name)
-	if err := errors.Join(err, stopErr); err != nil {
+	if err := errors.Join(err, stopErr, files.SyncUnitLinks(p.Machine)); err != nil {
 		return err
 	}
 	if units[name].Active == "failed" {
