@@ -25,7 +25,7 @@ type kubeadmSide struct {
 
 // kubeadm makes a cluster on fresh machines. Whatever can be done on several machines at once is.
 func (b *bench) kubeadm(t *testing.T, cpus string, files map[string]map[string][]byte) course {
-	c := newLimitedCluster(t, cpus, "bench", benchNet, benchLab()...)
+	c := newClusterWith(t, []string{"--cpus", cpus}, "bench", benchNet, benchLab()...)
 	c.write(benchFile())
 	k := &kubeadmSide{bench: b, c: c, files: files}
 	parts, err := k.making()

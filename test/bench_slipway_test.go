@@ -31,7 +31,7 @@ type slipwayRun struct {
 
 // slipway makes a cluster on fresh machines, and applies again to it.
 func (b *bench) slipway(t *testing.T, cpus string) slipwayRun {
-	c := newLimitedCluster(t, cpus, "bench", benchNet, benchLab()...)
+	c := newClusterWith(t, []string{"--cpus", cpus}, "bench", benchNet, benchLab()...)
 	file := c.write(benchFile())
 	before := b.calm(t)
 	m := newMeter(t)

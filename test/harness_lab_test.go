@@ -21,14 +21,14 @@ import (
 // newCluster starts a lab of machines and takes it down when the test ends, however it ends.
 func newCluster(t *testing.T, name, net string, nodes ...string) *cluster {
 	t.Helper()
-	return newLimitedCluster(t, "0", name, net, nodes...)
+	return newClusterWith(t, nil, name, net, nodes...)
 }
 
-// newLimitedCluster is newCluster with machines that may use so many processors each.
-func newLimitedCluster(t *testing.T, cpus, name, net string, nodes ...string) *cluster {
+// newClusterWith is newCluster with more flags for lab up.
+func newClusterWith(t *testing.T, flags []string, name, net string, nodes ...string) *cluster {
 	t.Helper()
 	root := sourceTree(t)
-	c := &cluster{t: t, name: name, net: net, cpus: cpus, dir: filepath.Dir(labtest.Dir(t, lab.Remove)), root: root, binary: filepath.Join(root, "bin", "slipway")}
+	c := &cluster{t: t, name: name, net: net, labFlags: flags, dir: filepath.Dir(labtest.Dir(t, lab.Remove)), root: root, binary: filepath.Join(root, "bin", "slipway")}
 	if _, err := os.Stat(c.binary); err != nil {
 		t.Fatalf("%v: run it through make, which builds the program and its bundle", err)
 	}
@@ -49,7 +49,8 @@ func (c *cluster) labUp(nodes ...string) {
 	}
 	there := *c
 	there.dir = c.root // in the source tree lab up finds the base system that others have made, and keeps it
-	there.must("lab", "up", "--name", c.name, "--dir", c.labDir(), "--subnet", c.net+".0/24", "--cpus", c.cpus, "--nodes", strings.Join(list, ","))
+	up := []string{"lab", "up", "--name", c.name, "--dir", c.labDir(), "--subnet", c.net + ".0/24", "--nodes", strings.Join(list, ",")}
+	there.must(append(up, c.labFlags...)...)
 }
 
 // lab runs a lab verb on a machine.

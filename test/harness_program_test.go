@@ -21,10 +21,11 @@ type cluster struct {
 	t      *testing.T
 	name   string // of the cluster and, where it has one, of its lab
 	net    string // first three octets of the machines' subnet
-	cpus   string // processors that each machine may use; 0 for no limit
 	dir    string // holds cluster.hcl, its state and the lab's folder
 	root   string // of the source tree
 	binary string
+
+	labFlags []string // more flags for lab up
 }
 
 func kubernetesVersion() string {
