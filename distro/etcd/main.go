@@ -4,6 +4,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -22,6 +23,10 @@ func main() {
 	case "etcdutl":
 		runEtcdutl()
 	default:
+		if err := discardUnusedLog(args); err != nil {
+			fmt.Fprintln(os.Stderr, "etcd does not start:", err)
+			os.Exit(1)
+		}
 		// Threads may wake a millisecond late; distro/kube/slack.go says why. If the kernel refuses, etcd works as upstream's does.
 		_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(time.Millisecond), 0)
 		etcdmain.Main(args)
