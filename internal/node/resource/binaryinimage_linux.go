@@ -134,6 +134,8 @@ func (b binary) extract(p *Pass, layer, path string) error {
 
 // giveBack puts the file that was made anew at its place in the image.
 func (b binary) giveBack(p *Pass, path, place string) error {
+	p.imageRepair.Lock()
+	defer p.imageRepair.Unlock()
 	f, err := os.Open(path)
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ package resource
 import (
 	"context"
 	"fmt"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/slipway/slipway/internal/node"
@@ -57,6 +58,8 @@ type Pass struct {
 	taking    bool                  // State.TakeOver, on a machine that another tool's cluster was on
 	units     map[string]unitStatus // nil: not asked yet
 	images    *imageList            // nil: not asked yet
+
+	imageRepair sync.Mutex // binaries are applied at once, and several may be the same file of an image
 }
 
 // NewPass begins a walk over s on m, of which inv is what is remembered.
