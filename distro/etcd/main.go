@@ -23,6 +23,10 @@ func main() {
 	case "etcdutl":
 		runEtcdutl()
 	default:
+		if err := discardUnusedLog(args); err != nil {
+			fmt.Fprintln(os.Stderr, "etcd does not start:", err)
+			os.Exit(1)
+		}
 		if mark := os.Getenv(markVariable); mark != "" {
 			if err := guardData(mark); err != nil {
 				fmt.Fprintln(os.Stderr, "etcd does not start:", err)

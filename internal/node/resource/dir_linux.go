@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
@@ -50,7 +51,7 @@ func (d dir) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
 
 func (d dir) apply(_ context.Context, p *Pass) error {
 	path := p.Path(d.Path)
-	if err := os.MkdirAll(path, 0o755); err != nil {
+	if err := durable.MkdirAll(path, 0o755); err != nil {
 		return err
 	}
 	return files.SetAttributes(path, d.Mode, d.User, d.Group)

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -55,7 +56,7 @@ func (v volumesDir) apply(ctx context.Context, p *Pass) error {
 	if err := files.ReplaceOwn(p.Path(v.Path, layout.VolumesMark), []byte("Slipway makes volumes only beside this file.\n")); err != nil {
 		return err
 	}
-	if err := files.SyncDir(p.Path(v.Path)); err != nil {
+	if err := durable.SyncDir(p.Path(v.Path)); err != nil {
 		return err
 	}
 	p.Inventory.Entry("dir " + v.Path).Mount = point
