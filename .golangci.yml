@@ -15,8 +15,10 @@ linters:
         # The table in docs/architecture.md: imports go one way.
         leaves:
           files: ["**/internal/event/*.go", "**/templates/*.go", "**/internal/blob/*.go", "**/internal/status/*.go", "!$test"]
+          list-mode: lax
+          allow: [github.com/slipway/slipway/internal/durable]
           deny:
-            - {pkg: github.com/slipway/slipway, desc: these packages stand on nothing of ours}
+            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/durable}
         hcl:
           files: ["**/*.go", "!**/internal/hclfile/*.go", "!**/internal/spec/*.go", "!$test"]
           deny:

@@ -67,7 +67,7 @@ func (in *Input) backupSettings(n spec.Node) backup.Settings {
 	b := in.Cluster.Backup
 	s := backup.Settings{
 		Node: n.Name, Etcd: httpsURL(n.Address, etcdClientPort),
-		Cluster: archive.Cluster{Name: in.Cluster.Name, ID: in.Certs.ClusterID()}, Kubernetes: in.Cluster.Kubernetes,
+		Cluster: archive.Cluster{Name: in.Cluster.Name, ID: node.OriginalID(in.Certs.ClusterID())}, Kubernetes: in.Cluster.Kubernetes,
 		Schedule: b.Schedule, Verify: b.Verify, Retain: b.Retain, Recipients: b.Recipients, Directory: b.Directory, Spec: string(spec.Write(in.Cluster)),
 	}
 	if b.S3 != nil {

@@ -71,7 +71,7 @@ const (
 // binaries, runtime, images, certificates, static pods, and the kubelet that runs them. On control planes the images
 // that static pods have no use for come last, while those start.
 func (in *Input) State(n spec.Node) (node.State, error) {
-	s := node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), Node: n.Name}
+	s := node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), ClusterName: in.Cluster.Name, Node: n.Name}
 	if err := in.refuseFlags(n); err != nil {
 		return s, fmt.Errorf("%s: %w", n.Name, err)
 	}

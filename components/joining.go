@@ -22,6 +22,10 @@ const (
 	// DeclarationName is the ConfigMap in kube-system that holds the cluster's declaration under DeclarationKey.
 	DeclarationName = "slipway"
 	DeclarationKey  = "cluster.hcl"
+	// ClusterIDKey holds the cluster's ID in the same ConfigMap. Early releases did not write it.
+	ClusterIDKey = "cluster-id"
+	// RecordName is the ConfigMap in kube-system that holds the record of what was applied.
+	RecordName = "slipway-record"
 	// CertificatesName is the Secret in kube-system that holds the sealed authorities, for two hours, for control planes.
 	CertificatesName = "slipway-certs"
 	// TurnName is the Lease in kube-system whose holder changes the cluster: an operator, or a machine that joins as a control plane, or leaves.
@@ -40,6 +44,7 @@ func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
 	if err != nil {
 		return nil, err
 	}
+	declaration[ClusterIDKey] = in.Certs.ClusterID()
 	joiners := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: JoinersGroup}
 	members := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "system:nodes"}
 	anonymous := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "User", Name: "system:anonymous"}

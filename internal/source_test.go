@@ -63,8 +63,8 @@ func TestGoroutinesCatchPanics(t *testing.T) {
 // harmless matches the names of functions that may run after another call has failed.
 var harmless = regexp.MustCompile(`(^|\.)(` + strings.Join([]string{
 	`New|Errorf|Join|Unfit|Ignore|Err`, // they make or filter an error
-	`([gG]uard|check|require|read|unread|status)\w*|Stat|Unmarshal|alive|systemReady|resume|findFormer|compareManifests`, // they only read
-	`Close|Sync|SyncDir|Unlock|Cleanup|kill|end|yield|MkdirAll|Remove|SetNestedField`,                                    // they release something, or lose nothing
+	`([gG]uard|check|require|read|unread|status)\w*|Stat|Fstatat|Unmarshal|alive|systemReady|resume|findFormer|compareManifests`, // they only read
+	`Close|Sync|SyncDir|Unlock|Cleanup|kill|end|yield|MkdirAll|Remove|SetNestedField`,                                            // they release something, or lose nothing
 }, "|") + `)$`)
 
 // independent matches the files whose joined calls write, where no call depends on the success of another.

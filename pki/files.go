@@ -55,6 +55,12 @@ func FromFiles(files map[string][]byte) (*Set, error) {
 	if err := s.check(); err != nil {
 		return nil, err
 	}
+	s.putLeaves(files)
+	return s, nil
+}
+
+// putLeaves takes the leaves among files, whose paths are those of Files. It leaves out pairs that do not match.
+func (s *Set) putLeaves(files map[string][]byte) {
 	for file, cert := range files {
 		at, ok := strings.CutSuffix(file, ".crt")
 		if !ok {
@@ -66,7 +72,6 @@ func FromFiles(files map[string][]byte) (*Set, error) {
 			s.put(node, name, kp)
 		}
 	}
-	return s, nil
 }
 
 // authorityFile is the authority's path on a node, moved below the operator's directory.

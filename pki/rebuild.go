@@ -43,12 +43,13 @@ func LastingPaths() []string {
 
 // Rebuild recovers a Set from files fetched from nodes, by node and by path there. What cannot be issued again
 // must be on at least one of them and the same on all that have it. Leaves are adopted where they are sound and
-// of the cluster's authorities; Ensure issues the others. The result has the same ClusterID as the lost one.
+// of the cluster's authorities; Ensure issues the others.
 func Rebuild(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, agreedEncryptionKey)
 }
 
 // Adopt is Rebuild for a cluster that kubeadm made, which has no key to seal Secrets with: it gets a new one.
+// Its ID is a hash of its present CA, so that every operator who continues a take-over chooses the same one.
 func Adopt(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, func(map[string]map[string][]byte) (Secret, error) { return newEncryptionKey() })
 }

@@ -23,6 +23,7 @@ type Set struct {
 	ServiceAccount KeyPair // Cert is the bare public key
 	EncryptionKey  Secret  // 32 bytes, for secretbox
 
+	id          string
 	authorities map[string]KeyPair
 	leaves      map[string]map[string]KeyPair // by node ("" for the shared ones) and name
 }
@@ -37,6 +38,7 @@ func Create(cluster *spec.Cluster, now time.Time) (*Set, error) {
 		return nil, fmt.Errorf("ca_lifetime is %s: it must be positive", cluster.PKI.CALifetime)
 	}
 	s := newSet()
+	s.id = newClusterID()
 	var err error
 	for _, a := range Authorities() {
 		if s.authorities[a.Name], err = newAuthority(a, cluster.PKI.Algorithm, cluster.PKI.CALifetime, now); err != nil {
@@ -90,21 +92,12 @@ func (s *Set) Node(name string) map[string]KeyPair {
 // Shared returns the cluster-wide leaf of that name, Admin or SuperAdmin; the zero KeyPair when there is none.
 func (s *Set) Shared(name string) KeyPair { return s.leaves[""][name] }
 
-// ClusterID identifies the cluster by its authority: 32 hex digits. It is "" for a nil Set.
-func (s *Set) ClusterID() string {
+// CAHash is the hash by which kubeadm join would pin the cluster's authority: "sha256:" and hex of its public key info.
+// It is "" for a nil Set.
+func (s *Set) CAHash() string {
 	if s == nil {
 		return ""
 	}
-	cert, err := s.authorities[Kubernetes].certificate()
-	if err != nil {
-		return "" // checked wherever a Set comes from
-	}
-	sum := sha256.Sum256(cert.Raw)
-	return hex.EncodeToString(sum[:16])
-}
-
-// CAHash is the hash by which kubeadm join would pin the cluster's authority: "sha256:" and hex of its public key info.
-func (s *Set) CAHash() string {
 	cert, err := s.authorities[Kubernetes].certificate()
 	if err != nil {
 		return ""

@@ -73,7 +73,7 @@ func TestDeadMachines(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.writeSingle(node("cp-1"))
-	c.says(c.run("plan", "-f", file), 2, "w-1", "no longer declared", "was read back from the cluster: cp-1, w-1")
+	c.says(c.run("plan", "-f", file), 2, "w-1", "no longer declared", "fetched back from the machines")
 
 	// The cluster goes while the worker is silent, and the worker follows when it answers.
 	c.writeSingle(node("cp-1", "w-1"))

@@ -79,6 +79,7 @@ func TestHighlyAvailableCluster(t *testing.T) {
 	c.part("a worker's flannel cannot harm other nodes", func(t *testing.T) { c.flannelIsConfined() })
 	c.part("the holder of the address loses power", func(t *testing.T) { c.holderDies(all) })
 	c.part("an API server hangs", func(t *testing.T) { c.serverHangs() })
+	c.part("a file of another name cannot destroy it", func(*testing.T) { c.strangerCannotDestroy() })
 	c.part("a lost state directory is rebuilt", func(t *testing.T) { c.stateIsRebuilt(file) })
 	c.part("a worker comes and goes", func(t *testing.T) { c.workerComesAndGoes(file, all) })
 	c.part("destroy leaves the machines as they were found", func(t *testing.T) {
@@ -219,6 +220,7 @@ func (c *cluster) stateIsRebuilt(file string) {
 	if after := hash(); after != before {
 		t.Error("the kubeconfig is another after the state directory was rebuilt")
 	}
+	c.says(c.run("apply", "-f", file), 0, "No changes") // from now on, the record's last apply counts as this directory's own
 }
 
 // workerComesAndGoes adds a machine to the file and takes it out again.

@@ -148,15 +148,3 @@ func TestOtherNetworkIsTakenOver(t *testing.T) {
 	c.must("destroy", "-f", file, "--yes", "--purge")
 	c.exec("w-1", "test", "-x", "/opt/cni/bin/bridge")
 }
-
-// replaceIn changes the first such text in a file.
-func (c *cluster) replaceIn(file, old, with string) {
-	c.t.Helper()
-	text, err := os.ReadFile(file)
-	if err != nil || !strings.Contains(string(text), old) {
-		c.t.Fatalf("%s has no %q (%v)", file, old, err)
-	}
-	if err := os.WriteFile(file, []byte(strings.Replace(string(text), old, with, 1)), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-}

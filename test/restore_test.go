@@ -89,8 +89,10 @@ func (c *cluster) restoresElsewhere(t *testing.T, a, key string, archived, pods 
 	file := c.write(body("14", "15", "16"))
 	c.says(c.run("restore", "-f", file, a, "--yes"), 3, "the state directory is empty", "--identity")
 	c.says(c.run("restore", "-f", file, a, "--identity", key, "--yes"), 3, "nothing but the archive itself says", "--ca-hash")
-	c.says(c.run("restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--yes"), 4, "cp-1", "does not answer", "--gone cp-1")
-	r := c.run("restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--gone", "cp-1,cp-2,cp-3", "--yes")
+	c.says(c.run("restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--replaces-original", "--yes"), 4, "cp-1", "does not answer", "--gone cp-1")
+	restore := []string{"restore", "-f", file, a, "--identity", key, "--ca-hash", hash, "--gone", "cp-1,cp-2,cp-3", "--yes"}
+	c.says(c.run(restore...), 4, "w-1", "belongs to the original of this copy", "--replaces-original")
+	r := c.run(append(restore, "--replaces-original")...)
 	if r.code != 0 {
 		t.Fatalf("restore: exit %d\n%s", r.code, r.stderr)
 	}

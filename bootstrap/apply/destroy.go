@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -21,6 +19,8 @@ import (
 type Destruction struct {
 	Purge           bool // delete etcd's data on the machines, which is otherwise moved aside there
 	SkipUnreachable bool // leave machines that do not answer as they are, and do the others
+	// Owner is the ID or the name of another cluster whose machines are cleaned, too; "" for none.
+	Owner string
 }
 
 // SkippedError are the machines that Destroy left as they are. Everything else was done.
@@ -52,19 +52,15 @@ func (s skippable) Remedy() string {
 // state directory is moved aside at the end. Machines that were skipped are a *SkippedError, beside moved, and
 // are remembered in a new state directory, so that destroying again finds them.
 func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string, err error) {
-	// Known from then on, so that a machine which belongs to another cluster by now refuses.
-	if f.Certs, err = f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
-		return "", err
-	}
-	all, err := everyMachine(f)
+	reached, skipped, err := FindTargets(ctx, f, how)
 	if err != nil {
 		return "", err
 	}
-	skipped, err := reachMost(ctx, f, all, how.SkipUnreachable)
-	if err != nil {
-		return "", err
+	if f.Certs != nil { // keys that came from the machines would be lost with them
+		if err := f.Dir.Save(f.Certs); err != nil {
+			return "", err
+		}
 	}
-	reached := slices.DeleteFunc(slices.Clone(all), func(m *fleet.Machine) bool { return m.Host == nil })
 	err = lock.Alone(ctx, f, "destroy", func(ctx context.Context) error {
 		if err := lock.KeepOnMachines(ctx, f); err != nil {
 			return err
@@ -81,62 +77,6 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 		return moved, err
 	}
 	return moved, leave(f, skipped)
-}
-
-// everyMachine lists the machines that are declared, were applied, or left before without being cleaned.
-func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
-	nodes, left, err := f.UndeclaredNodes()
-	if err != nil {
-		return nil, err
-	}
-	for _, n := range f.Cluster.Nodes {
-		f.Machines = append(f.Machines, f.NewMachine(n))
-	}
-	all = slices.Clone(f.Machines)
-	for _, n := range nodes {
-		all = append(all, f.NewMachine(n))
-	}
-	for _, l := range left {
-		i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Address == l.Address })
-		if i < 0 {
-			m := f.NewMachine(l.Node)
-			m.Left = l.Cluster
-			all = append(all, m)
-		} else if f.Certs.ClusterID() == "" {
-			f.Machines[i].Left = l.Cluster
-		}
-	}
-	return all, nil
-}
-
-// reachMost connects to all machines. With skip those that do not answer are given back instead of failing, but
-// not all: then nothing would be done. A machine that answers and refuses is no unreachable one.
-func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
-	err = f.Stage("connect", func(event.Sink) error {
-		return fleet.Each(all, func(m *fleet.Machine) error {
-			err := m.Reach(ctx)
-			if silent := new(host.UnreachableError); errors.As(err, &silent) && ctx.Err() == nil {
-				m.Unreached = err
-				err = skippable{err}
-			}
-			if skip && m.Unreached != nil {
-				return nil
-			}
-			return err
-		})
-	})
-	if err != nil {
-		return nil, err
-	}
-	for _, m := range all {
-		if m.Unreached != nil {
-			skipped = append(skipped, m)
-		}
-	}
-	if len(skipped) == len(all) {
-		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w", fleet.Each(all, func(m *fleet.Machine) error { return m.Unreached }))
-	}
-	return skipped, nil
 }
 
 // retire moves the state directory aside under a name that says when: it holds the keys to every backup.

@@ -10,11 +10,8 @@ import (
 )
 
 // guardFile refuses what would break the cluster as it was applied, or could never work. It looks at the file and
-// the state directory only, so nothing is connected to before it has agreed. It also finds out which change of version this is.
+// the state directory only. It also finds out which change of version this is.
 func (r *Apply) guardFile() error {
-	if err := journal.GuardRestore(r.Fleet); err != nil {
-		return err
-	}
 	var was journal.Applied
 	if _, err := r.Dir.Get(journal.AppliedFile, &was); err != nil {
 		return err

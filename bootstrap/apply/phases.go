@@ -17,24 +17,26 @@ import (
 // carryOut is the course of an apply. A phase that has nothing to do ends at once, and one that was cut off is done again by the next run.
 func (r *Apply) carryOut(ctx context.Context) error {
 	for _, phase := range []func(context.Context) error{
-		r.keepLock,          // control planes remember who is at work where no API server can
-		r.remember,          // what is applied, before anything is changed
-		r.beginTakeOver,     // of a cluster that kubeadm made
-		r.KeepBeforeMembers, // a snapshot of etcd, before members come or go
-		r.RemoveDeadMembers, // etcd members that will never vote again
-		r.findStaying,       // control planes that leave: the others' balancers know them until they are clean
-		r.announceNodes,     // to the approver of certificates
-		r.changeMachines,    // by an install, a rollout or a take-over
-		r.recallLate,        // which nodes there were, where no API server could tell before
-		r.rejoin,            // nodes whose Node somebody deleted
-		r.skip.removeGone,   // nodes that are no longer declared
-		r.forgetStaying,     // by the others' balancers
-		r.bringNetwork,      // of the user's, from the manifests: no node is Ready without it
-		r.waitReady,         // every node, kube-system and the endpoint
-		r.finishTakeOver,    // what has to wait until all is Slipway's
-		r.Finish,            // a change of version
-		r.markApplied,       // in the cluster itself
-		r.applyManifests,    // of the user's, which may fail without any harm to the cluster
+		r.history.log.GuardUnchanged, // the plan was made before the lock was taken
+		r.keepLock,                   // control planes remember who is at work where no API server can
+		r.remember,                   // what is applied, before anything is changed
+		r.beginTakeOver,              // of a cluster that kubeadm made
+		r.beginRecord,                // in the cluster, for other operators
+		r.KeepBeforeMembers,          // a snapshot of etcd, before members come or go
+		r.RemoveDeadMembers,          // etcd members that will never vote again
+		r.findStaying,                // control planes that leave: the others' balancers know them until they are clean
+		r.announceNodes,              // to the approver of certificates
+		r.changeMachines,             // by an install, a rollout or a take-over
+		r.recallLate,                 // which nodes there were, where no API server could tell before
+		r.rejoin,                     // nodes whose Node somebody deleted
+		r.skip.removeGone,            // nodes that are no longer declared
+		r.forgetStaying,              // by the others' balancers
+		r.bringNetwork,               // of the user's, from the manifests: no node is Ready without it
+		r.waitReady,                  // every node, kube-system and the endpoint
+		r.finishTakeOver,             // what has to wait until all is Slipway's
+		r.Finish,                     // a change of version
+		r.markApplied,                // in the cluster itself
+		r.applyManifests,             // of the user's, which may fail without any harm to the cluster
 	} {
 		if err := phase(ctx); err != nil {
 			return err
@@ -54,6 +56,9 @@ func (r *Apply) keepLock(ctx context.Context) error {
 
 // remember writes down what is applied, so that a run which is cut off is not forgotten either.
 func (r *Apply) remember(context.Context) error {
+	if err := r.Dir.Save(r.Certs); err != nil {
+		return err
+	}
 	if err := r.removal.Remember(r.Applied()); err != nil {
 		return err
 	}

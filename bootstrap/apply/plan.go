@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/manifests"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/bootstrap/rollout"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/bootstrap/takeover"
@@ -23,7 +24,8 @@ type Apply struct {
 	skip       skipping
 	removal    *scale.Removal
 	manifests  *manifests.Manifests // nil if they are left alone
-	policyRisk string               // which NetworkPolicies gain or lose their effect; "" if none
+	history    history
+	policyRisk string // which NetworkPolicies gain or lose their effect; "" if none
 }
 
 // Options are what people say of an apply, beside the file.
@@ -32,6 +34,10 @@ type Options struct {
 	TakeBack bool     // the last change of version is to be undone, whatever version the file says
 	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
 	DataLost []string // control planes whose etcd data is missing and will not come back
+	// Overrule is the serial number of the cluster's record, if the operator agrees to [plan.Plan.Reverts].
+	Overrule string
+	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
+	Leaves []byte
 	// Manifests lets the user's own objects follow the file, too. Whoever sets it must have people agree to Risks.
 	Manifests  bool
 	SkipSilent bool // it may go on without machines that do not answer. Whoever sets it must ask for Incomplete
@@ -42,18 +48,24 @@ type Options struct {
 func New(r *fleet.Fleet, o Options) *Apply {
 	members := &scale.MemberChanges{Fleet: r}
 	a := &Apply{Rollout: &rollout.Rollout{MemberChanges: members}, Options: &o, removal: &scale.Removal{MemberChanges: members, Forget: o.Forget}}
-	a.skip = skipping{a}
+	a.skip, a.history.log = skipping{a}, new(record.Log)
 	return a
 }
 
 // Plan finds out what an apply would change. It changes nothing on a machine, except that it leaves
 // the slipway binary in /var/lib/slipway, which looks around there.
 func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
-	if err := errors.Join(r.guardFile(), journal.GuardRecovery(r.Fleet)); err != nil {
+	if err := errors.Join(journal.GuardRestore(r.Fleet), journal.GuardRecovery(r.Fleet)); err != nil {
 		return nil, err
 	}
 	digest, err := r.readManifests()
 	if err != nil {
+		return nil, err
+	}
+	if err := r.readRecord(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.guardFile(); err != nil {
 		return nil, err
 	}
 	if err := r.OpenBundle(); err != nil {
@@ -98,7 +110,10 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		}
 		err = r.AddStages(p)
 	}
-	return p, errors.Join(err, r.skip.guardSkipped(p), r.compareManifests(ctx, p))
+	if err := errors.Join(err, r.skip.guardSkipped(p), r.compareManifests(ctx, p)); err != nil {
+		return p, err
+	}
+	return p, r.compareRecord(p)
 }
 
 // observe fills in every machine's facts, wanted state and differences.
@@ -107,7 +122,13 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	r.skip.dropSkipped()
+	if err := journal.GuardMachines(r.Fleet); err != nil {
+		return err
+	}
 	if err := takeover.Find(ctx, r.Fleet, r.TakeOver); err != nil {
+		return err
+	}
+	if err := r.ensureCerts(ctx); err != nil {
 		return err
 	}
 	if err := rollout.FindOutage(ctx, r.Rollout); err != nil {
@@ -120,9 +141,6 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	if err := lock.GuardFacts(r.Fleet, r.Looks); err != nil {
-		return err
-	}
-	if err := journal.GuardMachines(r.Fleet); err != nil {
 		return err
 	}
 	if err := errors.Join(guardEmpty(r.Fleet), guardData(r.Fleet, r.DataLost), guardRecovered(ctx, r.Fleet, r.Down != nil)); err != nil {
@@ -138,9 +156,6 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	r.skip.dropSkipped()
-	if err := r.adoptRejoined(ctx); err != nil {
-		return err
-	}
 	if err := takeover.Guard(ctx, r.Fleet, p); err != nil {
 		return err
 	}

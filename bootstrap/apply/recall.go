@@ -2,23 +2,23 @@ package apply
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
-// recall fills in which nodes were applied, and with what, from the cluster itself where the state directory is
-// new and the cluster is not: or else nodes taken out of the file meanwhile would go unnoticed, and the guards
-// would know nothing. Without an API server it waits for Apply to start one.
+// recall reads the nodes and settings from a cluster that has no record, such as one that an earlier release made.
+// Otherwise nodes that the file does not declare would go unnoticed. Without an API server it waits for Apply to start one.
 func (r *Apply) recall(ctx context.Context) error {
 	known, err := r.Dir.Nodes()
-	if err != nil || known != nil || r.Bare() {
+	if err != nil || r.Bare() || known != nil && (r.Here != "" || r.history.log.HasState()) {
 		return err
 	}
 	if err := recallApplied(ctx, r.Fleet); err != nil {
@@ -26,9 +26,10 @@ func (r *Apply) recall(ctx context.Context) error {
 	}
 	client, err := r.AnyAPI(ctx)
 	if err != nil {
-		r.removal.AppliedUnknown = true
-		r.Sink.Emit(event.Event{Kind: event.Warning, Message: "which nodes were applied is not known, for the state directory is new and no API server answers: " +
-			"nodes taken out of the file meanwhile are noticed by the first plan after the cluster is up"})
+		if r.removal.AppliedUnknown = known == nil; known == nil {
+			fleet.Warn(r.Sink, "which nodes were applied is not known, for the state directory is new and no API server answers: "+
+				"nodes taken out of the file meanwhile are noticed by the first plan after the cluster is up")
+		}
 		return nil
 	}
 	nodes, err := recallNodes(ctx, r.Fleet, client)
@@ -36,11 +37,37 @@ func (r *Apply) recall(ctx context.Context) error {
 		return err
 	}
 	r.removal.AppliedUnknown = false
-	r.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("which nodes were applied was read back from the cluster: %s", fleet.NodeNames(nodes))})
-	if err := r.Dir.PutNodes(nodes); err != nil {
+	if err := rememberRecalled(r.Fleet, known, nodes); err != nil {
 		return err
 	}
 	return r.guardFile()
+}
+
+// rememberRecalled adds those of found to the state directory that it does not know yet.
+func rememberRecalled(f *fleet.Fleet, known, found []spec.Node) error {
+	left, err := f.Dir.Left()
+	if err != nil {
+		return err
+	}
+	found = slices.DeleteFunc(found, func(n spec.Node) bool {
+		return slices.ContainsFunc(known, func(k spec.Node) bool { return k.Name == n.Name }) ||
+			slices.ContainsFunc(left, func(l statedir.Left) bool { return l.Name == n.Name })
+	})
+	if len(found) == 0 && known != nil {
+		return nil
+	}
+	fleet.Warn(f.Sink, "which nodes were applied was read back from the cluster: "+fleet.NodeNames(found))
+	var names []string
+	if _, err := f.Dir.Get(journal.RecalledFile, &names); err != nil {
+		return err
+	}
+	for _, n := range found {
+		names = append(names, n.Name)
+	}
+	if err := f.Dir.Put(journal.RecalledFile, names); err != nil {
+		return err
+	}
+	return f.Dir.PutNodes(slices.Concat(known, found), left...)
 }
 
 // recallLate is recall once Apply has started the cluster. Nodes that it finds undeclared were in no plan that

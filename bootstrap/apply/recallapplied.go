@@ -23,6 +23,9 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 	}
 	var reasons []string
 	for _, m := range f.ControlPlanes() {
+		if m.Host == nil {
+			continue
+		}
 		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network})
 		if err != nil {
 			return &fleet.NodeError{Name: m.Node.Name, Err: err}

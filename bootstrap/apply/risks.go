@@ -18,10 +18,12 @@ import (
 // with another image or other flags, changes of the network, and every deletion of an object, an add-on or an image
 // of the user's. Renewing certificates or repairing a machine is no risk, so that a regular apply never has to ask.
 func (r *Apply) Risks(p *plan.Plan) []string {
-	var leaving, dead, changing, images []string
+	var leaving, replaced, dead, changing, images []string
 	for _, m := range r.removal.Gone {
 		if m.Left == "" { // the others have left before, and are only cleaned
 			leaving = append(leaving, m.Node.Name)
+		} else if r.Replaces {
+			replaced = append(replaced, m.Node.Name)
 		}
 	}
 	for _, n := range r.Cluster.ControlPlanes() {
@@ -41,12 +43,16 @@ func (r *Apply) Risks(p *plan.Plan) []string {
 	}
 	risks := slices.Concat(
 		risk("These nodes leave the cluster, and their machines are cleaned", leaving),
+		risk("These machines of the original are stopped and cleaned, now or by the first apply that reaches them", replaced),
 		risk("These machines do not answer. Make sure that they are off, because their volumes are detached "+
 			"and their pods start elsewhere", dead),
 		apiRisks(r, p),
 		risk("These control planes restart programs with another version or other flags, one machine at a time", changing),
 		risk("These images are no longer in the bundle, and are deleted from the nodes", images),
 	)
+	if r.history.olderBundle != "" {
+		risks = append(risks, r.history.olderBundle)
+	}
 	if r.manifests == nil {
 		return risks
 	}

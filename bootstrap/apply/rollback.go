@@ -28,7 +28,9 @@ func (e *NothingToTakeBackError) Remedy() string {
 func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
 	switch {
 	case j.Begun.IsZero():
-		return &NothingToTakeBackError{"the version of this cluster was never changed from here"}
+		return &NothingToTakeBackError{"the version of this cluster was never changed"}
+	case j.Inferred:
+		return &NothingToTakeBackError{fmt.Sprintf("the change from %s to %s is not in the cluster's record, so only the state directory that began it can take it back", j.From, j.To)}
 	case j.Back && !j.Finished.IsZero():
 		return &NothingToTakeBackError{fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To)}
 	case !j.Unfinished() && was != j.To:

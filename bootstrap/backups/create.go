@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/backup"
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/store"
@@ -45,8 +46,8 @@ type Made struct {
 // plane that succeeds.
 func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Made, err error) {
 	began := time.Now()
-	if f.Certs, err = f.StoredCerts(); err != nil {
-		return nil, fmt.Errorf("read the cluster's certificates: %w; apply the cluster first", err)
+	if err := fleet.RequireCluster(ctx, f); err != nil {
+		return nil, err
 	}
 	name := backup.FileName(f.Cluster.Name, began, "")
 	path, done, err := backupPath(f, how, name)
@@ -54,12 +55,6 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Made, err erro
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	for _, n := range f.Cluster.ControlPlanes() {
-		if f.Here == "" || n.Name == f.Here {
-			f.Machines = append(f.Machines, f.NewMachine(n))
-		}
-	}
-	unreached := fleet.Each(f.Machines, func(m *fleet.Machine) error { return m.Reach(ctx) })
 	var m archive.Manifest
 	err = f.Stage("backup", func(event.Sink) error {
 		var reasons []error
@@ -69,7 +64,7 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Made, err erro
 			}
 			reasons = append(reasons, &fleet.NodeError{Name: from.Node.Name, Err: err})
 		}
-		return fmt.Errorf("no control plane gave a backup: %w", errors.Join(append(reasons, unreached)...))
+		return fmt.Errorf("no control plane gave a backup: %w", errors.Join(append(reasons, fleet.Unreached(f))...))
 	})
 	if err != nil {
 		return nil, err
@@ -151,7 +146,7 @@ func backupOf(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, path string
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
 	return backup.Take(ctx, backup.Source{
-		Node: m.Node.Name, Member: client, Cluster: archive.Cluster{Name: f.Cluster.Name, ID: f.Certs.ClusterID()},
+		Node: m.Node.Name, Member: client, Cluster: archive.Cluster{Name: f.Cluster.Name, ID: node.OriginalID(f.Certs.ClusterID())}, CAHash: f.Certs.CAHash(),
 		Kubernetes: version, Slipway: how.Slipway, Spec: spec.Write(f.Cluster), Files: files, Recipients: how.Recipients,
 	}, path)
 }

@@ -48,33 +48,32 @@ func (l *ArchiveList) Add(node, place string, found []backup.Listed, err error) 
 }
 
 // List finds the archives in the state directory, in the backup block's directory on every control plane, and in its object store. A
-// place that cannot be read is part of the list. The error is only that of ctx. Archives in the
+// place that cannot be read is part of the list. It fails only if ctx ends, or a control plane belongs to another cluster. Archives in the
 // object store are read to their end only if whole is set.
 func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error) {
 	list := &ArchiveList{Archives: []KeptArchive{}}
-	if certs, err := f.StoredCerts(); err == nil {
-		list.signer = certs.CAHash()
-	} else if !errors.Is(err, statedir.ErrEmpty) {
+	b := f.Cluster.Backup
+	var err error
+	if b == nil {
+		err = f.LoadCerts()
+	} else if err = fleet.ReachControlPlanes(ctx, f); fleet.IsForeign(err) {
+		return nil, err
+	}
+	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		list.Add("", f.Cluster.StateDir, nil, err)
 	}
-	if f.Dir != nil {
-		own := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
-		found, err := backup.Catalogue(ctx, own, whole)
-		list.Add("", own.Path(""), found, err)
-	}
-	b := f.Cluster.Backup
+	list.signer = f.Certs.CAHash()
+	own := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
+	found, err := backup.Catalogue(ctx, own, whole)
+	list.Add("", own.Path(""), found, err)
 	if b == nil {
 		return list, nil
 	}
-	for _, n := range f.Cluster.ControlPlanes() {
-		if f.Here == "" || f.Here == n.Name {
-			f.Machines = append(f.Machines, f.NewMachine(n))
-		}
-	}
+	f.Machines = slices.DeleteFunc(f.Machines, (*fleet.Machine).Elsewhere)
 	var mu sync.Mutex
 	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told in the list
 		var found []backup.Listed
-		err := m.Reach(ctx)
+		err := m.Unreached
 		if err == nil {
 			err = m.Agent.Archives(ctx, b.Directory, &found)
 		}

@@ -21,9 +21,10 @@ func TestArchivesOfStrangers(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	certs := r.Certs
 	for _, known := range []bool{false, true} {
 		if known {
-			if err := r.Dir.Save(r.Certs); err != nil {
+			if err := r.Dir.Save(certs); err != nil {
 				t.Fatal(err)
 			}
 		}

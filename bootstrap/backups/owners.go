@@ -43,11 +43,7 @@ func Replace(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string)
 	if i < 0 {
 		return &fleet.FlagError{Flag: "replaces", Err: fmt.Errorf("no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are", writer)}
 	}
-	var err error
-	if f.Certs, err = f.StoredCerts(); err != nil {
-		return err
-	}
-	err = lock.Alone(ctx, f, "etcd backups --replaces", func(ctx context.Context) error {
+	err := lock.Alone(ctx, f, "etcd backups --replaces", func(ctx context.Context) error {
 		return owned(ctx, f, func(owner backup.Owner, member *etcd.Client) error { return owner.Replace(ctx, member, writer) })
 	})
 	if err == nil {
@@ -59,7 +55,7 @@ func Replace(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string)
 // owned calls work with the owner that the first answering member gives.
 func owned(ctx context.Context, f *fleet.Fleet, work func(backup.Owner, *etcd.Client) error) (err error) {
 	if f.Certs == nil {
-		if f.Certs, err = f.StoredCerts(); err != nil {
+		if err := f.LoadCerts(); err != nil {
 			return err
 		}
 	}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/backup"
@@ -103,39 +102,32 @@ func (r Reader) trusted(m archive.Manifest, name string) error {
 	return nil
 }
 
-// Reach makes the control planes that answer the fleet's machines, unless it has some.
+// Reach sets f.Certs, and makes the control planes that answer the fleet's machines. It does nothing if there are some.
 func Reach(ctx context.Context, f *fleet.Fleet) error {
 	if len(f.Machines) > 0 {
 		return nil
 	}
-	for _, n := range f.Cluster.ControlPlanes() {
-		if m := f.NewMachine(n); !m.Elsewhere() {
-			f.Machines = append(f.Machines, m)
-		}
+	err := fleet.ReachControlPlanes(ctx, f)
+	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return err
 	}
-	err := fleet.Each(f.Machines, func(m *fleet.Machine) error { return m.Reach(ctx) })
-	if f.Machines = slices.DeleteFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) > 0 {
-		return nil
+	unreached := fleet.Unreached(f)
+	if f.Machines = slices.DeleteFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) == 0 {
+		return unreached
 	}
-	return err
+	if err != nil {
+		return &ArchiveError{"there is no cluster on these machines", "slipway restore makes one from an archive"}
+	}
+	return nil
 }
 
 // loadKeys reads the cluster's keys from the state directory, or else from the control planes. It saves nothing.
-func loadKeys(ctx context.Context, f *fleet.Fleet) (err error) {
+func loadKeys(ctx context.Context, f *fleet.Fleet) error {
 	if f.Certs != nil {
 		return nil
 	}
-	if f.Certs, err = f.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
+	if err := f.LoadCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		return err
 	}
-	if err := Reach(ctx, f); err != nil {
-		return err
-	}
-	if f.Certs, err = keys.Fetch(ctx, f, false); err != nil {
-		return err
-	} else if f.Certs == nil {
-		return &ArchiveError{"there is no cluster on these machines", "slipway restore makes one from an archive"}
-	}
-	_, err = f.Certs.Ensure(f.Cluster, time.Now())
-	return err
+	return Reach(ctx, f)
 }

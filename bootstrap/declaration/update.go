@@ -33,6 +33,7 @@ func Update(ctx context.Context, f *fleet.Fleet) error {
 		if whole, err = withJoined(ctx, f, client, declared); err != nil {
 			return err
 		}
+		kept.Data[components.ClusterIDKey] = f.Certs.ClusterID()
 		return setDeclaration(kept, whole, f.Here == "")
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining

@@ -34,8 +34,7 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 		x.Repair = "slipway join or slipway init on the machine, as it was made"
 		x.skip("other machines", errors.New("run slipway doctor there"))
 	}
-	var err error
-	if f.Certs, err = f.StoredCerts(); err != nil {
+	if err := f.LoadCerts(); err != nil {
 		x.skip("DNS, Services, paths between pods and backups", err)
 	}
 	finish := health.Begin(ctx, f)

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/internal/drill"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/preflight"
@@ -31,6 +32,9 @@ type Options struct {
 // Upgrade upgrades the cluster to the version of f.Cluster, as slipway apply does, while load runs, and reports what clients saw. Once
 // load has begun there is a report, also beside an error or after an interruption: it shows what was seen until then.
 func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*drill.Report, error) {
+	if _, err := record.Sync(ctx, f); err != nil {
+		return nil, err
+	}
 	if err := guardTarget(f); err != nil {
 		return nil, err
 	}
@@ -60,14 +64,20 @@ func Watch(ctx context.Context, f *fleet.Fleet, o Options, long time.Duration) (
 	return underLoad(ctx, f, o, drill.Report{Drill: "watch"}, scenario{run: func(ctx context.Context, _ *drilling) error { return passTime(ctx, f, "watch", long) }})
 }
 
-// connect connects to the machines. It refuses a cluster that was never made.
-func connect(ctx context.Context, f *fleet.Fleet) (err error) {
-	if f.Certs, err = f.StoredCerts(); errors.Is(err, statedir.ErrEmpty) {
+// connect connects to the machines. It refuses a cluster that was never made, and machines of another one.
+func connect(ctx context.Context, f *fleet.Fleet) error {
+	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
 		return fmt.Errorf("there is no cluster to drill: slipway apply -f %s makes one", f.Cluster.File)
 	} else if err != nil {
 		return err
 	}
-	return f.Connect(ctx)
+	if err := f.Connect(ctx); err != nil {
+		return err
+	}
+	if err := fleet.Each(f.WithRole(spec.Worker, spec.LoadBalancer), func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
+		return err
+	}
+	return fleet.GuardOwners(f.Machines)
 }
 
 // guardTarget refuses a version that the cluster cannot be upgraded to. The error names the flag --to, since the version comes from there.

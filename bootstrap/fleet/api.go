@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -94,25 +96,25 @@ func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
 	return nil, fmt.Errorf("no API server is ready: %w", errors.Join(reasons...))
 }
 
-// ReachAPI connects to the control planes, and returns a client of the first API server that is ready.
+// ReachAPI is [ReachControlPlanes], and returns a client of the first API server that is ready.
 func ReachAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
-	var err error
-	if f.Certs, err = f.StoredCerts(); err != nil {
-		return nil, fmt.Errorf("read the cluster's certificates: %w; apply the cluster first", err)
+	if err := RequireCluster(ctx, f); err != nil {
+		return nil, err
 	}
-	for _, n := range f.Cluster.ControlPlanes() {
-		if f.Here != "" && n.Name != f.Here {
-			continue // a machine of the cluster asks itself
-		}
-		f.Machines = append(f.Machines, f.NewMachine(n))
-	}
-	// One that answers will do; why the others do not is told only if none does.
-	unreached := Each(f.Machines, func(m *Machine) error { return m.Reach(ctx) })
 	client, err := f.AnyAPI(ctx)
-	if err != nil && unreached != nil {
-		return nil, unreached
+	if err != nil { // why some do not answer matters only if none does
+		return nil, cmp.Or(Unreached(f), err)
 	}
-	return client, err
+	return client, nil
+}
+
+// RequireCluster is [ReachControlPlanes] for a command that needs an existing cluster.
+func RequireCluster(ctx context.Context, f *Fleet) error {
+	err := ReachControlPlanes(ctx, f)
+	if errors.Is(err, statedir.ErrEmpty) {
+		return fmt.Errorf("read the cluster's certificates: %w, and no control plane that answers has them; apply the cluster first", err)
+	}
+	return err
 }
 
 // Registered are the names of the Nodes in the API.

@@ -1,12 +1,10 @@
 package fleet
 
 import (
-	"cmp"
 	"context"
 	"time"
 
 	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -17,10 +15,7 @@ func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error 
 	if err != nil {
 		return err
 	}
-	cleaning := node.Cleaning{Cluster: cmp.Or(m.Left, m.fleet.Certs.ClusterID()), Purge: purge, Binary: program}
-	if !m.fleet.Declares(m.Node.Name) { // its address may be what its own kubelet told: see recallNodes
-		cleaning.Node = m.Node.Name
-	}
+	cleaning := node.Cleaning{Owner: m.expectedOwner(), Purge: purge, Binary: program}
 	if m.fleet.Cluster.LoadBalancer.Kind == spec.VIP {
 		cleaning.Addresses = []string{m.fleet.Cluster.Endpoint.Addr().String()}
 	}
@@ -55,6 +50,7 @@ func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string
 func RestartKubelets(ctx context.Context, f *Fleet, machines []*Machine, why string) error {
 	return f.EachStage("rejoin", machines, func(m *Machine, sink event.Sink) error {
 		sink.Emit(event.Event{Kind: event.Changed, Subject: "unit kubelet.service", Message: "restart: " + why})
-		return m.run(ctx, host.Command{Args: []string{"systemctl", "restart", "kubelet.service"}, Root: true})
+		_, err := Shell(ctx, m, "systemctl restart kubelet.service")
+		return err
 	})
 }

@@ -14,20 +14,83 @@ import (
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Connect reaches every declared machine, or tells all that cannot be reached.
+// Connect makes the declared machines the fleet's machines, and connects to those that were not tried yet.
+// It returns an error for each one that cannot be reached. It does not check their owners: see [GuardOwners].
 func (f *Fleet) Connect(ctx context.Context) error {
-	return f.Stage("connect", func(sink event.Sink) error {
-		f.Machines = make([]*Machine, len(f.Cluster.Nodes))
-		for i, n := range f.Cluster.Nodes {
-			f.Machines[i] = f.NewMachine(n)
-		}
-		return Each(f.Machines, func(m *Machine) error {
-			m.Unreached = m.Reach(ctx)
-			return m.Unreached
-		})
+	return f.Stage("connect", func(event.Sink) error {
+		f.Declare(f.Cluster.Nodes)
+		return f.connectAll(ctx)
 	})
+}
+
+// Declare makes the machines of nodes the fleet's machines. Those that it has already keep their connections.
+func (f *Fleet) Declare(nodes []spec.Node) {
+	known := map[string]*Machine{}
+	for _, m := range f.Machines {
+		known[m.Node.Name] = m
+	}
+	f.Machines = nil
+	for _, n := range nodes {
+		m := known[n.Name]
+		if m == nil || m.Host == nil && m.Unreached == nil {
+			m = f.NewMachine(n)
+		}
+		f.Machines = append(f.Machines, m)
+	}
+}
+
+// connectAll connects to the machines that were not tried yet, and reads their owners.
+// Workers report theirs with their facts, which saves a command on each of many machines.
+func (f *Fleet) connectAll(ctx context.Context) error {
+	return Each(f.Machines, func(m *Machine) error {
+		if m.Host == nil && m.Unreached == nil && !m.Elsewhere() {
+			m.Unreached = m.connect(ctx, m.Node.Role != spec.Worker)
+		}
+		return m.Unreached
+	})
+}
+
+// ReachControlPlanes makes the declared control planes the fleet's machines, connects to them, and sets f.Certs.
+// The keys come from the state directory, or else from the control planes. Nothing is saved.
+//
+// A control plane that cannot be reached is no error: see [Machine.Unreached]. One that belongs to another cluster is a
+// [*node.ForeignError], unless its name is in lost. The error is [statedir.ErrEmpty] if nobody has keys.
+func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
+	var empty error
+	if f.Certs == nil {
+		if empty = f.LoadCerts(); empty != nil && !errors.Is(empty, statedir.ErrEmpty) {
+			return empty
+		}
+	}
+	f.Declare(f.Cluster.ControlPlanes())
+	if f.connectAll(ctx) != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	for _, m := range f.Machines {
+		if err := m.CheckOwner(); err != nil && slices.Contains(lost, m.Node.Name) {
+			m.disconnect(err)
+		}
+	}
+	if err := GuardOwners(f.Machines); err != nil || f.Certs != nil {
+		return err
+	}
+	certs, err := FetchKeys(ctx, f, false)
+	if err != nil || certs == nil {
+		return cmp.Or(err, empty)
+	}
+	f.Certs = certs
+	if err := f.ensureClients(); err != nil {
+		return err
+	}
+	return GuardOwners(f.Machines) // now that the ID is known
+}
+
+// Unreached returns an error for each of the fleet's machines that could not be reached.
+func Unreached(f *Fleet) error {
+	return Each(f.Machines, func(m *Machine) error { return m.Unreached })
 }
 
 // ReachHere makes this very machine the only one of the fleet, as it is in a cluster made by hand, and connects to it.
@@ -41,13 +104,39 @@ func ReachHere(ctx context.Context, f *Fleet) (*Machine, error) {
 	return self, self.Reach(ctx)
 }
 
-// Reach connects to m.
+// Reach connects to m and checks its owner. If the machine belongs to another cluster or is another node, the error is
+// a [*node.ForeignError], and m stays without a connection.
 func (m *Machine) Reach(ctx context.Context) error {
-	h, err := m.fleet.Dial(ctx, m.Node)
-	if err == nil {
-		m.use(h)
+	if err := m.connect(ctx, true); err != nil {
+		return err
+	}
+	err := m.CheckOwner()
+	if err != nil {
+		m.disconnect(err)
 	}
 	return err
+}
+
+// ReachAny is Reach for a machine of any owner.
+func (m *Machine) ReachAny(ctx context.Context) error { return m.connect(ctx, true) }
+
+func (m *Machine) connect(ctx context.Context, readOwner bool) error {
+	h, err := m.fleet.Dial(ctx, m.Node)
+	if err != nil {
+		return err
+	}
+	m.use(h)
+	if readOwner {
+		if err = m.ReadOwner(ctx); err != nil {
+			m.disconnect(err)
+		}
+	}
+	return err
+}
+
+func (m *Machine) disconnect(why error) {
+	_ = m.Host.Close() // nothing was written that could be lost
+	m.Host, m.Agent, m.Unreached = nil, nil, why
 }
 
 // Dial connects to n's machine, which is this very one where the run says so.
@@ -99,6 +188,7 @@ func (m *Machine) use(h host.Host) {
 	if m.Node.Role == spec.Worker {
 		m.Agent.Patience = m.fleet.WorkerPatience
 	}
+	m.Agent.Owner = m.expectedOwner
 	m.Agent.Operation = func() node.Operation { return operationOn(m.fleet, m) }
 }
 
@@ -132,7 +222,10 @@ func route(n spec.Node) host.Options {
 // ReachSome connects to those of the machines that answer, and looks at them; of the others it notes why they do not.
 func ReachSome(ctx context.Context, f *Fleet, machines []*Machine) error {
 	return Each(machines, func(m *Machine) error {
-		if m.Unreached = m.Reach(ctx); m.Unreached != nil {
+		if m.Host == nil && m.Unreached == nil {
+			m.Unreached = m.Reach(ctx)
+		}
+		if m.Unreached != nil {
 			return ctx.Err()
 		}
 		return m.Look(ctx)

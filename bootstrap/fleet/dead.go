@@ -88,11 +88,17 @@ func proveOff(ctx context.Context, m *Machine) error {
 	}
 	probe, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	h, err := m.fleet.Dial(probe, m.Node)
+	other := &Machine{fleet: m.fleet, Node: m.Node}
+	err := other.connect(probe, false)
+	if err == nil {
+		defer other.disconnect(nil)
+		if other.ReadOwner(probe) == nil && other.CheckOwner() != nil {
+			return ctx.Err() // it was installed again, and runs nothing of this node
+		}
+	}
 	key, wrongKey := errors.AsType[*host.HostKeyError](err)
 	switch {
 	case err == nil:
-		_ = h.Close() // nothing was written
 		return &AliveError{sign: "the machine answers over SSH", remedy: "start its kubelet, or switch the machine off"}
 	case Silent(err), probe.Err() != nil, wrongKey && key.Known != "": // with another key, it is another machine
 		return ctx.Err()

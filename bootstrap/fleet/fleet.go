@@ -3,7 +3,6 @@
 package fleet
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
 	"time"
@@ -107,7 +106,7 @@ func View(c *spec.Cluster, sink event.Sink) (*Fleet, error) {
 		return nil, err
 	}
 	dir, err := statedir.View(c.StateDir)
-	if err != nil && !errors.Is(err, statedir.ErrEmpty) { // a cluster that was never applied can be looked at, too
+	if err != nil {
 		return nil, err
 	}
 	return &Fleet{Cluster: c, Sink: sink, Binary: binary, Dir: dir}, nil

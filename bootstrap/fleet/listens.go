@@ -55,6 +55,9 @@ func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 // Lives is the port of etcd or the API server at which m, which cannot be asked, seems to live still; 0 for none. What people say is dead does
 // not live where another cluster's has its address by now.
 func Lives(ctx context.Context, f *Fleet, m *Machine, saidDead bool) int {
+	if IsForeign(m.Unreached) { // the machine itself says so
+		return 0
+	}
 	port := Listens(ctx, f, m.Node.Address)
 	if port != 0 && saidDead && foreign(ctx, f, m.Node.Address, port) {
 		return 0

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/pki"
 )
 
 // Changed are those of machines that differ from their state.
@@ -57,7 +58,13 @@ func (m *Machine) compareWith(ctx context.Context, in *components.Input) (err er
 
 // Look asks one machine for the facts that an apply needs.
 func (m *Machine) Look(ctx context.Context) error {
-	return m.Ask(ctx, preflight.Asks(m.fleet.Cluster, m.Node))
+	return m.Ask(ctx, m.asks())
+}
+
+func (m *Machine) asks() node.Ask {
+	ask := preflight.Asks(m.fleet.Cluster, m.Node)
+	ask.Certificates = pki.CertificatePaths(m.Node.Role)
+	return ask
 }
 
 // Ask gets the machine's facts and compares its clock.
@@ -73,7 +80,7 @@ func (m *Machine) Ask(ctx context.Context, ask node.Ask) (err error) {
 // Observe is Look for a machine that is compared next. If it is as it should be, that then takes no further command.
 func (m *Machine) Observe(ctx context.Context) error {
 	asked := time.Now()
-	seen, err := m.Agent.Observe(ctx, preflight.Asks(m.fleet.Cluster, m.Node))
+	seen, err := m.Agent.Observe(ctx, m.asks())
 	if err == nil {
 		m.Facts, m.settled = seen.Facts, seen.Settled
 		m.compareClock(asked)

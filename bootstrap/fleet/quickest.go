@@ -33,6 +33,14 @@ func QuickestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Cl
 	return nil, fmt.Errorf("no API server is ready: %w", cmp.Or(err, errors.New("none of the control planes was reached")))
 }
 
+// ReadyAPI returns the client that [PinAPI] has found, or else that of [QuickestAPI].
+func ReadyAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
+	if f.pinned != nil {
+		return f.pinned()
+	}
+	return QuickestAPI(ctx, f, (*Machine).API)
+}
+
 // PinAPI makes AnyAPI search only once. That suits commands which only look: in a broken cluster each search waits for its timeout.
 func PinAPI(ctx context.Context, f *Fleet) {
 	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return QuickestAPI(ctx, f, (*Machine).API) })

@@ -6,24 +6,24 @@ import (
 	"encoding/base64"
 	"fmt"
 	"strconv"
-	"strings"
 
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/layout"
 )
 
-// Shell runs a few words of shell on m, as root, with arguments, and returns what they print.
+// Shell runs a short script that changes m, as root, and returns what it prints. The machine checks owner and operation first.
 func Shell(ctx context.Context, m *Machine, script string, args ...string) (string, error) {
-	var out host.Answer
-	command := append([]string{"sh", "-c", script, "slipway"}, args...)
-	err := m.run(ctx, host.Command{Args: command, Stdout: &out, Root: true})
-	return strings.TrimSpace(string(out.Bytes())), err
+	if m.Host == nil {
+		return "", m.notConnected()
+	}
+	return m.Agent.Run(ctx, append([]string{"sh", "-c", script, "slipway"}, args...)...)
 }
 
 // HasEtcdData reports whether the machine holds the data of an etcd member, with a file in its write-ahead log.
 func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
-	found, err := Shell(ctx, m, `set -- "$1"/*.wal; test ! -e "$1" || echo yes`, layout.EtcdWAL)
-	return found != "", err
+	var found host.Answer
+	err := m.run(ctx, host.Command{Args: []string{"sh", "-c", `set -- "$1"/*.wal; test ! -e "$1" || echo yes`, "slipway", layout.EtcdWAL}, Stdout: &found, Root: true})
+	return len(found.Bytes()) > 0, err
 }
 
 // Fetch reads files that may be missing, all in one answer: a far machine takes its time for each. Their contents stay in memory.

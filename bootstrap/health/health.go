@@ -17,15 +17,20 @@ import (
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/pki"
 )
 
 // Status looks at the cluster, and writes nothing but a Lease of its own. A machine that cannot be reached, or a part that does not
 // answer, is a problem in what it returns, not an error.
 func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
-	var err error
-	if f.Certs, err = f.StoredCerts(); errors.Is(err, statedir.ErrEmpty) {
+	err := f.LoadCerts()
+	if errors.Is(err, statedir.ErrEmpty) {
+		err = fleet.ReachControlPlanes(ctx, f)
+		f.Machines = nil
+	}
+	if errors.Is(err, statedir.ErrEmpty) || errors.As(err, new(*fleet.TakeOverError)) {
 		s := newStatus(f)
-		s.Problems = append(s.Problems, status.Problem{What: "there is no state directory for this cluster", Remedy: "slipway apply -f " + f.Cluster.File})
+		s.Problems = append(s.Problems, status.Problem{What: "there is no state directory for this cluster, and no control plane that answers has its keys", Remedy: "slipway apply -f " + f.Cluster.File})
 		return s, nil
 	} else if err != nil {
 		return nil, err
@@ -64,7 +69,7 @@ func Begin(ctx context.Context, f *fleet.Fleet) (finish func() *status.Status) {
 		all.Wait()
 		s.Etcd, s.ControlPlane, s.Backups, s.Problems = parts.Etcd, parts.ControlPlane, kept.Backups, slices.Concat(s.Problems, parts.Problems, kept.Problems)
 		statusCertificates(f, s)
-		if err := errors.Join(statusRollout(f, s, change), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
+		if err := errors.Join(statusRollout(ctx, f, s, change), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
 			s.Problems = append(s.Problems, status.Problem{What: "it is not known whether an operation is unfinished: " + err.Error()})
 		}
 		s.Health = health(s)
@@ -84,14 +89,21 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		if m.Unreached = m.Reach(ctx); m.Unreached == nil {
 			m.Agent.Patience = cmp.Or(f.Timeout, 30*time.Second)
 			volumes := f.Cluster.VolumesOn(m.Node)
-			m.Unreached = m.Ask(ctx, node.Ask{Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster)})
+			m.Unreached = m.Ask(ctx, node.Ask{
+				Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster),
+				Certificates: pki.CertificatePaths(m.Node.Role),
+			})
 		}
 		return nil
 	})
 	for _, m := range f.Machines {
 		if m.Unreached != nil {
+			remedy := "look at the machine: is it on, is sshd up?"
+			if fleet.IsForeign(m.Unreached) {
+				remedy = "check the node's address in the cluster file"
+			}
 			s.Problems = append(s.Problems, status.Problem{
-				About: status.AboutMachine, Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: m.Unreached}).Error(), Remedy: "look at the machine: is it on, is sshd up?",
+				About: status.AboutMachine, Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: m.Unreached}).Error(), Remedy: remedy,
 			})
 		}
 	}
@@ -163,9 +175,14 @@ func fill(n *status.Node, info kube.NodeInfo) {
 }
 
 // statusCertificates lists every authority and the soonest to expire of each node's certificates.
+// The nodes' certificates are those that their machines have.
 func statusCertificates(f *fleet.Fleet, s *status.Status) {
+	all := slices.DeleteFunc(f.Certs.Expiries(), func(e pki.Expiry) bool { return !e.CA })
+	for _, m := range f.Machines {
+		all = append(all, pki.DeployedExpiries(m.Node, m.Facts.Certificates)...)
+	}
 	soonest := map[string]int{}
-	for _, e := range f.Certs.Expiries() {
+	for _, e := range all {
 		if time.Now().After(e.Renewed) {
 			s.Problems = append(s.Problems, status.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: byApply(f, "renews it")})
 		}

@@ -51,6 +51,7 @@ func TestHealth(t *testing.T) {
 // TestStatusCertificates: all authorities, and of each node's certificates the one that ends first.
 func TestStatusCertificates(t *testing.T) {
 	r, s := fleettest.New(t), &status.Status{}
+	fleettest.Deploy(r, r.Certs)
 	statusCertificates(r, s)
 	authorities, nodes := 0, map[string]int{}
 	for _, c := range s.Certificates {
@@ -68,6 +69,10 @@ func TestStatusCertificates(t *testing.T) {
 	short.Cluster.PKI.Lifetime = 29 * 24 * time.Hour
 	var err error
 	if short.Certs, err = pki.Create(short.Cluster, time.Now().AddDate(0, 0, -25)); err != nil {
+		t.Fatal(err)
+	}
+	fleettest.Deploy(short, short.Certs)
+	if _, err := short.Certs.Ensure(short.Cluster, time.Now()); err != nil { // renewed, but on no machine yet
 		t.Fatal(err)
 	}
 	s = &status.Status{}

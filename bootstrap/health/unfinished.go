@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/lock"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/internal/status"
 )
 
@@ -44,16 +45,23 @@ func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 	return err
 }
 
-// statusRollout reports an unfinished change of version. If it was made by hand, the record is in the cluster.
-func statusRollout(f *fleet.Fleet, s *status.Status, byHand *declaration.Upgrade) error {
+// statusRollout reports an unfinished change of version.
+func statusRollout(ctx context.Context, f *fleet.Fleet, s *status.Status, byHand *declaration.Upgrade) error {
 	if byHand != nil {
 		s.Problems = append(s.Problems, status.Problem{About: status.AboutOperation, What: byHand.String(), Remedy: "slipway upgrade plan shows what is left of it"})
 	}
 	if f.Here != "" {
 		return nil
 	}
-	var j journal.VersionChange
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
+	log, err := record.Read(ctx, f)
+	if err != nil {
+		return err
+	}
+	j := log.Upgrade()
+	if !log.HasState() {
+		_, err = f.Dir.Get(journal.VersionChangeFile, &j)
+	}
+	if err != nil || !j.Unfinished() {
 		return err
 	}
 	p := status.Problem{About: status.AboutOperation, What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished", j.From, j.To, j.Begun.Format(time.DateTime)),

@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // inputError is a wrong argument.
@@ -53,6 +54,14 @@ func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 		if !slices.ContainsFunc(f.Cluster.Nodes, func(n spec.Node) bool { return n.Name == name && n.Role != spec.LoadBalancer }) {
 			return inputError{fmt.Errorf("%s declares no control plane or worker %q", f.Cluster.File, name)}
 		}
+	}
+	if err := f.LoadCerts(); errors.Is(err, statedir.ErrEmpty) { // requests must name the cluster's ID
+		if err := fleet.ReachControlPlanes(ctx, f); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+			return err
+		}
+		f.Machines = nil
+	} else if err != nil {
+		return err
 	}
 	for _, n := range f.Cluster.Nodes {
 		if len(names) == 0 && n.Role != spec.LoadBalancer || slices.Contains(names, n.Name) {

@@ -114,6 +114,7 @@ func updateBalancer(ctx context.Context, f *fleet.Fleet, api *kube.Client, name,
 
 // BalancerSeen is what a machine knows of its own load balancer.
 type BalancerSeen struct {
+	Cluster   string            // ID
 	CA        []byte            // the cluster's authority
 	Manifest  []byte            // of HAProxy
 	Images    map[string]string // digests by reference
@@ -139,6 +140,9 @@ func Balancer(declared []byte, name string, seen BalancerSeen) (s node.State, ma
 	}
 	certs, err := pki.Trusted(seen.CA)
 	if err != nil {
+		return s, nil, err
+	}
+	if err := certs.SetClusterID(seen.Cluster); err != nil {
 		return s, nil, err
 	}
 	now, err := fleet.Container(map[string][]byte{fleet.BalancerManifest: seen.Manifest}, fleet.BalancerManifest)

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/etcd"
@@ -49,6 +50,9 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 		return err
 	})
 	if err != nil {
+		return err
+	}
+	if err := record.Amend(ctx, f, api, "join", record.Amendment{Joined: &m.Node}); err != nil {
 		return err
 	}
 	err = f.Stage("balancers", func(sink event.Sink) error {

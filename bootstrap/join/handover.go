@@ -61,11 +61,12 @@ func takeCertificates(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err != nil {
 		return err
 	}
-	if certs.ClusterID() != f.Certs.ClusterID() {
+	if certs.CAHash() != f.Certs.CAHash() {
 		return errors.New("the certificates that were handed over are of another cluster than the one that answers")
 	}
+	id := f.Certs.ClusterID()
 	f.Certs = certs
-	return nil
+	return certs.SetClusterID(id)
 }
 
 // seal encrypts files for a Secret. Each is bound to its path, so that nobody can swap them.

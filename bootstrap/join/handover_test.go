@@ -40,7 +40,7 @@ func TestHandover(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if certs.ClusterID() != r.Certs.ClusterID() || !bytes.Equal(certs.EncryptionKey, r.Certs.EncryptionKey) {
+	if certs.CAHash() != r.Certs.CAHash() || !bytes.Equal(certs.EncryptionKey, r.Certs.EncryptionKey) {
 		t.Error("what was handed over is another cluster's")
 	}
 	if _, err := unseal(sealed, other); err == nil {

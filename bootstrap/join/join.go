@@ -4,6 +4,7 @@ package join
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -72,6 +73,13 @@ func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration
 	}
 	if r.Certs, err = pki.Trusted(found.CA); err != nil {
 		return err
+	}
+	declared, err := declaration.ConfigMap(ctx, client)
+	if err != nil {
+		return err
+	}
+	if err := r.Certs.SetClusterID(declared.Data[components.ClusterIDKey]); err != nil {
+		return fmt.Errorf("read the cluster's declaration: %w", err)
 	}
 	if j.ControlPlane {
 		err = joinControlPlane(ctx, r, client, j, found)
@@ -151,7 +159,7 @@ func claim(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	if m.Facts.Cluster != "" {
 		return nil
 	}
-	return m.Agent.Converge(ctx, node.State{Version: m.State.Version, Cluster: m.State.Cluster, Node: m.State.Node}, sink)
+	return m.Agent.Converge(ctx, node.State{Version: m.State.Version, Cluster: m.State.Cluster, ClusterName: m.State.ClusterName, Node: m.State.Node}, sink)
 }
 
 // nodeReady asks with the node's own certificate, which may read its own Node.

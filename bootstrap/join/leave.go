@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/etcd"
@@ -68,6 +69,9 @@ func leaveInTurn(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, left *ku
 			return err
 		}
 		if err = errors.Join(removeMember(ctx, client, components.PeerURL(m.Node)), client.Close()); err == nil {
+			if err := record.Amend(ctx, f, left, "reset", record.Amendment{Removed: m.Node.Name}); err != nil {
+				return err
+			}
 			return declaration.RemoveNode(ctx, f, left, m.Node.Name)
 		}
 		reasons = append(reasons, err)

@@ -66,7 +66,7 @@ func Reset(ctx context.Context, f *fleet.Fleet, how ResetOptions) error {
 		}
 		m.Agent.Operation = func() node.Operation { return *o }
 	}
-	m.Node.Name, f.Here = m.Facts.Node, m.Facts.Node
+	m.Node.Name, f.Here, m.Left = m.Facts.Node, m.Facts.Node, m.Facts.Cluster // on the machine itself, any owner is meant
 	f.Machines = []*fleet.Machine{m}
 	if err := identify(ctx, f, m); err != nil {
 		return err
@@ -125,13 +125,14 @@ func identify(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	if len(files[layout.PKI+"/ca.key"]) > 0 {
 		m.Node.Role = spec.ControlPlane
 		f.Certs, err = pki.Rebuild(map[string]map[string][]byte{m.Node.Name: files})
-		return err
-	}
-	if ca := files[layout.PKI+"/ca.crt"]; len(ca) > 0 {
+	} else if ca := files[layout.PKI+"/ca.crt"]; len(ca) > 0 {
 		m.Node.Role = spec.Worker
 		f.Certs, err = pki.Trusted(ca)
 	}
-	return err
+	if err != nil || f.Certs == nil {
+		return err
+	}
+	return f.Certs.SetClusterID(m.Facts.Cluster)
 }
 
 // shared finds the endpoint's address in what slipway wrote for keepalived.

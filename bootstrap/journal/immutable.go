@@ -84,6 +84,9 @@ func GuardApplied(f *fleet.Fleet, was Applied) (out []spec.Objection) {
 // ServedFile keeps when the cluster was last whole after an apply.
 const ServedFile = "served"
 
+// RecalledFile lists the nodes that were found in a cluster without a record, and that were not applied from here.
+const RecalledFile = "recalled"
+
 // MembersFile keeps how those etcd members entered the membership that were not there from the start.
 const MembersFile = "etcd"
 

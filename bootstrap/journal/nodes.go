@@ -1,10 +1,12 @@
 package journal
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -16,13 +18,15 @@ func GuardSkipped(f *fleet.Fleet) (out []spec.Objection, err error) {
 	if err != nil || len(left) == 0 {
 		return nil, err
 	}
-	certs, err := f.StoredCerts()
-	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
-		return nil, err
+	certs := f.Certs
+	if certs == nil {
+		if certs, err = f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+			return nil, err
+		}
 	}
 	for _, n := range f.Cluster.Nodes {
 		for _, l := range left {
-			if l.Cluster != certs.ClusterID() && (l.Name == n.Name || l.Address == n.Address) {
+			if node.OriginalID(l.Cluster) != node.OriginalID(certs.ClusterID()) && (l.Name == n.Name || l.Address == n.Address) {
 				out = append(out, Objection(n, "Left by destroy", "%s (%s) did not answer when the cluster before was destroyed, and may still be part of it. When it answers, run slipway destroy -f %s; if a new cluster was made since, take the block out of the file, apply, and put it back.",
 					l.Name, l.Address, f.Cluster.File))
 			}
@@ -32,7 +36,7 @@ func GuardSkipped(f *fleet.Fleet) (out []spec.Objection, err error) {
 }
 
 // GuardMachines refuses a machine that is another node of this cluster already, whatever the state directory
-// knows: it would be that node and this one at once.
+// knows: it would be that node and this one at once. It also refuses machines of other clusters.
 func GuardMachines(f *fleet.Fleet) error {
 	var out []spec.Objection
 	for _, m := range f.Machines {
@@ -40,7 +44,7 @@ func GuardMachines(f *fleet.Fleet) error {
 			out = append(out, Objection(m.Node, "Another node's machine", "The machine at %s is %s of this cluster, and a node cannot be renamed in place. Write node %q, or take the block out of the file, apply, and put it back with its new name.", m.Node.Address, m.Facts.Node, m.Facts.Node))
 		}
 	}
-	return f.Cluster.Refuse(out...)
+	return cmp.Or(f.Cluster.Refuse(out...), fleet.GuardOwners(f.Machines))
 }
 
 func Objection(n spec.Node, summary, detail string, args ...any) spec.Objection {

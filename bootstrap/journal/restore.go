@@ -96,3 +96,12 @@ func (j *Restore) Pending(byHand bool) []FormerNode {
 	}
 	return j.Former
 }
+
+// NewCopyFile keeps a [NewCopy] from before a restore gives the state directory the ID of a copy until that restore ends.
+const NewCopyFile = "new-copy"
+
+// NewCopy is a copy that a restore is making.
+type NewCopy struct {
+	ID string `json:"id"`
+	Of string `json:"of"` // ID of the original
+}

@@ -18,6 +18,7 @@ type VersionChange struct {
 	Snapshot string     `json:"snapshot,omitempty"` // of etcd, before anything was changed
 	Forms    kube.Forms `json:"forms,omitzero"`     // what API servers of From can read
 	Back     bool       `json:"back,omitempty"`     // it is being taken back, from To to From
+	Inferred bool       `json:"inferred,omitempty"` // it was found half done, so Snapshot and Forms are not from before it
 	Finished time.Time  `json:"finished,omitzero"`
 }
 

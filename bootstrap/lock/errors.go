@@ -31,6 +31,10 @@ func atWork(t kube.Taken) *OperationError {
 
 // HalfWayBy is the error of an operation that control planes keep.
 func HalfWayBy(o node.Operation) *OperationError {
+	if o.Verb == apply {
+		return &OperationError{quote.Line(o.String()) + ": it is running, or was interrupted and is unfinished",
+			"wait until it has ended; then any operator can finish it with slipway apply"}
+	}
 	return &OperationError{quote.Line(o.String()) + ": it is running, or was interrupted and is unfinished",
 		"that operator finishes it by running it again. If nobody will, use --break-lock with apply, rollback, restore, etcd recover or destroy: the data that it was about to replace may then serve again"}
 }

@@ -22,7 +22,7 @@ func ownPlanes(f *fleet.Fleet) []*fleet.Machine {
 
 // GuardKept refuses while control planes keep another operator's operation, or takes its place.
 func GuardKept(ctx context.Context, f *fleet.Fleet) error {
-	self, err := operator(f)
+	self, err := Operator(f)
 	if err != nil {
 		return err
 	}
@@ -50,6 +50,8 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 			if f.Operation != nil && (o.Verb == apply || o.Verb == destroy) {
 				f.Operation.Unfinished = true
 			}
+		case !f.BreakLock && o.Verb == apply && mayFinishApply(f.Operation):
+			return takeOverApply(ctx, f, *o)
 		case !f.BreakLock:
 			return HalfWayBy(*o)
 		default:
@@ -81,13 +83,15 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil {
 		return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, false))
 	}
-	f.Operation.OnMachines.Store(true)
+	if !f.Operation.OnMachines.Swap(true) && f.Operation.Verb == apply {
+		renewOnMachines(ctx, ownPlanes(f))
+	}
 	f.Operation.Unfinished = f.Operation.Unfinished || f.Operation.Verb == destroy
 	return nil
 }
 
 // These verbs keep no journal. What they have begun, machines know, until they are clean or whole again.
-const apply, destroy = "apply", "destroy"
+const apply, destroy = node.ApplyVerb, "destroy"
 
 // forgetOnMachines lets the control planes forget it, unless something is unfinished that only this operator can finish. done is whether
 // this run came to its end.
@@ -113,7 +117,7 @@ func GuardFacts(f *fleet.Fleet, looks bool) error {
 		return err
 	}
 	half := HalfWayBy(*o)
-	if looks {
+	if looks || o.Verb == apply { // GuardKept finds out whether an apply still runs
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: half.Error()})
 		return nil
 	}
@@ -131,7 +135,7 @@ func kept(f *fleet.Fleet, own bool) (*node.Operation, error) {
 		if m.Facts.Operation == nil {
 			continue
 		}
-		self, err := operator(f)
+		self, err := Operator(f)
 		if err != nil || (m.Facts.Operation.Operator == self) == own {
 			return m.Facts.Operation, err
 		}

@@ -27,7 +27,7 @@ func Alone(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Con
 	if err := nameOperator(f); err != nil {
 		return err
 	}
-	operator, err := operator(f)
+	operator, err := Operator(f)
 	if err != nil {
 		return err
 	}

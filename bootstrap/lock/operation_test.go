@@ -16,11 +16,11 @@ func TestOthersOperation(t *testing.T) {
 	if err := nameOperator(r); err != nil {
 		t.Fatal(err)
 	}
-	self, err := operator(r)
+	self, err := Operator(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if again, err := operator(r); again != self || err != nil || !strings.Contains(self, r.Dir.Path()) {
+	if again, err := Operator(r); again != self || err != nil || !strings.Contains(self, r.Dir.Path()) {
 		t.Errorf("%q, then %q, %v", self, again, err)
 	}
 	left := &node.Operation{Verb: "restore", Operator: self, Begun: time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC), Step: "stop-etcd", Kept: true}

@@ -22,21 +22,22 @@ func nameOperator(f *fleet.Fleet) error {
 	return f.Dir.Put(operatorFile, strings.ToLower(rand.Text()[:6]))
 }
 
-// operator is whoever runs this, by the state directory: only one run at a time has that, so that one before this is over.
-func operator(f *fleet.Fleet) (string, error) {
-	var id string
-	if f.Dir == nil {
-		return "", nil
-	}
-	if _, err := f.Dir.Get(operatorFile, &id); err != nil {
-		return "", err
-	}
+// Operator names who runs the command: user, host and state directory. Only one run at a time has a state directory,
+// so an earlier run of the same operator has ended.
+func Operator(f *fleet.Fleet) (string, error) {
 	name, host := "somebody", "an unnamed host"
 	if u, err := user.Current(); err == nil {
 		name = u.Username
 	}
 	if h, err := os.Hostname(); err == nil {
 		host = h
+	}
+	if f.Dir == nil {
+		return name + "@" + host, nil
+	}
+	var id string
+	if found, err := f.Dir.Get(operatorFile, &id); err != nil || !found {
+		return fmt.Sprintf("%s@%s:%s", name, host, f.Dir.Path()), err
 	}
 	return fmt.Sprintf("%s@%s:%s (%s)", name, host, f.Dir.Path(), id), nil
 }

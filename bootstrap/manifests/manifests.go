@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/manifest"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -68,6 +69,19 @@ func mark(o *unstructured.Unstructured) {
 		metadata["labels"] = labels
 	}
 	labels[partOf] = setID()
+}
+
+// Texts returns the objects as JSON, by ID.
+func (m *Manifests) Texts() (map[string][]byte, error) {
+	texts := map[string][]byte{}
+	for _, o := range m.objects {
+		text, err := json.Marshal(o.Object)
+		if err != nil {
+			return nil, err
+		}
+		texts[kube.ID(o.Unstructured)] = text
+	}
+	return texts, nil
 }
 
 // Digest is that of the cluster file, and of the manifests if there are any: a stored plan knows them by it.

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
 // State is the power of one machine.
@@ -82,6 +83,11 @@ func Switch(ctx context.Context, f *fleet.Fleet, n spec.Node, to bmc.Power, sink
 	if err != nil {
 		return err
 	}
+	if to == bmc.Off {
+		if err := guardOwner(ctx, f, n); err != nil {
+			return err
+		}
+	}
 	if err := b.Switch(ctx, to); err != nil {
 		return unfit(n, err)
 	}
@@ -94,6 +100,22 @@ func Switch(ctx context.Context, f *fleet.Fleet, n spec.Node, to bmc.Power, sink
 		}
 		return err
 	}})
+}
+
+// ownerTimeout is how long a machine may take to say who it belongs to. One that hangs must still be switched off.
+const ownerTimeout = 5 * time.Second
+
+// guardOwner refuses a machine that answers over SSH and belongs to another cluster, or is another node.
+func guardOwner(ctx context.Context, f *fleet.Fleet, n spec.Node) error {
+	if err := f.LoadCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
+	defer cancel()
+	if err := f.NewMachine(n).Reach(ctx); fleet.IsForeign(err) {
+		return &fleet.NodeError{Name: n.Name, Err: err}
+	}
+	return nil
 }
 
 // Cycle switches n's machine off and on again.

@@ -28,28 +28,18 @@ func openQuorum(ctx context.Context, f *fleet.Fleet, act string) (*Members, erro
 }
 
 // open connects to the control planes, finds etcd's members, and asks each for its state. It returns an error only if no member can be
-// asked at all; a member that does not answer keeps its own error.
-func open(ctx context.Context, f *fleet.Fleet) (q *Members, err error) {
-	if f.Certs, err = f.StoredCerts(); errors.Is(err, statedir.ErrEmpty) {
+// asked at all, or a control plane belongs to another cluster. A member that does not answer keeps its own error.
+func open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
+	if f.Here != "" && f.LoadCerts() == nil { // the next step reports missing keys
+		declaration.TryRefresh(ctx, f)
+	}
+	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
 		return nil, &noStateError{f.Cluster.StateDir, f.Cluster.File}
 	} else if err != nil {
 		return nil, err
 	}
-	declaration.TryRefresh(ctx, f)
-	for _, n := range f.Cluster.ControlPlanes() {
-		f.Machines = append(f.Machines, f.NewMachine(n))
-	}
-	err = fleet.Each(f.Machines, func(m *fleet.Machine) error {
-		if !m.Elsewhere() {
-			m.Unreached = m.Reach(ctx)
-		}
-		return m.Unreached
-	})
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
 	if f.Here == "" && relay(f) == nil {
-		return nil, err
+		return nil, fleet.Unreached(f)
 	}
 	return lookAtEtcd(ctx, f)
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/statedir"
 )
 
 // LostError is an etcd that has lost so many members that the others have no quorum.
@@ -140,14 +139,9 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 
 // ExplainUnreached adds to err, which says that machines do not answer, that etcd has lost its quorum without them, if it has.
 func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
-	certs, storedErr := f.StoredCerts()
-	if errors.Is(storedErr, statedir.ErrEmpty) {
+	if f.Certs == nil || fleet.IsForeign(err) {
 		return err
 	}
-	if storedErr != nil {
-		return errors.Join(err, storedErr)
-	}
-	f.Certs = certs
 	var lost *LostError
 	found := f.Stage("quorum", func(event.Sink) error {
 		if err := fleet.ReachFormer(ctx, f); err != nil {

@@ -175,10 +175,10 @@ func (*memberError) ExitCode() int { return exit.Input }
 type noStateError struct{ dir, file string }
 
 func (e *noStateError) Error() string {
-	return e.dir + ": there is no state directory of this cluster, so that nothing here has a key to its etcd"
+	return e.dir + ": there is no state directory of this cluster, and no control plane that answers has its keys"
 }
 
 // Remedy is the way on.
 func (e *noStateError) Remedy() string {
-	return fmt.Sprintf("slipway plan -f %s fetches the keys back from the control planes, if there is a cluster", e.file)
+	return fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster", e.file)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/lock"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/status"
@@ -33,6 +34,9 @@ func Promote(ctx context.Context, f *fleet.Fleet, called string) (*status.Member
 	before := q.majority()
 	out := &status.MembershipChange{Member: e.name(), ID: fmt.Sprintf("%x", e.ID), Before: before, After: status.Count(before.Voters+1, before.Voting+1)}
 	return out, lock.Alone(ctx, f, "etcd promote", func(ctx context.Context) error {
+		if err := record.Amend(ctx, f, nil, "etcd promote", record.Amendment{}); err != nil {
+			fleet.Warn(f.Sink, err.Error()) // the record is no reason to leave a learner without its vote
+		}
 		return f.Stage("vote", func(sink event.Sink) error {
 			within, cancel := f.Within(ctx)
 			defer cancel()

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/lock"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
@@ -175,6 +176,14 @@ func removeFromCluster(ctx context.Context, f *fleet.Fleet, q *Members, e *Membe
 		if err != nil {
 			return err
 		}
+	}
+	var api *kube.Client
+	var change record.Amendment // with a cluster file, the node stays declared
+	if f.Here != "" {
+		api, change.Removed = peers[0], e.name()
+	}
+	if err := record.Amend(ctx, f, api, "etcd remove", change); err != nil {
+		fleet.Warn(f.Sink, err.Error()) // the member is gone, and the rest must follow
 	}
 	switch {
 	case e.M == nil:

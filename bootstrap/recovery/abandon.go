@@ -17,7 +17,7 @@ import (
 // PlanAbandon returns the unfinished recovery, if it can be cancelled without loss: the survivor's data is unchanged, or the other members are
 // a majority with data, or another operator has taken the cluster over, and it serves. It changes nothing in the cluster.
 func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error) {
-	p, found, err := openRecovery(ctx, f)
+	p, found, err := openRecovery(ctx, f, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
@@ -43,7 +44,7 @@ func Plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, 
 }
 
 func plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
-	kept, begun, err := openRecovery(ctx, f)
+	kept, begun, err := openRecovery(ctx, f, how.Gone)
 	if err != nil {
 		return nil, err
 	}
@@ -123,12 +124,8 @@ func guardGivenUp(ctx context.Context, f *fleet.Fleet, names []string) error {
 }
 
 // openRecovery connects to the control planes, and loads the unfinished recovery, if there is one.
-func openRecovery(ctx context.Context, f *fleet.Fleet) (kept *journal.Recovery, begun bool, err error) {
-	if f.Certs, err = f.StoredCerts(); errors.Is(err, statedir.ErrEmpty) {
-		return nil, false, &journal.RecoveryError{What: f.Cluster.StateDir + " knows no cluster", Hint: "run it where the cluster is applied from: its state directory holds the keys to etcd", Half: false}
-	} else if err != nil {
-		return nil, false, err
-	}
+// It refuses a control plane of another cluster, unless gone names it.
+func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (kept *journal.Recovery, begun bool, err error) {
 	if err := journal.GuardRestore(f); err != nil { // the data of all control planes is about to be another
 		return nil, false, err
 	}
@@ -136,19 +133,30 @@ func openRecovery(ctx context.Context, f *fleet.Fleet) (kept *journal.Recovery, 
 	if begun, err = f.Dir.Get(journal.RecoveryFile, kept); err != nil {
 		return nil, false, err
 	}
-	if f.Here != "" {
+	if f.Here == "" {
+		err = reachPlanes(ctx, f, slices.Concat(gone, kept.GivenUp))
+	} else if err = f.LoadCerts(); err == nil {
 		err = reachHere(ctx, f, kept)
-	} else {
-		err = reachPlanes(ctx, f)
+	}
+	if errors.Is(err, statedir.ErrEmpty) {
+		err = &journal.RecoveryError{What: f.Cluster.StateDir + " knows no cluster, and no control plane that answers has its keys",
+			Hint: "run it where the cluster is applied from: its state directory holds the keys to etcd"}
 	}
 	return kept, begun, err
 }
 
 // reachPlanes connects to all declared and former control planes. Those that do not answer are skipped.
-func reachPlanes(ctx context.Context, f *fleet.Fleet) error {
-	return f.Stage("connect", func(sink event.Sink) error {
-		for _, n := range f.Cluster.ControlPlanes() {
-			f.Machines = append(f.Machines, f.NewMachine(n))
+func reachPlanes(ctx context.Context, f *fleet.Fleet, gone []string) error {
+	return f.Stage("connect", func(event.Sink) error {
+		if err := fleet.ReachControlPlanes(ctx, f, gone...); err != nil {
+			return err
+		}
+		log, err := record.Read(ctx, f) // it may know more control planes than the file
+		if err != nil {
+			return err
+		}
+		if err := log.UpdateCache(); err != nil {
+			return err
 		}
 		if err := fleet.FindFormer(f); err != nil {
 			return err

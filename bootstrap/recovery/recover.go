@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/check"
@@ -63,7 +64,7 @@ func recoverFrom(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error
 	if err := f.EachStage("start", only, func(m *fleet.Machine, sink event.Sink) error { return startAlone(ctx, f, m, p, sink) }); err != nil {
 		return err
 	}
-	return finishRecovery(f, p)
+	return finishRecovery(ctx, f, p)
 }
 
 // guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken minutes.
@@ -156,7 +157,7 @@ func waitAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event
 }
 
 // finishRecovery deletes the entries of the other members, which will join as new ones, and the record of the recovery.
-func finishRecovery(f *fleet.Fleet, p *journal.Recovery) error {
+func finishRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	if _, err := f.Dir.Get(journal.MembersFile, &f.Entries); err != nil {
 		return err
 	}
@@ -167,6 +168,9 @@ func finishRecovery(f *fleet.Fleet, p *journal.Recovery) error {
 	}
 	if err := scale.SaveEntries(f); err != nil {
 		return err
+	}
+	if err := record.Amend(ctx, f, nil, "etcd recover", record.Amendment{Members: f.Entries}); err != nil {
+		fleet.Warn(f.Sink, err.Error()) // the cluster serves, and an unfinished recovery would block its repair
 	}
 	return f.Dir.Drop(journal.RecoveryFile)
 }

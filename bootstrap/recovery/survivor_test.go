@@ -100,7 +100,7 @@ func TestHalfRecovered(t *testing.T) {
 	if err := r.Dir.Put(journal.MembersFile, map[string]components.EtcdEntry{"cp-1": first, "cp-2": second}); err != nil {
 		t.Fatal(err)
 	}
-	if err := finishRecovery(r, p); err != nil {
+	if err := finishRecovery(t.Context(), r, p); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(map[string]components.EtcdEntry{"cp-1": first}, r.Entries); diff != "" {

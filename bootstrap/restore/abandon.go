@@ -18,7 +18,7 @@ import (
 
 // Abandon forgets an unfinished restore that another operator has replaced with --break-lock. From the first stop until the end, the control
 // planes keep the operation. So if none keeps it, all have their data, and the cluster serves, nothing is left to finish. No machine changes.
-func Abandon(ctx context.Context, f *fleet.Fleet) (err error) {
+func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	var j journal.Restore
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil {
 		return err
@@ -29,10 +29,13 @@ func Abandon(ctx context.Context, f *fleet.Fleet) (err error) {
 	if members := (&components.Input{Cluster: f.Cluster}).EtcdEntry(spec.Node{}).Initial; f.Here == "" && (j.Members != members || len(j.Former) > 0) {
 		return &journal.RestoreError{What: j.HalfWay() + ", and it exchanged machines", Hint: journal.ReadBack(f)}
 	}
-	if f.Certs, err = f.StoredCerts(); err != nil {
+	if err := f.LoadCerts(); err != nil {
 		return err
 	}
 	if err := connect(ctx, f); err != nil {
+		return err
+	}
+	if err := fleet.GuardOwners(f.Machines); err != nil {
 		return err
 	}
 	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {

@@ -6,8 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/keys"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -39,24 +40,36 @@ func (r *Restore) findCerts(ctx context.Context) (err error) {
 // authority: one that only the archive has may be forged.
 func (r *Restore) lostCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
 	s := r.source
-	found, err := keys.Fetch(ctx, r.Fleet, false)
+	found, err := fleet.FetchKeys(ctx, r.Fleet, false)
 	switch {
-	case s.secrets != nil: // preflight reports what is wrong with the machines' keys
-		certs, err := pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets})
-		return certs, found.ClusterID() == certs.ClusterID(), err
+	case s.secrets != nil: // damaged keys on the machines are replaced
+		if certs, err = pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets}); err != nil {
+			return nil, false, err
+		}
 	case err != nil:
 		return nil, false, err
 	case found == nil && s.name == "":
 		return nil, false, &journal.RestoreError{What: r.Dir.Path() + " holds no keys, no machine does, and neither does a bare snapshot", Hint: "restore an archive, or bring the state directory back"}
 	case found == nil:
 		return nil, false, &journal.RestoreError{What: "the state directory is empty, no machine holds the cluster's keys, and those in " + s.path + " are sealed", Hint: "open them with --identity FILE"}
+	default:
+		certs = found
 	}
-	return found, true, nil
+	known = found.CAHash() == certs.CAHash()
+	if found != nil && !known && node.OriginalID(found.ClusterID()) == s.id {
+		return nil, false, &journal.RestoreError{What: s.path + " has the ID of the cluster on the machines, but another authority: somebody made it up",
+			Hint: "restore another one, and find out who can write to where it lay"}
+	}
+	id := s.id
+	if known && !r.Bare() || id == "" { // the machines may be a copy, or another cluster
+		id = found.ClusterID()
+	}
+	return certs, known, certs.SetClusterID(id)
 }
 
 // guardSameKeys refuses an archive whose keys differ from those in the state directory, if they cannot be issued again.
 func guardSameKeys(s *source, certs *pki.Set, dir string) error {
-	if s.secrets == nil || s.id != certs.ClusterID() {
+	if s.secrets == nil || s.id != node.OriginalID(certs.ClusterID()) {
 		return nil
 	}
 	other, err := pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets})

@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -67,8 +68,8 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]spec.Node, error) {
 			return nil, err
 		}
 		known = slices.Concat(known, r.options.Others, archived)
-	case known == nil:
-		known = r.source.members
+	case known == nil || !r.inPlace: // no control plane has told whether the state directory is up to date
+		known = slices.Concat(known, r.source.members)
 	}
 	var out []spec.Node
 	add := func(n spec.Node) {
@@ -125,7 +126,7 @@ func (r *Restore) guardGone(candidates []spec.Node) error {
 }
 
 // judgeFormer finds out whether m still answers, and refuses if it may run on and cannot be stopped.
-func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) (err error) {
+func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 	confirmed := slices.Contains(r.options.Gone, m.Node.Name)
 	refuse := func(what, remedy string) error {
 		return &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name, What: what, Remedy: remedy}}
@@ -133,13 +134,19 @@ func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) (err error)
 	if r.Here != "" {
 		return judgeHere(ctx, r.Fleet, m, confirmed)
 	}
-	if m.Unreached = m.Reach(ctx); ctx.Err() != nil {
+	if m.Unreached = m.ReachAny(ctx); ctx.Err() != nil {
 		return ctx.Err()
 	}
 	if m.Unreached == nil {
-		if m.Facts, err = m.Agent.Facts(ctx, node.Ask{}); err != nil || m.Facts.Cluster != r.Certs.ClusterID() {
-			return err
+		if r.copyOf != "" && node.OriginalID(m.Facts.Cluster) == node.OriginalID(r.copyOf) {
+			return refuse(fmt.Sprintf("it answers at %s, and belongs to the original. The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
+				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
+					"To rehearse, use a network from which the original cannot be reached, and name its control planes with --gone")
 		}
+		if m.Facts.Cluster != r.Certs.ClusterID() {
+			return nil
+		}
+		m.Node.Name = m.Facts.Node // an archive may know it by an earlier name
 		if confirmed {
 			return refuse(fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address), "leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
 		}
@@ -174,8 +181,11 @@ func (r *Restore) cleanFormer(ctx context.Context) error {
 		known := slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.Node.Name == f.Node.Name && m.Left != "" })
 		if r.Here == "" && !r.Declares(f.Node.Name) && !known {
 			left := r.NewMachine(f.Node)
-			left.Left, left.Unreached = r.Certs.ClusterID(), f.Unreached
+			left.Left, left.Unreached = cmp.Or(r.copyOf, r.Certs.ClusterID()), f.Unreached
 			r.Gone = append(r.Gone, left)
+		}
+		if r.copyOf != "" {
+			continue
 		}
 		r.Sink.Emit(event.Event{Kind: event.Warning, Node: f.Node.Name, Message: fmt.Sprintf("its machine at %s does not answer and could not be cleaned: it has its certificates still; keep it off the network, or install it anew", f.Node.Address)})
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -40,14 +39,6 @@ func (r *Restore) guardInputs() error {
 	}
 	if taking.Unfinished {
 		return &journal.RestoreError{What: "the cluster is being taken over from kubeadm, which is unfinished", Hint: "finish it first: slipway apply --take-over"}
-	}
-	var j journal.VersionChange
-	if _, err := r.Dir.Get(journal.VersionChangeFile, &j); err != nil {
-		return err
-	}
-	if j.Unfinished() && r.Here == "" { // in a cluster made by hand the archive says which version it becomes
-		return &journal.RestoreError{What: fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
-			Hint: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To)}
 	}
 	return r.guardSpec()
 }
@@ -124,10 +115,13 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 // guardCluster refuses data of another cluster than the one that the keys belong to. Preflight checks the machines.
 func guardCluster(s *source, certs *pki.Set) error {
 	remedy := "restore it with the file and the state directory of its own cluster"
-	if s.id != "" && s.id != certs.ClusterID() {
+	if s.id != "" && s.id != node.OriginalID(certs.ClusterID()) {
 		return &journal.RestoreError{What: fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id, certs.ClusterID()), Hint: remedy}
 	}
-	if s.ca != "" && strings.TrimSpace(s.ca) != strings.TrimSpace(string(certs.CA(pki.Kubernetes).Cert)) {
+	if s.ca == "" {
+		return nil
+	}
+	if trusted, err := pki.Trusted([]byte(s.ca)); err != nil || trusted.CAHash() != certs.CAHash() {
 		return &journal.RestoreError{What: s.path + " is of another cluster: the authority that its pods trust is not the one here", Hint: remedy}
 	}
 	return nil
@@ -178,9 +172,22 @@ func (r *Restore) live(ctx context.Context) (*Live, error) {
 // file elsewhere looks after it. There an unfinished upgrade is allowed: it may be the reason for the restore.
 func guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
 	if f.Here == "" {
+		if err := guardVersionChange(f); err != nil {
+			return err
+		}
 		return declaration.GuardUpgrade(ctx, client)
 	}
 	return guardFromFile(ctx, client)
+}
+
+// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it back.
+func guardVersionChange(f *fleet.Fleet) error {
+	var j journal.VersionChange
+	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
+		return err
+	}
+	return &journal.RestoreError{What: fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
+		Hint: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To)}
 }
 
 // findGoneWorkers adds workers to r.Gone that the file no longer declares.
@@ -191,7 +198,9 @@ func (r *Restore) findGoneWorkers() error {
 	}
 	for _, n := range nodes {
 		if n.Role != spec.ControlPlane {
-			r.Gone = append(r.Gone, r.NewMachine(n))
+			m := r.NewMachine(n)
+			m.Left = r.copyOf // a copy neither drains nor cleans it
+			r.Gone = append(r.Gone, m)
 		}
 	}
 	r.AddLeft(left)

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/components"
@@ -29,6 +30,7 @@ type Options struct {
 	Agreed     string      // Sum of the Plan that the user has confirmed; "" if nobody was asked
 	Gone       []string    // former control planes whose machines are dead for good
 	Others     []spec.Node // other control planes that this machine knows of, in a cluster made by hand
+	Overrule   string      // the serial number of the cluster's record, if the user agrees to undo other operators' work
 	Anew       bool        // start again although the restore of another archive is unfinished
 }
 
@@ -50,6 +52,7 @@ type Plan struct {
 	Changed  []string  `json:"changed,omitempty"` // other machines that change
 	Stopped  []string  `json:"stopped,omitempty"` // former control planes that answer: they are stopped first, and cleaned at the end
 	Gone     []string  `json:"gone,omitempty"`    // former control planes that do not answer
+	Leaving  []string  `json:"leaving,omitempty"` // undeclared workers and load balancers, which are removed and cleaned
 	Copy     bool      `json:"copy,omitempty"`    // the original may run on
 	Warnings []string  `json:"warnings,omitempty"`
 }
@@ -72,6 +75,9 @@ type Restore struct {
 	options  Options
 	source   *source
 	journal  journal.Restore
+	history  history
+	inPlace  bool   // the file declares control planes of the cluster
+	copyOf   string // ID of the original if this run makes a new copy; else ""
 	signed   bool   // by the cluster's authority, which is known
 	misnamed string // why the archive's name does not fit its time; "" if it does
 	replaces bool   // another restore is unfinished, and this one replaces it
@@ -108,7 +114,16 @@ func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 	if err := r.Connect(ctx); err != nil {
 		return nil, err
 	}
+	if err := fleet.GuardOwners(r.ControlPlanes()); err != nil { // by name, since the ID is not known yet
+		return nil, err
+	}
 	if err := r.findCerts(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.chooseIdentity(); err != nil {
+		return nil, err
+	}
+	if err := r.readRecord(ctx); err != nil {
 		return nil, err
 	}
 	return r.examine(ctx)
@@ -131,6 +146,9 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	if err := errors.Join(lock.GuardFacts(r.Fleet, false), journal.GuardMachines(r.Fleet)); err != nil {
+		return nil, err
+	}
+	if err := keys.Ensure(ctx, r.Fleet); err != nil {
 		return nil, err
 	}
 	found := &plan.Plan{}
@@ -174,7 +192,13 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 			p.Gone = append(p.Gone, nameAndAddress(f))
 		}
 	}
-	return p, r.findGoneWorkers()
+	err = r.findGoneWorkers()
+	for _, m := range r.Gone {
+		if m.Left == "" {
+			p.Leaving = append(p.Leaving, nameAndAddress(m))
+		}
+	}
+	return p, err
 }
 
 // restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also stands in the manifests,

@@ -30,10 +30,13 @@ func (r *Restore) Run(ctx context.Context) (err error) {
 
 // restore does the work of Run while it holds the cluster's lock.
 func (r *Restore) restore(ctx context.Context) error {
+	if err := r.history.log.GuardUnchanged(ctx); err != nil {
+		return err
+	}
 	if err := keepHere(r.Fleet, false); err != nil {
 		return err
 	}
-	if err := r.Dir.Save(r.Certs); err != nil {
+	if err := r.saveIdentity(); err != nil {
 		return err
 	}
 	if r.journal.HasData {
@@ -144,7 +147,7 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if found && (change.To != r.Cluster.Kubernetes || r.Here != "") { // the restored data knows nothing of that change
+	if found && (change.To != r.Cluster.Kubernetes || change.Unfinished() || r.Here != "") { // the restored data knows nothing of that change
 		if err := r.Dir.Drop(journal.VersionChangeFile); err != nil {
 			return err
 		}
@@ -155,6 +158,15 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err := declaration.Update(ctx, r.Fleet); err != nil {
 		return err
 	}
+	if err := r.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {
+		return err
+	}
+	if err := r.history.addRestore(ctx); err != nil {
+		return err
+	}
 	j.Finished = time.Now().UTC().Truncate(time.Second)
-	return r.Dir.Put(journal.RestoreFile, j)
+	if err := r.Dir.Put(journal.RestoreFile, j); err != nil {
+		return err
+	}
+	return r.Dir.Drop(journal.NewCopyFile)
 }

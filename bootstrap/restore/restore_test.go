@@ -51,7 +51,7 @@ func TestRestoreRefuses(t *testing.T) {
 	if err := r.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, r.guardInputs(), "a change from Kubernetes 1.35.4 to 1.36.3 is unfinished")
+	fleettest.Says(t, guardServing(t.Context(), r.Fleet, nil), "a change from Kubernetes 1.35.4 to 1.36.3 is unfinished")
 
 	r, _ = opened(t, func(c *archive.Contents) {
 		c.Spec = []byte(strings.ReplaceAll(string(c.Spec), "10.244.0.0/16", "10.200.0.0/16"))
@@ -122,6 +122,10 @@ func TestFormer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if got := names(); !slices.Contains(got, "cp-0=10.0.0.10") { // on new machines, the state directory may be old
+		t.Errorf("%q", got)
+	}
+	r.inPlace = true
 	if got := names(); !slices.Equal(got, []string{"cp-1=10.0.0.9", "cp-2=10.0.0.12", "w-1=10.0.0.22"}) {
 		t.Errorf("%q", got)
 	}

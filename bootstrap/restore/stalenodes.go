@@ -20,7 +20,7 @@ func (r *Restore) settle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := dropStale(ctx, r.Fleet, client); err != nil {
+	if err := dropStale(ctx, r.Fleet, client, r.Gone); err != nil {
 		return err
 	}
 	if err := registerAnew(ctx, r.Fleet, client); err != nil {
@@ -47,15 +47,16 @@ func (r *Restore) settle(ctx context.Context) error {
 }
 
 // dropStale deletes the Nodes of control planes that are not declared, with their pods. It leaves undeclared workers alone: they may have joined
-// by themselves, and still run.
-func dropStale(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
+// by themselves, and still run. A copy also deletes the Nodes of those among gone that belong to its original.
+func dropStale(ctx context.Context, f *fleet.Fleet, client *kube.Client, gone []*fleet.Machine) error {
 	nodes, err := client.AllNodes(ctx)
 	if err != nil {
 		return err
 	}
 	var stale []*fleet.Machine
 	for _, n := range nodes {
-		if slices.Contains(n.Roles, string(spec.ControlPlane)) && !f.Declares(n.Name) {
+		original := func(m *fleet.Machine) bool { return m.Node.Name == n.Name && fleet.OfOriginal(f, m.Left) }
+		if (slices.Contains(n.Roles, string(spec.ControlPlane)) || slices.ContainsFunc(gone, original)) && !f.Declares(n.Name) {
 			stale = append(stale, f.NewMachine(spec.Node{Name: n.Name, Role: spec.ControlPlane}))
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/spec"
 )
 
 // CompareMembers compares etcd's members with the declared control planes: which join, which leave, and which have lost their data.
@@ -47,6 +49,9 @@ func (c *MemberChanges) CompareMembers(ctx context.Context) error {
 	if err := client.Close(); err != nil {
 		return err
 	}
+	if err := c.guardUnknownVoters(); err != nil {
+		return err
+	}
 	if err := c.findHealthy(ctx); err != nil {
 		return err
 	}
@@ -58,6 +63,25 @@ func (c *MemberChanges) CompareMembers(ctx context.Context) error {
 	}
 	c.planEntries()
 	return nil
+}
+
+// guardUnknownVoters refuses a voter that neither the file nor the record knows. The load balancers would not know its
+// machine either, and two machines would hold the endpoint.
+func (c *MemberChanges) guardUnknownVoters() error {
+	known := slices.Clone(c.Cluster.Nodes)
+	for _, m := range c.Former {
+		known = append(known, m.Node)
+	}
+	var unknown []error
+	for _, member := range c.Members {
+		if member.Learner || slices.ContainsFunc(known, func(n spec.Node) bool { return components.PeerURL(n) == member.Peer }) {
+			continue
+		}
+		unknown = append(unknown, fleet.Unfit(quote.Line(member.Name),
+			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it", quote.Line(member.Peer)),
+			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: slipway etcd remove %x -f %s", member.ID, c.Cluster.File)))
+	}
+	return errors.Join(unknown...)
 }
 
 // findHealthy asks all members at the same time whether they vote.

@@ -17,14 +17,17 @@ import (
 // An entry holds the settings with which an etcd member first started: --initial-cluster, its state and its token. etcd ignores them
 // later, but a changed manifest would restart the member. So each member keeps its entry.
 
-// LoadEntries loads the entries into f.Entries: from the state directory or, if they are not there, from the machines' manifests. A
-// member that follows the defaults needs no entry.
+// LoadEntries loads the entries into f.Entries. Once the cluster has served, the manifests on the machines win over the
+// state directory: another operator may have added members. A member that follows the defaults needs no entry.
 func LoadEntries(ctx context.Context, f *fleet.Fleet) error {
 	found, err := f.Dir.Get(journal.MembersFile, &f.Entries)
-	if err != nil || found || f.Bare() {
+	if err != nil || f.Bare() || found && !fleet.HasServed(f) {
 		return err
 	}
-	members, in := map[string]components.EtcdEntry{}, components.Input{Cluster: f.Cluster}
+	if f.Entries == nil {
+		f.Entries = map[string]components.EtcdEntry{}
+	}
+	in := components.Input{Cluster: f.Cluster, Members: f.Entries}
 	for _, m := range f.ControlPlanes() {
 		if m.Facts.Cluster != f.Certs.ClusterID() && !m.Taken {
 			continue
@@ -34,11 +37,10 @@ func LoadEntries(ctx context.Context, f *fleet.Fleet) error {
 			return &fleet.NodeError{Name: m.Node.Name, Err: err}
 		}
 		if there && was != in.EtcdEntry(m.Node) {
-			members[m.Node.Name] = was
+			f.Entries[m.Node.Name] = was
 		}
 	}
-	f.Entries = members
-	return f.Dir.Put(journal.MembersFile, f.Entries)
+	return SaveEntries(f)
 }
 
 // ReadEntry reads the entry of m's member from the manifest on the machine. there is false if there is no manifest or it cannot be

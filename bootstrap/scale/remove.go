@@ -63,6 +63,9 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 	switch {
 	case m.Unreached == nil && err == nil:
 		m.Cleaned = true
+	case fleet.IsForeign(m.Unreached):
+		m.Cleaned = true
+		fleet.Warn(sink, reused(m))
 	case r.forgets(m.Node.Name):
 		m.Cleaned = true
 		sink.Emit(event.Event{Kind: event.Warning, Message: forgotten})

@@ -2,6 +2,7 @@ package scale
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -38,7 +39,9 @@ func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 	}
 	r.AddLeft(left)
 	_ = fleet.Each(r.Gone, func(m *fleet.Machine) error { // each failure is kept in its machine
-		if m.Host == nil && m.Unreached == nil {
+		if fleet.OfOriginal(r.Fleet, m.Left) {
+			m.Unreached = errOfOriginal
+		} else if m.Host == nil && m.Unreached == nil {
 			m.Unreached = m.Reach(ctx)
 		}
 		return nil
@@ -117,7 +120,10 @@ func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
 		switch {
 		case m.Left == "" || m.Unreached == nil:
 			return false
-		case m.Left == r.Certs.ClusterID() && registered[m.Node.Name] && !r.Declares(m.Node.Name):
+		case fleet.IsForeign(m.Unreached):
+			p.Warnings = append(p.Warnings, m.Node.Name+": "+reused(m))
+			return true
+		case m.Left == r.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.Declares(m.Node.Name):
 			m.Left = ""
 			return false
 		case r.forgets(m.Node.Name):
@@ -129,8 +135,16 @@ func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
 	})
 }
 
+var errOfOriginal = errors.New("it belongs to the original of this restored cluster")
+
+// reused is the warning about a removed node whose machine belongs to another cluster or node by now.
+func reused(m *fleet.Machine) string { return "its machine is left as it is: " + m.Unreached.Error() }
+
 // unclean is the warning about a machine that left the cluster and could not be cleaned.
 func unclean(f *fleet.Fleet, m *fleet.Machine) string {
+	if errors.Is(m.Unreached, errOfOriginal) {
+		return fmt.Sprintf("%v, and is left as it is. If the original is gone for good: slipway apply -f %s --replaces-original", errOfOriginal, f.Cluster.File)
+	}
 	return fmt.Sprintf("it is out of the cluster, but its machine does not answer and could not be cleaned: bring it back and apply again, or give it up with slipway apply -f %s --forget %s (%v)",
 		f.Cluster.File, m.Node.Name, m.Unreached)
 }

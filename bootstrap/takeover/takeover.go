@@ -10,7 +10,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kubeadm"
 	"github.com/slipway/slipway/internal/layout"
@@ -21,7 +20,7 @@ import (
 )
 
 // Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its certificate authority.
-// It sets f.TakingOver. If the user has not asked for a takeover, now or when it was started, it refuses with a *keys.TakeOverError.
+// It sets f.TakingOver. If the user has not asked for a takeover, now or when it was started, it refuses with a *fleet.TakeOverError.
 func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
 	var kept journal.TakeOver
 	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
@@ -42,7 +41,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
 		return err
 	}
 	if names := takenNames(f); !asked && len(names) > 0 {
-		return &keys.TakeOverError{Nodes: names}
+		return &fleet.TakeOverError{Nodes: names}
 	}
 	var out []spec.Objection
 	f.TakingOver = kept.Unfinished || len(takenNames(f)) > 0

@@ -2,6 +2,7 @@ package takeover
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -11,7 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/keys"
+	"github.com/slipway/slipway/internal/agent"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
@@ -46,14 +47,14 @@ func onKubeadm(t *testing.T) *fleet.Fleet {
 // TestTakeOverIsAskedFor: a cluster that Slipway did not make is nobody's by accident.
 func TestTakeOverIsAskedFor(t *testing.T) {
 	r := onKubeadm(t)
-	id := r.Certs.ClusterID()
-	_, err := keys.Fetch(context.Background(), r, false)
-	if foreign := new(keys.TakeOverError); !errors.As(err, &foreign) || !strings.Contains(foreign.Remedy(), "--take-over") {
+	hash := r.Certs.CAHash()
+	_, err := fleet.FetchKeys(context.Background(), r, false)
+	if foreign := new(fleet.TakeOverError); !errors.As(err, &foreign) || !strings.Contains(foreign.Remedy(), "--take-over") {
 		t.Fatalf("%v", err)
 	}
-	certs, err := keys.Fetch(context.Background(), r, true)
-	if err != nil || certs.ClusterID() != id {
-		t.Fatalf("%s, want %s: %v", certs.ClusterID(), id, err)
+	certs, err := fleet.FetchKeys(context.Background(), r, true)
+	if err != nil || certs.CAHash() != hash {
+		t.Fatalf("%s, want %s: %v", certs.CAHash(), hash, err)
 	}
 }
 
@@ -64,7 +65,7 @@ func TestFindTaken(t *testing.T) {
 		t.Fatalf("bare machines: %v", err)
 	}
 	r.Machines[1].Facts.Leftovers = []string{"/etc/kubernetes/kubelet.conf"}
-	if err := Find(ctx, r, false); !errors.As(err, new(*keys.TakeOverError)) || r.TakingOver { // as after a plan that was never applied
+	if err := Find(ctx, r, false); !errors.As(err, new(*fleet.TakeOverError)) || r.TakingOver { // as after a plan that was never applied
 		t.Fatalf("without being asked for: %v", err)
 	}
 	if err := Find(ctx, r, true); err != nil || !r.TakingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !starting(r) {
@@ -98,6 +99,7 @@ func TestRestoreEtcd(t *testing.T) {
 	r := onKubeadm(t)
 	m, ctx := r.Machines[0], context.Background()
 	h := m.Host.(fleettest.Files)
+	m.Agent = agent.New(runsCommands{h}, r.Binary)
 	const manifest = layout.Manifests + "/etcd.yaml"
 	h.Write(t, map[string]string{layout.Manifests + "/kube-apiserver.yaml": "x"})
 	for _, step := range []struct {
@@ -197,4 +199,21 @@ func TestUnsealed(t *testing.T) {
 	if r.Input().Unsealed {
 		t.Error("both know the key")
 	}
+}
+
+// runsCommands is a machine whose agent knows only the verb "run".
+type runsCommands struct{ fleettest.Files }
+
+func (h runsCommands) Run(ctx context.Context, c host.Command) error {
+	if c.Args[len(c.Args)-1] != "run" {
+		return nil
+	}
+	var args []string
+	if err := json.NewDecoder(c.Stdin).Decode(&args); err != nil {
+		return err
+	}
+	if err := h.Files.Run(ctx, host.Command{Args: args}); err != nil {
+		return err
+	}
+	return json.NewEncoder(c.Stdout).Encode("")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
 	"github.com/slipway/slipway/bootstrap/join"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
@@ -80,6 +81,9 @@ func (r *Upgrade) finish(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	if err := r.deleteSparedImages(ctx, client); err != nil {
+		return err
+	}
+	if err := record.Amend(ctx, r.Fleet, client, "upgrade", record.Amendment{Kubernetes: r.Change.To}); err != nil {
 		return err
 	}
 	return r.endUpgrade(ctx, client, r.Change.To)

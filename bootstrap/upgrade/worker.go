@@ -90,6 +90,12 @@ func useKubeletRights(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) err
 	if f.Certs, err = pki.Trusted(files[authority]); err != nil {
 		return err
 	}
+	if err := m.ReadOwner(ctx); err != nil {
+		return err
+	}
+	if err := f.Certs.SetClusterID(m.Facts.Cluster); err != nil {
+		return err
+	}
 	if f.KubeletAPI, err = join.KubeletClient(f, m); err != nil {
 		return fmt.Errorf("use the rights of this machine's kubelet: %w", err)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/record"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
@@ -21,6 +23,7 @@ import (
 func newApply() *cobra.Command {
 	var flags clusterFlags
 	var forget, dataLost []string
+	var overrule string
 	var takeOver, breakLock, replaces, yes, full bool
 	cmd := &cobra.Command{
 		Use:   "apply [PLAN]",
@@ -51,8 +54,12 @@ quorum for good, apply changes nothing and ends with exit code 5: see slipway et
 --take-over turns a cluster made by kubeadm into a Slipway cluster, with all its data. It needs the
 file that slipway export writes. Without --take-over, such machines are refused.
 
+The cluster records every apply. If somebody else has applied since this state directory last did,
+and the file would undo that work, apply asks for the serial number of the record. Without a
+terminal this needs --overrule or a saved PLAN; --yes is not enough.
+
 With a PLAN, saved by slipway plan --out, apply makes exactly those changes. It refuses if the file
-or a machine has changed since.`,
+or a machine has changed since, or if somebody has applied since.`,
 		Example: "  slipway apply -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -61,6 +68,7 @@ or a machine has changed since.`,
 			if err != nil {
 				return err
 			}
+			options := apply.Options{Forget: forget, TakeOver: takeOver, DataLost: dataLost, Overrule: overrule, Manifests: true, SkipSilent: true}
 			var stored *plan.Plan
 			if len(args) == 1 {
 				s, err := readPlan(args[0])
@@ -68,32 +76,44 @@ or a machine has changed since.`,
 					return err
 				}
 				flags.file, flags.vars, flags.varFiles, stored = s.File, s.Vars, s.VarFiles, s.Plan
-				takeOver, dataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
+				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
+				options.Overrule, options.Leaves = strconv.FormatInt(stored.Serial, 10), s.Leaves
+			} else if replaces {
+				if err := replaceOriginal(cmd, o, &flags, yes, breakLock); err != nil {
+					return err
+				}
 			}
 			unchanged := false
 			var accepted []string
-			may := func(risks []string) bool { return yes || takeOver || stored != nil || slices.Equal(risks, accepted) }
-			run := func() (live.Feed, error) {
-				return follow(o, &flags, "apply", false, fleet.Open, func(r *fleet.Fleet) (err error) {
+			may := func(risks []string) bool {
+				return yes || options.TakeOver || stored != nil || slices.Equal(risks, accepted)
+			}
+			var feed live.Feed
+			for again := true; again; {
+				feed, err = follow(o, &flags, "apply", false, flags.open, func(r *fleet.Fleet) (err error) {
 					r.BreakLock, r.Replaces = breakLock, replaces
-					a := apply.New(r, apply.Options{Forget: forget, TakeOver: takeOver, DataLost: dataLost, Manifests: true, SkipSilent: true})
-					unchanged, err = applied(cmd.Context(), a, stored, may)
-					if err != nil {
+					a := apply.New(r, options)
+					if unchanged, err = applied(cmd.Context(), a, stored, may); err != nil {
 						return err
 					}
 					return incomplete(a)
 				})
-			}
-			feed, err := run()
-			for ask := new(riskError); errors.As(err, &ask); { // again where there are others by then
-				if err := ask.agreed(cmd, o, full); err != nil {
+				risky, isRisky := errors.AsType[*riskError](err)
+				reverting, isReverting := errors.AsType[*apply.RevertError](err)
+				switch {
+				case errors.Is(err, record.ErrChanged):
+					o.Warn("Another command has changed the cluster since the plan was made. Planning again.")
+					err = nil
+				case isReverting && !yes && canAsk(cmd, o):
+					options.Overrule, err = askOverrule(cmd, o, reverting.Plan, full)
+				case isRisky:
+					accepted, err = risky.risks, risky.agreed(cmd, o, full)
+				default:
+					again = false
+				}
+				if err != nil {
 					return err
 				}
-				accepted = ask.risks
-				feed, err = run()
-			}
-			if err != nil {
-				return err
 			}
 			o.Times(feed.Times())
 			if unchanged {
@@ -110,6 +130,8 @@ or a machine has changed since.`,
 	flags.completeNames(cmd, "data-lost", controlPlanes)
 	breakLockFlag(cmd, &breakLock)
 	replacesFlag(cmd, &replaces)
+	overruleFlag(cmd, &overrule)
+	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan before asking")
 	yesFlag(cmd, &yes)
 	cmd.Flags().StringArrayVar(&forget, "forget", nil, "name of a removed node whose machine does not answer: stop trying to clean it")
@@ -127,7 +149,7 @@ func (e *riskError) Error() string { return strings.Join(e.risks, "; ") }
 
 // agreed shows the plan and its risks, and asks. It asks nobody but a person: what a script is fed with may be meant for others.
 func (e *riskError) agreed(cmd *cobra.Command, o *ui.Output, full bool) error {
-	if o.Events() != nil || !onTerminal(cmd) {
+	if !canAsk(cmd, o) {
 		return &exitError{exit.Input, fmt.Errorf("nothing was changed: %w. Without a terminal, this needs --yes, or a plan that slipway plan --out has saved", e)}
 	}
 	if err := o.Plan(e.plan, full); err != nil {
@@ -148,6 +170,9 @@ func applied(ctx context.Context, a *apply.Apply, stored *plan.Plan, may func(ri
 			return false, err
 		}
 	}
+	if err := a.GuardReverts(p); err != nil {
+		return false, err
+	}
 	if risks := a.Risks(p); len(risks) > 0 && !may(risks) {
 		return false, &riskError{p, risks}
 	}
@@ -161,8 +186,27 @@ func incomplete(a *apply.Apply) error {
 	return nil
 }
 
+// replaceOriginal gives a restored copy the identity of its original, after a question.
+func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes, breakLock bool) error {
+	var name string
+	_, err := follow(o, flags, "apply", true, flags.open, func(r *fleet.Fleet) error {
+		name, r.BreakLock = r.Cluster.Name, breakLock
+		return apply.ReplaceOriginal(cmd.Context(), r, yes)
+	})
+	switch {
+	case !errors.Is(err, apply.ErrNotAgreed):
+		return err
+	case !canAsk(cmd, o):
+		return &exitError{exit.Input, fmt.Errorf("nothing was changed: %w. Without a terminal, this needs --yes", err)}
+	}
+	if err := agreed(cmd, name, "With --replaces-original, %v.\nType the cluster's name, %s, to go on: ", err, name); err != nil {
+		return err
+	}
+	return replaceOriginal(cmd, o, flags, true, breakLock)
+}
+
 func replacesFlag(cmd *cobra.Command, replaces *bool) {
-	cmd.Flags().BoolVar(replaces, "replaces-original", false, "this restored cluster has taken the original's place for good: announce the addresses of its Services, and use BMCs")
+	cmd.Flags().BoolVar(replaces, "replaces-original", false, "this restored cluster has taken the original's place for good: change and clean the original's machines, announce the addresses of Services, and use BMCs")
 }
 
 func anyRisk([]string) bool { return true }

@@ -22,12 +22,13 @@ import (
 
 // clusterFlags are those of every verb that reads the cluster's file.
 type clusterFlags struct {
-	file       string
-	named      func() bool // somebody chose the very file, and not one of that name in any folder
-	vars       map[string]string
-	varFiles   []string
-	timeout    time.Duration
-	noSSHFiles bool // SSH keys and known_hosts need not be there
+	file         string
+	named        func() bool // somebody chose the very file, and not one of that name in any folder
+	vars         map[string]string
+	varFiles     []string
+	timeout      time.Duration
+	keysInMemory bool
+	noSSHFiles   bool // SSH keys and known_hosts need not be there
 }
 
 func (f *clusterFlags) add(cmd *cobra.Command) {
@@ -44,6 +45,20 @@ func (f *clusterFlags) addFile(cmd *cobra.Command) {
 	flags.StringArrayVar(&f.varFiles, "var-file", nil, "read variables from a file")
 	_ = cmd.MarkFlagFilename("file", "hcl") // fails only for a flag that does not exist
 	cmd.Args = pointToFile(cmd.Args)
+}
+
+// addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use f.open.
+func (f *clusterFlags) addKeysInMemory(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.keysInMemory, "keys-in-memory", false, "read the cluster's keys from its control planes, and write none to the state directory")
+}
+
+// open is fleet.Open with the effect of --keys-in-memory.
+func (f *clusterFlags) open(c *spec.Cluster, sink event.Sink) (*fleet.Fleet, error) {
+	r, err := fleet.Open(c, sink)
+	if err == nil {
+		r.Dir.KeysInMemory = f.keysInMemory
+	}
+	return r, err
 }
 
 func timeoutFlag(flags *pflag.FlagSet, timeout *time.Duration) {

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/ui/look"
 )
 
 func newDestroy() *cobra.Command {
@@ -21,6 +25,10 @@ Two things cannot be recreated, so they are moved aside and not deleted: etcd's 
 /var/lib/slipway-removed on its machine, and the state directory. --purge deletes the data on the
 machines.
 
+Destroy first asks every machine which cluster and node it is. If one is not what the file says,
+nothing is changed, also with --yes. To clean a machine of another cluster, or of one that nobody
+knows any more, run slipway reset on it, or name that cluster with --owner.
+
 All machines must answer, or nothing is changed. --skip-unreachable skips those that do not, names
 them, and ends with exit code 4. Run destroy again when they answer. Until then, keep them off the
 network: they still have their certificates, and start their old programs again.`,
@@ -35,12 +43,21 @@ network: they still have their certificates, and start their old programs again.
 				return err
 			}
 			if !yes {
-				if err := agreed(cmd, c.Name, "Destroy cluster %q on %d machines? Type its name to go on: ", c.Name, len(c.Nodes)); err != nil {
+				var targets []*fleet.Machine
+				_, err := followOn(o, c, flags.timeout, "destroy", true, fleet.Open, func(r *fleet.Fleet) (err error) {
+					targets, _, err = apply.FindTargets(cmd.Context(), r, how)
+					return err
+				})
+				if err != nil {
+					return err
+				}
+				names := strings.Join(quote.Lines(fleet.Names(targets), 20), ", ")
+				if err := agreed(cmd, c.Name, "Destroy cluster %q on %s (%s)? Type its name to go on: ", c.Name, look.Plural(len(targets), "machine"), names); err != nil {
 					return err
 				}
 			}
 			var moved string
-			feed, err := follow(o, &flags, "destroy", false, fleet.Open, func(r *fleet.Fleet) (err error) {
+			feed, err := followOn(o, c, flags.timeout, "destroy", false, flags.open, func(r *fleet.Fleet) (err error) {
 				r.BreakLock = breakLock
 				moved, err = apply.Destroy(cmd.Context(), r, how)
 				return err
@@ -49,14 +66,16 @@ network: they still have their certificates, and start their old programs again.
 				return err
 			}
 			o.Times(feed.Times())
-			o.Note("The cluster is gone. Its certificates and keys were moved to %s.", moved)
+			o.Note("The cluster is gone. Its state directory was moved to %s.", moved)
 			return err
 		},
 	}
 	flags.add(cmd)
 	breakLockFlag(cmd, &breakLock)
 	yesFlag(cmd, &yes)
+	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data on the machines instead of moving it aside")
 	cmd.Flags().BoolVar(&how.SkipUnreachable, "skip-unreachable", false, "skip machines that do not answer, and clean the others")
+	cmd.Flags().StringVar(&how.Owner, "owner", "", "also clean declared machines that belong to the cluster with this ID or name")
 	return cmd
 }

@@ -13,7 +13,7 @@ import (
 
 // variables are the flags that the environment can set, SLIPWAY_FILE for --file. There are no others: whoever agrees to something dangerous says
 // so each time. Not every variable that begins with SLIPWAY_ is a flag: SLIPWAY_VAR_name is none.
-func variables() []string { return []string{"file", "output", "timeout", "log"} }
+func variables() []string { return []string{"file", "output", "timeout", "log", "keys-in-memory"} }
 
 // fromEnvironment is the annotation of a flag that has its value from there.
 const fromEnvironment = "slipway_environment"
@@ -21,7 +21,9 @@ const fromEnvironment = "slipway_environment"
 // given reports whether the flag stands on the command line.
 func given(flag *pflag.Flag) bool { return flag.Changed && len(flag.Annotations[fromEnvironment]) == 0 }
 
-func variable(flag string) string { return "SLIPWAY_" + strings.ToUpper(flag) }
+func variable(flag string) string {
+	return "SLIPWAY_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
 
 // readEnvironment gives cmd's flags the values of their variables. Flags on the command line win.
 func readEnvironment(cmd *cobra.Command) error {

@@ -78,12 +78,13 @@ Exit codes:
   8  machines that do not answer were skipped (plan, apply)
 
 Environment:
-  SLIPWAY_FILE      used if --file is not given
-  SLIPWAY_OUTPUT    the same for --output
-  SLIPWAY_TIMEOUT   the same for --timeout
-  SLIPWAY_LOG       the same for --log
-  SLIPWAY_VAR_name  value of a variable in the cluster file, unless --var gives one
-  NO_COLOR          any value turns colours off`,
+  SLIPWAY_FILE            used if --file is not given
+  SLIPWAY_OUTPUT          the same for --output
+  SLIPWAY_TIMEOUT         the same for --timeout
+  SLIPWAY_LOG             the same for --log
+  SLIPWAY_KEYS_IN_MEMORY  the same for --keys-in-memory
+  SLIPWAY_VAR_name        value of a variable in the cluster file, unless --var gives one
+  NO_COLOR                any value turns colours off`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}

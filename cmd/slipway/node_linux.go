@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -22,17 +23,24 @@ import (
 	"github.com/slipway/slipway/internal/node/vitals"
 )
 
-// agentVerbs are the machine's side of a converge: what the operator's slipway runs on each machine,
-// as root, with JSON on standard input.
+// agentVerbs returns the commands that the operator's slipway runs on each machine, as root, with JSON on standard input.
+// A new command belongs in the last list, unless it neither changes the machine nor reads the cluster's data.
 func agentVerbs() []*cobra.Command {
-	return []*cobra.Command{
-		newNodeFacts(), newNodeVitals(), newNodeDiff(), newNodeObserve(), newNodeConverge(), newNodeAwait(), newNodeYield(),
-		newNodeRevert(), newNodeHalt(), newNodeEtcdOrigin(), newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeDeleteImages(), newNodeDeleteImagesInPod(),
-		newNodeClaim(), newNodeRelease(), newNodePing(), newNodeProbe(), newNodeForgetUntranslated(),
-		newNodeStore(), newNodeServe(), newNodeFetch(), newNodeMissing(), newNodeLoadImages(), newNodeImages(), newNodeRemoveImages(), newNodeClean(), newNodeNetwork(), newNodeBalancer(),
-		newNodeBackup(), newNodeVerify(), newNodeArchives(), newNodeReadArchive(),
-		newNodeKill(), newNodeSever(), newNodeDisk(), newNodeFill(), newNodeMend(),
-	}
+	return slices.Concat(
+		[]*cobra.Command{
+			newNodeFacts(), newNodeVitals(), newNodeDiff(), newNodeObserve(), newNodeAwait(), newNodePing(), newNodeProbe(),
+			newNodeEtcdOrigin(), newNodeDisk(), newNodeImages(), newNodeMissing(), newNodeServe(), newNodeArchives(),
+		},
+		// The machine's own timers and pods start these.
+		[]*cobra.Command{newNodeBackup(), newNodeVerify(), newNodeBalancer(), newNodeDeleteImagesInPod()},
+		requireOwner(machine.Machine{},
+			newNodeConverge(), newNodeRevert(), newNodeClean(), newNodeHalt(), newNodeYield(), newNodeNetwork(), newNodeRun(),
+			newNodeClaim(), newNodeRelease(), newNodeRecord(), newNodeReplaceOriginal(), newNodeForgetUntranslated(),
+			newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeReadArchive(),
+			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),
+			newNodeKill(), newNodeSever(), newNodeFill(), newNodeMend(),
+		),
+	)
 }
 
 // toldMachine is this machine, with events as lines of JSON on standard output. As part of which operation it is changed stands in the

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/converge"
+	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -45,6 +46,11 @@ func balancer(ctx context.Context, name string) (map[string]string, error) {
 }
 
 func balancerSeen(ctx context.Context, m machine.Machine) (seen join.BalancerSeen, err error) {
+	inv, err := inventory.Read(m)
+	if err != nil {
+		return seen, err
+	}
+	seen.Cluster = inv.Cluster
 	ca, manifest := join.BalancerPaths()
 	if seen.CA, err = os.ReadFile(ca); err != nil {
 		return seen, err

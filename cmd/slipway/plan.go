@@ -26,7 +26,8 @@ func newPlan() *cobra.Command {
 		Short: "Show what apply would change, per node and file",
 		Long: `Plan checks every machine and shows what apply would change there. Exit code 0 means no changes, 2
 means changes are pending. Secrets are shown as hashes. Plan changes nothing on a machine, except
-that it leaves the slipway executable in /var/lib/slipway/bin.`,
+that it leaves the slipway executable in /var/lib/slipway/bin. If somebody else has applied since
+this state directory last did, plan says who and when, and what the file would undo.`,
 		Example: `  slipway plan -f cluster.hcl
   slipway plan -f cluster.hcl --out friday.plan && slipway apply friday.plan`,
 		Args: asUsed,
@@ -38,17 +39,21 @@ that it leaves the slipway executable in /var/lib/slipway/bin.`,
 			}
 			var p *plan.Plan
 			var skipped error
-			_, err = follow(o, &flags, "plan", true, fleet.Open, func(r *fleet.Fleet) (err error) {
+			var leaves []byte
+			_, err = follow(o, &flags, "plan", true, flags.open, func(r *fleet.Fleet) (err error) {
 				a := apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, Manifests: true, Looks: true, SkipSilent: true})
-				p, err = a.Plan(cmd.Context())
+				if p, err = a.Plan(cmd.Context()); err != nil {
+					return err
+				}
 				skipped = incomplete(a)
+				leaves, err = a.SealLeaves()
 				return err
 			})
 			if err != nil {
 				return err
 			}
 			if out != "" {
-				if err := writePlan(out, storedPlan{flags.file, flags.vars, flags.varFiles, takeOver, dataLost, p}); err != nil {
+				if err := writePlan(out, storedPlan{flags.file, flags.vars, flags.varFiles, takeOver, dataLost, leaves, p}); err != nil {
 					return err
 				}
 			}
@@ -61,6 +66,7 @@ that it leaves the slipway executable in /var/lib/slipway/bin.`,
 	flags.add(cmd)
 	cmd.Flags().StringVar(&out, "out", "", "also save the plan to a file, for apply FILE")
 	takeOverFlag(cmd, &takeOver)
+	flags.addKeysInMemory(cmd)
 	dataLostFlag(cmd, &dataLost)
 	flags.completeNames(cmd, "data-lost", controlPlanes)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change, also on fresh machines")
@@ -69,7 +75,7 @@ that it leaves the slipway executable in /var/lib/slipway/bin.`,
 
 // breakLockFlag is what it takes to change a cluster that another operator has left half way.
 func breakLockFlag(cmd *cobra.Command, into *bool) {
-	cmd.Flags().BoolVar(into, "break-lock", false, "continue although another operator's restore, recovery or apply is unfinished; use it only if nobody will ever finish that")
+	cmd.Flags().BoolVar(into, "break-lock", false, "continue although another operator's restore, recovery or destroy is unfinished; use it only if nobody will ever finish that")
 }
 
 // takeOverFlag is what it takes to make a cluster Slipway's that others made: nobody does so by a mistyped address.
@@ -89,6 +95,7 @@ type storedPlan struct {
 	VarFiles []string          `json:"varFiles,omitempty"`
 	TakeOver bool              `json:"takeOver,omitempty"`
 	DataLost []string          `json:"dataLost,omitempty"`
+	Leaves   []byte            `json:"certificates,omitempty"` // encrypted with the cluster's keys
 	Plan     *plan.Plan        `json:"plan"`
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/restore"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/ui"
 )
@@ -41,6 +42,10 @@ ARCHIVE is a file or s3://BUCKET/KEY. A snapshot of etcd, such as those that upg
 works if the keys of the cluster are available. The keys come from the state directory, from control
 planes that still have them, or from the archive, opened with --identity.
 
+If the file declares no control plane of the cluster, restore makes a copy with an identity of its
+own, as for a rehearsal. A copy changes no machine of the original. After a disaster, or to move the
+cluster, add --replaces-original.
+
 Two clusters must never run side by side. Restore stops and cleans old control planes that are no
 longer in the file, if they answer. If one does not answer, it may be dead or only unreachable:
 confirm with --gone NAME that it is dead for good.
@@ -60,7 +65,7 @@ they join again. Workers reconnect if the endpoint stays the same.
 
 slipway restore and slipway etcd restore are the same command.`,
 		Example: `  slipway restore -f cluster.hcl prod-20261129T120000Z.slipway
-  slipway restore -f cluster.hcl ARCHIVE --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3
+  slipway restore -f cluster.hcl ARCHIVE --identity key.txt --ca-hash sha256:1234… --gone cp-1,cp-2,cp-3 --replaces-original
 
   # in a cluster made by hand: on a control plane, or on a new machine
   slipway restore ARCHIVE --gone cp-2,cp-3
@@ -127,7 +132,12 @@ slipway restore and slipway etcd restore are the same command.`,
 			o.Note("The cluster is what it was at %s. What etcd held before is in /var/lib/etcd/removed-… on the control planes that it ran on: delete it when it is not wanted any more.",
 				p.Taken.Local().Format(time.DateTime))
 			here.note(o, p)
-			if p.Copy && !replaces && (len(c.AddressPools) > 0 || c.HasBMCs()) {
+			if node.IsCopyID(p.ID) {
+				o.Note("This is a copy with the ID %s. It changes no machine of the original, announces no addresses of Services, and uses no BMC. Once it has taken the original's place for good: slipway apply --replaces-original", p.ID)
+				if here.on {
+					o.Note("That command needs a cluster file, which slipway export writes.")
+				}
+			} else if p.Copy && !replaces && (len(c.AddressPools) > 0 || c.HasBMCs()) {
 				o.Note("The addresses of its Services are not announced and no BMC is used, since this may be a copy. Once it has taken the old cluster's place for good: slipway apply --replaces-original")
 			}
 			if c.Backup != nil {
@@ -139,6 +149,8 @@ slipway restore and slipway etcd restore are the same command.`,
 	flags.add(cmd)
 	breakLockFlag(cmd, &breakLock)
 	replacesFlag(cmd, &replaces)
+	overruleFlag(cmd, &from.Overrule)
+	flags.addKeysInMemory(cmd)
 	objects.add(cmd)
 	here.add(cmd)
 	cmd.Flags().StringArrayVar(&from.Identities, "identity", nil, "file with the age identity or SSH private key that opens the archive")
@@ -180,10 +192,13 @@ func restoreRows(p *restore.Plan, now time.Time) [][]string {
 		{"revision", fmt.Sprintf("%d; the restored cluster begins with %d or later", p.Revision, p.Base)},
 		{"now", restoreLoss(p)},
 	}
+	if node.IsCopyID(p.ID) {
+		rows = append(rows, []string{"identity", "a copy, which changes no machine of the original"})
+	}
 	for _, row := range []struct {
 		name  string
 		nodes []string
-	}{{"data on", p.Data}, {"changed, too", p.Changed}, {"stopped, cleaned", p.Stopped}, {"dead, you say", p.Gone}} {
+	}{{"data on", p.Data}, {"changed, too", p.Changed}, {"stopped, cleaned", p.Stopped}, {"dead, you say", p.Gone}, {"drained, cleaned", p.Leaving}} {
 		if len(row.nodes) > 0 {
 			rows = append(rows, []string{row.name, strings.Join(row.nodes, ", ")})
 		}

@@ -48,7 +48,7 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 		if _, missing := os.Stat(file.file); err != nil && !cmd.Flags().Changed("file") && errors.Is(missing, fs.ErrNotExist) {
 			return nil, nil, &exitError{exit.Input, errors.New(file.file + " is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here")}
 		}
-		return c, opener(fleet.Open), err
+		return c, file.open, err
 	}
 	if err := needRoot("restore"); err != nil {
 		return nil, nil, err

@@ -14,7 +14,7 @@ import (
 func newRollback() *cobra.Command {
 	var flags clusterFlags
 	var yes, full, breakLock bool
-	var bundle string
+	var bundle, overrule string
 	cmd := &cobra.Command{
 		Use:   "rollback",
 		Short: "Undo the last change of the Kubernetes version",
@@ -52,12 +52,15 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 			var p *plan.Plan
 			var from, to string
 			if !yes {
-				_, err = followOn(o, c, flags.timeout, "rollback", true, fleet.Open, func(r *fleet.Fleet) (err error) {
+				_, err = followOn(o, c, flags.timeout, "rollback", true, flags.open, func(r *fleet.Fleet) (err error) {
 					r.BreakLock = breakLock
-					back := apply.New(r, apply.Options{TakeBack: true})
+					back := apply.New(r, apply.Options{TakeBack: true, Overrule: overrule})
 					p, err = back.Plan(cmd.Context())
+					if err != nil {
+						return err
+					}
 					from, to = back.TakesBack()
-					return err
+					return back.GuardReverts(p)
 				})
 				if err != nil {
 					return err
@@ -69,9 +72,9 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 					return err
 				}
 			}
-			feed, err := followOn(o, c, flags.timeout, "rollback", false, fleet.Open, func(r *fleet.Fleet) error {
+			feed, err := followOn(o, c, flags.timeout, "rollback", false, flags.open, func(r *fleet.Fleet) error {
 				r.BreakLock = breakLock
-				back := apply.New(r, apply.Options{TakeBack: true})
+				back := apply.New(r, apply.Options{TakeBack: true, Overrule: overrule})
 				p, err := back.Plan(cmd.Context())
 				if err != nil {
 					return err
@@ -90,6 +93,8 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 	flags.add(cmd)
 	breakLockFlag(cmd, &breakLock)
 	yesFlag(cmd, &yes)
+	overruleFlag(cmd, &overrule)
+	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan")
 	cmd.Flags().StringVar(&bundle, "bundle", "", "bundle of the old version (default: found beside the bundle that the file names, the file or the program)")
 	return cmd

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/backups"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/bootstrap/quorum"
@@ -62,6 +63,9 @@ Exit code 0 if all is back, 1 if something was refused, 2 if --plan shows someth
 
 func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) error {
 	ctx, name := cmd.Context(), f.reader.Fleet.Cluster.Name
+	if err := backups.Reach(ctx, f.reader.Fleet); fleet.IsForeign(err) { // readLive reports other errors
+		return err
+	}
 	past, err := f.read(ctx, o, f.from)
 	if err != nil {
 		return err

@@ -8,6 +8,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -24,6 +26,8 @@ const Dir = layout.Home + "/bin"
 type Agent struct {
 	Host host.Host
 
+	// Owner returns the cluster and the node that requests name. A machine that is in a cluster refuses changes without them.
+	Owner func() node.Owner
 	// Operation is that as part of which the machine is changed; nil for none.
 	Operation func() node.Operation
 
@@ -48,12 +52,22 @@ func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, ver
 		return err
 	}
 	args := append([]string{program, "node"}, verb...)
+	request := map[string]any{}
+	if a.Owner != nil {
+		request[node.OwnerVariable] = a.Owner()
+	}
 	if a.Operation != nil {
-		text, err := json.Marshal(a.Operation())
+		request[node.OperationVariable] = a.Operation()
+	}
+	for _, name := range slices.Sorted(maps.Keys(request)) {
+		text, err := json.Marshal(request[name])
 		if err != nil {
 			return err
 		}
-		args = append([]string{"env", node.OperationVariable + "=" + string(text)}, args...)
+		args = slices.Insert(args, 0, name+"="+string(text))
+	}
+	if len(request) > 0 {
+		args = slices.Insert(args, 0, "env")
 	}
 	return a.run(ctx, host.Command{Args: args, Stdin: stdin, Stdout: stdout, Root: true})
 }

@@ -29,7 +29,7 @@ func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observatio
 	if err != nil {
 		return seen, err
 	}
-	hopeful := &Agent{Host: a.Host, Operation: a.Operation, Patience: a.Patience, pushed: path}
+	hopeful := &Agent{Host: a.Host, Owner: a.Owner, Operation: a.Operation, Patience: a.Patience, pushed: path}
 	err = hopeful.ask(ctx, ask, &seen, "observe")
 	if _, failed := asRunError(err); failed { // shells and sudo tell of a missing program in different ways
 		err = a.ask(ctx, ask, &seen, "observe")
@@ -118,6 +118,23 @@ func (a *Agent) Claim(ctx context.Context, c node.Claim) (out node.Claimed, err 
 // Release lets the machine forget it.
 func (a *Agent) Release(ctx context.Context, o node.Operation) error {
 	return a.tell(ctx, o, "release")
+}
+
+// KeepRecord replaces the machine's copy of the cluster's record, which is a JSON document.
+func (a *Agent) KeepRecord(ctx context.Context, record []byte) error {
+	return a.events(ctx, bytes.NewReader(record), event.Discard, "record")
+}
+
+// ReplaceOriginal gives a machine of a restored copy the cluster ID of the original.
+func (a *Agent) ReplaceOriginal(ctx context.Context, sink event.Sink) error {
+	return a.events(ctx, strings.NewReader("{}"), sink, "replace-original")
+}
+
+// Run runs a program that changes the machine, as root, and returns its standard output.
+// Unlike Host.Run, it is subject to the machine's checks of owner and operation.
+func (a *Agent) Run(ctx context.Context, args ...string) (out string, err error) {
+	err = a.ask(ctx, args, &out, "run")
+	return strings.TrimSpace(out), err
 }
 
 // events runs a verb that prints events. A failure that an event told of is returned in its words.

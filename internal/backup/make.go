@@ -129,6 +129,9 @@ func (m *Maker) owner(ctx context.Context) (Owner, error) {
 	if err != nil {
 		return Owner{}, err
 	}
+	if err := certs.SetClusterID(m.Settings.Cluster.ID); err != nil {
+		return Owner{}, err
+	}
 	return OwnerOf(ctx, m.Member, certs)
 }
 

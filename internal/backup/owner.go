@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -26,7 +27,7 @@ func OwnerOf(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner, e
 	if err != nil {
 		return Owner{}, err
 	}
-	o := Owner{Cluster: certs.ClusterID(), SignedBy: certs.CAHash(), Writer: hex(status.ClusterID)}
+	o := Owner{Cluster: node.OriginalID(certs.ClusterID()), SignedBy: certs.CAHash(), Writer: hex(status.ClusterID)}
 	text, err := member.Recall(ctx, o.replacedKey(), false)
 	if err != nil || text == nil {
 		return o, err

@@ -21,6 +21,7 @@ type Source struct {
 	Node       string
 	Member     *etcd.Client
 	Cluster    archive.Cluster
+	CAHash     string            // that Files must have, as pki.Set.CAHash; "" on the machine itself, which knows no other
 	Kubernetes string            // version of the cluster
 	Slipway    string            // version of this program
 	Spec       []byte            // the cluster's declaration
@@ -81,8 +82,8 @@ func (from Source) check() (crypto.Signer, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the keys on %s: %w", from.Node, err)
 	}
-	if id := set.ClusterID(); id != from.Cluster.ID {
-		return nil, fmt.Errorf("the keys on %s are of another cluster (%s) than %s (%s)", from.Node, id, from.Cluster.Name, from.Cluster.ID)
+	if from.CAHash != "" && from.CAHash != set.CAHash() {
+		return nil, fmt.Errorf("the keys on %s are of another cluster than %s (%s)", from.Node, from.Cluster.Name, from.Cluster.ID)
 	}
 	return set.Signer()
 }

@@ -25,6 +25,13 @@ type Operation struct {
 	Kept     bool      `json:"kept,omitempty"` // the machine keeps it, or is to do nothing
 }
 
+// ApplyVerb is the Verb of apply and rollback.
+const ApplyVerb = "apply"
+
+// ApplyTimeout is how long the OperationFile of an apply stays valid after it was last touched. Then any operator may finish the apply.
+// Other operations never time out.
+const ApplyTimeout = time.Minute
+
 // ReadOperation is what OperationFile holds.
 func ReadOperation(text []byte) (*Operation, error) {
 	o := new(Operation)

@@ -31,11 +31,8 @@ func (r *run) openKeys(context.Context) error {
 	if err != nil {
 		return fmt.Errorf("archive %s: %s: %w", r.Path, whose, err)
 	}
-	if id := set.ClusterID(); id != m.Cluster.ID {
-		return fmt.Errorf("archive %s: %s are of cluster %s, and it is of %s", r.Path, whose, id, m.Cluster.ID)
-	}
 	if by := m.SignedBy(); by != "" && by != set.CAHash() {
-		return fmt.Errorf("archive %s: it is signed, and not by the authority of its cluster: somebody made it up", r.Path)
+		return fmt.Errorf("archive %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
 	}
 	if r.report.Given && r.CAHash == "" {
 		r.CAHash = set.CAHash()

@@ -120,7 +120,7 @@ func TestKeysOfTheMachine(t *testing.T) {
 		"neither":               {how: Options{}, open: []string{"that its keys can be read: no identity was given"}},
 		"the machine's":         {how: Options{Keys: files}, open: []string{"that its sealed keys can be opened: that was not tried, for want of an identity"}, given: true},
 		"both":                  {how: Options{Keys: others, Identities: []archive.Identity{identity}}},
-		"another machine's":     {how: Options{Keys: others}, fails: "the keys that were given are of cluster"},
+		"another machine's":     {how: Options{Keys: others}, fails: "the keys that were given are of another cluster"},
 		"not all the machine's": {how: Options{Keys: some}, fails: pki.EncryptionPath},
 	} {
 		t.Run(name, func(t *testing.T) {

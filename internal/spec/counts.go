@@ -22,7 +22,7 @@ func (d *draft) checkNodes() {
 			continue
 		}
 		addresses[n.Address] = i
-		if n.SSHAddress == "" && !n.Address.IsValid() {
+		if n.SSHAddress == "" && !n.Address.IsValid() || d.opts.Growing { // a stored declaration has no SSH ports
 			continue
 		}
 		host := n.SSHAddress

@@ -56,6 +56,9 @@ func twoSets(t *testing.T, dir string) (out [2]*pki.Set, took time.Duration) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := other.SetClusterID(first.ClusterID()); err != nil {
+		t.Fatal(err)
+	}
 	if _, err := other.Ensure(cluster("cp-1", "cp-2", "cp-3", "w-2"), time.Now()); err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,9 @@ import (
 
 // Dir is an open state directory. Its methods are not safe for concurrent use.
 type Dir struct {
+	// KeysInMemory makes Save write nothing, so that no key reaches the disk.
+	KeysInMemory bool
+
 	path string
 	lock *flock.Flock // nil for a View
 }
@@ -37,15 +40,27 @@ func Open(path string) (*Dir, error) {
 	if err := d.recover(); err != nil {
 		return nil, errors.Join(fmt.Errorf("complete what was being saved in %s: %w", path, err), d.Close())
 	}
+	if err := d.ignoreInGit(); err != nil {
+		return nil, errors.Join(err, d.Close())
+	}
 	return d, nil
 }
 
+// ignoreInGit gives the directory a .gitignore that excludes all of it, unless it has one.
+func (d *Dir) ignoreInGit() error {
+	path := d.at(".gitignore")
+	if _, err := os.Lstat(path); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return durable.WriteFile(path, []byte("# This directory holds the keys of a cluster.\n*\n"), 0o600)
+}
+
 // View opens the state directory at path for reading, also while another run holds it.
-// What is read from it is never half of one Save and half of another.
+// What is read from it is never half of one Save and half of another. A directory that does not exist reads as empty.
 func View(path string) (*Dir, error) {
 	path = filepath.Clean(path)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s: %w", path, ErrEmpty)
+		return &Dir{path: path}, nil
 	}
 	if err := checkModes(path); err != nil {
 		return nil, err

@@ -83,8 +83,8 @@ func (d *Dir) jsonFile(name string) (string, error) {
 
 const nodesName, timingsName = "nodes", "timings"
 
-// node is what it takes to reach a machine again after its node left the spec.
-type node struct {
+// storedNode is what it takes to reach a machine again after its node left the spec.
+type storedNode struct {
 	Name       string     `json:"name"`
 	Role       spec.Role  `json:"role"`
 	Address    netip.Addr `json:"address"`
@@ -102,12 +102,12 @@ type Left struct {
 
 // PutNodes keeps the nodes that were applied, and those that left.
 func (d *Dir) PutNodes(nodes []spec.Node, left ...Left) error {
-	out := make([]node, 0, len(nodes)+len(left))
+	out := make([]storedNode, 0, len(nodes)+len(left))
 	for _, n := range nodes {
-		out = append(out, node{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, ""})
+		out = append(out, storedNode{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, ""})
 	}
 	for _, n := range left {
-		out = append(out, node{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, n.Cluster})
+		out = append(out, storedNode{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, n.Cluster})
 	}
 	return d.Put(nodesName, out)
 }
@@ -126,7 +126,7 @@ func (d *Dir) Left() ([]Left, error) {
 }
 
 func (d *Dir) nodes() (nodes []spec.Node, left []Left, err error) {
-	var kept []node
+	var kept []storedNode
 	if found, err := d.Get(nodesName, &kept); err != nil || !found {
 		return nil, nil, err
 	}

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -23,6 +24,7 @@ const markerFile = "cluster.json"
 
 type marker struct {
 	ID      string    `json:"id"`
+	CAHash  string    `json:"caHash,omitempty"` // as pki.Set.CAHash; early releases derived ID from the CA instead
 	Created time.Time `json:"created"`
 	Saves   int       `json:"saves"` // tells a reader that what it read was replaced meanwhile
 }
@@ -66,15 +68,19 @@ func (d *Dir) decode(m marker, files map[string][]byte) (*pki.Set, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the state of cluster %s in %s is damaged: %w\n%s", m.ID, d.path, err, remedy)
 	}
-	if id := set.ClusterID(); id != m.ID {
-		return nil, fmt.Errorf("%s is of cluster %s, but the authority in it is of cluster %s: %s", d.path, m.ID, id, remedy)
+	if m.CAHash != set.CAHash() && (m.CAHash != "" || m.ID != set.ClusterID()) {
+		return nil, fmt.Errorf("%s is of cluster %s, but the authority in it is of another cluster: %s", d.path, m.ID, remedy)
+	}
+	if err := set.SetClusterID(m.ID); err != nil {
+		return nil, fmt.Errorf("%s: %w: %s", d.at(markerFile), err, remedy)
 	}
 	return set, nil
 }
 
-// Save keeps set, whole or not at all, and writes only what changed. It refuses a set of another cluster.
+// Save keeps set, whole or not at all, and writes only what changed. It refuses a set of another cluster, but the
+// directory of a cluster may become that of its copy, and the reverse. With KeysInMemory it does nothing.
 func (d *Dir) Save(set *pki.Set) error {
-	if err := d.writable(); err != nil {
+	if err := d.writable(); err != nil || d.KeysInMemory {
 		return err
 	}
 	c, files, err := d.difference(set)
@@ -97,7 +103,7 @@ func (d *Dir) difference(set *pki.Set) (commit, map[string][]byte, error) {
 		return commit{}, nil, err
 	}
 	id := set.ClusterID()
-	if m.ID != "" && m.ID != id {
+	if m.ID != "" && node.OriginalID(m.ID) != node.OriginalID(id) {
 		return commit{}, nil, fmt.Errorf("%s holds cluster %s: it cannot be replaced by cluster %s", d.path, m.ID, id)
 	}
 	old, err := d.setFiles()
@@ -112,12 +118,13 @@ func (d *Dir) difference(set *pki.Set) (commit, map[string][]byte, error) {
 		}
 	}
 	maps.DeleteFunc(files, func(name string, content []byte) bool { return bytes.Equal(old[name], content) })
-	if len(files) == 0 && len(gone) == 0 && m.ID != "" {
+	if len(files) == 0 && len(gone) == 0 && m.ID == id && m.CAHash != "" {
 		return commit{}, nil, nil
 	}
 	if m.ID == "" {
-		m = marker{ID: id, Created: time.Now().UTC().Truncate(time.Second)}
+		m = marker{Created: time.Now().UTC().Truncate(time.Second)}
 	}
+	m.ID, m.CAHash = id, set.CAHash()
 	m.Saves++
 	if files[markerFile], err = json.Marshal(m); err != nil {
 		return commit{}, nil, err

@@ -221,7 +221,7 @@ func TestForeignKeysAreNotTaken(t *testing.T) {
 		}
 	}
 	_, err := d.Load()
-	wantError(t, err, "the authority in it is of cluster")
+	wantError(t, err, "the authority in it is of another cluster")
 
 	if err := os.Remove(filepath.Join(d.Path(), markerFile)); err != nil {
 		t.Fatal(err)

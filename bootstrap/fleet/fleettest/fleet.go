@@ -3,9 +3,11 @@
 package fleettest
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"encoding/pem"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -176,6 +178,18 @@ func (f Files) Write(t *testing.T, files map[string]string) {
 		}
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// Deploy makes the facts of r's machines report the certificates that certs has for them.
+func Deploy(r *fleet.Fleet, certs *pki.Set) {
+	for _, m := range r.Machines {
+		m.Facts.Certificates = map[string][]byte{}
+		for _, l := range pki.Table() {
+			if block, _ := pem.Decode(certs.Node(m.Node.Name)[l.Name].Cert); block != nil {
+				m.Facts.Certificates[cmp.Or(l.Kubeconfig, l.Path+".crt")] = block.Bytes
+			}
 		}
 	}
 }

@@ -36,11 +36,8 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	if err != nil {
 		return err
 	}
-	if inv.Cluster != "" && c.Cluster != "" && inv.Cluster != c.Cluster {
-		return &node.ForeignError{Cluster: inv.Cluster, Node: inv.Node}
-	}
-	if inv.Node != "" && c.Node != "" && inv.Node != c.Node {
-		return fmt.Errorf("this machine is node %s, and %s was to be cleaned: somebody gave that node this machine's address; nothing was changed", inv.Node, c.Node)
+	if err := inv.Owner().Admit(c.Owner); err != nil {
+		return err
 	}
 	if inv.Cluster != "" || len(inv.Entries) > 0 || c.Force {
 		if inv.Found == nil {

@@ -43,11 +43,13 @@ func TestCleanLeavesTheMachineAsItWas(t *testing.T) {
 	nodetest.Write(t, m, "/var/lib/etcd/member/wal", "data")
 	nodetest.Write(t, m, "/proc/sys/vm/overcommit_memory", "1\n")
 
-	if err := Clean(context.Background(), m, node.Cleaning{Cluster: "another"}); !errors.As(err, new(*node.ForeignError)) {
-		t.Errorf("another cluster's: %v", err)
+	for _, owner := range []node.Owner{{}, {Node: "cp-1"}, {Cluster: "one"}, {Cluster: "another", Node: "cp-1"}} {
+		if err := Clean(context.Background(), m, node.Cleaning{Owner: owner}); !errors.As(err, new(*node.ForeignError)) {
+			t.Errorf("%+v: %v", owner, err)
+		}
 	}
 	for range 2 { // a second time finds nothing to do
-		if err := Clean(context.Background(), m, node.Cleaning{Cluster: "one", Purge: true}); err != nil {
+		if err := Clean(context.Background(), m, node.Cleaning{Owner: node.Owner{Cluster: "one", Node: "cp-1"}, Purge: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -68,7 +70,7 @@ func TestCleanRefusesAnotherNode(t *testing.T) {
 	s := nodetest.State(nodetest.File("/etc/kubernetes/admin.conf", "x"))
 	s.Node = "cp-1"
 	convergetest.Converge(t, m, s)
-	if err := Clean(t.Context(), m, node.Cleaning{Cluster: s.Cluster, Node: "w-9"}); err == nil || !strings.Contains(err.Error(), "this machine is node cp-1") {
+	if err := Clean(t.Context(), m, node.Cleaning{Owner: node.Owner{Cluster: s.Cluster, Node: "w-9"}}); err == nil || !strings.Contains(err.Error(), "this machine is node cp-1") {
 		t.Error(err)
 	}
 	if got := nodetest.Read(t, m, "/etc/kubernetes/admin.conf"); got != "x" {
@@ -84,7 +86,7 @@ func TestCleanMovesEtcdsDataAside(t *testing.T) {
 	if err := os.Chown(m.Path("/var/lib/etcd/member/wal"), 379, 379); err != nil {
 		t.Fatal(err)
 	}
-	if err := Clean(context.Background(), m, node.Cleaning{}); err != nil {
+	if err := Clean(context.Background(), m, node.Cleaning{Owner: nodetest.State().Owner()}); err != nil {
 		t.Fatal(err)
 	}
 	if got := nodetest.Tree(t, m); !strings.Contains(got, "/etcd/member/wal ") || strings.Contains(got, "./var/lib/etcd") {

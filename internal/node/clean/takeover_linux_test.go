@@ -46,7 +46,7 @@ func TestTakenOverMachine(t *testing.T) {
 	}
 	s.TakeOver = false
 	convergetest.Converge(t, m, s)
-	if err := Clean(context.Background(), m, node.Cleaning{Cluster: s.Cluster, Purge: true}); err != nil {
+	if err := Clean(context.Background(), m, node.Cleaning{Owner: node.Owner{Cluster: s.Cluster, Node: "cp-1"}, Purge: true}); err != nil {
 		t.Fatal(err)
 	}
 	if got := nodetest.Read(t, m, "/etc/containerd/config.toml"); got != "the owner's" {

@@ -2,6 +2,7 @@
 package converge
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,7 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	if err != nil {
 		return err
 	}
-	if err := inv.Guard(s); err != nil {
+	if err := inv.Owner().Admit(s.Owner()); err != nil {
 		return err
 	}
 	changes, err := diff(ctx, m, inv, s)
@@ -72,7 +73,7 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 // that the next run knows to restart.
 func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State, changes []node.Change) error {
 	p := resource.NewPass(m, inv, s)
-	inv.Cluster, inv.Node = s.Cluster, s.Node
+	inv.Cluster, inv.ClusterName, inv.Node = s.Cluster, cmp.Or(s.ClusterName, inv.ClusterName), s.Node
 	if inv.Found == nil {
 		inv.Found = inventory.Look(m)
 		if s.TakeOver {

@@ -165,7 +165,7 @@ func TestAMachineOfAnotherClusterIsRefused(t *testing.T) {
 	other.Cluster = "two"
 	err := converge.Converge(context.Background(), m, other)
 	var foreign *node.ForeignError
-	if !errors.As(err, &foreign) || foreign.Cluster != "one" || !strings.Contains(err.Error(), "slipway destroy") {
+	if !errors.As(err, &foreign) || foreign.Owner.Cluster != "one" || !strings.Contains(err.Error(), "id two") {
 		t.Errorf("%v", err)
 	}
 	if got := nodetest.Read(t, m, "/etc/a"); got != "a" {

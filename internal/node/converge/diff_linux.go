@@ -22,12 +22,17 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 	if err != nil {
 		return nil, err
 	}
-	if err := inv.Guard(s); err != nil {
+	if err := inv.Owner().Admit(s.Owner()); err != nil {
 		return nil, err
 	}
 	changes, err := diff(ctx, m, inv, s)
 	if err != nil {
 		return nil, err
+	}
+	if inv.Cluster != "" && inv.ClusterName == "" && s.ClusterName != "" {
+		changes = append(changes, node.Change{
+			ID: "file " + node.InventoryFile, Action: node.Update, Reason: "gets the cluster's name and a new format, which older releases of Slipway refuse",
+		})
 	}
 	unfinished, err := unfinished(m, s)
 	return append(unfinished, changes...), err

@@ -95,6 +95,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 			f.Overrides[unit] = names
 		}
 	}
+	f.ClusterName, f.Certificates = inv.ClusterName, certificates(m, ask.Certificates)
 	if f.EtcdData, err = etcddata.Find(m, inv); err != nil {
 		return f, err
 	}

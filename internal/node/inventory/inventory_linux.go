@@ -11,25 +11,26 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
 // inventoryVersion is the version of the inventory's format that this binary writes. It reads older ones. From 2 on etcd starts only with its
-// mark, and machines keep operations: a program that knows neither must not touch such a machine.
-const inventoryVersion = 2
+// mark, and machines keep operations: a program that knows neither must not touch such a machine. From 3 on, the cluster keeps a
+// record of what was applied, which an older program would ignore.
+const inventoryVersion = 3
 
 // Inventory is what the machine remembers between runs: which resources are ours, how they were
 // before, and what it would be slow to find out again. A resource is entered before it is first
 // touched, so that a crash leaves nothing behind that nobody knows of.
 type Inventory struct {
-	Version int      `json:"version"`
-	Cluster string   `json:"cluster"`
-	Node    string   `json:"node"`
-	Entries []*Entry `json:"entries"`         // in the order in which they were first converged
-	Found   *Found   `json:"found,omitempty"` // the machine before its first converge
+	Version     int      `json:"version"`
+	Cluster     string   `json:"cluster"`
+	ClusterName string   `json:"clusterName,omitempty"`
+	Node        string   `json:"node"`
+	Entries     []*Entry `json:"entries"`         // in the order in which they were first converged
+	Found       *Found   `json:"found,omitempty"` // the machine before its first converge
 }
 
 // Entry is one resource of ours.
@@ -48,7 +49,7 @@ type Entry struct {
 	Inputs  map[string]string `json:"inputs,omitempty"` // unit: what it was last started with, by resource ID
 }
 
-func inventoryPath(m machine.Machine) string { return m.Path(layout.Home, "inventory.json") }
+func inventoryPath(m machine.Machine) string { return m.Path(node.InventoryFile) }
 
 // Read returns an empty inventory where there is none.
 func Read(m machine.Machine) (*Inventory, error) {
@@ -130,10 +131,7 @@ func (inv *Inventory) NoteMade(m machine.Machine, r node.Resource) {
 	}
 }
 
-// Guard refuses a State of another cluster by a *node.ForeignError.
-func (inv *Inventory) Guard(s node.State) error {
-	if inv.Cluster != "" && inv.Cluster != s.Cluster {
-		return &node.ForeignError{Cluster: inv.Cluster, Node: inv.Node}
-	}
-	return nil
+// Owner returns the cluster and the node that the machine belongs to.
+func (inv *Inventory) Owner() node.Owner {
+	return node.Owner{Cluster: inv.Cluster, ClusterName: inv.ClusterName, Node: inv.Node}
 }

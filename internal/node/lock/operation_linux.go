@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"time"
 
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/node"
@@ -30,13 +31,19 @@ func Claim(ctx context.Context, m machine.Machine, c node.Claim) (out node.Claim
 	if err != nil {
 		return out, err
 	}
-	if was != nil && was.Operator != c.Operation.Operator && !c.Break {
+	if was != nil && was.Operator != c.Operation.Operator && !c.Break && !timedOut(m, was) {
 		return node.Claimed{Other: was}, nil
 	}
 	if was != nil && was.Operator == c.Operation.Operator && was.Verb == c.Operation.Verb {
 		c.Operation.Begun = was.Begun // it goes on
 	}
 	return node.Claimed{Kept: true}, keep(m, c.Operation)
+}
+
+// timedOut reports whether o is an apply whose operator has stopped touching its file.
+func timedOut(m machine.Machine, o *node.Operation) bool {
+	info, err := os.Stat(m.Path(node.OperationFile))
+	return o.Verb == node.ApplyVerb && err == nil && time.Since(info.ModTime()).Abs() > node.ApplyTimeout
 }
 
 // Release forgets the operation, unless another operator has taken its place.

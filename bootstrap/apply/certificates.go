@@ -1,0 +1,35 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/keys"
+)
+
+// ensureCerts chooses every node's certificates. It prefers those on the machines, then those of a saved plan.
+func (r *Apply) ensureCerts(ctx context.Context) error {
+	if r.Leaves != nil {
+		if err := r.Certs.OpenLeaves(r.Leaves); err != nil {
+			return fmt.Errorf("the saved plan cannot be applied: %w: plan again", err)
+		}
+	}
+	return keys.Ensure(ctx, r.Fleet)
+}
+
+// SealLeaves returns the certificates of the machines that the last Plan changes, encrypted with the cluster's keys.
+// A saved plan carries them, because planning does not save new certificates.
+func (r *Apply) SealLeaves() ([]byte, error) {
+	return r.Certs.SealLeaves(fleet.Names(fleet.Changed(r.Machines)))
+}
+
+// guardUnsavedKeys refuses to create keys that would be lost if the run were interrupted.
+func guardUnsavedKeys(f *fleet.Fleet) error {
+	if f.Dir.KeysInMemory && (f.Bare() || f.TakingOver) {
+		return &fleet.FlagError{Flag: "keys-in-memory", Err: errors.New(
+			"the first apply creates the cluster's keys, and must save them before the machines have them. Run it once without this flag")}
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/record"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// FindTargets connects to the machines that [Destroy] cleans, and checks their owners. It changes no machine.
+// skipped are those that do not answer. A declared machine of another cluster or node is a [*node.ForeignError].
+func FindTargets(ctx context.Context, f *fleet.Fleet, how Destruction) (reached, skipped []*fleet.Machine, err error) {
+	if _, err := f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return nil, nil, err
+	}
+	// The keys on half-cleaned machines may be incomplete. claimOwners decides without them, and about foreign machines.
+	if _, err := record.Sync(ctx, f); err != nil && f.Certs != nil && !fleet.IsForeign(err) {
+		return nil, nil, err
+	}
+	all, err := everyMachine(f)
+	if err != nil {
+		return nil, nil, err
+	}
+	if skipped, err = reachMost(ctx, f, all, how.SkipUnreachable); err != nil {
+		return nil, nil, err
+	}
+	reached, err = claimOwners(f, slices.DeleteFunc(all, func(m *fleet.Machine) bool { return m.Host == nil }), how.Owner)
+	return reached, skipped, err
+}
+
+// everyMachine lists the machines that are declared, were applied, or left before without being cleaned.
+// A copy leaves out the machines of its original.
+func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
+	nodes, left, err := f.UndeclaredNodes()
+	if err != nil {
+		return nil, err
+	}
+	f.Declare(f.Cluster.Nodes)
+	all = slices.Clone(f.Machines)
+	for _, n := range nodes {
+		all = append(all, f.NewMachine(n))
+	}
+	for _, l := range left {
+		i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Address == l.Address })
+		if i < 0 && fleet.OfOriginal(f, l.Cluster) {
+			f.Sink.Emit(event.Event{Kind: event.Warning, Node: l.Name, Message: fmt.Sprintf(
+				"its machine at %s may belong to the original of this restored cluster, and is left as it is; slipway reset on it cleans it", l.Address)})
+		} else if i < 0 {
+			m := f.NewMachine(l.Node)
+			m.Left = l.Cluster
+			all = append(all, m)
+		} else if i >= 0 && f.Certs == nil {
+			f.Machines[i].Left = l.Cluster
+		}
+	}
+	return all, nil
+}
+
+// reachMost connects to all machines. With skip those that do not answer are given back instead of failing, but
+// not all: then nothing would be done. A machine that answers and refuses is no unreachable one.
+func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
+	err = f.Stage("connect", func(event.Sink) error {
+		return fleet.Each(all, func(m *fleet.Machine) error {
+			err := m.Unreached
+			if err == nil && m.Host == nil {
+				err = m.ReachAny(ctx)
+			}
+			if silent := new(host.UnreachableError); errors.As(err, &silent) && ctx.Err() == nil {
+				m.Unreached = err
+				err = skippable{err}
+			}
+			if skip && m.Unreached != nil {
+				return nil
+			}
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range all {
+		if m.Unreached != nil {
+			skipped = append(skipped, m)
+		}
+	}
+	if len(skipped) == len(all) {
+		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w", fleet.Each(all, func(m *fleet.Machine) error { return m.Unreached }))
+	}
+	return skipped, nil
+}
+
+// claimOwners decides which owner the request to each machine names, and returns the machines to clean. It refuses a
+// declared machine of another cluster, unless that is the named owner. It leaves out such a machine if it is not declared.
+//
+// Without keys, the cluster's ID is that of the first declared machine that reports the cluster's name.
+func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean []*fleet.Machine, err error) {
+	id := f.Certs.ClusterID()
+	for _, m := range f.Machines {
+		if id == "" && m.Facts.ClusterName == f.Cluster.Name {
+			id = m.Facts.Cluster
+		}
+	}
+	var refused []error
+	for _, m := range machines {
+		is := m.Facts.Owner()
+		if f.Certs == nil && m.Left == "" && is.Cluster == id && m.CheckOwner() == nil {
+			m.Left = id
+		}
+		switch known := f.Certs != nil || m.Left != "" || is.Cluster == ""; {
+		case known && m.CheckOwner() == nil:
+		case !slices.Contains(f.Machines, m):
+			f.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its machine is left as it is, because it is now " + is.String()})
+			continue
+		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
+			m.Left, m.Node.Name = is.Cluster, is.Node
+		case is.ClusterName == "" && f.Certs == nil:
+			refused = append(refused, &fleet.NodeError{Name: m.Node.Name, Err: unknownOwnerError{fleet.Foreign(m), is.Cluster}})
+		default:
+			refused = append(refused, &fleet.NodeError{Name: m.Node.Name, Err: fleet.Foreign(m)})
+		}
+		clean = append(clean, m)
+	}
+	return clean, errors.Join(refused...)
+}
+
+// unknownOwnerError is a machine whose cluster has a name that neither the machine nor the operator knows.
+type unknownOwnerError struct {
+	error
+	id string
+}
+
+func (e unknownOwnerError) Unwrap() error { return e.error }
+
+// Remedy returns what the user should do next.
+func (e unknownOwnerError) Remedy() string {
+	return fmt.Sprintf("nothing was changed, because nothing shows that this is the cluster of the file. "+
+		"If you are sure, add --owner %s, or run slipway reset on the machine", quote.Line(e.id))
+}

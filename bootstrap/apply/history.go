@@ -1,0 +1,154 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/record"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/release"
+)
+
+// history is how an apply relates to the cluster's record.
+type history struct {
+	log         *record.Log
+	inputs      record.Inputs
+	reverts     []string // as plan.Plan.Reverts, but also for a plan that is empty
+	olderBundle string   // a risk; "" for none
+	begun       bool     // this run has an entry in the record
+}
+
+// readRecord brings the state directory up to date with the cluster.
+func (r *Apply) readRecord(ctx context.Context) (err error) {
+	if r.history.log, err = record.Sync(ctx, r.Fleet); err != nil {
+		return err
+	}
+	if !r.TakeBack {
+		if err := r.history.log.GuardRelease(release.This().Version); err != nil {
+			return err
+		}
+	}
+	return recallVersion(ctx, r.Fleet, r.history.log.HasState())
+}
+
+// compareRecord adds to p who has applied since this state directory last did, and what p undoes of their work.
+func (r *Apply) compareRecord(p *plan.Plan) (err error) {
+	h := &r.history
+	var objects map[string][]byte
+	if r.manifests != nil {
+		if objects, err = r.manifests.Texts(); err != nil {
+			return err
+		}
+	}
+	if h.inputs, err = record.NewInputs(r.Fleet, p.Spec, objects); err != nil {
+		return err
+	}
+	p.Serial = h.log.Last().Serial
+	if r.Here != "" { // init has no cluster file that could be old
+		return nil
+	}
+	if since := h.log.Since(); len(since) > 0 {
+		text := "the cluster was changed from another state directory: " + since[len(since)-1].String()
+		if len(since) > 1 {
+			text += fmt.Sprintf(", after %d other changes", len(since)-1)
+		}
+		p.Warnings = append(p.Warnings, text)
+	}
+	if h.log.Unfinished() {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
+	}
+	unknown, err := r.unknownRemovals(p)
+	if err != nil {
+		return err
+	}
+	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, r.TakeBack), unknown); !p.Empty() || r.Change != nil || len(r.Forget) > 0 || h.log.Unfinished() {
+		p.Reverts = h.reverts
+		p.Warnings = append(p.Warnings, h.reverts...)
+	}
+	if !r.TakeBack && len(fleet.Changed(r.Machines)) > 0 {
+		if h.olderBundle = h.log.OlderBundle(r.Bundle.Manifest()); h.olderBundle != "" {
+			p.Warnings = append(p.Warnings, h.olderBundle)
+		}
+	}
+	return nil
+}
+
+// unknownRemovals returns a sentence if p removes what may be another operator's work from a cluster without a record:
+// nodes that were not applied from here, objects of manifests, or address pools.
+func (r *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
+	var recalled, removed []string
+	if _, err := r.Dir.Get(journal.RecalledFile, &recalled); err != nil || r.history.log.HasState() {
+		return nil, err
+	}
+	for _, n := range p.Nodes {
+		if n.Removed && slices.Contains(recalled, n.Name) {
+			removed = append(removed, "node "+n.Name)
+		}
+	}
+	pools := slices.DeleteFunc(slices.Clone(p.Objects), func(o plan.Object) bool { return !strings.Contains(o.ID, components.AddressesNamespace) })
+	for _, o := range slices.Concat(p.Manifests, pools) {
+		if o.Action == node.Delete {
+			removed = append(removed, o.ID)
+		}
+	}
+	return risk("The cluster has no record yet of who added these, and this file removes them", removed), nil
+}
+
+// RevertError is a plan that undoes the work of other operators, without consent.
+type RevertError struct{ Plan *plan.Plan }
+
+func (e *RevertError) Error() string {
+	return "nothing was changed: " + strings.Join(e.Plan.Reverts, ". ")
+}
+
+// ExitCode is for exit.Code.
+func (*RevertError) ExitCode() int { return exit.Input }
+
+// Remedy returns what the user should do next.
+func (e *RevertError) Remedy() string {
+	return fmt.Sprintf("update the cluster file and its manifests, for example with git pull. If you mean to undo that work, add --overrule %d", e.Plan.Serial)
+}
+
+// GuardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial number.
+func (o *Options) GuardReverts(p *plan.Plan) error {
+	if len(p.Reverts) == 0 || o.Overrule == strconv.FormatInt(p.Serial, 10) {
+		return nil
+	}
+	return &RevertError{p}
+}
+
+// beginRecord records the run before it changes a machine. It first takes the snapshot of a change of version, so that
+// any operator can finish or roll back that change.
+func (r *Apply) beginRecord(ctx context.Context) error {
+	if r.Down == nil {
+		if err := r.KeepSnapshot(ctx); err != nil {
+			return err
+		}
+	}
+	command := "apply"
+	if r.TakeBack {
+		command = "rollback"
+	} else if r.Here != "" {
+		command = "init"
+	}
+	err := r.history.log.Begin(ctx, command, r.history.inputs)
+	r.history.begun = err == nil
+	return err
+}
+
+// endRecord records how the run has ended, and returns its error. After an interruption it writes nothing: the lock may be lost.
+func (r *Apply) endRecord(ctx context.Context, failed error) error {
+	if !r.history.begun || ctx.Err() != nil {
+		return failed
+	}
+	return errors.Join(failed, r.history.log.End(ctx, failed == nil))
+}

@@ -1,0 +1,100 @@
+package apply
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/preflight"
+)
+
+// recallVersion corrects the Kubernetes version in the state directory by the one that the control planes run. The
+// record may be missing, or may not know of an upgrade. If the nodes differ, it notes an unfinished upgrade.
+// recorded says whether the state directory agrees with a record.
+func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
+	running, err := controlPlaneVersions(ctx, f)
+	if err != nil || len(running) == 0 {
+		return err
+	}
+	newest := slices.MaxFunc(running, compareVersions)
+	var was journal.Applied
+	var change journal.VersionChange
+	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
+		return err
+	}
+	if _, err := f.Dir.Get(journal.VersionChangeFile, &change); err != nil {
+		return err
+	}
+	switch {
+	case change.Unfinished() && !preflight.Older(change.To, newest), was.Kubernetes == newest:
+		return nil
+	case recorded && !preflight.Older(was.Kubernetes, newest): // somebody has edited the manifests, which apply repairs
+		return nil
+	}
+	if err := recallApplied(ctx, f); err != nil {
+		return err
+	}
+	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
+		return err
+	}
+	kubelets, err := kubeletVersions(ctx, f)
+	if err != nil {
+		return err
+	}
+	// A kubelet reports its own version, and may lie.
+	kubelets = slices.DeleteFunc(kubelets, func(v string) bool { return preflight.Hop(v, newest) != "" })
+	was.Kubernetes, change = slices.MinFunc(append(running, kubelets...), compareVersions), journal.VersionChange{}
+	if was.Kubernetes != newest {
+		change = journal.VersionChange{From: was.Kubernetes, To: newest, Inferred: true, Begun: time.Now().UTC().Truncate(time.Second)}
+	}
+	if err := f.Dir.Put(journal.VersionChangeFile, change); err != nil {
+		return err
+	}
+	return f.Dir.Put(journal.AppliedFile, was)
+}
+
+// controlPlaneVersions returns the versions in the API servers' manifests on the connected machines of this cluster.
+func controlPlaneVersions(ctx context.Context, f *fleet.Fleet) ([]string, error) {
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return f.Here != "" || m.Host == nil || m.Facts.Cluster == "" })
+	found := make([]string, len(planes))
+	err := fleet.Each(planes, func(m *fleet.Machine) error {
+		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest})
+		if api, broken := fleet.Container(files, fleet.APIServerManifest); broken == nil { // apply repairs a broken one
+			_, found[slices.Index(planes, m)], _ = strings.Cut(api.Image, ":v")
+		}
+		return err
+	})
+	return slices.DeleteFunc(found, notVersion), err
+}
+
+// kubeletVersions returns the versions of the declared nodes. There are none if no API server answers.
+func kubeletVersions(ctx context.Context, f *fleet.Fleet) ([]string, error) {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil, ctx.Err()
+	}
+	all, err := client.KubeletVersions(ctx)
+	maps.DeleteFunc(all, func(name, v string) bool { return !f.Declares(name) || notVersion(v) })
+	return slices.Collect(maps.Values(all)), err
+}
+
+func notVersion(text string) bool {
+	_, err := version.ParseSemantic(text)
+	return err != nil
+}
+
+func compareVersions(a, b string) int {
+	switch {
+	case preflight.Older(a, b):
+		return -1
+	case preflight.Older(b, a):
+		return 1
+	}
+	return 0
+}

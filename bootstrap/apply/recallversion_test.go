@@ -1,0 +1,51 @@
+package apply
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// TestVersionComesFromTheMachines: an old state directory cannot take a cluster back, and learns of an unfinished upgrade.
+func TestVersionComesFromTheMachines(t *testing.T) {
+	for name, c := range map[string]struct {
+		cached, file string
+		running      []string
+		refusal      string
+		from         string // of the change of version that the apply makes
+	}{
+		"an old checkout":             {"1.34.4", "1.34.4", []string{"1.36.3", "1.36.3"}, "The cluster runs 1.36.3, and an apply goes up only", ""},
+		"an old state directory":      {"1.34.4", "1.36.3", []string{"1.36.3", "1.36.3"}, "", ""},
+		"another's upgrade, old file": {"1.35.4", "1.35.4", []string{"1.35.4", "1.36.3"}, "A change from 1.35.4 to 1.36.3 is unfinished", ""},
+		"another's upgrade, new file": {"1.35.4", "1.36.3", []string{"1.36.3", "1.35.4"}, "", "1.35.4"},
+	} {
+		r := newApply(t)
+		r.Cluster.Kubernetes = c.cached
+		if err := r.removal.Remember(r.Applied()); err != nil {
+			t.Fatal(err)
+		}
+		r.Cluster.Kubernetes, r.Machines = c.file, nil
+		for i, version := range c.running {
+			m := r.NewMachine(fleettest.Declare(fmt.Sprint("cp-", i+1), spec.ControlPlane, fmt.Sprint("127.0.0.", i+101)))
+			h := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+			h.Write(t, map[string]string{fleet.APIServerManifest: "spec: {containers: [{image: 'slipway.local/kube:v" + version + "'}]}"})
+			m.Host, m.Facts.Cluster = h, r.Certs.ClusterID()
+			r.Machines = append(r.Machines, m)
+		}
+		if err := recallVersion(t.Context(), r.Fleet, false); err != nil {
+			t.Fatal(err)
+		}
+		err := r.guardFile()
+		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(fmt.Sprint(fleettest.Objections(t, err)), c.refusal) {
+			t.Errorf("%s: %v", name, err)
+		}
+		if (r.Change == nil) != (c.from == "") || r.Change != nil && r.Change.From != c.from {
+			t.Errorf("%s: %+v", name, r.Change)
+		}
+	}
+}

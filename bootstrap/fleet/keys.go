@@ -1,0 +1,89 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/pki"
+)
+
+// LoadCerts sets f.Certs to the keys in the state directory. It issues the client certificates that a command needs
+// if they are missing or have expired, and saves nothing. The error is [statedir.ErrEmpty] if there are no keys.
+func (f *Fleet) LoadCerts() (err error) {
+	if f.Certs, err = f.StoredCerts(); err != nil {
+		return err
+	}
+	return f.ensureClients()
+}
+
+func (f *Fleet) ensureClients() error {
+	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n spec.Node) bool { return f.Here != "" && n.Name != f.Here })
+	return f.Certs.EnsureClients(f.Cluster, planes, time.Now())
+}
+
+// FetchKeys reads the cluster's keys and its ID from the control planes that are connected. It returns nil if none of
+// them has the CA's key. The keys of a cluster that kubeadm made are a [*TakeOverError] unless takeOver is set.
+func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
+	var mu sync.Mutex
+	found := map[string]map[string][]byte{}
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool { return m.Host == nil })
+	err := Each(planes, func(m *Machine) error {
+		files, err := Fetch(ctx, m, pki.RecoverPaths(m.Node.Role))
+		if name := clusterNameIn(files[layout.AdminConf]); name != "" && name != f.Cluster.Name {
+			return Unfit(m.Node.Name, fmt.Sprintf("belongs to the cluster %q, not %q", name, f.Cluster.Name), "check the node's address in the cluster file")
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if len(files) > 0 {
+			found[m.Node.Name] = files
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	hasCA, hasEncryptionKey, id := false, false, ""
+	for _, m := range planes {
+		hasCA = hasCA || found[m.Node.Name][layout.PKI+"/ca.key"] != nil
+		hasEncryptionKey = hasEncryptionKey || found[m.Node.Name][pki.EncryptionPath] != nil
+		id = cmp.Or(id, m.Facts.Cluster)
+	}
+	rebuild := pki.Rebuild
+	switch {
+	case !hasCA:
+		return nil, nil
+	case !hasEncryptionKey && !takeOver: // Slipway's control planes have the key to their Secrets
+		return nil, &TakeOverError{slices.Sorted(maps.Keys(found))}
+	case !hasEncryptionKey:
+		rebuild = pki.Adopt
+	}
+	certs, err := rebuild(found)
+	if err != nil || id == "" {
+		return certs, err
+	}
+	return certs, certs.SetClusterID(id)
+}
+
+// TakeOverError is a cluster on the machines that Slipway did not make.
+type TakeOverError struct{ Nodes []string }
+
+func (e *TakeOverError) Error() string {
+	return strings.Join(e.Nodes, ", ") + ": a cluster that Slipway did not make runs there"
+}
+
+// ExitCode is for exit.Code.
+func (*TakeOverError) ExitCode() int { return exit.Machine }
+
+// Remedy returns what the user should do next.
+func (e *TakeOverError) Remedy() string {
+	return "if it was made by kubeadm and is to be taken over with all that is in it, say so with --take-over, and let slipway plan show what that changes; or else remove it first (kubeadm reset), or use other machines"
+}

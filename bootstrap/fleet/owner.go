@@ -1,0 +1,126 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// expectedOwner returns the cluster and the node that requests to m name.
+func (m *Machine) expectedOwner() node.Owner {
+	f := m.fleet
+	if m.Left != "" { // that cluster may have had another name
+		return node.Owner{Cluster: m.Left, Node: m.Node.Name}
+	}
+	o := node.Owner{Cluster: f.Certs.ClusterID(), Node: m.Node.Name}
+	if f.Cluster != nil {
+		o.ClusterName = f.Cluster.Name
+	}
+	return o
+}
+
+// ownerTimeout is how long a machine may take to read its inventory.
+const ownerTimeout = 30 * time.Second
+
+// ReadOwner sets the cluster and the node in m.Facts. It only reads files, and sends no program to the machine.
+// A machine that does not answer in time, as with a dead disk, is a [*host.UnreachableError].
+func (m *Machine) ReadOwner(ctx context.Context) error {
+	timeout := min(ownerTimeout, m.fleet.Patience())
+	within, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	files, err := Fetch(within, m, []string{node.InventoryFile, layout.Copy})
+	if err != nil && within.Err() != nil && ctx.Err() == nil {
+		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand, Err: fmt.Errorf("no progress for %s", timeout)}
+	}
+	if err != nil {
+		return err
+	}
+	var o node.Owner
+	if text, found := files[node.InventoryFile]; found {
+		if err := json.Unmarshal(text, &o); err != nil {
+			return fmt.Errorf("%s is damaged: %w; restore it from a backup, or install the machine again", node.InventoryFile, err)
+		}
+	}
+	m.Facts.Copy = files[layout.Copy] != nil
+	if o.Cluster != "" && o.ClusterName == "" { // early releases did not store it
+		if files, err = Fetch(ctx, m, []string{layout.AdminConf}); err != nil {
+			return err
+		}
+		o.ClusterName = clusterNameIn(files[layout.AdminConf])
+	}
+	m.Facts.Cluster, m.Facts.ClusterName, m.Facts.Node = o.Cluster, o.ClusterName, o.Node
+	return nil
+}
+
+// clusterNameIn returns the name of the current cluster of a kubeconfig, or "" if it has none.
+func clusterNameIn(kubeconfig []byte) string {
+	config, err := clientcmd.Load(kubeconfig)
+	if err != nil || config.Contexts[config.CurrentContext] == nil {
+		return ""
+	}
+	return config.Contexts[config.CurrentContext].Cluster
+}
+
+// CheckOwner returns a [*node.ForeignError] if m.Facts name another cluster or node than the command does.
+// While the fleet has no keys, its cluster ID is unknown, and only names are compared.
+func (m *Machine) CheckOwner() error {
+	owner, expected := m.Facts.Owner(), m.expectedOwner()
+	request := expected
+	request.Cluster = cmp.Or(request.Cluster, owner.Cluster)
+	if owner.Admit(request) == nil {
+		return nil
+	}
+	return Foreign(m)
+}
+
+// Foreign returns the error for a machine that is not the node that the command names, with a remedy.
+func Foreign(m *Machine) error {
+	return &ownerError{&node.ForeignError{Owner: m.Facts.Owner(), Request: m.expectedOwner()}, m.fleet.Cluster}
+}
+
+// GuardOwners returns the errors of [Machine.CheckOwner] for all machines that are connected.
+func GuardOwners(machines []*Machine) error {
+	return Each(machines, func(m *Machine) error {
+		if m.Host == nil {
+			return nil
+		}
+		return m.CheckOwner()
+	})
+}
+
+// IsForeign reports whether err says that a machine belongs to another cluster or is another node.
+func IsForeign(err error) bool { return errors.As(err, new(*node.ForeignError)) }
+
+// ownerError adds a remedy that fits the cluster file.
+type ownerError struct {
+	*node.ForeignError
+	cluster *spec.Cluster
+}
+
+func (e *ownerError) Unwrap() error { return e.ForeignError }
+
+// Remedy returns what the user should do next.
+func (e *ownerError) Remedy() string {
+	owner, request := e.Owner, e.Request
+	const check = "nothing was changed. Check the node's address in the cluster file. "
+	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: mv %s %[1]s.old", e.cluster.StateDir)
+	switch {
+	case owner.ClusterName != "" && request.ClusterName != "" && owner.ClusterName != request.ClusterName:
+		return check + "To free the machine, remove it with the file of its own cluster, or run slipway reset on it"
+	case owner.Node != request.Node && (owner.Cluster == request.Cluster || request.Cluster == ""):
+		return check + "To rename a node, take its block out of the file, apply, and put it back with the new name"
+	case node.IsCopyID(request.Cluster) && node.OriginalID(owner.Cluster) == node.OriginalID(request.Cluster):
+		return check + "The machine belongs to the original of this copy. If the copy takes its place for good, add --replaces-original to apply or restore. " + aside
+	}
+	return check + "To free the machine, run slipway reset on it. " + aside
+}

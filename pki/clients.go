@@ -1,0 +1,39 @@
+package pki
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// clientMargin is how long a client certificate must still be valid to serve for one command.
+const clientMargin = 10 * time.Minute
+
+// EnsureClients issues the certificates with which Slipway logs in, if they are missing or about to expire: the one for
+// the API, and one for the etcd member of each given control plane. It issues nothing from an expired CA.
+func (s *Set) EnsureClients(cluster *spec.Cluster, controlPlanes []spec.Node, now time.Time) error {
+	alone := *cluster
+	alone.Nodes = controlPlanes
+	for _, p := range places(&alone) {
+		if p.Name != SuperAdmin && p.Name != EtcdHealthcheckClient {
+			continue
+		}
+		if cert, err := s.leaves[p.node.Name][p.Name].certificate(); err == nil && cert.NotAfter.After(now.Add(clientMargin)) {
+			continue
+		}
+		cert, key, err := s.authorities[p.CA].signer()
+		if err != nil {
+			return fmt.Errorf("the %s authority: %w", p.CA, err)
+		}
+		if now.After(cert.NotAfter) {
+			continue
+		}
+		kp, err := p.issue(cluster, authoritySigner{cert, key}, now)
+		if err != nil {
+			return err
+		}
+		s.put(p.node.Name, p.Name, kp)
+	}
+	return nil
+}

@@ -1,0 +1,79 @@
+package pki
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// certificatePath returns the file on a machine that holds the leaf's certificate, or "" if no machine has it.
+func (l Leaf) certificatePath() string {
+	if l.Path != "" {
+		return l.Path + ".crt"
+	}
+	return l.Kubeconfig
+}
+
+// CertificatePaths returns the files that hold the leaf certificates of a node with that role.
+func CertificatePaths(role spec.Role) (paths []string) {
+	for _, l := range Table() {
+		if l.On(role) {
+			paths = append(paths, l.certificatePath())
+		}
+	}
+	return paths
+}
+
+// Differs reports whether the node's machine has a certificate that the Set does not have for it.
+// deployed holds DER certificates by the paths of [CertificatePaths].
+func (s *Set) Differs(n spec.Node, deployed map[string][]byte) bool {
+	return slices.ContainsFunc(Table(), func(l Leaf) bool {
+		der := deployed[l.certificatePath()]
+		if der == nil || !l.On(n.Role) {
+			return false
+		}
+		block, _ := pem.Decode(s.leaves[l.holder(n)][l.Name].Cert)
+		return block == nil || !bytes.Equal(block.Bytes, der)
+	})
+}
+
+// holder returns the key of Set.leaves under which the leaf of n is kept.
+func (l Leaf) holder(n spec.Node) string {
+	if l.Shared {
+		return ""
+	}
+	return n.Name
+}
+
+// Keep takes those leaves from a node's machine that [Set.Ensure] would not replace: the cluster's CA has signed them,
+// they have exactly the subject and names that cluster asks for, and they are not due. It takes other leaves of the
+// cluster's CA only where the Set has none, so that Ensure can say why it replaces them.
+// files are those of [RecoverPaths], by path.
+func (s *Set) Keep(cluster *spec.Cluster, n spec.Node, files map[string][]byte, now time.Time) {
+	for _, l := range Table() {
+		kp, cert := s.sound(l, files)
+		ca, err := s.authorities[l.CA].certificate()
+		if cert == nil || err != nil || !l.On(n.Role) {
+			continue
+		}
+		_, known := s.leaves[l.holder(n)][l.Name]
+		if !known || (place{l, n}).fault(kp, cluster, ca, now) == "" {
+			s.put(l.holder(n), l.Name, kp)
+		}
+	}
+}
+
+// DeployedExpiries returns when the certificates on a node's machine end, in the order of [Table].
+// deployed is as for [Set.Differs]. Certificates that cannot be parsed are left out.
+func DeployedExpiries(n spec.Node, deployed map[string][]byte) (out []Expiry) {
+	for _, l := range Table() {
+		if cert, err := x509.ParseCertificate(deployed[l.certificatePath()]); err == nil && l.On(n.Role) {
+			out = append(out, Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, Renewed: renewed(cert)})
+		}
+	}
+	return out
+}
