@@ -133,6 +133,8 @@ func (r *Apply) beginRecord(ctx context.Context) error {
 		if err := r.KeepSnapshot(ctx); err != nil {
 			return err
 		}
+	} else if !r.history.log.HasState() {
+		return nil // the first record ends the check of unknownRemovals, which has not seen the objects yet
 	}
 	command := "apply"
 	if r.TakeBack {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/distro/kube/lost"
+	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // AliveError is a sign of life from a machine that was to be declared dead. Its pods may still run.
@@ -79,7 +79,7 @@ func proveOff(ctx context.Context, m *Machine) error {
 	if m.Apart { // this run has stopped its pods
 		return nil
 	}
-	if m.Node.BMC != nil && !IsCopy(m.fleet) && reportsOn(ctx, m.Node) { // a copy's BMCs are the original's
+	if m.Node.BMC != nil && !IsCopy(m.fleet) && reportsOn(ctx, m) { // a copy's BMCs are the original's
 		return &AliveError{sign: "its BMC reports that the machine is not off",
 			remedy: "switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + m.Node.Name}
 	}
@@ -98,7 +98,7 @@ func proveOff(ctx context.Context, m *Machine) error {
 	}
 	key, wrongKey := errors.AsType[*host.HostKeyError](err)
 	switch {
-	case err == nil:
+	case err == nil, stalledAfterHandshake(err):
 		return &AliveError{sign: "the machine answers over SSH", remedy: "start its kubelet, or switch the machine off"}
 	case Silent(err), probe.Err() != nil, wrongKey && key.Known != "": // with another key, it is another machine
 		return ctx.Err()
@@ -107,12 +107,23 @@ func proveOff(ctx context.Context, m *Machine) error {
 		remedy: "repair the SSH login, or switch the machine off; then run this again"}
 }
 
-// reportsOn reports whether n's BMC answers with another state than Off. A dead machine's BMC may be dead, too.
-func reportsOn(ctx context.Context, n spec.Node) bool {
-	b, err := BMCOf(n)
-	if err != nil {
-		return false
+// stalledAfterHandshake reports whether a machine has proved its host key and then stopped answering, as one with a
+// hanging disk does. Earlier failures are no sign of life: a forwarded port accepts connections for a machine that is off.
+func stalledAfterHandshake(err error) bool {
+	e, ok := errors.AsType[*host.UnreachableError](err)
+	return ok && e.Phase != host.PhaseConnect && e.Phase != host.PhaseHandshake
+}
+
+// reportsOn reports whether m's BMC answers with another state than Off. A dead machine's BMC may be dead, too, so
+// a BMC that cannot be asked gives only a warning.
+func reportsOn(ctx context.Context, m *Machine) bool {
+	var state bmc.Machine
+	b, err := BMCOf(m.Node)
+	if err == nil {
+		state, err = b.Read(ctx)
 	}
-	state, err := b.Read(ctx)
+	if err != nil {
+		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its BMC does not confirm that it is off: " + err.Error()})
+	}
 	return err == nil && state.Power != bmc.Off
 }

@@ -242,6 +242,22 @@ func TestStateDirectoryIsACache(t *testing.T) {
 	}
 }
 
+// TestCacheKeepsTheBMC: the proof of death needs the BMC of a node that has left the file.
+func TestCacheKeepsTheBMC(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	password := filepath.Join(t.TempDir(), "password")
+	tm.must(os.WriteFile(password, []byte("secret"), 0o600))
+	bob.f.Cluster.Nodes[1].BMC = &spec.BMC{Address: "10.0.1.21", PasswordFile: password}
+	bob.apply()
+	alice.apply()
+	dropWorker(bob)
+	bob.plan()
+	if gone, _, err := bob.f.UndeclaredNodes(); err != nil || len(gone) != 1 || gone[0].BMC == nil {
+		t.Errorf("%+v, %v", gone, err)
+	}
+}
+
 func TestChangeBetweenPlanAndLock(t *testing.T) {
 	tm := newTeam(t)
 	alice, bob := tm.operator(), tm.operator()

@@ -95,6 +95,7 @@ func writeState(f *fleet.Fleet, s *State) error {
 
 // writeNodes replaces the nodes in the state directory. Users and key files differ between operators, so the SSH
 // settings of a node are those that this operator has for it, or else the defaults of the cluster file.
+// A node's BMC is never taken from the record: it names a file of the operator's, and an address that receives it.
 func writeNodes(f *fleet.Fleet, recorded []Node) error {
 	known, err := f.Dir.Nodes()
 	if err != nil {
@@ -119,6 +120,7 @@ func writeNodes(f *fleet.Fleet, recorded []Node) error {
 		n.SSH.Port = cmp.Or(r.SSHPort, n.SSH.Port)
 		if i := slices.IndexFunc(known, func(k spec.Node) bool { return k.Address == r.Address }); i >= 0 {
 			n.SSHAddress, n.SSH = known[i].SSHAddress, known[i].SSH
+			n.BMC = known[i].BMC
 		}
 		if r.Left == "" {
 			nodes = append(nodes, n)

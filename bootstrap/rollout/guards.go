@@ -28,6 +28,8 @@ func (r *Rollout) MayRollOut(ctx context.Context) error {
 		return r.guardTakeBack(ctx)
 	case r.Change == nil || !r.Change.Begun.IsZero():
 		return nil
+	case r.Down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
+		return fmt.Errorf("a change of version needs a cluster that serves: %w", r.Down)
 	}
 	return Judge(ctx, r.Fleet, r.Guards()...)
 }

@@ -64,7 +64,8 @@ func checkDisk(path string) error {
 		return nil
 	}
 	if _, err := os.Lstat(filepath.Join(dir, ".slipway-volumes")); err != nil {
-		return fmt.Errorf("the disk of %s is not mounted, or is new to Slipway: mount it, or run slipway apply: %w", dir, err)
+		return fmt.Errorf("the disk of %s is not mounted, or is new to Slipway: mount it, or run slipway apply. "+
+			"On a machine that is not in the cluster file, create the missing file: %w", dir, err)
 	}
 	return nil
 }

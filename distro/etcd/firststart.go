@@ -27,7 +27,10 @@ func discardUnusedLog(args []string) error {
 		return nil
 	}
 	member := filepath.Join(strings.TrimPrefix(args[i], flag), "member")
-	if !isLogUnused(filepath.Join(member, "wal")) || !isDatabaseUnused(filepath.Join(member, "snap", "db")) {
+	if !isLogUnused(filepath.Join(member, "wal")) {
+		return nil
+	}
+	if used, known := isDatabaseUsed(member); used || !known { // the log may have lost its entries
 		return nil
 	}
 	fmt.Fprintln(os.Stderr, "the first start of this member was interrupted: it starts again")
@@ -61,22 +64,21 @@ func isLogUnused(dir string) bool {
 	return err == nil && raft.IsEmptyHardState(state)
 }
 
-// isDatabaseUnused reports whether no entry was ever applied to the database. It tells a new log from one that has lost
-// its entries. A database that cannot be read, or that a running etcd has locked, counts as used.
-func isDatabaseUnused(path string) bool {
-	db, err := bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
+// isDatabaseUsed reports whether an entry was ever applied to the database in the directory member.
+// known is false if the database is missing or damaged, or if a running etcd has locked it.
+func isDatabaseUsed(member string) (used, known bool) {
+	db, err := bolt.Open(filepath.Join(member, "snap", "db"), 0o600, &bolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {
-		return false
+		return false, false
 	}
 	defer db.Close()
-	var applied bool
 	err = db.View(func(tx *bolt.Tx) error {
 		if meta := tx.Bucket(schema.Meta.Name()); meta != nil {
-			applied = slices.ContainsFunc(meta.Get(schema.MetaConsistentIndexKeyName), func(b byte) bool { return b != 0 })
+			used = slices.ContainsFunc(meta.Get(schema.MetaConsistentIndexKeyName), func(b byte) bool { return b != 0 })
 		}
 		return nil
 	})
-	return err == nil && !applied
+	return used, err == nil
 }
 
 func removeAndSync(path string) error {

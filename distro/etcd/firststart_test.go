@@ -13,6 +13,22 @@ import (
 	"go.uber.org/zap"
 )
 
+// writeDatabase makes a member's database, with the index of the last applied entry.
+func writeDatabase(t *testing.T, member string, applied uint64) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Join(member, "snap"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	db := backend.NewDefaultBackend(zap.NewNop(), filepath.Join(member, "snap/db"))
+	schema.CreateMetaBucket(db.BatchTx())
+	db.BatchTx().LockOutsideApply()
+	schema.UnsafeUpdateConsistentIndexForce(db.BatchTx(), applied, 1)
+	db.BatchTx().Unlock()
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestOnlyAnUnusedLogIsDiscarded(t *testing.T) {
 	for name, test := range map[string]struct {
 		state   raftpb.HardState
@@ -33,12 +49,8 @@ func TestOnlyAnUnusedLogIsDiscarded(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			db := backend.NewDefaultBackend(zap.NewNop(), filepath.Join(data, "member/snap/db"))
-			schema.CreateMetaBucket(db.BatchTx())
-			db.BatchTx().LockOutsideApply()
-			schema.UnsafeUpdateConsistentIndexForce(db.BatchTx(), test.applied, 1)
-			db.BatchTx().Unlock()
-			if err := errors.Join(log.Save(test.state, nil), log.Close(), db.Close()); err != nil {
+			writeDatabase(t, filepath.Join(data, "member"), test.applied)
+			if err := errors.Join(log.Save(test.state, nil), log.Close()); err != nil {
 				t.Fatal(err)
 			}
 			if err := discardUnusedLog([]string{"etcd", "--data-dir=" + data}); err != nil {

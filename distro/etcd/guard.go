@@ -30,8 +30,9 @@ func guardData(mark string) error {
 	if recorded || err != nil {
 		return err
 	}
+	used, _ := isDatabaseUsed(member) // earlier releases made no record of the start
 	switch _, err := os.Stat(mark + startedSuffix); {
-	case err == nil:
+	case err == nil || used:
 		return fmt.Errorf("this member has run before, and %s/wal has no log any more: put the log back, "+
 			"or run slipway plan to see how the member is replaced", member)
 	case !errors.Is(err, fs.ErrNotExist):

@@ -49,6 +49,16 @@ func TestAMemberThatHasStartedNeverStartsBlank(t *testing.T) {
 	}
 }
 
+func TestAMemberOfAnEarlierReleaseNeverStartsBlank(t *testing.T) {
+	member := t.TempDir()
+	mark := filepath.Join(member, "slipway-0123456789abcdef")
+	write(t, mark)
+	writeDatabase(t, member, 5)
+	if err := guardData(mark); err == nil || !strings.Contains(err.Error(), "has run before") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestTheFirstStartCountsOnceThereIsALog(t *testing.T) {
 	member := t.TempDir()
 	mark := filepath.Join(member, "slipway-0123456789abcdef")

@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"go.etcd.io/bbolt"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -30,6 +32,23 @@ const (
 	// https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/mvcc/revision.go
 	revisionSize = 8 + 1 + 8
 )
+
+// IsUsed reports whether a member has ever applied an entry to the database at path. It returns false if the database is
+// missing or damaged, or if a running etcd has locked it.
+func IsUsed(path string) (used bool) {
+	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
+	if err != nil {
+		return false
+	}
+	defer db.Close()
+	err = db.View(func(tx *bbolt.Tx) error {
+		if meta := tx.Bucket([]byte("meta")); meta != nil {
+			used = slices.ContainsFunc(meta.Get([]byte("consistent_index")), func(b byte) bool { return b != 0 })
+		}
+		return nil
+	})
+	return err == nil && used
+}
 
 // Inspect reads a snapshot file. Whether its bytes are whole is CheckSnapshot's to say.
 func Inspect(path string) (Inspected, error) {

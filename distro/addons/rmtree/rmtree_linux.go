@@ -34,8 +34,8 @@ func removeAll(path string, open opener) error {
 		return &fs.PathError{Op: "delete", Path: path, Err: err}
 	}
 	defer unix.Close(parent)
-	w := walk{open: open}
-	w.remove(parent, path)
+	w := walk{open: open, names: []string{filepath.Dir(path)}}
+	w.remove(parent, name)
 	if w.err == nil && len(w.mounts) > 0 {
 		return &MountError{Points: w.mounts}
 	}
@@ -45,22 +45,25 @@ func removeAll(path string, open opener) error {
 // walk is one run of RemoveAll. It works relative to open directories, so a rename cannot lead it elsewhere.
 type walk struct {
 	open   opener
+	names  []string // the path of the current entry, in parts. Whole paths would need memory by the square of the depth
 	mounts []string
 	err    error // the first
 }
 
-// remove deletes the entry of parent that path ends with, and reports whether it is gone.
-func (w *walk) remove(parent int, path string) bool {
-	err := unix.Unlinkat(parent, filepath.Base(path), 0)
+// remove deletes the entry name of parent, and reports whether it is gone.
+func (w *walk) remove(parent int, name string) bool {
+	w.names = append(w.names, name)
+	defer func() { w.names = w.names[:len(w.names)-1] }()
+	err := unix.Unlinkat(parent, name, 0)
 	if err != nil && !errors.Is(err, unix.ENOENT) {
 		// A directory gives EISDIR, or another error if parent is read-only.
-		fd, openErr := w.open(parent, filepath.Base(path))
+		fd, openErr := w.open(parent, name)
 		switch {
 		case openErr == nil:
-			if !w.empty(fd, path) {
+			if !w.empty(fd) {
 				return false
 			}
-			err = unix.Unlinkat(parent, filepath.Base(path), unix.AT_REMOVEDIR)
+			err = unix.Unlinkat(parent, name, unix.AT_REMOVEDIR)
 		case !errors.Is(openErr, unix.ENOTDIR) && !errors.Is(openErr, unix.ELOOP):
 			err = openErr
 		}
@@ -69,24 +72,24 @@ func (w *walk) remove(parent int, path string) bool {
 	case err == nil || errors.Is(err, unix.ENOENT):
 		return true
 	case errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EBUSY):
-		w.mounts = append(w.mounts, path)
+		w.mounts = append(w.mounts, filepath.Join(w.names...))
 	case w.err == nil:
-		w.err = &fs.PathError{Op: "delete", Path: path, Err: err}
+		w.err = &fs.PathError{Op: "delete", Path: filepath.Join(w.names...), Err: err}
 	}
 	return false
 }
 
 // empty deletes the entries of the directory fd, closes it, and reports whether all are gone.
-func (w *walk) empty(fd int, path string) bool {
-	dir := os.NewFile(uintptr(fd), path)
+func (w *walk) empty(fd int) bool {
+	dir := os.NewFile(uintptr(fd), w.names[len(w.names)-1])
 	defer dir.Close()
 	names, err := dir.Readdirnames(0)
 	gone := err == nil || errors.Is(err, fs.ErrNotExist)
 	if !gone && w.err == nil {
-		w.err = err
+		w.err = &fs.PathError{Op: "delete", Path: filepath.Join(w.names...), Err: err}
 	}
 	for _, name := range names {
-		gone = w.remove(fd, filepath.Join(path, name)) && gone
+		gone = w.remove(fd, name) && gone
 	}
 	return gone
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -113,4 +114,22 @@ func TestFailuresAreReported(t *testing.T) {
 			}
 		}
 	})
+}
+
+// TestDeepTreeNeedsLittleMemory: a pod can make such a tree in its volume.
+func TestDeepTreeNeedsLittleMemory(t *testing.T) {
+	const depth = 900 // below the usual limit of open files
+	root, name := t.TempDir(), strings.Repeat("d", 255)
+	t.Chdir(root)
+	for range depth {
+		must(t, unix.Mkdir(name, 0o700))
+		must(t, unix.Chdir(name))
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	must(t, RemoveAll(filepath.Join(root, name)))
+	runtime.ReadMemStats(&after)
+	if perLevel := (after.TotalAlloc - before.TotalAlloc) / depth; perLevel > 32<<10 {
+		t.Errorf("%d bytes for each level", perLevel)
+	}
 }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -29,7 +30,9 @@ func Find(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
 		}
 	}
 	ours := func(mark string) bool { return slices.Contains(made, mark) }
-	started := func(mark string) bool { return ours(mark) && m.Exists(layout.EtcdMember+"/"+mark+layout.EtcdStarted) }
+	started := func(mark string) bool { // the etcd of earlier releases makes no record of its start
+		return ours(mark) && (m.Exists(layout.EtcdMember+"/"+mark+layout.EtcdStarted) || etcd.IsUsed(m.Path(layout.EtcdMember, "snap", "db")))
+	}
 	switch there := HasLog(m); {
 	case there && len(made) > 0 && len(marks) > 0 && !slices.ContainsFunc(marks, ours):
 		return node.EtcdDataOther, nil

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/bbolt"
+
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
@@ -41,6 +43,13 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		data(node.EtcdDataMissing)
+	}
+	if err := os.Remove(m.Path(mark + layout.EtcdStarted)); err != nil { // as under an earlier release
+		t.Fatal(err)
+	}
+	for applied, want := range []node.EtcdData{node.NoEtcdData, node.EtcdDataMissing} {
+		writeDatabase(t, m.Path(layout.EtcdMember, "snap", "db"), byte(applied))
+		data(want)
 	}
 	if err := os.RemoveAll(m.Path(layout.EtcdMember)); err != nil {
 		t.Fatal(err)
@@ -110,5 +119,27 @@ func TestFileMadeByARunThatWasCutOff(t *testing.T) {
 	}
 	if err := converge.Converge(t.Context(), m, s); err == nil {
 		t.Error("the data is begun again")
+	}
+}
+
+// writeDatabase makes etcd's database, with the index of the last applied entry.
+func writeDatabase(t *testing.T, path string, applied byte) {
+	t.Helper()
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	db, err := bbolt.Open(path, 0o600, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer db.Close()
+	if err := db.Update(func(tx *bbolt.Tx) error {
+		meta, err := tx.CreateBucketIfNotExists([]byte("meta"))
+		if err != nil {
+			return err
+		}
+		return meta.Put([]byte("consistent_index"), []byte{0, 0, 0, 0, 0, 0, 0, applied})
+	}); err != nil {
+		t.Fatal(err)
 	}
 }
