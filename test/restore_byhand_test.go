@@ -68,7 +68,7 @@ func (c *cluster) restoresAnew(pods string) {
 		}
 	}
 	c.exec("cp-4", "chmod", "600", "/opt/identity")
-	restore := "restore /opt/a.slipway --bundle /opt/slipway.bundle --yes --gone cp-1,cp-2,cp-3 --ca-hash " + c.caHash("w-1")
+	restore := "restore /opt/a.slipway --bundle /opt/slipway.bundle --yes --replaces-original --gone cp-1,cp-2,cp-3 --ca-hash " + c.caHash("w-1")
 	c.by("cp-4", 3, "with --here", restore)
 	c.by("cp-4", 3, "--identity", restore+" --here")
 	c.by("cp-4", 4, "--gone cp-1", strings.Replace(restore, "--gone cp-1,cp-2,cp-3", "--here --identity /opt/identity", 1))
