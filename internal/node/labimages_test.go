@@ -92,7 +92,7 @@ func (m *machine) send(b *bundle.Bundle, changes []node.Change) {
 	if err := b.WriteTar(&tar, digests, nil); err != nil {
 		m.t.Fatal(err)
 	}
-	m.must(bytes.NewReader(tar.Bytes()), pushed, "node", "store")
+	m.must(bytes.NewReader(tar.Bytes()), "env", owner, pushed, "node", "store")
 }
 
 const (

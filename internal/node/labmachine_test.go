@@ -28,7 +28,10 @@ type machine struct {
 	lab *lab.Lab
 }
 
-const pushed = "/var/lib/slipway/bin/slipway"
+const (
+	pushed = "/var/lib/slipway/bin/slipway"
+	owner  = node.OwnerVariable + `={"cluster": "one", "node": "n1"}` // the environment of every request
+)
 
 func newLabMachine(t *testing.T) *machine {
 	t.Helper()
@@ -111,7 +114,7 @@ func (m *machine) verb(in any, verb string) (string, error) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	return m.run(bytes.NewReader(text), pushed, "node", verb)
+	return m.run(bytes.NewReader(text), "env", owner, pushed, "node", verb)
 }
 
 func (m *machine) converge(s node.State) (changed []string) {
@@ -163,7 +166,7 @@ func (m *machine) killed(s node.State, after float64) bool {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	cmd, err := m.lab.Command(context.Background(), "n1", "timeout", "-s", "KILL", fmt.Sprintf("%.3f", after), pushed, "node", "converge")
+	cmd, err := m.lab.Command(context.Background(), "n1", "timeout", "-s", "KILL", fmt.Sprintf("%.3f", after), "env", owner, pushed, "node", "converge")
 	if err != nil {
 		m.t.Fatal(err)
 	}
