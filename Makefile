@@ -5,8 +5,8 @@
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
 SHELL      := /bin/bash
-KUBERNETES ?= 1.36.3
-SUPPORTED  := 1.34.4 1.35.4 1.36.3
+SUPPORTED  := $(shell awk '/^[0-9]/ && !/end-of-life/ { print $$1 }' internal/kubeversion/minors.txt)
+KUBERNETES ?= $(lastword $(SUPPORTED))
 SLIPWAY    := bin/slipway
 BUNDLE     := build/slipway-$(KUBERNETES)-amd64.bundle
 LINT       := build/tools/golangci-lint
@@ -134,7 +134,7 @@ torture: bundles flags-check deps
 	go test -vet=off -tags torture -count=1 -timeout 6h -v -run '$(RUN)' ./test/...
 
 # An upgrade goes from one of these versions to the other.
-bench: SUPPORTED = $(sort $(KUBERNETES) 1.35.4 1.36.3)
+bench: SUPPORTED := $(sort $(KUBERNETES) $(shell echo $(SUPPORTED) | xargs -n1 | tail -2))
 bench: bundles
 	go test -vet=off -tags bench -count=1 -timeout 2h -v -run '$(RUN)' ./test/...
 

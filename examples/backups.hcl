@@ -2,7 +2,7 @@
 # store, and every Sunday the newest is proven by restoring it.
 
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
   endpoint   = "10.0.0.100:6443"
 }
 

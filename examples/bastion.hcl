@@ -2,7 +2,7 @@
 # Each hop's host key is checked against known_hosts, like every machine's.
 
 cluster "private" {
-  kubernetes = "1.35.4"
+  kubernetes = "1.37.3"
   endpoint   = "10.0.0.100:6443"
 }
 

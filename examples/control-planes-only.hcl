@@ -1,7 +1,7 @@
 # Three machines that are control planes and workers at once. The cluster survives the loss of any one of them.
 
 cluster "small" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
   endpoint   = "10.0.0.100:6443"
 }
 

@@ -2,7 +2,7 @@
 # of each, and should take one out whose https://ADDRESS:6443/readyz does not answer 200.
 
 cluster "external" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
   endpoint   = "api.example.com:443"
 }
 

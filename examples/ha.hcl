@@ -7,7 +7,7 @@
 # Paths are relative to this file.
 
 cluster "ha" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
 
   # Where clients reach the API, for as long as any control plane lives. No machine may have this
   # address: the control planes hand it to each other.

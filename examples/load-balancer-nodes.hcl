@@ -1,7 +1,7 @@
 # The virtual address on machines of its own: two load balancers in front of three control planes.
 
 cluster "balanced" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
   endpoint   = "10.0.0.100:6443"
 }
 

@@ -2,7 +2,7 @@
 # own small HAProxy on loopback and finds a living API server by itself.
 
 cluster "node-local" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
 
   # Optional here. The nodes do not use it; clients outside do, for instance a DNS name with the
   # addresses of all control planes. Without it, a kubeconfig names one control plane.

@@ -1,7 +1,7 @@
 # The smallest cluster: one machine that is control plane and worker at once.
 
 cluster "single" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
   # No endpoint and no load_balancer: clients reach the API server at the node's own address.
 }
 

@@ -42,7 +42,7 @@ locals {
 }
 
 cluster "sized" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.37.3"
   endpoint   = "${local.endpoint}:6443"
 }
 

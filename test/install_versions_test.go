@@ -5,12 +5,12 @@ package test
 import (
 	"testing"
 
-	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // TestEveryVersion makes a cluster of each supported version of Kubernetes, and wants the programs to be that version.
 func TestEveryVersion(t *testing.T) {
-	for _, version := range bundle.SupportedKubernetes() {
+	for _, version := range kubeversion.Known().Maintained().Newest() {
 		t.Run(version, func(t *testing.T) {
 			t.Setenv("KUBERNETES", version)
 			c := newCluster(t, "torture", "10.85.0", highlyAvailableMachines()...)

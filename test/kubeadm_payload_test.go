@@ -5,6 +5,7 @@ package test
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -21,6 +22,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -50,7 +52,7 @@ func openBench(t *testing.T, version string) *bench {
 
 // compileKubeadm compiles upstream's kubeadm as the bundle's kube is compiled: same modules, same flags.
 func compileKubeadm(root, version string) (string, error) {
-	parts, err := bundle.Parts(version)
+	parts, err := bundle.Parts(context.Background(), bundle.Options{Kubernetes: version, Distro: filepath.Join(root, "distro"), Cache: filepath.Join(root, "build", "cache")}, event.Discard)
 	if err != nil {
 		return "", err
 	}

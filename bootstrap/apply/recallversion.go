@@ -7,10 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/preflight"
 )
 
@@ -22,7 +21,7 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	if err != nil || len(running) == 0 {
 		return err
 	}
-	newest := slices.MaxFunc(running, compareVersions)
+	newest := slices.MaxFunc(running, kubeversion.Compare)
 	var was journal.Applied
 	var change journal.VersionChange
 	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
@@ -32,9 +31,9 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 		return err
 	}
 	switch {
-	case change.Unfinished() && !preflight.Older(change.To, newest), was.Kubernetes == newest:
+	case change.Unfinished() && !kubeversion.Older(change.To, newest), was.Kubernetes == newest:
 		return nil
-	case recorded && !preflight.Older(was.Kubernetes, newest): // somebody has edited the manifests, which apply repairs
+	case recorded && !kubeversion.Older(was.Kubernetes, newest): // somebody has edited the manifests, which apply repairs
 		return nil
 	}
 	if err := recallApplied(ctx, f); err != nil {
@@ -49,7 +48,7 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	}
 	// A kubelet reports its own version, and may lie.
 	kubelets = slices.DeleteFunc(kubelets, func(v string) bool { return preflight.Hop(v, newest) != "" })
-	was.Kubernetes, change = slices.MinFunc(append(running, kubelets...), compareVersions), journal.VersionChange{}
+	was.Kubernetes, change = slices.MinFunc(append(running, kubelets...), kubeversion.Compare), journal.VersionChange{}
 	if was.Kubernetes != newest {
 		change = journal.VersionChange{From: was.Kubernetes, To: newest, Inferred: true, Begun: time.Now().UTC().Truncate(time.Second)}
 	}
@@ -84,17 +83,4 @@ func kubeletVersions(ctx context.Context, f *fleet.Fleet) ([]string, error) {
 	return slices.Collect(maps.Values(all)), err
 }
 
-func notVersion(text string) bool {
-	_, err := version.ParseSemantic(text)
-	return err != nil
-}
-
-func compareVersions(a, b string) int {
-	switch {
-	case preflight.Older(a, b):
-		return -1
-	case preflight.Older(b, a):
-		return 1
-	}
-	return 0
-}
+func notVersion(text string) bool { return kubeversion.MinorOf(text) == "" }

@@ -16,7 +16,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/preflight"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -100,7 +100,7 @@ func GuardJoin(ctx context.Context, client kubernetes.Interface, c *spec.Cluster
 		if err != nil {
 			return fmt.Errorf("ask for the version of %s: %w", n.Name, err)
 		}
-		if preflight.Older(live.Status.NodeInfo.KubeletVersion, c.Kubernetes) {
+		if kubeversion.Older(live.Status.NodeInfo.KubeletVersion, c.Kubernetes) {
 			behind = append(behind, n.Name)
 		}
 	}

@@ -99,7 +99,7 @@ func guardTarget(f *fleet.Fleet) error {
 	case !last.Unfinished() && was.Kubernetes == to:
 		return nothingToUpgrade(to)
 	case !last.Unfinished() && was.Kubernetes != "" && preflight.Hop(was.Kubernetes, to) != "":
-		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the cluster runs %s, and goes up one minor version at a time and never back: from there it cannot go to %s. This slipway knows %s", was.Kubernetes, to, strings.Join(spec.SupportedKubernetes(), ", "))}
+		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the cluster runs %s, and goes up one minor version at a time and never back: from there it cannot go to %s", was.Kubernetes, to)}
 	}
 	return nil
 }

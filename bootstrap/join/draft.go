@@ -3,12 +3,14 @@ package join
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"os"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -87,15 +89,13 @@ func versionAt(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	var newest error // of the version that a new cluster should have
-	for _, version := range slices.Backward(spec.SupportedKubernetes()) {
-		found, err := bundle.Find(".", self, version)
-		if err == nil {
-			return versionAt(found)
-		}
-		if newest == nil {
-			newest = err
-		}
+	bundles, err := bundle.List(".", self)
+	if err != nil {
+		return "", err
 	}
-	return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", newest)
+	if len(bundles) == 0 {
+		_, err := bundle.Find(".", self, kubeversion.Default())
+		return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", err)
+	}
+	return versionAt(bundles[slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)])
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -222,7 +223,7 @@ func TestBegunAlready(t *testing.T) {
 
 func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
 	t.Chdir(t.TempDir())
-	supported := spec.SupportedKubernetes()
+	supported := kubeversion.Known().Newest()
 	if _, err := versionAt(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+supported[len(supported)-1]) {
 		t.Errorf("of %v: %v", supported, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/preflight"
@@ -84,9 +85,7 @@ func (r *Restore) guardSpec() error {
 func guardVersions(f *fleet.Fleet, s *source) error {
 	if s.kubernetes == "" {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
-	} else if same, err := preflight.SameMinor(s.kubernetes, f.Cluster.Kubernetes); err != nil {
-		return err
-	} else if !same {
+	} else if !kubeversion.SameMinor(s.kubernetes, f.Cluster.Kubernetes) {
 		if f.Here != "" {
 			return &journal.RestoreError{What: fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
 				Hint: "go back to that with --kubernetes " + s.kubernetes + ", and the bundle of it; upgrade afterwards"}

@@ -16,7 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/quorum"
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/preflight"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -173,7 +173,7 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 		write:    func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
 	}
 	for _, v := range found.Kubelets { // in an unfinished upgrade take the newest: older versions cannot read everything that it has written
-		if s.kubernetes == "" || preflight.Older(s.kubernetes, v) {
+		if s.kubernetes == "" || kubeversion.Older(s.kubernetes, v) {
 			s.kubernetes = v
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/preflight"
 )
 
 const (
@@ -46,7 +46,7 @@ func (r *Rollout) GuardDisk(_ context.Context, _ *kube.Client, refuse func(name,
 // guardStored: what etcd holds in a form that API servers of the new version do not know would be lost to them. The forms
 // that this program knows are those of the newest version.
 func (r *Rollout) guardStored(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	if !preflight.NewestMinor(r.Change.To) {
+	if !kubeversion.SameMinor(r.Change.To, kubeversion.Default()) {
 		return nil
 	}
 	client, err := r.ControlPlanes()[0].Etcd()

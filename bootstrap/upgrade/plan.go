@@ -3,14 +3,15 @@ package upgrade
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/install"
 	"github.com/slipway/slipway/bootstrap/rollout"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/preflight"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // Versions lists the versions that a cluster can be upgraded to.
@@ -48,18 +49,23 @@ func (r *Upgrade) Possible(ctx context.Context) (u Versions, err error) {
 	case j.Unfinished() && !r.opened:
 		u.From, u.UnderWay = j.From, j.To
 	}
-	for _, v := range spec.SupportedKubernetes() {
-		if !preflight.Older(u.From, v) {
+	bundles, err := bundle.List(".", r.Binary.Path)
+	if err != nil {
+		return u, err
+	}
+	versions := slices.Concat(kubeversion.Known().Newest(), slices.Collect(maps.Keys(bundles)))
+	slices.SortFunc(versions, kubeversion.Compare)
+	for _, v := range slices.Compact(versions) {
+		if !kubeversion.Older(u.From, v) {
 			continue
 		}
-		next := Version{Version: v}
+		next := Version{Version: v, Bundle: bundles[v]}
 		if preflight.Hop(u.From, v) != "" {
 			for _, w := range u.Versions {
-				next.After = w.Version // the newest before it
+				if !kubeversion.SameMinor(w.Version, v) {
+					next.After = w.Version // the newest of the minor version before it
+				}
 			}
-		}
-		if path, err := bundle.Find(".", r.Binary.Path, v); err == nil {
-			next.Bundle = path
 		}
 		u.Versions = append(u.Versions, next)
 	}

@@ -2,13 +2,13 @@ package upgrade
 
 import (
 	"fmt"
-	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/preflight"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // guardFlags refuses component flags in the declaration that the new version does not know.
@@ -25,21 +25,19 @@ func guardFlags(f *fleet.Fleet) error {
 
 // guardHop refuses a version that the cluster cannot be upgraded to in one step.
 func guardHop(from, to string) error {
-	known := spec.SupportedKubernetes()
-	if !slices.Contains(known, to) {
-		return &declaration.UpgradeError{What: fmt.Sprintf("there is no Kubernetes %s in this slipway, which knows %s", to, fleet.List(known)), Hint: "slipway upgrade plan shows what is possible from here"}
+	known := kubeversion.Known()
+	if err := known.Check(to); err != nil {
+		return &declaration.UpgradeError{What: strings.TrimSuffix(err.Error(), "."), Hint: "slipway upgrade plan shows what is possible from here"}
 	}
 	if preflight.Hop(from, to) == "" {
 		return nil
 	}
-	if preflight.Older(to, from) {
+	if kubeversion.Older(to, from) {
 		return &declaration.UpgradeError{What: fmt.Sprintf("the cluster runs %s, and does not go back to %s: what is stored may be in a form that the older does not know", from, to), Hint: "slipway upgrade plan shows what is possible from here"}
 	}
-	remedy := "there is no bundle of the version between, so this cluster cannot go there"
-	for _, v := range known {
-		if preflight.Older(from, v) && preflight.Hop(from, v) == "" {
-			remedy = "slipway upgrade apply " + v + " first, on all machines, and then go on"
-		}
+	remedy := "this slipway does not know the version between: use an older one first"
+	if next, ok := known.Next(from); ok {
+		remedy = "slipway upgrade apply " + next.Newest + " first, on all machines, and then go on"
 	}
 	return &declaration.UpgradeError{What: fmt.Sprintf("a cluster goes up one minor version at a time: it runs %s, and %s is too far", from, to), Hint: remedy}
 }

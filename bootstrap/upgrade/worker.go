@@ -22,8 +22,8 @@ import (
 	"github.com/slipway/slipway/internal/agent"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
@@ -52,7 +52,7 @@ func Worker(ctx context.Context, c *spec.Cluster, name string, sink event.Sink, 
 	}
 	from := strings.TrimPrefix(live.Status.NodeInfo.KubeletVersion, "v")
 	u.Version = r.Cluster.Kubernetes
-	if r.change == nil && !preflight.Older(from, u.Version) {
+	if r.change == nil && !kubeversion.Older(from, u.Version) {
 		u.Finished = true
 		return u, nil
 	}
@@ -118,7 +118,7 @@ func (r *Upgrade) guardControlPlanes(ctx context.Context) error {
 			return err
 		}
 		at, err := client.Version(ctx)
-		if err == nil && preflight.Older(at, r.Change.To) {
+		if err == nil && kubeversion.Older(at, r.Change.To) {
 			err = fmt.Errorf("its API server is of %s", at)
 		}
 		if err != nil {

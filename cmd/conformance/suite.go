@@ -9,19 +9,17 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/google/renameio/v2"
-	"k8s.io/apimachinery/pkg/util/version"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // conformance is what the names of conformance tests have in common.
@@ -71,19 +69,11 @@ func (s *suite) findVersion() error {
 	if err != nil {
 		return fmt.Errorf("ask %s for its version: %w", config.Host, err)
 	}
-	cluster, err := version.ParseGeneric(server.GitVersion)
-	if err != nil {
-		return err
+	minor, known := kubeversion.Known().Find(server.GitVersion)
+	if !known {
+		return fmt.Errorf("%s has Kubernetes %s, and there are tests for %s", config.Host, server.GitVersion, kubeversion.Known())
 	}
-	supported := bundle.SupportedKubernetes()
-	i := slices.IndexFunc(supported, func(v string) bool {
-		tests := version.MustParseGeneric(v)
-		return tests.Major() == cluster.Major() && tests.Minor() == cluster.Minor()
-	})
-	if i < 0 {
-		return fmt.Errorf("%s has Kubernetes %s, and there are tests for %s", config.Host, cluster, strings.Join(supported, ", "))
-	}
-	s.tests = supported[i]
+	s.tests = minor.Newest
 	return nil
 }
 

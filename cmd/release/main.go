@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 func main() {
@@ -45,7 +45,7 @@ commit, Go release and key give the same bytes.`,
 	f.BoolVar(&m.allowChanges, "allow-changes", false, "also release a source tree that is no clean commit, for a trial")
 	f.StringVar(&m.out, "out", filepath.Join("build", "release"), "folder for the release's own folder")
 	f.StringSliceVar(&m.platforms, "platforms", []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"}, "systems for which slipway is compiled")
-	f.StringSliceVar(&m.kubernetes, "kubernetes", bundle.SupportedKubernetes(), "versions of Kubernetes for which there is a bundle")
+	f.StringSliceVar(&m.kubernetes, "kubernetes", kubeversion.Known().Maintained().Newest(), "versions of Kubernetes for which there is a bundle")
 	f.StringVar(&m.nfpm, "nfpm", filepath.Join("build", "tools", "nfpm"), "the program nfpm, which makes .deb and .rpm packages")
 	_ = cmd.MarkFlagRequired("key") // fails only for a flag that does not exist
 	return cmd

@@ -1,16 +1,17 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
 	"runtime"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/release"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
@@ -30,17 +31,32 @@ source tree; the same inputs give the same bytes.`,
 
 func newBundleBuild() *cobra.Command {
 	var o bundle.Options
+	var like string
 	cmd := &cobra.Command{
 		Use:   "build",
 		Short: "Compile the distribution into a bundle",
 		Long: `Build compiles each part of the distribution, unpacks the Debian packages that some images need, and
 writes the bundle. Unchanged parts come from the cache. It needs Go, a C compiler, and Debian's
-packages libseccomp-dev and mmdebstrap.`,
-		Example: "  slipway bundle build --kubernetes 1.36.3",
+packages libseccomp-dev and mmdebstrap.
+
+It builds any patch release that Go can fetch, also one that is newer than this source tree. The bundle
+records its Go modules and their sums. With --like, build uses those of an existing bundle again.`,
+		Example: "  slipway bundle build --kubernetes " + kubeversion.Default(),
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if _, err := bundle.Parts(o.Kubernetes); err != nil {
-				return &exitError{exit.Input, err}
+			if like != "" {
+				b, err := bundle.Open(like) // its modfiles choose the code that is compiled
+				if err != nil {
+					return err
+				}
+				defer b.Close()
+				o.Like, o.Kubernetes = b, b.Manifest().Kubernetes
+				if o.Output == "" {
+					return &exitError{exit.Input, errors.New("--like needs --out, so that the original stays")}
+				}
+			}
+			if err := kubeversion.Known().Check(o.Kubernetes); err != nil {
+				return &exitError{exit.Input, fmt.Errorf("--kubernetes: %w", err)}
 			}
 			if o.Output == "" {
 				o.Output = filepath.Join("build", bundle.FileName(o.Kubernetes, runtime.GOARCH))
@@ -52,12 +68,13 @@ packages libseccomp-dev and mmdebstrap.`,
 			return buildBundle(cmd, o, out)
 		},
 	}
-	versions := bundle.SupportedKubernetes()
 	f := cmd.Flags()
-	f.StringVar(&o.Kubernetes, "kubernetes", versions[len(versions)-1], "version of Kubernetes: "+strings.Join(versions, ", "))
+	f.StringVar(&o.Kubernetes, "kubernetes", kubeversion.Default(), "any patch release of Kubernetes "+kubeversion.Known().String())
+	f.StringVar(&like, "like", "", "bundle whose version and Go modules are used, to build it again")
 	f.StringVar(&o.Distro, "distro", "distro", "folder of the distribution's modules")
 	f.StringVar(&o.Cache, "cache", filepath.Join("build", "cache"), "folder for files that the next build reuses")
 	f.StringVar(&o.Output, "out", "", "the bundle's file (default build/slipway-VERSION-ARCH.bundle)")
+	cmd.MarkFlagsMutuallyExclusive("kubernetes", "like")
 	return cmd
 }
 

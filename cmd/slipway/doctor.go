@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/userfile"
 )
@@ -127,7 +127,7 @@ func (f *doctorFlags) writeBundle(ctx context.Context, o *ui.Output, x *doctor.E
 	if f.pack == "" {
 		return nil
 	}
-	packed, err := x.Pack(ctx, thisVersion(spec.SupportedKubernetes()).String())
+	packed, err := x.Pack(ctx, thisVersion(kubeversion.Known().Names()).String())
 	if err == nil {
 		err = userfile.WriteSecret(f.pack, packed, 0o600)
 	}

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,6 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/drill"
 	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/ui"
 )
@@ -58,12 +57,12 @@ or drill continues the upgrade.`,
 	}
 	flags.add(cmd)
 	durationVar(cmd.Flags(), &flags.how.Calm, "calm", 5*time.Second, "how long to measure before and after the change")
-	cmd.Flags().StringVar(&to, "to", "", "the version to upgrade to: "+strings.Join(spec.SupportedKubernetes(), ", "))
+	cmd.Flags().StringVar(&to, "to", "", "the version of Kubernetes to upgrade to")
 	cmd.Flags().StringVar(&from, "bundle", "", "the bundle of that version (default: beside the one that the file names)")
 	cmd.Flags().BoolVar(&write, "write", false, "write the new version into the cluster file after the upgrade")
 	_ = cmd.MarkFlagRequired("to") // these fail only for a flag that does not exist
 	_ = cmd.MarkFlagFilename("bundle", "bundle")
-	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions(spec.SupportedKubernetes(), cobra.ShellCompDirectiveNoFileComp))
+	_ = cmd.RegisterFlagCompletionFunc("to", cobra.FixedCompletions(kubeversion.Known().Maintained().Newest(), cobra.ShellCompDirectiveNoFileComp))
 	return cmd
 }
 
@@ -86,8 +85,8 @@ func tellVersion(o *ui.Output, c, file *spec.Cluster, write bool) error {
 
 // loadAt reads the file with another version in the place of the one that it declares, and as it is.
 func (f *drillFlags) loadAt(to, from string) (c, file *spec.Cluster, err error) {
-	if !slices.Contains(spec.SupportedKubernetes(), to) {
-		return nil, nil, &exitError{exit.Input, fmt.Errorf("--to: Slipway makes clusters of %s, and not of %q", strings.Join(spec.SupportedKubernetes(), ", "), to)}
+	if err := kubeversion.Known().Check(to); err != nil {
+		return nil, nil, &exitError{exit.Input, fmt.Errorf("--to: %w", err)}
 	}
 	if file, err = f.load(); err != nil {
 		return nil, nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // exitError carries an exit code; with a nil err nothing is printed.
@@ -90,7 +90,7 @@ Environment:
 	}
 	root.SetFlagErrorFunc(wrongFlag)
 	addGlobalFlags(root)
-	root.Version = thisVersion(spec.SupportedKubernetes()).String()
+	root.Version = thisVersion(kubeversion.Known().Names()).String()
 	root.SetVersionTemplate("slipway {{.Version}}\n")
 	// one line per verb, in the order of help
 	addGroup(root, "A cluster that a file describes, over SSH:",
@@ -128,7 +128,7 @@ Environment:
 		group(newDrill()),
 		group(newLab()),
 		group(newBundle()),
-		newVersion(spec.SupportedKubernetes()),
+		newVersion(kubeversion.Known().Names()),
 	)
 	root.AddCommand(newMan())
 	return root

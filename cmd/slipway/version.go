@@ -17,7 +17,7 @@ type version struct {
 	ReleaseKey string   `json:"releaseKey,omitempty"` // fingerprint of the key that signed this release; none for a program that was built locally
 	Go         string   `json:"go"`
 	Platform   string   `json:"platform"`
-	Kubernetes []string `json:"kubernetes"` // supported, oldest first
+	Kubernetes []string `json:"kubernetes"` // minor versions, oldest first
 }
 
 // newVersion is the verb that says what this program is; supported are its Kubernetes versions.

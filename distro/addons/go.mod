@@ -5,7 +5,7 @@ go 1.26.4
 require (
 	github.com/coredns/coredns v1.15.0
 	github.com/pkg/errors v0.9.1
-	github.com/sirupsen/logrus v1.9.3
+	github.com/sirupsen/logrus v1.9.4
 	github.com/slipway/slipway/distro/addons/rmtree v0.0.0
 	github.com/urfave/cli/v3 v3.10.1
 	sigs.k8s.io/sig-storage-lib-external-provisioner/v11 v11.0.1
@@ -18,6 +18,17 @@ require (
 	github.com/go-kit/log v0.2.1 // indirect
 	github.com/go-logfmt/logfmt v0.5.1 // indirect
 	github.com/go-logr/zapr v1.3.0 // indirect
+	github.com/go-openapi/swag/cmdutils v0.28.0 // indirect
+	github.com/go-openapi/swag/conv v0.28.0 // indirect
+	github.com/go-openapi/swag/fileutils v0.28.0 // indirect
+	github.com/go-openapi/swag/jsonutils v0.28.0 // indirect
+	github.com/go-openapi/swag/loading v0.28.0 // indirect
+	github.com/go-openapi/swag/mangling v0.28.0 // indirect
+	github.com/go-openapi/swag/netutils v0.28.0 // indirect
+	github.com/go-openapi/swag/pools v0.28.0 // indirect
+	github.com/go-openapi/swag/stringutils v0.28.0 // indirect
+	github.com/go-openapi/swag/typeutils v0.28.0 // indirect
+	github.com/go-openapi/swag/yamlutils v0.28.0 // indirect
 	github.com/google/btree v1.1.3 // indirect
 	github.com/grafana/regexp v0.0.0-20250905093917-f7b3be9d1853 // indirect
 	github.com/hashicorp/errwrap v1.1.0 // indirect
@@ -41,18 +52,19 @@ require (
 	github.com/rancher/local-path-provisioner v0.0.37 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
 	gitlab.com/golang-commonmark/puny v0.0.0-20191124015043-9f83538fa04f // indirect
+	go.opentelemetry.io/otel/log v1.47.0 // indirect
 	go.uber.org/atomic v1.11.0 // indirect
 	gomodules.xyz/jsonpatch/v2 v2.5.0 // indirect
-	k8s.io/apiextensions-apiserver v0.36.3 // indirect
+	k8s.io/apiextensions-apiserver v0.37.3 // indirect
 	k8s.io/klog v1.0.0 // indirect
-	k8s.io/metrics v0.36.2 // indirect
-	sigs.k8s.io/controller-runtime v0.24.1 // indirect
+	k8s.io/metrics v0.37.3 // indirect
+	sigs.k8s.io/controller-runtime v0.25.3 // indirect
 )
 
 require (
-	cel.dev/expr v0.25.1 // indirect
+	cel.dev/expr v0.25.2 // indirect
 	github.com/NYTimes/gziphandler v1.1.1 // indirect
-	github.com/antlr4-go/antlr/v4 v4.13.0 // indirect
+	github.com/antlr4-go/antlr/v4 v4.13.1 // indirect
 	github.com/apparentlymart/go-cidr v1.1.1 // indirect
 	github.com/aws/aws-sdk-go-v2 v1.47.1 // indirect
 	github.com/aws/aws-sdk-go-v2/config v1.33.7 // indirect
@@ -83,35 +95,33 @@ require (
 	github.com/emicklei/go-restful/v3 v3.13.0 // indirect
 	github.com/expr-lang/expr v1.17.8 // indirect
 	github.com/farsightsec/golang-framestream v0.3.0 // indirect
-	github.com/felixge/httpsnoop v1.0.4 // indirect
+	github.com/felixge/httpsnoop v1.1.0 // indirect
 	github.com/flynn/go-shlex v0.0.0-20150515145356-3f9db97f8568 // indirect
 	github.com/fsnotify/fsnotify v1.9.0 // indirect
-	github.com/fxamacker/cbor/v2 v2.9.0 // indirect
+	github.com/fxamacker/cbor/v2 v2.9.1 // indirect
 	github.com/go-logr/logr v1.4.4 // indirect
 	github.com/go-logr/stdr v1.2.2 // indirect
-	github.com/go-openapi/jsonpointer v0.21.0 // indirect
-	github.com/go-openapi/jsonreference v0.20.2 // indirect
-	github.com/go-openapi/swag v0.23.0 // indirect
+	github.com/go-openapi/jsonpointer v1.0.0 // indirect
+	github.com/go-openapi/jsonreference v1.0.0 // indirect
+	github.com/go-openapi/swag v0.28.0 // indirect
 	github.com/gogo/protobuf v1.3.2 // indirect
-	github.com/golang-jwt/jwt/v5 v5.3.0 // indirect
+	github.com/golang-jwt/jwt/v5 v5.3.1 // indirect
 	github.com/golang/protobuf v1.5.4 // indirect
-	github.com/google/cel-go v0.26.0 // indirect
+	github.com/google/cel-go v0.29.2 // indirect
 	github.com/google/gnostic-models v0.7.0 // indirect
 	github.com/google/uuid v1.6.0 // indirect
 	github.com/grpc-ecosystem/go-grpc-middleware/providers/prometheus v1.1.0 // indirect
 	github.com/grpc-ecosystem/go-grpc-middleware/v2 v2.3.3 // indirect
-	github.com/grpc-ecosystem/grpc-gateway/v2 v2.27.7 // indirect
+	github.com/grpc-ecosystem/grpc-gateway/v2 v2.30.0 // indirect
 	github.com/grpc-ecosystem/grpc-opentracing v0.0.0-20180507213350-8e809c8a8645 // indirect
 	github.com/hashicorp/golang-lru/v2 v2.0.7 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/infobloxopen/go-trees v0.0.0-20200715205103-96a057b8dfb9 // indirect
-	github.com/josharian/intern v1.0.0 // indirect
 	github.com/jpillora/backoff v1.0.0 // indirect
 	github.com/json-iterator/go v1.1.12 // indirect
 	github.com/klauspost/cpuid/v2 v2.4.0 // indirect
 	github.com/kylelemons/godebug v1.1.0 // indirect
 	github.com/libdns/libdns v1.1.1 // indirect
-	github.com/mailru/easyjson v0.7.7 // indirect
 	github.com/mdlayher/socket v0.6.0 // indirect
 	github.com/mdlayher/vsock v1.3.0 // indirect
 	github.com/mholt/acmez/v3 v3.1.7 // indirect
@@ -123,32 +133,31 @@ require (
 	github.com/opentracing/opentracing-go v1.2.0 // indirect
 	github.com/pires/go-proxyproto v0.15.0 // indirect
 	github.com/pmezard/go-difflib v1.0.1-0.20181226105442-5d4384ee4fb2 // indirect
-	github.com/prometheus/client_golang v1.23.2
+	github.com/prometheus/client_golang v1.24.0
 	github.com/prometheus/client_model v0.6.2 // indirect
-	github.com/prometheus/common v0.67.5 // indirect
+	github.com/prometheus/common v0.70.0 // indirect
 	github.com/prometheus/exporter-toolkit v0.20.0 // indirect
-	github.com/prometheus/procfs v0.19.2 // indirect
+	github.com/prometheus/procfs v0.21.1 // indirect
 	github.com/quic-go/qpack v0.6.0 // indirect
 	github.com/quic-go/quic-go v0.64.1 // indirect
 	github.com/spf13/cobra v1.10.2 // indirect
 	github.com/spf13/pflag v1.0.10 // indirect
-	github.com/stoewer/go-strcase v1.3.0 // indirect
 	github.com/x448/float16 v0.8.4 // indirect
 	github.com/zeebo/blake3 v0.2.4 // indirect
-	go.etcd.io/bbolt v1.4.3 // indirect
-	go.etcd.io/etcd/api/v3 v3.6.8 // indirect
-	go.etcd.io/etcd/client/pkg/v3 v3.6.8 // indirect
-	go.etcd.io/etcd/client/v3 v3.6.8 // indirect
+	go.etcd.io/bbolt v1.5.0 // indirect
+	go.etcd.io/etcd/api/v3 v3.7.5 // indirect
+	go.etcd.io/etcd/client/pkg/v3 v3.7.5 // indirect
+	go.etcd.io/etcd/client/v3 v3.7.5 // indirect
 	go.opentelemetry.io/auto/sdk v1.2.1 // indirect
-	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.65.0 // indirect
-	go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.65.0 // indirect
-	go.opentelemetry.io/otel v1.41.0 // indirect
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.40.0 // indirect
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.40.0 // indirect
-	go.opentelemetry.io/otel/metric v1.41.0 // indirect
-	go.opentelemetry.io/otel/sdk v1.40.0 // indirect
-	go.opentelemetry.io/otel/trace v1.41.0 // indirect
-	go.opentelemetry.io/proto/otlp v1.9.0 // indirect
+	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.70.0 // indirect
+	go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.70.0 // indirect
+	go.opentelemetry.io/otel v1.47.0 // indirect
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.47.0 // indirect
+	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.47.0 // indirect
+	go.opentelemetry.io/otel/metric v1.47.0 // indirect
+	go.opentelemetry.io/otel/sdk v1.47.0 // indirect
+	go.opentelemetry.io/otel/trace v1.47.0 // indirect
+	go.opentelemetry.io/proto/otlp v1.11.0 // indirect
 	go.uber.org/automaxprocs v1.6.0 // indirect
 	go.uber.org/multierr v1.11.0 // indirect
 	go.uber.org/zap v1.27.1 // indirect
@@ -157,39 +166,38 @@ require (
 	go.universe.tf/metallb/slipway v0.0.0
 	go.yaml.in/yaml/v2 v2.4.4 // indirect
 	go.yaml.in/yaml/v3 v3.0.5 // indirect
-	golang.org/x/crypto v0.58.0 // indirect
-	golang.org/x/exp v0.0.0-20251219203646-944ab1f22d93 // indirect
-	golang.org/x/net v0.61.0 // indirect
-	golang.org/x/oauth2 v0.37.0 // indirect
-	golang.org/x/sync v0.24.0 // indirect
-	golang.org/x/sys v0.49.0 // indirect
-	golang.org/x/term v0.47.0 // indirect
-	golang.org/x/text v0.43.0 // indirect
+	golang.org/x/crypto v0.62.0 // indirect
+	golang.org/x/exp v0.0.0-20260410095643-746e56fc9e2f // indirect
+	golang.org/x/net v0.65.0 // indirect
+	golang.org/x/oauth2 v0.38.0 // indirect
+	golang.org/x/sync v0.25.0 // indirect
+	golang.org/x/sys v0.51.0 // indirect
+	golang.org/x/term v0.49.0 // indirect
+	golang.org/x/text v0.45.0 // indirect
 	golang.org/x/time v0.16.0 // indirect
-	google.golang.org/genproto/googleapis/api v0.0.0-20260128011058-8636f8732409 // indirect
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260128011058-8636f8732409 // indirect
-	google.golang.org/grpc v1.79.3 // indirect
+	google.golang.org/genproto/googleapis/api v0.0.0-20260928230214-8a89bd6388cc // indirect
+	google.golang.org/genproto/googleapis/rpc v0.0.0-20260928230214-8a89bd6388cc // indirect
+	google.golang.org/grpc v1.83.2 // indirect
 	google.golang.org/protobuf v1.36.12 // indirect
 	gopkg.in/evanphx/json-patch.v4 v4.13.0 // indirect
 	gopkg.in/inf.v0 v0.9.1 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
-	gopkg.in/yaml.v3 v3.0.1 // indirect
-	k8s.io/api v0.36.3
-	k8s.io/apimachinery v0.36.3
-	k8s.io/apiserver v0.36.3
-	k8s.io/client-go v0.36.3
-	k8s.io/component-base v0.36.3
+	k8s.io/api v0.37.3
+	k8s.io/apimachinery v0.37.3
+	k8s.io/apiserver v0.37.3
+	k8s.io/client-go v0.37.3
+	k8s.io/component-base v0.37.3
 	k8s.io/klog/v2 v2.140.0
-	k8s.io/kms v0.36.3 // indirect
-	k8s.io/kube-openapi v0.0.0-20260317180543-43fb72c5454a // indirect
-	k8s.io/streaming v0.36.3 // indirect
-	k8s.io/utils v0.0.0-20260210185600-b8788abfbbc2 // indirect
-	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.34.0 // indirect
+	k8s.io/kms v0.37.3 // indirect
+	k8s.io/kube-openapi v0.0.0-20260721132016-d427ff9ee9ad // indirect
+	k8s.io/streaming v0.37.3 // indirect
+	k8s.io/utils v0.0.0-20260626114624-be93311217bd // indirect
+	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.36.0 // indirect
 	sigs.k8s.io/json v0.0.0-20250730193827-2d320260d730 // indirect
 	sigs.k8s.io/mcs-api v0.5.2 // indirect
 	sigs.k8s.io/metrics-server v0.9.0
 	sigs.k8s.io/randfill v1.0.0 // indirect
-	sigs.k8s.io/structured-merge-diff/v6 v6.3.3 // indirect
+	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
 	sigs.k8s.io/yaml v1.6.0
 )
 
@@ -203,236 +211,24 @@ replace go.universe.tf/metallb/slipway => ./metallb
 
 replace github.com/slipway/slipway/distro/addons/rmtree => ./rmtree
 
-exclude cel.dev/expr v0.25.2
-
-exclude github.com/antlr4-go/antlr/v4 v4.13.1
-
-exclude github.com/felixge/httpsnoop v1.1.0
-
 exclude github.com/fsnotify/fsnotify v1.10.1
 
-exclude (
-	github.com/fxamacker/cbor/v2 v2.9.1
-	github.com/fxamacker/cbor/v2 v2.9.2
-)
-
-exclude (
-	github.com/go-openapi/jsonpointer v0.23.1
-	github.com/go-openapi/jsonpointer v1.0.0
-)
-
-exclude (
-	github.com/go-openapi/jsonreference v0.21.0
-	github.com/go-openapi/jsonreference v0.21.5
-	github.com/go-openapi/jsonreference v0.21.6
-	github.com/go-openapi/jsonreference v1.0.0
-)
-
-exclude (
-	github.com/go-openapi/swag v0.26.0
-	github.com/go-openapi/swag v0.27.1
-)
-
-exclude github.com/golang-jwt/jwt/v5 v5.3.1
-
-exclude (
-	github.com/google/cel-go v0.28.1
-	github.com/google/cel-go v0.29.2
-)
+exclude github.com/fxamacker/cbor/v2 v2.9.2
 
 exclude github.com/google/gnostic-models v0.7.1
 
-exclude github.com/grpc-ecosystem/grpc-gateway/v2 v2.29.0
-
-exclude github.com/mailru/easyjson v0.9.0
-
-exclude (
-	github.com/prometheus/client_golang v1.24.0
-	github.com/prometheus/client_golang v1.24.1
-)
+exclude github.com/prometheus/client_golang v1.24.1
 
 exclude github.com/prometheus/client_model v0.6.3
 
-exclude (
-	github.com/prometheus/common v0.69.0
-	github.com/prometheus/common v0.70.0
-	github.com/prometheus/common v0.70.1
-	github.com/prometheus/common v0.72.0
-)
-
-exclude (
-	github.com/prometheus/procfs v0.20.1
-	github.com/prometheus/procfs v0.21.0
-	github.com/prometheus/procfs v0.21.1
-)
-
-exclude github.com/sirupsen/logrus v1.9.4
-
-exclude github.com/stretchr/testify v1.12.1
-
-exclude go.etcd.io/bbolt v1.5.0
-
-exclude (
-	go.etcd.io/etcd/api/v3 v3.6.11
-	go.etcd.io/etcd/api/v3 v3.7.0
-	go.etcd.io/etcd/api/v3 v3.7.2
-)
-
-exclude (
-	go.etcd.io/etcd/client/pkg/v3 v3.6.11
-	go.etcd.io/etcd/client/pkg/v3 v3.7.0
-	go.etcd.io/etcd/client/pkg/v3 v3.7.2
-)
-
-exclude (
-	go.etcd.io/etcd/client/v3 v3.6.11
-	go.etcd.io/etcd/client/v3 v3.7.0
-	go.etcd.io/etcd/client/v3 v3.7.2
-)
-
-exclude go.etcd.io/etcd/pkg/v3 v3.7.0
-
-exclude go.etcd.io/etcd/server/v3 v3.7.0
-
-exclude go.etcd.io/raft/v3 v3.7.0
-
-exclude (
-	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.68.0
-	go.opentelemetry.io/contrib/instrumentation/google.golang.org/grpc/otelgrpc v0.69.0
-)
-
-exclude go.opentelemetry.io/contrib/instrumentation/net/http/otelhttp v0.69.0
-
-exclude (
-	go.opentelemetry.io/otel v1.44.0
-	go.opentelemetry.io/otel v1.45.0
-)
-
-exclude (
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.44.0
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace v1.45.0
-)
-
-exclude (
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.44.0
-	go.opentelemetry.io/otel/exporters/otlp/otlptrace/otlptracegrpc v1.45.0
-)
-
-exclude (
-	go.opentelemetry.io/otel/metric v1.44.0
-	go.opentelemetry.io/otel/metric v1.45.0
-)
-
-exclude (
-	go.opentelemetry.io/otel/sdk v1.44.0
-	go.opentelemetry.io/otel/sdk v1.45.0
-)
-
-exclude (
-	go.opentelemetry.io/otel/trace v1.44.0
-	go.opentelemetry.io/otel/trace v1.45.0
-)
-
-exclude (
-	go.opentelemetry.io/proto/otlp v1.10.0
-	go.opentelemetry.io/proto/otlp v1.11.0
-)
+exclude github.com/prometheus/common v0.72.0
 
 exclude go.uber.org/zap v1.28.0
 
-exclude (
-	golang.org/x/exp v0.0.0-20260218203240-3dfff04db8fa
-	golang.org/x/exp v0.0.0-20260410095643-746e56fc9e2f
-	golang.org/x/exp v0.0.0-20260529124908-c761662dc8c9
-)
+exclude golang.org/x/exp v0.0.0-20260529124908-c761662dc8c9
 
-exclude (
-	google.golang.org/genproto/googleapis/api v0.0.0-20260414002931-afd174a4e478
-	google.golang.org/genproto/googleapis/api v0.0.0-20260526163538-3dc84a4a5aaa
-	google.golang.org/genproto/googleapis/api v0.0.0-20260615183401-62b3387ff324
-	google.golang.org/genproto/googleapis/api v0.0.0-20260706201446-f0a921348800
-	google.golang.org/genproto/googleapis/api v0.0.0-20260715232425-e75dac1f907d
-	google.golang.org/genproto/googleapis/api v0.0.0-20260720211330-0afa2a65878a
-	google.golang.org/genproto/googleapis/api v0.0.0-20260803160001-6ac0973c030d
-)
+exclude google.golang.org/grpc v1.84.0
 
-exclude (
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260414002931-afd174a4e478
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260526163538-3dc84a4a5aaa
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260610212136-7ab31c22f7ad
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260706201446-f0a921348800
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260720211330-0afa2a65878a
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260729162451-8efbd57d26e0
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260803160001-6ac0973c030d
-	google.golang.org/genproto/googleapis/rpc v0.0.0-20260928230214-8a89bd6388cc
-)
+exclude k8s.io/utils v0.0.0-20260707023825-cf1189d6abe3
 
-exclude (
-	google.golang.org/grpc v1.80.0
-	google.golang.org/grpc v1.81.1
-	google.golang.org/grpc v1.82.1
-	google.golang.org/grpc v1.83.0
-	google.golang.org/grpc v1.83.2
-	google.golang.org/grpc v1.84.0
-)
-
-exclude (
-	k8s.io/api v0.37.0
-	k8s.io/api v0.37.1
-)
-
-exclude (
-	k8s.io/apiextensions-apiserver v0.37.0
-	k8s.io/apiextensions-apiserver v0.37.1
-)
-
-exclude (
-	k8s.io/apimachinery v0.37.0
-	k8s.io/apimachinery v0.37.1
-)
-
-exclude (
-	k8s.io/apiserver v0.37.0
-	k8s.io/apiserver v0.37.1
-)
-
-exclude (
-	k8s.io/client-go v0.37.0
-	k8s.io/client-go v0.37.1
-)
-
-exclude (
-	k8s.io/component-base v0.37.0
-	k8s.io/component-base v0.37.1
-)
-
-exclude k8s.io/kms v0.37.1
-
-exclude (
-	k8s.io/kube-openapi v0.0.0-20260520065146-aa012df4f4af
-	k8s.io/kube-openapi v0.0.0-20260721132016-d427ff9ee9ad
-)
-
-exclude (
-	k8s.io/streaming v0.37.0
-	k8s.io/streaming v0.37.1
-)
-
-exclude (
-	k8s.io/utils v0.0.0-20260507154919-ff6756f316d2
-	k8s.io/utils v0.0.0-20260626114624-be93311217bd
-	k8s.io/utils v0.0.0-20260707023825-cf1189d6abe3
-)
-
-exclude (
-	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.35.0
-	sigs.k8s.io/apiserver-network-proxy/konnectivity-client v0.36.0
-)
-
-exclude sigs.k8s.io/controller-runtime v0.25.1
-
-exclude (
-	sigs.k8s.io/structured-merge-diff/v6 v6.4.0
-	sigs.k8s.io/structured-merge-diff/v6 v6.4.1
-	sigs.k8s.io/structured-merge-diff/v6 v6.4.2
-)
+exclude github.com/prometheus/common v0.70.1

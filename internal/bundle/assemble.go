@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"context"
+	"debug/buildinfo"
 	"fmt"
 	"io"
 	"os"
@@ -33,8 +34,16 @@ func (b *builder) assemble(ctx context.Context) (Manifest, blobSet, error) {
 	if err != nil {
 		return Manifest{}, nil, err
 	}
-	m := Manifest{Format: FormatVersion, Kubernetes: b.Kubernetes, Arch: b.arch, Versions: versions}
+	m := Manifest{Format: FormatVersion, Kubernetes: b.Kubernetes, Arch: b.arch, Versions: versions, Needs: formatSince}
 	blobs := blobSet{}
+	if m.Modules, err = b.recordModules(blobs); err != nil {
+		return Manifest{}, nil, err
+	}
+	program, err := buildinfo.ReadFile(b.parts[b.recipe.parts[0].Name].path)
+	if err != nil {
+		return Manifest{}, nil, err
+	}
+	m.Go = program.GoVersion
 	for _, r := range b.images {
 		var layers []packed
 		for _, l := range r.layers {

@@ -23,10 +23,12 @@ import (
 
 // Options say what to build and where.
 type Options struct {
-	Kubernetes string // 1.36.3
+	Kubernetes string // any patch release of a known minor version
 	Distro     string // directory of the distribution's modules and package lists
 	Cache      string // directory; made as needed, and used by one build at a time
 	Output     string // the bundle's file
+	// Like is a bundle of the same version of Kubernetes, or nil. Its recorded modfiles take the place of those in Distro.
+	Like *Bundle
 }
 
 // Report is what a build took.
@@ -55,13 +57,13 @@ type Took struct {
 // the same cache made of the same inputs is used again. The same inputs give the same bytes,
 // whatever the cache. The output is there whole or not at all; an older one is replaced.
 func Build(ctx context.Context, o Options, sink event.Sink) (Report, error) {
-	r, err := recipeFor(o.Kubernetes)
+	parts, err := Parts(ctx, o, sink)
 	if err != nil {
 		return Report{}, err
 	}
 	d := debian{lists: filepath.Join(o.Distro, "debian"), cache: filepath.Join(o.Cache, "debian"), arch: runtime.GOARCH}
 	// Without a stage: parts, packages and blobs are what there is to follow.
-	return build(ctx, o, r, d.unpack, sink)
+	return build(ctx, o, recipeOf(parts), d.unpack, sink)
 }
 
 // unpackFunc makes the root filesystem of a list of Debian packages.

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/bundle/pin"
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 )
@@ -140,31 +141,34 @@ func (c compiler) key(ctx context.Context, p Part) (string, error) {
 		return "", fmt.Errorf("go env in %s: %w", filepath.Join(c.distro, p.Dir), err)
 	}
 	hash.Write(env)
-	if err := hashDir(hash, filepath.Join(c.distro, p.Dir), p.Modfile); err != nil {
+	if err := hashModule(hash, p.module(c.distro)); err != nil {
 		return "", err
 	}
 	return hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// hashDir writes names and contents of dir's files to hash, leaving out modfiles other than the one used.
-func hashDir(hash io.Writer, dir, modfile string) error {
-	if modfile == "" {
-		modfile = "go.mod"
+// hashModule writes the modfile of m to hash, and the names and contents of its sources.
+func hashModule(hash io.Writer, m pin.Module) error {
+	modfile, err := readModfile(m)
+	if err != nil {
+		return err
 	}
-	sumfile := strings.TrimSuffix(modfile, ".mod") + ".sum"
-	return filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	if err := json.NewEncoder(hash).Encode(modfile); err != nil {
+		return err
+	}
+	return filepath.WalkDir(m.Dir, func(path string, d fs.DirEntry, err error) error {
 		name := d.Name()
 		if err != nil || !d.Type().IsRegular() || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
-		if ext := filepath.Ext(name); (ext == ".mod" || ext == ".sum") && name != modfile && name != sumfile {
+		if ext := filepath.Ext(name); ext == ".mod" || ext == ".sum" {
 			return nil
 		}
 		content, err := os.ReadFile(path)
 		if err != nil {
 			return err
 		}
-		rel, err := filepath.Rel(dir, path)
+		rel, err := filepath.Rel(m.Dir, path)
 		if err != nil {
 			return err
 		}

@@ -4,11 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/trust"
 )
 
@@ -20,35 +24,73 @@ func FileName(kubernetes, arch string) string {
 	return "slipway-" + kubernetes + "-" + arch + ".bundle"
 }
 
-// Find looks for the bundle of a Kubernetes version beside the spec, in the working directory, in
-// ./build, beside the executable, and in the source tree that holds the executable, in this order. In each it takes the one for the usual
-// architecture, or else the first for another one. Whether others may have put it there, Open judges: one
-// that is not safe to use is refused there, not passed over here. The error names the places, and how to get a bundle.
+// Find returns the path of the bundle of a Kubernetes version, as List finds it. If there is none, the error is
+// an *AbsentError that names the places, the other versions there, and how to get the bundle.
 func Find(specDir, exePath, version string) (string, error) {
+	bundles, err := List(specDir, exePath)
+	if err != nil || bundles[version] != "" {
+		return bundles[version], err
+	}
+	dirs, err := places(specDir, exePath)
+	if err != nil {
+		return "", err
+	}
+	var others string
+	if len(bundles) > 0 {
+		others = ", and found only those of " + strings.Join(slices.SortedFunc(maps.Keys(bundles), kubeversion.Compare), ", ")
+	}
+	return "", &AbsentError{fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
+		version, FileName(version, usualArch), strings.Join(dirs, ", "), others, version)}
+}
+
+var fileName = regexp.MustCompile(`^slipway-([0-9.]+)-(.+)\.bundle$`)
+
+// List returns the paths of bundles by their Kubernetes version, which it takes from the files' names. It looks beside the
+// cluster file, in the working directory, in ./build, beside the executable, and in the source tree that holds the
+// executable. The first place wins, and in it the usual architecture. List does not pass over a file that other users
+// may have put there: Open refuses it.
+func List(specDir, exePath string) (map[string]string, error) {
+	dirs, err := places(specDir, exePath)
+	if err != nil {
+		return nil, err
+	}
+	bundles := map[string]string{}
+	for _, dir := range dirs {
+		entries, err := os.ReadDir(dir)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ENOTDIR) {
+			return nil, fmt.Errorf("look for a bundle: %w", err)
+		}
+		for _, entry := range entries {
+			match := fileName.FindStringSubmatch(entry.Name())
+			if match == nil || !kubeversion.Valid(match[1]) {
+				continue
+			}
+			if found := bundles[match[1]]; found == "" || filepath.Dir(found) == dir && match[2] == usualArch {
+				bundles[match[1]] = filepath.Join(dir, entry.Name())
+			}
+		}
+	}
+	return bundles, nil
+}
+
+// places returns the absolute directories in which List looks, in order.
+func places(specDir, exePath string) ([]string, error) {
 	dirs := []string{specDir, ".", "build", filepath.Dir(exePath)}
 	tree := filepath.Dir(filepath.Dir(exePath)) // make writes bin/slipway and build/*.bundle
 	if trust.Check(filepath.Join(tree, "go.mod")) == nil {
 		dirs = append(dirs, filepath.Join(tree, "build"))
 	}
-	var places []string
+	var unique []string
 	for _, dir := range dirs {
 		dir, err := filepath.Abs(dir)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if !slices.Contains(places, dir) {
-			places = append(places, dir)
-		}
-	}
-	for _, dir := range places {
-		path, err := findIn(dir, version)
-		if err != nil || path != "" {
-			return path, err
+		if !slices.Contains(unique, dir) {
+			unique = append(unique, dir)
 		}
 	}
-	name := FileName(version, usualArch)
-	return "", &AbsentError{fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
-		version, name, strings.Join(places, ", "), version)}
+	return unique, nil
 }
 
 // AbsentError says why there is no bundle that can be used here. It is fs.ErrNotExist.
@@ -56,23 +98,3 @@ type AbsentError struct{ Why string }
 
 func (e *AbsentError) Error() string      { return e.Why }
 func (*AbsentError) Is(target error) bool { return target == fs.ErrNotExist }
-
-// findIn returns "" where dir holds no bundle of the version or is not there.
-func findIn(dir, version string) (string, error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", fmt.Errorf("look for a bundle: %w", err)
-	}
-	prefix, other := FileName(version, ""), ""
-	prefix = strings.TrimSuffix(prefix, ".bundle")
-	for _, entry := range entries {
-		name := entry.Name()
-		if name == FileName(version, usualArch) {
-			return filepath.Join(dir, name), nil
-		}
-		if other == "" && strings.HasPrefix(name, prefix) && filepath.Ext(name) == ".bundle" {
-			other = filepath.Join(dir, name)
-		}
-	}
-	return other, nil
-}

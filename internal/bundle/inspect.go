@@ -9,12 +9,18 @@ import (
 
 	"github.com/jedib0t/go-pretty/v6/table"
 	"github.com/jedib0t/go-pretty/v6/text"
+
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // Print writes m as tables for a reader.
 func (m Manifest) Print(w io.Writer) error {
 	var out strings.Builder
-	fmt.Fprintf(&out, "Kubernetes %s for %s, %s\n\n", m.Kubernetes, m.Arch, m.Digest)
+	fmt.Fprintf(&out, "Kubernetes %s for %s, %s\n", m.Kubernetes, m.Arch, m.Digest)
+	if m.Needs != "" {
+		fmt.Fprintf(&out, "Compiled with %s. It needs a Slipway of %s or later that knows Kubernetes %s.\n", m.Go, m.Needs, kubeversion.MinorOf(m.Kubernetes))
+	}
+	out.WriteString("\n")
 
 	versions := plainTable("part", "version")
 	for _, name := range slices.Sorted(maps.Keys(m.Versions)) {

@@ -8,8 +8,16 @@ package bundle
 
 import "github.com/slipway/slipway/internal/node"
 
-// FormatVersion is the version of the Manifest format.
-const FormatVersion = 2
+const (
+	// FormatVersion is the format of new bundles. A Slipway uses every bundle of a format and a minor version of Kubernetes
+	// that it knows, also one that was made later. Raise the format, and set formatSince, if an older Slipway could not
+	// use the new bundles: if the manifest gets a field, or if a program needs other flags, files or permissions.
+	FormatVersion = 3
+	// formatSince is the date of the first Slipway that reads FormatVersion.
+	formatSince = "2026-12-26"
+	// oldestFormat is the oldest format that this Slipway reads. Clusters still run such bundles, and roll back to them.
+	oldestFormat = 2
+)
 
 // Manifest says what a bundle holds.
 type Manifest struct {
@@ -17,11 +25,15 @@ type Manifest struct {
 	// whole bundle, whose blobs the manifest names by digest.
 	Digest     string            `json:"digest"`
 	Format     int               `json:"format"`
-	Kubernetes string            `json:"kubernetes"` // 1.36.3
+	Kubernetes string            `json:"kubernetes"` // with its patch
 	Arch       string            `json:"arch"`       // amd64
 	Versions   map[string]string `json:"versions"`   // part → version: etcd 3.6.14, containerd 2.4.2, haproxy 2.6.12-1+deb12u2 …
-	Binaries   []Binary          `json:"binaries"`
-	Images     []Image           `json:"images"`
+	// Needs is the date of the oldest Slipway that reads this format. A Slipway that cannot read it shows the date.
+	Needs    string    `json:"needs,omitempty"`
+	Go       string    `json:"go,omitempty"`     // the release of Go that compiled the programs: go1.26.0
+	Modules  node.Blob `json:"modules,omitzero"` // the modfiles that they were compiled with; see Bundle.Modfiles
+	Binaries []Binary  `json:"binaries"`
+	Images   []Image   `json:"images"`
 }
 
 // Binary is one executable for the machine itself: a blob of its own, or a file in one of the bundle's images, so that
@@ -39,7 +51,7 @@ type Binary struct {
 // Image is one OCI image. Layers may be shared with other images of the bundle.
 type Image struct {
 	Name     string      `json:"name"` // kube, kube-proxy, etcd, pause, flannel, coredns, metrics-server, loadbalancer
-	Ref      string      `json:"ref"`  // slipway.local/kube:v1.36.3
+	Ref      string      `json:"ref"`  // slipway.local/kube:vVERSION
 	Roles    []string    `json:"roles"`
 	Added    bool        `json:"added,omitempty"` // the user's own; its Name is its Ref
 	Manifest node.Blob   `json:"manifest"`

@@ -101,15 +101,19 @@ func (b *Bundle) read() error {
 
 // decode takes the manifest out of its JSON.
 func (b *Bundle) decode(text []byte) error {
-	var format struct {
-		Format int `json:"format"`
+	var header struct {
+		Format int    `json:"format"`
+		Needs  string `json:"needs"`
 	}
-	if err := json.Unmarshal(text, &format); err != nil {
+	if err := json.Unmarshal(text, &header); err != nil {
 		return fmt.Errorf("%s: %w", manifestEntry, err)
 	}
-	if format.Format != FormatVersion {
-		return fmt.Errorf("has format version %d, this slipway reads %d: use the slipway that built it, or build it again with this one",
-			format.Format, FormatVersion)
+	switch {
+	case header.Format > FormatVersion:
+		return fmt.Errorf("needs a Slipway of %.10q or later: it has format %d, and this slipway reads up to %d. Install a newer Slipway, or build the bundle with this one",
+			header.Needs, header.Format, FormatVersion)
+	case header.Format < oldestFormat:
+		return fmt.Errorf("has format %d, and this slipway reads %d to %d: build it again with this one", header.Format, oldestFormat, FormatVersion)
 	}
 	if err := json.Unmarshal(text, &b.manifest); err != nil {
 		return fmt.Errorf("%s: %w", manifestEntry, err)
@@ -188,6 +192,9 @@ type owner struct {
 
 // owners lists every use of every blob, in the manifest's order.
 func (b *Bundle) owners() (all []owner) {
+	if b.manifest.Modules.Digest != "" {
+		all = append(all, owner{"list of modules", b.manifest.Modules})
+	}
 	for _, binary := range b.manifest.Binaries {
 		if binary.Image == "" {
 			all = append(all, owner{"binary " + binary.Name, binary.Blob})

@@ -1,9 +1,16 @@
 package bundle
 
 import (
+	"cmp"
+	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/slipway/slipway/internal/bundle/pin"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // Part is one executable of the distribution and how it is compiled. It stands for:
@@ -15,9 +22,9 @@ import (
 // The same Part, Go release and (with CGO) C toolchain give the same bytes.
 type Part struct {
 	Name    string   // unique: kube, etcd, containerd, bridge …
-	Version string   // as released, without a v: 1.36.3
+	Version string   // as released, without a v
 	Dir     string   // below distro/
-	Modfile string   // below Dir; empty for go.mod
+	Modfile string   `json:"-"` // absolute or below Dir; empty for go.mod
 	Package string   // what go build is given: "." or an import path
 	Test    bool     `json:",omitempty"` // the executable is the package's tests: go test -c instead of go build
 	Tags    []string // build tags
@@ -29,100 +36,79 @@ type Part struct {
 	Holds map[string]string
 }
 
-// Versions of the parts that do not depend on Kubernetes' own. The modfiles pin the same ones; a
-// test holds the two together.
+// module returns the Go module that p is compiled in.
+func (p Part) module(distro string) pin.Module {
+	return pin.Module{Dir: filepath.Join(distro, p.Dir), Modfile: cmp.Or(p.Modfile, "go.mod")}
+}
+
+// Versions of the programs that are Slipway's own. All other versions come from the modfiles.
 const (
-	etcdVersion          = "3.6.16"
-	containerdVersion    = "2.4.2"
-	crictlVersion        = "1.37.0"
-	runcVersion          = "1.5.2"
-	cniVersion           = "1.9.1"
-	flannelVersion       = "0.28.10"
-	corednsVersion       = "1.15.0"
-	metricsServerVersion = "0.9.0"
-	localPathVersion     = "0.0.37"
-	metallbVersion       = "0.16.2"
-	policyPluginVersion  = "1.0.0"
-	pauseVersion         = "1.0.0"
+	policyPluginVersion = "1.0.0"
+	pauseVersion        = "1.0.0"
 )
 
-// SupportedKubernetes lists the versions of Kubernetes that Parts knows, oldest first.
-func SupportedKubernetes() []string {
-	var versions []string
-	for _, r := range releases() {
-		versions = append(versions, r.version)
+// Parts lists what runs on the machines of a cluster of o.Kubernetes, in a fixed order. For a patch release that
+// the source tree does not pin, it first writes a modfile into o.Cache, which needs the module proxy.
+func Parts(ctx context.Context, o Options, sink event.Sink) ([]Part, error) {
+	if err := kubeversion.Known().Check(o.Kubernetes); err != nil {
+		return nil, err
 	}
-	return versions
-}
-
-// Parts lists what runs on the machines of a cluster of one Kubernetes version, "1.36.3", in a
-// fixed order. For any version that is not supported exactly, the error lists those that are.
-func Parts(kubernetes string) ([]Part, error) {
-	all := releases()
-	i := slices.IndexFunc(all, func(r kubernetesRelease) bool { return r.version == kubernetes })
-	if i < 0 {
-		return nil, fmt.Errorf("kubernetes version %q is not supported: choose one of %s",
-			kubernetes, strings.Join(SupportedKubernetes(), ", "))
+	modules, err := findModules(ctx, o, sink)
+	if err != nil {
+		return nil, err
 	}
-	parts := []Part{
-		kubePart(all[i]),
-		{Name: "etcd", Version: etcdVersion, Dir: "etcd", Package: ".", Output: "etcd",
-			Links: []string{"etcdctl", "etcdutl"}},
+	released, err := modules["kube"].Released()
+	if err != nil {
+		return nil, err
 	}
-	parts = append(parts, containerdParts()...)
-	parts = append(parts, runcPart())
-	parts = append(parts, cniParts()...)
-	return append(parts, addonParts()...), nil
-}
-
-// kubernetesRelease is a version of Kubernetes and when it was made, which its programs print as their build
-// date: a fixed one, or no two builds would be alike.
-type kubernetesRelease struct {
-	version string
-	date    string
-}
-
-func releases() []kubernetesRelease {
-	return []kubernetesRelease{
-		{"1.34.4", "2026-02-10T12:53:36Z"},
-		{"1.35.4", "2026-04-15T18:01:22Z"},
-		{"1.36.3", "2026-07-22T18:07:38Z"},
+	v, err := modules.versions()
+	if err != nil {
+		return nil, err
 	}
+	if v["kube"] != o.Kubernetes {
+		return nil, fmt.Errorf("%s pins Kubernetes %s, expected %s", modules["kube"].Modfile, v["kube"], o.Kubernetes)
+	}
+	etcd := Part{Name: "etcd", Version: v["etcd"], Dir: "etcd", Package: ".", Output: "etcd", Links: []string{"etcdctl", "etcdutl"}}
+	parts := slices.Concat([]Part{kubePart(v, released), etcd}, containerdParts(v), []Part{runcPart(v)}, cniParts(v), addonParts(v))
+	for i := range parts {
+		parts[i].Modfile = modules[parts[i].Dir].Modfile
+	}
+	return parts, nil
 }
 
 // CloudController is a program in the part kube. Old bundles lack it.
 const CloudController = "cloud-controller-manager"
 
 // kubePart sets the version variables as upstream's hack/lib/version.sh does. A Go module does not
-// name its commit, so gitCommit stays empty and the tree state says where the source came from.
-func kubePart(r kubernetesRelease) Part {
-	fields := strings.Split(r.version, ".")
-	minor := fields[0] + "." + fields[1]
+// name its commit, so gitCommit stays empty and the tree state says where the source came from. The build date
+// is the time of the release, so that every build is the same.
+func kubePart(v programVersions, released string) Part {
+	fields := strings.Split(v["kube"], ".")
 	var flags []string
 	for _, pkg := range []string{"k8s.io/client-go/pkg/version", "k8s.io/component-base/version"} {
 		flags = append(flags,
-			"-X "+pkg+".gitVersion=v"+r.version,
+			"-X "+pkg+".gitVersion=v"+v["kube"],
 			"-X "+pkg+".gitMajor="+fields[0],
 			"-X "+pkg+".gitMinor="+fields[1],
 			"-X "+pkg+".gitCommit=",
 			"-X "+pkg+".gitTreeState=archive",
-			"-X "+pkg+".buildDate="+r.date,
+			"-X "+pkg+".buildDate="+released,
 		)
 	}
 	return Part{
-		Name: "kube", Version: r.version, Dir: "kube", Modfile: minor + ".mod", Package: ".",
+		Name: "kube", Version: v["kube"], Dir: "kube", Package: ".",
 		LDFlags: flags, Output: "kube",
 		Links: []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet", "kubectl", "flannel"},
-		Holds: map[string]string{"flannel": flannelVersion, CloudController: r.version},
+		Holds: map[string]string{"flannel": v["flannel"], CloudController: v["kube"]},
 	}
 }
 
-func containerdParts() []Part {
+func containerdParts(v programVersions) []Part {
 	const module = "github.com/containerd/containerd/v2"
 	containerd := Part{
-		Name: "containerd", Version: containerdVersion, Dir: "containerd", Package: ".",
+		Name: "containerd", Version: v["containerd"], Dir: "containerd", Package: ".",
 		Tags:    []string{"urfave_cli_no_docs"},
-		LDFlags: []string{"-X " + module + "/version.Version=v" + containerdVersion},
+		LDFlags: []string{"-X " + module + "/version.Version=v" + v["containerd"]},
 		Output:  "containerd", Links: []string{"ctr"},
 	}
 	shim := containerd
@@ -131,18 +117,18 @@ func containerdParts() []Part {
 	shim.Tags = []string{"no_grpc"} // as upstream builds it: it speaks only ttrpc
 	// All of crictl is in a package main, so it cannot be part of another program.
 	crictl := Part{
-		Name: "crictl", Version: crictlVersion, Dir: "containerd", Package: "sigs.k8s.io/cri-tools/cmd/crictl",
+		Name: "crictl", Version: v["crictl"], Dir: "containerd", Package: "sigs.k8s.io/cri-tools/cmd/crictl",
 		Tags:    []string{"urfave_cli_no_docs"},
-		LDFlags: []string{"-X sigs.k8s.io/cri-tools/pkg/version.Version=v" + crictlVersion}, Output: "crictl",
+		LDFlags: []string{"-X sigs.k8s.io/cri-tools/pkg/version.Version=v" + v["crictl"]}, Output: "crictl",
 	}
 	return []Part{containerd, shim, crictl}
 }
 
 // runcPart needs C for the code that enters namespaces before Go's runtime starts, and links
 // libseccomp in: without it no pod with a seccomp profile can start.
-func runcPart() Part {
+func runcPart(v programVersions) Part {
 	return Part{
-		Name: "runc", Version: runcVersion, Dir: "runc", Package: "github.com/opencontainers/runc",
+		Name: "runc", Version: v["runc"], Dir: "runc", Package: "github.com/opencontainers/runc",
 		Tags: []string{"seccomp", "netgo", "osusergo"}, CGO: true,
 		LDFlags: []string{"-extldflags -static"}, Output: "runc",
 	}
@@ -151,27 +137,27 @@ func runcPart() Part {
 // PolicyPlugin is the part that holds a new pod back until its NetworkPolicies apply. Bundles without it cannot enforce any.
 const PolicyPlugin = "slipway-policy"
 
-func cniParts() []Part {
+func cniParts(v programVersions) []Part {
 	const module = "github.com/containernetworking/plugins"
 	var parts []Part
 	for _, path := range []string{"main/bridge", "ipam/host-local", "main/loopback", "meta/portmap"} {
 		name := path[strings.Index(path, "/")+1:]
 		parts = append(parts, Part{
-			Name: name, Version: cniVersion, Dir: "cni", Package: module + "/plugins/" + path,
-			LDFlags: []string{"-X " + module + "/pkg/utils/buildversion.BuildVersion=v" + cniVersion},
+			Name: name, Version: v["cni"], Dir: "cni", Package: module + "/plugins/" + path,
+			LDFlags: []string{"-X " + module + "/pkg/utils/buildversion.BuildVersion=v" + v["cni"]},
 			Output:  name,
 		})
 	}
 	return append(parts, Part{Name: PolicyPlugin, Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: PolicyPlugin})
 }
 
-func addonParts() []Part {
+func addonParts(v programVersions) []Part {
 	return []Part{
-		{Name: "coredns", Version: corednsVersion, Dir: "addons", Package: ".",
+		{Name: "coredns", Version: v["coredns"], Dir: "addons", Package: ".",
 			// Upstream's own Makefile uses client-go's variables for metrics-server's version.
-			LDFlags: []string{"-X k8s.io/client-go/pkg/version.gitVersion=v" + metricsServerVersion},
+			LDFlags: []string{"-X k8s.io/client-go/pkg/version.gitVersion=v" + v["metrics-server"]},
 			Output:  "coredns", Links: []string{"metrics-server", "local-path-provisioner", "local-path-helper", "metallb-controller", "metallb-speaker"},
-			Holds: map[string]string{"metrics-server": metricsServerVersion, "local-path-provisioner": localPathVersion, "metallb": metallbVersion}},
+			Holds: map[string]string{"metrics-server": v["metrics-server"], "local-path-provisioner": v["local-path-provisioner"], "metallb": v["metallb"]}},
 		{Name: "pause", Version: pauseVersion, Dir: "pause", Package: ".", Output: "pause",
 			LDFlags: []string{"-X main.version=" + pauseVersion}},
 	}

@@ -32,18 +32,14 @@ type imageRecipe struct {
 	entrypoint []string
 }
 
-// recipeFor is the recipe of a real bundle.
-func recipeFor(kubernetes string) (recipe, error) {
-	parts, err := Parts(kubernetes)
-	if err != nil {
-		return recipe{}, err
-	}
+// recipeOf is the recipe of a real bundle.
+func recipeOf(parts []Part) recipe {
 	return recipe{
 		parts:    parts,
 		binaries: binaries(),
 		images:   images(),
 		packages: []string{"haproxy", "keepalived", "nftables", "iptables", "conntrack"},
-	}, nil
+	}
 }
 
 func binaries() []binaryRecipe {

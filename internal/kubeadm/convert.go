@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -70,8 +71,8 @@ func (f *Found) Spec() (*spec.Cluster, []Finding) {
 }
 
 func (r *reading) version() {
-	if known := spec.SupportedKubernetes(); !slices.Contains(known, r.cluster.Kubernetes) {
-		r.refuse("bring it to one of these with kubeadm upgrade first, and the kubelets with it", "it runs Kubernetes %s, and Slipway makes %s", r.cluster.Kubernetes, strings.Join(known, ", "))
+	if known := kubeversion.Known(); !known.Accepts(r.cluster.Kubernetes) {
+		r.refuse("bring it to one of these with kubeadm upgrade first, and the kubelets with it", "it runs Kubernetes %s, and Slipway knows the releases of %s", r.cluster.Kubernetes, known)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/internal/flags"
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -159,5 +160,5 @@ func releasesOf(program, kubernetes string) (all []*flags.Release, now int, err 
 	if all, err = flags.Kubernetes(); err != nil {
 		return nil, 0, err
 	}
-	return all, slices.IndexFunc(all, func(r *flags.Release) bool { return r.Version == kubernetes }), nil
+	return all, slices.IndexFunc(all, func(r *flags.Release) bool { return kubeversion.SameMinor(r.Version, kubernetes) }), nil
 }

@@ -8,8 +8,8 @@ import (
 	"io"
 
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
@@ -53,8 +53,8 @@ func (r *run) fits(version string) bool {
 
 // Reads reports whether an API server can read what one of the version written has stored.
 func Reads(reader, written string) bool {
-	same, err := preflight.SameMinor(reader, written)
-	return err == nil && (same || preflight.Hop(written, reader) == "")
+	ahead := kubeversion.MinorsBetween(written, reader)
+	return ahead == 0 || ahead == 1
 }
 
 // lacksPrograms leaves a proof open, and ends a reading.

@@ -12,6 +12,7 @@ import (
 	"text/template"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -30,7 +31,7 @@ var fileTemplate string
 
 // File is the text of the cluster file, formatted and with comments. The same answers give the same text.
 func (a Answers) File() []byte {
-	versions := spec.SupportedKubernetes()
+	versions := kubeversion.Known().Maintained().Newest()
 	last := len(versions) - 1
 	endpoint := a.Endpoint
 	address, name, err := spec.ParseEndpoint(a.Endpoint)

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // draft is a Cluster being read, and where its parts stand, for errors that concern several of them.
@@ -33,8 +34,8 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	if file == nil {
 		return nil
 	}
-	if opts.SupportedKubernetes == nil {
-		opts.SupportedKubernetes = SupportedKubernetes()
+	if opts.Minors == nil {
+		opts.Minors = kubeversion.Known()
 	}
 	d := &draft{Reader: r, Cluster: &Cluster{File: path}, opts: opts, file: file, clusterAt: file.DefRange}
 	top := r.Section(file, nil)
@@ -73,7 +74,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 func (d *draft) readCluster(top hclfile.Section) {
 	s := top.Sub("cluster")
 	if s.Block == nil {
-		d.Errorf(d.file.DefRange, "No cluster block", "The file must declare one cluster: cluster \"prod\" { kubernetes = %q }", newest(d.opts.SupportedKubernetes))
+		d.Errorf(d.file.DefRange, "No cluster block", "The file must declare one cluster: cluster \"prod\" { kubernetes = %q }", d.opts.Minors.Default())
 		d.unsure = true
 		return
 	}

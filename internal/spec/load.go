@@ -4,6 +4,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // LoadOptions is what Load takes beside the file.
@@ -14,8 +15,8 @@ type LoadOptions struct {
 	// VarFiles are paths of files of "name = value" lines (HCL, or JSON when the name ends in .json),
 	// relative to the working directory.
 	VarFiles []string
-	// SupportedKubernetes are the versions that the file may ask for; nil for SupportedKubernetes().
-	SupportedKubernetes []string
+	// Minors are the minor versions of Kubernetes that the file may ask for; nil for all that this program knows.
+	Minors kubeversion.List
 	// NoSSH leaves keys, known_hosts and password files unread, for work on the machine itself
 	// (init, join), where the operator's files are not.
 	NoSSH bool

@@ -9,6 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // source writes text as a cluster file in a folder of its own and gives its path.
@@ -228,8 +230,8 @@ func TestNoSSH(t *testing.T) {
 func TestSupportedVersions(t *testing.T) {
 	operator(t)
 	path := source(t, one)
-	load(t, path, LoadOptions{SupportedKubernetes: []string{"1.36.3"}})
-	refused(t, path, LoadOptions{SupportedKubernetes: []string{"1.37.0"}}, `of "1.37.0"`)
+	load(t, path, LoadOptions{Minors: kubeversion.List{{Newest: "1.36.1"}}})
+	refused(t, path, LoadOptions{Minors: kubeversion.List{{Newest: "1.37.0"}}}, `of 1.37,`)
 }
 
 // maxFile is the size of the largest file that is read.

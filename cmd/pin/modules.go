@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/slipway/slipway/internal/bundle/pin"
+	"github.com/slipway/slipway/internal/kubeversion"
+)
+
+// pinModules writes the modfile of each maintained minor version, and raises all other modules to the minimums.
+func pinModules(ctx context.Context, list kubeversion.List) error {
+	minimums, err := pin.ReadMinimums("distro")
+	if err != nil {
+		return err
+	}
+	var newest pin.Module
+	for _, minor := range list.Maintained() {
+		fmt.Println("Kubernetes", minor.Newest)
+		if newest, err = pinKubernetes(ctx, minor, newest, minimums); err != nil {
+			return err
+		}
+	}
+	shared, err := newest.Libraries(ctx)
+	if err != nil {
+		return err
+	}
+	for _, dir := range []string{"distro/cni", "distro/containerd", "distro/etcd", "distro/runc"} {
+		if err := raise(ctx, dir, minimums, nil); err != nil {
+			return err
+		}
+	}
+	// The add-ons and Slipway are mostly Kubernetes' libraries. With the same versions, Go compiles those once.
+	if err := raise(ctx, "distro/addons", minimums, shared); err != nil {
+		return err
+	}
+	for path, version := range shared {
+		minimums[path] = []string{version}
+	}
+	return raise(ctx, ".", minimums, nil)
+}
+
+// pinKubernetes writes the modfile of a minor version. A new one is modelled on that of the previous version.
+func pinKubernetes(ctx context.Context, minor kubeversion.Minor, previous pin.Module, minimums pin.Minimums) (pin.Module, error) {
+	m := pin.Module{Dir: "distro/kube", Modfile: minor.Name() + ".mod"}
+	like := m
+	if _, err := os.Stat(filepath.Join(m.Dir, m.Modfile)); errors.Is(err, fs.ErrNotExist) {
+		like = previous
+	}
+	return m, m.Kubernetes(ctx, minor.Newest, like, minimums)
+}
+
+// raise applies the minimums to the module in dir, and keeps the modules in held at their versions.
+func raise(ctx context.Context, dir string, minimums pin.Minimums, held pin.Versions) error {
+	fmt.Println(filepath.Join(dir, "go.mod"))
+	m := pin.Module{Dir: dir, Modfile: "go.mod"}
+	required, err := m.Required()
+	if err != nil {
+		return err
+	}
+	if err := m.Require(minimums.Raise(required)); err != nil {
+		return err
+	}
+	return m.Hold(ctx, held)
+}
