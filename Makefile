@@ -121,6 +121,12 @@ test-vm: bundle vm-deps $(VM_BOX)
 	go test -vet=off -tags vm -c -o build/vm/vm.test ./test
 	cd test && vm/libvirt.sh ../$(VM_BOX) ../build/vm/vm.test -test.count=1 -test.timeout 110m -test.v
 
+# Writes all modfiles again. With KUBERNETES=VERSION on the command line, that becomes the newest known patch of its minor version. See distro/README.md.
+.PHONY: pin
+pin:
+	go run ./cmd/pin $(if $(filter command,$(origin KUBERNETES)),$(KUBERNETES))
+	$(MAKE) flags
+
 # What programs take, as they say themselves: internal/flags holds it, and plans are checked by it. Without UPDATE=-update the tables are only compared.
 # Kubernetes is compiled already where its bundle is.
 .PHONY: flags flags-check

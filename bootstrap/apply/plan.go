@@ -146,6 +146,9 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := errors.Join(guardEmpty(r.Fleet), guardData(r.Fleet, r.DataLost), guardRecovered(ctx, r.Fleet, r.Down != nil)); err != nil {
 		return err
 	}
+	if err := r.guardVersion(); err != nil {
+		return err
+	}
 	if err := r.CompareMembers(ctx); err != nil {
 		return err
 	}

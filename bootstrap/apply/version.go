@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/takeover"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -39,4 +41,25 @@ func (r *Apply) aim(was string) ([]spec.Objection, error) {
 		return []spec.Objection{at}, nil
 	}
 	return nil, nil
+}
+
+// guardVersion applies the rules for the version that depend on what the machines run.
+func (r *Apply) guardVersion() error {
+	at := spec.Objection{At: r.Cluster.Places.Kubernetes}
+	known := kubeversion.Known()
+	minor, _ := known.Find(r.Cluster.Kubernetes)
+	switch {
+	case r.TakingOver && r.Change != nil && !takeover.Starting(r.Fleet) && !kubeversion.SameMinor(r.Change.From, r.Change.To):
+		at.Summary = "Changed version"
+		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. Upgrade afterwards.", r.Change.From)
+	case r.TakingOver:
+		r.Change = nil // the takeover replaces every program anyway, and takeover.Guard checks the version
+		return nil
+	case minor.EndOfLife && r.Bare():
+		at.Summary = "End of life"
+		at.Detail = fmt.Sprintf("Kubernetes %s gets no more security fixes, so Slipway creates no new cluster of it. Write kubernetes = %q.", minor.Name(), known.Default())
+	default:
+		return nil
+	}
+	return r.Cluster.Refuse(at)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
@@ -72,7 +73,7 @@ func Begin(ctx context.Context, f *fleet.Fleet) (finish func() *status.Status) {
 		if err := errors.Join(statusRollout(ctx, f, s, change), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
 			s.Problems = append(s.Problems, status.Problem{What: "it is not known whether an operation is unfinished: " + err.Error()})
 		}
-		s.Health = health(s)
+		s.Health, s.EndOfLife = health(s), endOfLife(kubeversion.Known(), s)
 		return s
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/kubeadm"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/quote"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -59,6 +60,7 @@ func withoutAuthorities(c *spec.Cluster) *spec.Cluster {
 func preamble(c *spec.Cluster, findings []kubeadm.Finding) []byte {
 	var out bytes.Buffer
 	fmt.Fprintf(&out, "# The cluster %q that kubeadm made, of Kubernetes %s, written by slipway export.\n", c.Name, c.Kubernetes)
+	fmt.Fprintf(&out, "# It can be taken over with a bundle of that version, or of a later patch release of %s.\n", kubeversion.MinorOf(c.Kubernetes))
 	out.WriteString("# Complete the ssh block, then let slipway plan -f FILE --take-over show what would change on which machine.\n")
 	if len(findings) > 0 {
 		out.WriteString("#\n# With Slipway these become otherwise than they are:\n")

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kubeadm"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -56,15 +57,15 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
 	return f.Cluster.Refuse(out...)
 }
 
-// starting reports whether a takeover begins now: no machine is managed by Slipway yet.
-func starting(f *fleet.Fleet) bool {
+// Starting reports whether a takeover begins now: no machine is managed by Slipway yet.
+func Starting(f *fleet.Fleet) bool {
 	return f.TakingOver && !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
 }
 
 // Guard compares the cluster file with the running cluster before the first step. It refuses what Slipway cannot take over, and adds warnings to p for
 // what will change.
 func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
-	if !starting(f) {
+	if !Starting(f) {
 		return nil
 	}
 	client, err := f.AnyAPI(ctx)
@@ -85,6 +86,9 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if refused := kubeadm.Refused(findings); refused != nil {
 		return refused
 	}
+	if live.Kubernetes != f.Cluster.Kubernetes {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; slipway rollback cannot undo that", live.Kubernetes, f.Cluster.Kubernetes))
+	}
 	for _, finding := range findings {
 		p.Warnings = append(p.Warnings, finding.What)
 	}
@@ -104,8 +108,9 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 func guardLive(f *fleet.Fleet, live *spec.Cluster) (out []spec.Objection) {
 	out = journal.GuardApplied(f, journal.Wished(live))
 	at := f.Cluster.Places
-	if now, was := f.Cluster.Kubernetes, live.Kubernetes; now != was {
-		out = append(out, spec.Objection{At: at.Kubernetes, Summary: "Changed version", Detail: fmt.Sprintf("The cluster runs %s, and is taken over as it runs. Write that, and another version when all is taken over.", was)})
+	if now, was := f.Cluster.Kubernetes, live.Kubernetes; !kubeversion.SameMinor(now, was) || kubeversion.Older(now, was) {
+		out = append(out, spec.Objection{At: at.Kubernetes, Summary: "Changed version",
+			Detail: fmt.Sprintf("The cluster runs %s. A takeover keeps the minor version and never lowers the patch. Write %q, or a later patch release of %s.", was, was, kubeversion.MinorOf(was))})
 	}
 	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was && f.Cluster.Network.HasFlannel() == live.Network.HasFlannel() {
 		out = append(out, spec.Objection{At: at.Pods, Summary: "Changed pod network", Detail: fmt.Sprintf("The cluster's pod network is %q, and the file says %q. Write what runs.", was, now)})

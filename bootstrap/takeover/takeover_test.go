@@ -68,7 +68,7 @@ func TestFindTaken(t *testing.T) {
 	if err := Find(ctx, r, false); !errors.As(err, new(*fleet.TakeOverError)) || r.TakingOver { // as after a plan that was never applied
 		t.Fatalf("without being asked for: %v", err)
 	}
-	if err := Find(ctx, r, true); err != nil || !r.TakingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !starting(r) {
+	if err := Find(ctx, r, true); err != nil || !r.TakingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !Starting(r) {
 		t.Fatalf("%v, %t", err, r.TakingOver)
 	}
 	// The worker is another cluster's: it is not taken, and so preflight refuses what lies there.

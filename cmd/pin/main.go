@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 func main() {
@@ -22,10 +24,24 @@ func main() {
 	}
 }
 
+// run writes the modfiles first. The list and the examples change only after that has worked.
 func run(ctx context.Context, args []string) error {
-	list, err := readList()
+	text, err := os.ReadFile(listFile)
 	if err != nil {
+		return fmt.Errorf("%w: run make pin in the source tree", err)
+	}
+	old := kubeversion.ParseList(string(text))
+	list := old
+	if len(args) > 0 {
+		if list, err = withVersion(old, args[0]); err != nil {
+			return err
+		}
+	}
+	if err := pinModules(ctx, list); err != nil {
 		return err
 	}
-	return pinModules(ctx, list)
+	if err := updateExamples(old, list); err != nil {
+		return err
+	}
+	return os.WriteFile(listFile, []byte(formatList(string(text), list)), 0o644)
 }

@@ -51,7 +51,25 @@ func pinKubernetes(ctx context.Context, minor kubeversion.Minor, previous pin.Mo
 	if _, err := os.Stat(filepath.Join(m.Dir, m.Modfile)); errors.Is(err, fs.ErrNotExist) {
 		like = previous
 	}
-	return m, m.Kubernetes(ctx, minor.Newest, like, minimums)
+	scratch, err := os.MkdirTemp("", "slipway-pin-")
+	if err != nil {
+		return m, err
+	}
+	defer os.RemoveAll(scratch)
+	fresh := pin.Module{Dir: m.Dir, Modfile: filepath.Join(scratch, m.Modfile)} // an error leaves the old files as they are
+	if err := fresh.Kubernetes(ctx, minor.Newest, like, minimums); err != nil {
+		return m, err
+	}
+	for from, to := range map[string]string{fresh.Path(): m.Path(), pin.SumFile(fresh.Path()): pin.SumFile(m.Path())} {
+		text, err := os.ReadFile(from)
+		if err != nil {
+			return m, err
+		}
+		if err := os.WriteFile(to, text, 0o644); err != nil {
+			return m, err
+		}
+	}
+	return m, nil
 }
 
 // raise applies the minimums to the module in dir, and keeps the modules in held at their versions.

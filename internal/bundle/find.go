@@ -39,8 +39,12 @@ func Find(specDir, exePath, version string) (string, error) {
 	if len(bundles) > 0 {
 		others = ", and found only those of " + strings.Join(slices.SortedFunc(maps.Keys(bundles), kubeversion.Compare), ", ")
 	}
+	name := version
+	if minor, _ := kubeversion.Known().Find(version); minor.EndOfLife {
+		name += " (end of life: only for a cluster that runs it already)"
+	}
 	return "", &AbsentError{fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
-		version, FileName(version, usualArch), strings.Join(dirs, ", "), others, version)}
+		name, FileName(version, usualArch), strings.Join(dirs, ", "), others, version)}
 }
 
 var fileName = regexp.MustCompile(`^slipway-([0-9.]+)-(.+)\.bundle$`)

@@ -19,23 +19,23 @@ func TestFindLooksInOrder(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Chdir(at("work"))
-	find := func() (string, error) { return Find(at("spec"), at("bin", "slipway"), "1.36.3") }
+	find := func() (string, error) { return Find(at("spec"), at("bin", "slipway"), "1.30.3") }
 
 	_, err := find()
 	if err == nil {
 		t.Fatal("found a bundle where there is none")
 	}
-	name := FileName("1.36.3", "amd64")
-	for _, want := range []string{at("spec"), at("work"), at("work/build"), at("bin"), name, "slipway bundle build --kubernetes 1.36.3"} {
+	name := FileName("1.30.3", "amd64")
+	for _, want := range []string{at("spec"), at("work"), at("work/build"), at("bin"), name, "slipway bundle build --kubernetes 1.30.3"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in: %v", want, err)
 		}
 	}
 	// From the last place to the first: each new one is found before those after it.
 	for _, path := range []string{
-		at("build", name), at("bin", "slipway-1.36.3-riscv64.bundle"), at("bin", name), at("work/build", name), at("work", name), at("spec", name),
+		at("build", name), at("bin", "slipway-1.30.3-riscv64.bundle"), at("bin", name), at("work/build", name), at("work", name), at("spec", name),
 	} {
-		for _, other := range []string{path, filepath.Join(filepath.Dir(path), FileName("1.36.33", "amd64"))} {
+		for _, other := range []string{path, filepath.Join(filepath.Dir(path), FileName("1.30.33", "amd64"))} {
 			if err := os.WriteFile(other, nil, 0o644); err != nil {
 				t.Fatal(err)
 			}

@@ -61,7 +61,7 @@ func saved(t *testing.T, name, content string) *imagefile.File {
 // TestImagesAreAdded: the bundle is whole with images of the user's in it, and without what a newer one replaces.
 func TestImagesAreAdded(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "x.bundle")
-	bundletest.Write(t, path, "1.36.3", "program")
+	bundletest.Write(t, path, "1.30.3", "program")
 	for _, content := range []string{"old", "new"} {
 		b, err := bundle.Open(path)
 		if err != nil {
@@ -86,7 +86,7 @@ func TestImagesAreAdded(t *testing.T) {
 	if len(m.Images) != 1 || m.Images[0].Ref != "docker.io/team/app:1" || !m.Images[0].Added || len(m.Binaries) != 1 {
 		t.Errorf("%+v", m)
 	}
-	if err := bundle.AddImages(b, path, saved(t, "slipway.local/kube:v1.36.3", "x")); err == nil || !strings.Contains(err.Error(), "another name") {
+	if err := bundle.AddImages(b, path, saved(t, "slipway.local/kube:v1.30.3", "x")); err == nil || !strings.Contains(err.Error(), "another name") {
 		t.Errorf("an image of the cluster's own name: %v", err)
 	}
 }

@@ -11,16 +11,13 @@ import (
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // testSuiteOf is the test suite of the newest Kubernetes, with files of upstream's that say only their names.
 func testSuiteOf(t *testing.T) recipe {
 	t.Helper()
-	versions := SupportedKubernetes()
-	parts, err := Parts(versions[len(versions)-1])
-	if err != nil {
-		t.Fatal(err)
-	}
+	parts := partsOf(t, kubeversion.Default())
 	sources := t.TempDir()
 	for _, name := range []string{"agnhost/porter/localhost.crt", "agnhost/porter/localhost.key", "kitten/html/data.json", "nautilus/html/data.json"} {
 		path := filepath.Join(sources, name)

@@ -192,9 +192,9 @@ func TestOtherFormatsAreRefused(t *testing.T) {
 	path, _ := newTiny(t).build(t.TempDir())
 	b := open(t, path)
 	m := b.manifest
-	m.Format = FormatVersion + 1
+	m.Format, m.Needs = FormatVersion+1, "2031-02-03"
 	_, err := Open(rewrite(t, b, m))
-	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf("format version %d, this slipway reads %d", m.Format, FormatVersion)) {
+	if err == nil || !strings.Contains(err.Error(), fmt.Sprintf(`needs a Slipway of "2031-02-03" or later: it has format %d`, m.Format)) {
 		t.Error(err)
 	}
 	text := filepath.Join(t.TempDir(), "notes.txt")

@@ -47,7 +47,6 @@ func (r *reading) add(f Finding) {
 func (f *Found) Spec() (*spec.Cluster, []Finding) {
 	r := &reading{Found: f}
 	r.cluster.Name = cmp.Or(f.config.ClusterName, "kubernetes")
-	r.cluster.Kubernetes = strings.TrimPrefix(f.config.KubernetesVersion, "v")
 	r.version()
 	r.readNodes()
 	r.endpoint()
@@ -70,16 +69,41 @@ func (f *Found) Spec() (*spec.Cluster, []Finding) {
 	return &r.cluster, r.findings
 }
 
+// version sets the cluster's version to the highest patch release that any of its parts runs, so that a takeover lowers none.
 func (r *reading) version() {
-	if known := kubeversion.Known(); !known.Accepts(r.cluster.Kubernetes) {
-		r.refuse("bring it to one of these with kubeadm upgrade first, and the kubelets with it", "it runs Kubernetes %s, and Slipway knows the releases of %s", r.cluster.Kubernetes, known)
+	var running []string
+	for _, n := range r.nodes {
+		running = append(running, n.Status.NodeInfo.KubeletVersion)
 	}
+	for _, pod := range r.system {
+		for _, c := range pod.Spec.Containers {
+			if slices.Contains([]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", proxyName}, c.Name) {
+				name, _, _ := strings.Cut(c.Image, "@")
+				running = append(running, name[strings.LastIndexByte(name, ':')+1:])
+			}
+		}
+	}
+	r.cluster.Kubernetes = strings.TrimPrefix(r.config.KubernetesVersion, "v")
+	for _, v := range running {
+		if v = strings.TrimPrefix(v, "v"); kubeversion.Valid(v) && kubeversion.SameMinor(v, r.cluster.Kubernetes) && kubeversion.Older(r.cluster.Kubernetes, v) {
+			r.cluster.Kubernetes = v
+		}
+	}
+	known := kubeversion.Known()
+	if known.Accepts(r.cluster.Kubernetes) {
+		return
+	}
+	remedy := "bring it to one of these with kubeadm upgrade first, and the kubelets with it"
+	if kubeversion.Older(known.Default(), r.cluster.Kubernetes) {
+		remedy = "use a newer Slipway"
+	}
+	r.refuse(remedy, "it runs Kubernetes %s, and Slipway takes over any patch release of %s", r.cluster.Kubernetes, known)
 }
 
 func (r *reading) readNodes() {
 	for i := range r.nodes {
 		n, info := &r.nodes[i], r.nodes[i].Status.NodeInfo
-		if v := strings.TrimPrefix(info.KubeletVersion, "v"); v != r.cluster.Kubernetes {
+		if v := strings.TrimPrefix(info.KubeletVersion, "v"); !kubeversion.SameMinor(v, r.cluster.Kubernetes) {
 			r.refuse("finish the upgrade with kubeadm first", "the kubelet of %s is of version %s, and the cluster of %s", n.Name, v, r.cluster.Kubernetes)
 		}
 		if info.OperatingSystem != "linux" || info.Architecture != "amd64" {

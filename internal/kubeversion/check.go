@@ -31,7 +31,7 @@ func (l List) Check(version string) error {
 // Hint returns sentences that say what to do about a version that the list does not accept.
 func (l List) Hint(text string) string {
 	version := strings.TrimSuffix(strings.TrimPrefix(strings.TrimSpace(text), "v"), ".x")
-	if m, known := l.Find(version + ".0"); known {
+	if m, known := l.Find(version + ".0"); known && version == m.Name() {
 		return fmt.Sprintf("Write %q.", m.Newest)
 	}
 	if numbers(version) == nil {

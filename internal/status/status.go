@@ -16,8 +16,10 @@ type Status struct {
 	Etcd         []Member       `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`
 	Tests
-	Backups   *Backups  `json:"backups,omitempty"`   // nil where the file has no backup block
-	Operation string    `json:"operation,omitempty"` // who has the cluster for himself right now, to change it
+	Backups   *Backups `json:"backups,omitempty"`   // nil where the file has no backup block
+	Operation string   `json:"operation,omitempty"` // who has the cluster for himself right now, to change it
+	// EndOfLife says that the oldest version in the cluster gets no more fixes, and what to upgrade to. It does not affect Health.
+	EndOfLife string    `json:"endOfLife,omitempty"`
 	Problems  []Problem `json:"problems,omitempty"`
 }
 

@@ -27,6 +27,9 @@ func (s statusText) dashboard(st *status.Status) string {
 	if st.Operation != "" {
 		parts = append(parts, look.Clean(st.Operation)+"\n")
 	}
+	if st.EndOfLife != "" {
+		parts = append(parts, look.Clean(st.EndOfLife)+"\n")
+	}
 	if len(st.Nodes) > 0 {
 		parts = append(parts, s.nodeTable(st.Nodes))
 	}

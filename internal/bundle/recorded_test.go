@@ -1,0 +1,46 @@
+package bundle
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/slipway/slipway/internal/bundle/pin"
+	"github.com/slipway/slipway/internal/event"
+)
+
+// A bundle is built again from its recorded modfiles, although those of the source tree have changed.
+func TestRecordedModulesGiveTheSameBytes(t *testing.T) {
+	d := newTiny(t)
+	first, _ := d.build(t.TempDir())
+	d.write("hello/go.mod", "module example.org/hello\n\ngo 1.21.0\n")
+	if changed, _ := d.build(t.TempDir()); open(t, changed).Manifest().Binaries[0].SHA256 == open(t, first).Manifest().Binaries[0].SHA256 {
+		t.Fatal("another modfile gave the same program")
+	}
+
+	o := Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: t.TempDir(), Output: filepath.Join(t.TempDir(), "again.bundle")}
+	all := modules{"hello": pin.Module{}}
+	if err := all.useRecorded(open(t, first), o.Cache); err != nil {
+		t.Fatal(err)
+	}
+	r := d.recipe()
+	r.parts[0].Modfile = all["hello"].Modfile
+	if _, err := build(t.Context(), o, r, d.unpack, event.Discard); err != nil {
+		t.Fatal(err)
+	}
+	if !bytes.Equal(contentOf(t, first), contentOf(t, o.Output)) {
+		t.Error("the bundle was built again with other bytes")
+	}
+}
+
+func TestDamagedListOfModules(t *testing.T) {
+	path, _ := newTiny(t).build(t.TempDir())
+	damaged := bytes.Replace(contentOf(t, path), []byte(`{"mod":"module example.org`), []byte(`{"mod":"module exampel.org`), 1)
+	if err := os.WriteFile(path, damaged, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if files, err := open(t, path).Modfiles(); err == nil {
+		t.Errorf("a changed list was accepted: %v", files)
+	}
+}
