@@ -35,7 +35,7 @@ func (in *Input) addresses() ([]runtime.Object, error) {
 	if len(in.pools()) == 0 {
 		return nil, nil
 	}
-	kinds, err := metallbKinds()
+	kinds, err := in.bundledCRDs()
 	if err != nil {
 		return nil, err
 	}
@@ -76,10 +76,5 @@ func (in *Input) retiredAddresses() []*unstructured.Unstructured {
 	for _, name := range []string{metallb, speaker} {
 		out = append(out, object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "slipway:"+name), object("rbac.authorization.k8s.io/v1", "ClusterRole", "", "slipway:"+name))
 	}
-	for _, kind := range []string{"bfdprofiles", "bgpadvertisements", "bgppeers", "communities", "configurationstates", "ipaddresspools", "l2advertisements", "servicebgpstatuses", "servicel2statuses"} {
-		crd := object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", kind+".metallb.io")
-		crd.SetLabels(ownKind()) // others are those of a MetalLB that users have installed
-		out = append(out, crd)
-	}
-	return out
+	return append(out, in.retiredCRDs()...)
 }

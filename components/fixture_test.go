@@ -80,6 +80,9 @@ func payload() Payload {
 			Blobs: []node.Blob{blob(name + " config"), blob(name + " layer")},
 		}
 	}
+	for _, crd := range namedCRDs() {
+		p.CRDs += "---\napiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: " + crd.GetName() + "}\n"
+	}
 	return p
 }
 

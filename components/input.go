@@ -60,6 +60,8 @@ type Payload struct {
 	NoEnforcer bool
 	// NoCloud is one that is older than the cloud controller.
 	NoCloud bool
+	// CRDs are MetalLB's CustomResourceDefinitions as a YAML stream. A bundle of format 2 has none.
+	CRDs string
 }
 
 const (

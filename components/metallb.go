@@ -1,22 +1,15 @@
 package components
 
 import (
-	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/templates"
 )
 
 const (
@@ -27,31 +20,6 @@ const (
 	speakersPort  = 7946
 	metallbHealth = 17472 // of speakers on loopback
 )
-
-// ownKind marks kinds of objects that Slipway has given to the API.
-func ownKind() map[string]string {
-	return map[string]string{"app.kubernetes.io/managed-by": "slipway"}
-}
-
-// metallbKinds are the kinds of objects that MetalLB reads and writes.
-func metallbKinds() (out []runtime.Object, err error) {
-	text, err := templates.Render("metallb.yaml", nil)
-	if err != nil {
-		return nil, err
-	}
-	for documents := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), 4096); ; {
-		kind := new(unstructured.Unstructured)
-		if err := documents.Decode(kind); errors.Is(err, io.EOF) {
-			return out, nil
-		} else if err != nil {
-			return nil, fmt.Errorf("metallb.yaml: %w", err)
-		}
-		if len(kind.Object) > 0 {
-			kind.SetLabels(ownKind())
-			out = append(out, kind)
-		}
-	}
-}
 
 // speakerSettings let speakers give up a silent one within three seconds, as a rule, and rarely after more than four. With memberlist's defaults it is up to 24. Both grow
 // slowly beyond ten nodes.

@@ -15,7 +15,8 @@ func (in *Input) Owns() (func(o *unstructured.Unstructured) bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	retired := in.Retired()
+	objects = append(objects, in.UnbundledCRDs()...)
+	retired := append(in.Retired(), namedCRDs()...)
 	same := func(a, b *unstructured.Unstructured) bool {
 		return a.GroupVersionKind().GroupKind() == b.GroupVersionKind().GroupKind() && a.GetName() == b.GetName() &&
 			(a.GetNamespace() == b.GetNamespace() || b.GetNamespace() == "") // charts give a namespace even to what is in none

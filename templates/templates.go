@@ -1,5 +1,5 @@
 // Package templates holds the text files that Slipway writes on machines where no typed form exists:
-// systemd units, the settings of containerd, HAProxy, keepalived and CoreDNS, and MetalLB's kinds of objects.
+// systemd units, and the settings of containerd, HAProxy, keepalived and CoreDNS.
 package templates
 
 import (

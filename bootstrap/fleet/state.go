@@ -20,6 +20,7 @@ import (
 // Input is what components are computed from.
 func (f *Fleet) Input() *components.Input {
 	in := &components.Input{Cluster: withStaying(f), Certs: f.Certs, Facts: map[string]node.Facts{}, Payload: Payload(f.Bundle.Manifest()), Members: f.Entries, Unsealed: unsealed(f)}
+	in.Payload.CRDs = f.Bundle.CRDs()
 	in.Copy, in.Away = IsCopy(f), f.skipped.names()
 	for _, m := range f.Machines {
 		in.Facts[m.Node.Name] = m.Facts
@@ -96,7 +97,7 @@ func Objects(f *Fleet) ([]*unstructured.Unstructured, error) {
 	return in.Objects()
 }
 
-// Payload is the bundle's contents under the names that components know.
+// Payload is the bundle's programs and images under the names that components know.
 func Payload(m bundle.Manifest) components.Payload {
 	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
 	p.NoEnforcer, p.NoCloud = m.Versions[bundle.PolicyPlugin] == "", m.Versions[bundle.CloudController] == ""

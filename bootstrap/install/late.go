@@ -36,6 +36,9 @@ func applyLate(ctx context.Context, f *fleet.Fleet, on string) error {
 	if err != nil {
 		return err
 	}
+	if err := RequireCRDs(ctx, f, client); err != nil {
+		return err
+	}
 	// If MetalLB's controller finds no pool, it takes the addresses of all Services away. So pools come before it, and old ones go when the new ones are there.
 	first, workloads := lateOnes(objects)
 	if err := client.Apply(ctx, first); err != nil {

@@ -26,9 +26,12 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		for _, o := range objects {
 			p.Objects = append(p.Objects, plan.Object{ID: kube.ID(o), Action: node.Create})
 		}
-		return nil
+		return RequireCRDs(ctx, f, nil)
 	}
 	if err != nil {
+		return err
+	}
+	if err := RequireCRDs(ctx, f, client); err != nil {
 		return err
 	}
 	changes, err := client.Diff(ctx, objects)

@@ -113,6 +113,9 @@ func (r *Upgrade) addSteps(ctx context.Context, p *plan.Plan) error {
 	if err != nil {
 		return err
 	}
+	if err := install.RequireCRDs(ctx, r.Fleet, client); err != nil {
+		return err
+	}
 	objects, err := r.allObjects(ctx, client)
 	if err != nil {
 		return err

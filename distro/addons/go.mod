@@ -4,11 +4,7 @@ go 1.26.4
 
 require (
 	github.com/coredns/coredns v1.15.0
-	github.com/pkg/errors v0.9.1
-	github.com/sirupsen/logrus v1.9.4
 	github.com/slipway/slipway/distro/addons/rmtree v0.0.0
-	github.com/urfave/cli/v3 v3.10.1
-	sigs.k8s.io/sig-storage-lib-external-provisioner/v11 v11.0.1
 )
 
 require (
@@ -48,9 +44,12 @@ require (
 	github.com/mikioh/ipaddr v0.0.0-20190404000644-d465c8ab6721 // indirect
 	github.com/moby/term v0.5.2 // indirect
 	github.com/open-policy-agent/cert-controller v0.16.0 // indirect
+	github.com/pkg/errors v0.9.1 // indirect
 	github.com/prometheus/prometheus v0.313.0 // indirect
 	github.com/rancher/local-path-provisioner v0.0.37 // indirect
 	github.com/sean-/seed v0.0.0-20170313163322-e2103e2c3529 // indirect
+	github.com/sirupsen/logrus v1.9.4 // indirect
+	github.com/urfave/cli/v3 v3.10.1 // indirect
 	gitlab.com/golang-commonmark/puny v0.0.0-20191124015043-9f83538fa04f // indirect
 	go.opentelemetry.io/otel/log v1.47.0 // indirect
 	go.uber.org/atomic v1.11.0 // indirect
@@ -59,6 +58,7 @@ require (
 	k8s.io/klog v1.0.0 // indirect
 	k8s.io/metrics v0.37.3 // indirect
 	sigs.k8s.io/controller-runtime v0.25.3 // indirect
+	sigs.k8s.io/sig-storage-lib-external-provisioner/v11 v11.0.1 // indirect
 )
 
 require (
@@ -182,12 +182,12 @@ require (
 	gopkg.in/evanphx/json-patch.v4 v4.13.0 // indirect
 	gopkg.in/inf.v0 v0.9.1 // indirect
 	gopkg.in/natefinch/lumberjack.v2 v2.2.1 // indirect
-	k8s.io/api v0.37.3
-	k8s.io/apimachinery v0.37.3
+	k8s.io/api v0.37.3 // indirect
+	k8s.io/apimachinery v0.37.3 // indirect
 	k8s.io/apiserver v0.37.3
 	k8s.io/client-go v0.37.3
 	k8s.io/component-base v0.37.3
-	k8s.io/klog/v2 v2.140.0
+	k8s.io/klog/v2 v2.140.0 // indirect
 	k8s.io/kms v0.37.3 // indirect
 	k8s.io/kube-openapi v0.0.0-20260721132016-d427ff9ee9ad // indirect
 	k8s.io/streaming v0.37.3 // indirect
@@ -198,7 +198,7 @@ require (
 	sigs.k8s.io/metrics-server v0.9.0
 	sigs.k8s.io/randfill v1.0.0 // indirect
 	sigs.k8s.io/structured-merge-diff/v6 v6.4.2 // indirect
-	sigs.k8s.io/yaml v1.6.0
+	sigs.k8s.io/yaml v1.6.0 // indirect
 )
 
 tool (
@@ -207,7 +207,7 @@ tool (
 	go.universe.tf/metallb/speaker
 )
 
-replace go.universe.tf/metallb/slipway => ./metallb
+replace go.universe.tf/metallb/slipway => ./upstream
 
 replace github.com/slipway/slipway/distro/addons/rmtree => ./rmtree
 

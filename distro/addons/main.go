@@ -7,13 +7,10 @@ import (
 	"path/filepath"
 
 	"github.com/coredns/coredns/coremain"
-	"go.universe.tf/metallb/slipway/controller"
-	"go.universe.tf/metallb/slipway/speaker"
+	upstream "go.universe.tf/metallb/slipway"
 	genericapiserver "k8s.io/apiserver/pkg/server"
 	"k8s.io/component-base/logs"
 	"sigs.k8s.io/metrics-server/cmd/metrics-server/app"
-
-	"github.com/slipway/slipway/distro/addons/localpath"
 )
 
 func main() {
@@ -21,13 +18,13 @@ func main() {
 	case "metrics-server":
 		os.Exit(metricsServer())
 	case "local-path-provisioner":
-		localpath.Main()
+		upstream.Run("github.com/rancher/local-path-provisioner")
 	case "local-path-helper":
 		os.Exit(volumeHelper(os.Args[1:]))
 	case "metallb-controller":
-		controller.Main()
+		upstream.Run("go.universe.tf/metallb/controller")
 	case "metallb-speaker":
-		speaker.Main()
+		upstream.Run("go.universe.tf/metallb/speaker")
 	default:
 		countRequests()
 		coremain.Run()

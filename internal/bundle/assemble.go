@@ -39,6 +39,9 @@ func (b *builder) assemble(ctx context.Context) (Manifest, blobSet, error) {
 	if m.Modules, err = b.recordModules(blobs); err != nil {
 		return Manifest{}, nil, err
 	}
+	if m.CRDs, err = b.recordCRDs(ctx, blobs); err != nil {
+		return Manifest{}, nil, err
+	}
 	program, err := buildinfo.ReadFile(b.parts[b.recipe.parts[0].Name].path)
 	if err != nil {
 		return Manifest{}, nil, err

@@ -65,12 +65,18 @@ func (c compiler) build(ctx context.Context, p Part, out string, sink event.Sink
 	if p.Test {
 		args = []string{"test", "-c", "-vet=off"} // upstream has vetted them
 	}
-	args = append(args, "-buildvcs=false")
-	if p.Modfile != "" {
-		args = append(args, "-modfile="+p.Modfile)
-	}
-	if len(p.Tags) > 0 {
-		args = append(args, "-tags="+strings.Join(p.Tags, ","))
+	args = append(args, p.buildFlags()...)
+	if len(p.Mains) > 0 {
+		dir, err := os.MkdirTemp(filepath.Dir(out), "overlay-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		overlay, err := c.writeOverlay(ctx, p, dir)
+		if err != nil {
+			return err
+		}
+		args = append(args, "-overlay="+overlay)
 	}
 	ldflags := strings.Join(append([]string{"-s", "-w"}, p.LDFlags...), " ")
 	args = append(args, "-ldflags="+ldflags, "-o", out, p.Package)

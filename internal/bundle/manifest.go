@@ -32,6 +32,7 @@ type Manifest struct {
 	Needs    string    `json:"needs,omitempty"`
 	Go       string    `json:"go,omitempty"`     // the release of Go that compiled the programs: go1.26.0
 	Modules  node.Blob `json:"modules,omitzero"` // the modfiles that they were compiled with; see Bundle.Modfiles
+	CRDs     node.Blob `json:"crds,omitzero"`    // MetalLB's CustomResourceDefinitions; see Bundle.CRDs
 	Binaries []Binary  `json:"binaries"`
 	Images   []Image   `json:"images"`
 }

@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 
+	"github.com/opencontainers/go-digest"
+
 	"github.com/slipway/slipway/internal/blob"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/trust"
@@ -23,6 +25,7 @@ type Bundle struct {
 	size     int64
 	manifest Manifest
 	index    map[string]section // by digest
+	crds     string
 
 	signature []byte // of the manifest; nil if nobody has signed it
 	signer    string // fingerprint of the key that made it
@@ -32,7 +35,7 @@ type Bundle struct {
 type section struct{ offset, size int64 }
 
 // Open opens a bundle whose programs are to be run. One that other users may have made or changed is an error that is a
-// *trust.Error. It reads the manifest and index, not the blobs. A file that is no bundle, is of another format version, or lacks blobs
+// *trust.Error. It reads the manifest, the index and the CRDs, but no other blob. A file that is no bundle, is of another format version, or lacks blobs
 // that its manifest names is an error that says so.
 func Open(path string) (*Bundle, error) {
 	f, err := trust.Open(path)
@@ -75,6 +78,25 @@ func (b *Bundle) Blob(digest string) (*io.SectionReader, error) {
 	return io.NewSectionReader(b.file, s.offset, s.size), nil
 }
 
+// readChecked reads a small blob into memory and checks its digest. Errors call the blob by name.
+func (b *Bundle) readChecked(name string, small node.Blob) ([]byte, error) {
+	r, err := b.Blob(small.Digest)
+	if err != nil {
+		return nil, err
+	}
+	if r.Size() > maxManifest {
+		return nil, fmt.Errorf("its %s has %d bytes, expected at most %d", name, r.Size(), maxManifest)
+	}
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return nil, err
+	}
+	if digest.FromBytes(text).String() != small.Digest {
+		return nil, fmt.Errorf("its %s is damaged; copy the bundle again", name)
+	}
+	return text, nil
+}
+
 func (b *Bundle) read() error {
 	info, err := b.file.Stat()
 	if err != nil {
@@ -96,7 +118,10 @@ func (b *Bundle) read() error {
 	if err := b.readIndex(entries); err != nil {
 		return err
 	}
-	return b.complete()
+	if err := b.complete(); err != nil {
+		return err
+	}
+	return b.readCRDs()
 }
 
 // decode takes the manifest out of its JSON.
@@ -194,6 +219,9 @@ type owner struct {
 func (b *Bundle) owners() (all []owner) {
 	if b.manifest.Modules.Digest != "" {
 		all = append(all, owner{"list of modules", b.manifest.Modules})
+	}
+	if b.manifest.CRDs.Digest != "" {
+		all = append(all, owner{"list of CRDs", b.manifest.CRDs})
 	}
 	for _, binary := range b.manifest.Binaries {
 		if binary.Image == "" {

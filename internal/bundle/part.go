@@ -16,7 +16,7 @@ import (
 // Part is one executable of the distribution and how it is compiled. It stands for:
 //
 //	cd distro/<Dir>
-//	CGO_ENABLED=0|1 go build <goFlags> -buildvcs=false [-modfile=<Modfile>] \
+//	CGO_ENABLED=0|1 go build <goFlags> -buildvcs=false [-modfile=<Modfile>] [-overlay=<for Mains>] \
 //	    -tags <Tags, by commas> -ldflags "-s -w <LDFlags, by spaces>" -o <Output> <Package>
 //
 // The same Part, Go release and (with CGO) C toolchain give the same bytes.
@@ -34,6 +34,22 @@ type Part struct {
 	Links   []string // names by which the executable, being many programs, is also called
 	// Holds are versions of programs in the executable that have their own.
 	Holds map[string]string
+	// Mains are main packages of other modules that the executable holds. Each needs a tool line in the modfile.
+	// An overlay puts them below the package Upstream, and replaces its file run.go with one whose Run calls them.
+	Mains    []string `json:",omitempty"`
+	Upstream string   `json:",omitempty"`
+}
+
+// buildFlags are the flags of the go command that choose p's modules and files.
+func (p Part) buildFlags() []string {
+	flags := []string{"-buildvcs=false"}
+	if p.Modfile != "" {
+		flags = append(flags, "-modfile="+p.Modfile)
+	}
+	if len(p.Tags) > 0 {
+		flags = append(flags, "-tags="+strings.Join(p.Tags, ","))
+	}
+	return flags
 }
 
 // module returns the Go module that p is compiled in.
@@ -154,6 +170,8 @@ func cniParts(v programVersions) []Part {
 func addonParts(v programVersions) []Part {
 	return []Part{
 		{Name: "coredns", Version: v["coredns"], Dir: "addons", Package: ".",
+			Mains:    []string{"github.com/rancher/local-path-provisioner", "go.universe.tf/metallb/controller", "go.universe.tf/metallb/speaker"},
+			Upstream: "go.universe.tf/metallb/slipway", // distro/addons/upstream
 			// Upstream's own Makefile uses client-go's variables for metrics-server's version.
 			LDFlags: []string{"-X k8s.io/client-go/pkg/version.gitVersion=v" + v["metrics-server"]},
 			Output:  "coredns", Links: []string{"metrics-server", "local-path-provisioner", "local-path-helper", "metallb-controller", "metallb-speaker"},

@@ -15,6 +15,7 @@ type recipe struct {
 	binaries []binaryRecipe
 	images   []imageRecipe
 	packages []string // Debian packages whose versions the manifest tells
+	crds     crdSource
 }
 
 type binaryRecipe struct {
@@ -39,6 +40,7 @@ func recipeOf(parts []Part) recipe {
 		binaries: binaries(),
 		images:   images(),
 		packages: []string{"haproxy", "keepalived", "nftables", "iptables", "conntrack"},
+		crds:     crdSource{"coredns", "go.universe.tf/metallb/controller", "config/crd/bases/*.yaml"},
 	}
 }
 

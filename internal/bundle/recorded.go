@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -59,16 +58,9 @@ func (b *Bundle) Modfiles() (map[string]Modfile, error) {
 	if recorded.Digest == "" {
 		return nil, fmt.Errorf("bundle %s does not record its modules: build it with the commit of Slipway that made it", b.path)
 	}
-	r, err := b.Blob(recorded.Digest)
+	text, err := b.readChecked("list of modules", recorded)
 	if err != nil {
-		return nil, err
-	}
-	text, err := io.ReadAll(io.LimitReader(r, maxManifest))
-	if err != nil {
-		return nil, err
-	}
-	if digest.FromBytes(text).String() != recorded.Digest {
-		return nil, fmt.Errorf("bundle %s: its list of modules is damaged; copy the bundle again", b.path)
+		return nil, fmt.Errorf("bundle %s: %w", b.path, err)
 	}
 	var files map[string]Modfile
 	if err := json.Unmarshal(text, &files); err != nil {

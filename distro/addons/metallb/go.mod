@@ -1,9 +1,0 @@
-// MetalLB's main packages, copied by ../mains.sh. They import MetalLB's internal packages, which Go permits only below MetalLB's own import path.
-module go.universe.tf/metallb/slipway
-
-go 1.26.0
-
-require (
-	github.com/mdlayher/packet v1.1.2 // MetalLB's own does not compile with the newer socket package that CoreDNS needs
-	go.universe.tf/metallb v0.16.2
-)
