@@ -21,14 +21,14 @@ func TestUndeleteAfterUpgrade(t *testing.T) {
 		t.Setenv("KUBERNETES", version)
 		c.must("apply", "-f", c.writeSingle(nodeBlock("cp-1", "control-plane", "11")+nodeBlock("w-1", "worker", "21")))
 	}
-	apply("1.35.4")
+	apply(previousVersion)
 	c.kubectl("create", "namespace", "shop")
 	c.putFile("cp-1", "shop.yaml", c.webShop(1))
 	c.kubectl("apply", "--server-side", "-n", "shop", "-f", "/opt/shop.yaml")
 	c.inShop("create", "job", "long", "--image", c.imageRef("pause"))
 	c.must("etcd", "backup", "--recipient", strings.TrimSpace(string(recipient)), "old.slipway")
 	c.kubectl("delete", "namespace", "shop")
-	apply("1.36.3")
+	apply(defaultVersion)
 	c.must("etcd", "backup", "--recipient", strings.TrimSpace(string(recipient)), "new.slipway")
 
 	c.says(c.run("undelete", "-n", "shop", "--from", "new.slipway"), 3, "the archive has no namespace shop", "use an older one")
@@ -40,8 +40,8 @@ func TestUndeleteAfterUpgrade(t *testing.T) {
 	alone := func(version string, more ...string) result {
 		return c.run(append([]string{"etcd", "diff", "old.slipway", "new.slipway", "-f", "none.hcl", "--identity", key, "--bundle", bundlePath(c.root, version)}, more...)...)
 	}
-	c.says(alone("1.36.3"), 3, "nothing proves who made old.slipway")
-	c.says(alone("1.36.3", "--ca-hash", "sha256:"+strings.Repeat("0", 64), "--trust-archive"), 3, "of another cluster, or forged")
-	c.says(alone("1.36.3", "--trust-archive"), 2, "deleted Deployment shop/web")
-	c.says(alone("1.35.4", "--trust-archive"), 3, "is for Kubernetes 1.35.4, and the archive of 1.36.3")
+	c.says(alone(defaultVersion), 3, "nothing proves who made old.slipway")
+	c.says(alone(defaultVersion, "--ca-hash", "sha256:"+strings.Repeat("0", 64), "--trust-archive"), 3, "of another cluster, or forged")
+	c.says(alone(defaultVersion, "--trust-archive"), 2, "deleted Deployment shop/web")
+	c.says(alone(previousVersion, "--trust-archive"), 3, "is for Kubernetes "+previousVersion+", and the archive of "+defaultVersion)
 }

@@ -80,7 +80,7 @@ func (u *upgradeBench) report(slipway, kubeadm upgradeRun) (string, error) {
 	}
 	ratio := slipway.total.Seconds() / kubeadm.total.Seconds()
 	data := map[string]any{
-		"From": upgradeFrom, "To": upgradeTo, "Commit": commit, "Date": time.Now().UTC().Format(time.DateOnly), "Machine": machine, "Rate": askedRate,
+		"From": previousVersion, "To": defaultVersion, "Commit": commit, "Date": time.Now().UTC().Format(time.DateOnly), "Machine": machine, "Rate": askedRate,
 		"Shape":   benchShape(),
 		"Slipway": figures(slipway), "Kubeadm": figures(kubeadm), "Ratio": ratio, "Met": ratio < 0.5, "Waits": waitsOf(slipway.events, 12),
 		"Sides": []stages{

@@ -17,13 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/kube"
 )
 
-// What the benchmark of upgrades goes from and to. kubeadm of the newer version also makes the clusters of the older.
-const (
-	upgradeFrom = "1.35.4"
-	upgradeTo   = "1.36.3"
-)
-
-// upgradeBench is what both sides of the benchmark of upgrades need.
+// upgradeBench is what both sides of the benchmark of upgrades need. kubeadm of the newer version also makes the clusters of the older.
 type upgradeBench struct{ from, to *bench }
 
 // upgradeRun is an upgrade by one side, and what clients of the API saw of it.
@@ -36,7 +30,7 @@ type upgradeRun struct {
 // TestBenchUpgrade takes equal clusters from one minor version to the next, first with slipway, then by kubeadm's procedure, and
 // writes how long it took to docs/results/bench-upgrade.md. It fails when one of them does not get there, never because of a duration.
 func TestBenchUpgrade(t *testing.T) {
-	u := &upgradeBench{openBench(t, upgradeFrom), openBench(t, upgradeTo)}
+	u := &upgradeBench{openBench(t, previousVersion), openBench(t, defaultVersion)}
 	if err := u.pack(); err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +50,7 @@ func TestBenchUpgrade(t *testing.T) {
 
 // slipway is slipway's side. It also gives the files that kubeadm's machines get, too.
 func (u *upgradeBench) slipway(t *testing.T) (upgradeRun, map[string]map[string][]byte) {
-	t.Setenv("KUBERNETES", upgradeFrom)
+	t.Setenv("KUBERNETES", previousVersion)
 	c := newCluster(t, "bu", "10.66.0", benchLab()...)
 	c.must("apply", "-f", c.write(benchFile()))
 	files := map[string]map[string][]byte{}
@@ -68,7 +62,7 @@ func (u *upgradeBench) slipway(t *testing.T) (upgradeRun, map[string]map[string]
 		t.Fatal(err)
 	}
 	client := u.starts(t, kubeconfig)
-	t.Setenv("KUBERNETES", upgradeTo)
+	t.Setenv("KUBERNETES", defaultVersion)
 	file := c.write(benchFile())
 	var run upgradeRun
 	run.before = u.to.calm(t)
@@ -97,7 +91,7 @@ func (u *upgradeBench) slipway(t *testing.T) (upgradeRun, map[string]map[string]
 
 // kubeadm is the side of kubeadm.
 func (u *upgradeBench) kubeadm(t *testing.T, files map[string]map[string][]byte) upgradeRun {
-	t.Setenv("KUBERNETES", upgradeFrom)
+	t.Setenv("KUBERNETES", previousVersion)
 	c := newCluster(t, "bu", "10.66.0", benchLab()...)
 	c.write(benchFile())
 	k := &kubeadmSide{bench: u.from, c: c, files: files}
@@ -133,14 +127,14 @@ func (u *upgradeBench) starts(t *testing.T, kubeconfig []byte) *kube.Client {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	if err := until(ctx, func() error { return atVersion(ctx, client, upgradeFrom) }); err != nil {
+	if err := until(ctx, func() error { return atVersion(ctx, client, previousVersion) }); err != nil {
 		t.Fatal(err)
 	}
 	return client
 }
 
 func upgraded(ctx context.Context, client *kube.Client) error {
-	return atVersion(ctx, client, upgradeTo)
+	return atVersion(ctx, client, defaultVersion)
 }
 
 // atVersion is nil when every node runs that version and takes pods, and all is whole.

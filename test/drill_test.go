@@ -18,13 +18,13 @@ import (
 // node's turn is a stage with requests of its own, and whatever goal is missed is named. DRILL_REPORT names a file to keep the page in,
 // and DRILL_RATE sets the requests per second.
 func TestDrill(t *testing.T) {
-	t.Setenv("KUBERNETES", "1.35.4")
+	t.Setenv("KUBERNETES", previousVersion)
 	c := newCluster(t, "drill", "10.90.0", highlyAvailableMachines()...)
 	file := c.write(highlyAvailable())
 	c.must("apply", "-f", file)
 	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
 
-	if out := c.want(3, "drill", "upgrade", "-f", file, "--to", "1.36.3"); !strings.Contains(out, "--agree drill") {
+	if out := c.want(3, "drill", "upgrade", "-f", file, "--to", defaultVersion); !strings.Contains(out, "--agree drill") {
 		t.Errorf("a cluster that did not agree is refused without a remedy:\n%s", out)
 	}
 	calm := c.drill(0, "watch", "-f", file, "--agree", "drill", "--for", "15s")
@@ -32,9 +32,9 @@ func TestDrill(t *testing.T) {
 		t.Errorf("of a cluster at rest: %+v, %+v, %+v", calm.API, calm.Writes, calm.Watch)
 	}
 
-	r := c.drill(-1, "upgrade", "-f", file, "--to", "1.36.3", "--agree", "drill", "--rate", cmp.Or(os.Getenv("DRILL_RATE"), "20"),
+	r := c.drill(-1, "upgrade", "-f", file, "--to", defaultVersion, "--agree", "drill", "--rate", cmp.Or(os.Getenv("DRILL_RATE"), "20"),
 		"--report", cmp.Or(os.Getenv("DRILL_REPORT"), filepath.Join(c.dir, "drill.html")), "--write")
-	if r.Failure != "" || r.From != "1.35.4" || r.To != "1.36.3" {
+	if r.Failure != "" || r.From != previousVersion || r.To != defaultVersion {
 		t.Errorf("from %s to %s: %s", r.From, r.To, r.Failure)
 	}
 	if w := r.Writes; w.Unchecked != "" || len(w.Lost) > 0 || len(w.Stale) > 0 || w.Acknowledged < 1000 {
@@ -59,7 +59,7 @@ func TestDrill(t *testing.T) {
 				last = change.Is
 			}
 		}
-		if last != "1.36.3" {
+		if last != defaultVersion {
 			t.Errorf("%s is last seen at %q", n, last)
 		}
 	}
@@ -101,13 +101,13 @@ func (c *cluster) drillLeftNothing(file string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(string(text), `kubernetes = "1.36.3"`) {
+	if !strings.Contains(string(text), `kubernetes = "`+defaultVersion+`"`) {
 		t.Errorf("--write did not:\n%s", text)
 	}
 	if spaces := c.kubectl("get", "namespaces", "-o", "name"); strings.Contains(spaces, "slipway-drill") {
 		t.Errorf("the drill's namespace is still there:\n%s", spaces)
 	}
-	c.to("1.36.3", "")
+	c.to(defaultVersion, "")
 	c.want(0, "plan", "-f", file)
-	c.want(3, "drill", "upgrade", "-f", file, "--to", "1.36.3", "--agree", "drill")
+	c.want(3, "drill", "upgrade", "-f", file, "--to", defaultVersion, "--agree", "drill")
 }

@@ -73,13 +73,13 @@ func TestOutageAndRemoval(t *testing.T) {
 func TestOutageDuringUpgrade(t *testing.T) {
 	c := newCluster(t, "halfway", "10.42.0", "cp-1=11", "w-1=21")
 	nodes := nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21")
-	t.Setenv("KUBERNETES", "1.35.4")
+	t.Setenv("KUBERNETES", previousVersion)
 	c.must("apply", "-f", c.writeSingle(nodes))
 	c.kubectl("create", "deployment", "web", "--image", "slipway.local/pause:"+c.imageTag("pause"))
 	c.kubectl("rollout", "status", "deployment/web", "--timeout=3m")
 	before := c.kubectl("get", "pods", "-o", "name")
 
-	t.Setenv("KUBERNETES", "1.36.3")
+	t.Setenv("KUBERNETES", defaultVersion)
 	c.killedAt(`kube-apiserver\.yaml`, "apply", "-f", c.writeSingle(nodes), "--yes")
 	c.stopControlPlane("cp-1")
 	c.says(c.run("plan"), 2, "no API server answers", "drained, changed, Ready again")

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -26,13 +25,6 @@ type cluster struct {
 	binary string
 
 	labFlags []string // more flags for lab up
-}
-
-func kubernetesVersion() string {
-	if v := os.Getenv("KUBERNETES"); v != "" {
-		return v
-	}
-	return "1.36.3"
 }
 
 // bundle is the file from which machines are installed.

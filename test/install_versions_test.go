@@ -2,15 +2,11 @@
 
 package test
 
-import (
-	"testing"
-
-	"github.com/slipway/slipway/internal/kubeversion"
-)
+import "testing"
 
 // TestEveryVersion makes a cluster of each supported version of Kubernetes, and wants the programs to be that version.
 func TestEveryVersion(t *testing.T) {
-	for _, version := range kubeversion.Known().Maintained().Newest() {
+	for _, version := range maintainedVersions {
 		t.Run(version, func(t *testing.T) {
 			t.Setenv("KUBERNETES", version)
 			c := newCluster(t, "torture", "10.85.0", highlyAvailableMachines()...)

@@ -52,17 +52,17 @@ func TestPowerCutsInAnUpgrade(t *testing.T) {
 	const replacedKubelet = "/var/lib/slipway/aside/*-kube"
 	for _, at := range []moment{
 		{"blobs arrive", "cp-1", receivedBlobs, ""},
-		{"images are unpacked", "cp-1", "/var/lib/slipway/inventory.json", `kube:v1\.36\.3",\s+"sha256"`},
-		{"the API server is replaced", "cp-1", "/etc/kubernetes/manifests/kube-apiserver.yaml", `v1\.36\.3`},
+		{"images are unpacked", "cp-1", "/var/lib/slipway/inventory.json", "kube:v" + regexp.QuoteMeta(defaultVersion) + `",\s+"sha256"`},
+		{"the API server is replaced", "cp-1", "/etc/kubernetes/manifests/kube-apiserver.yaml", "v" + regexp.QuoteMeta(defaultVersion)},
 		{"the control plane's kubelet is replaced", "cp-1", replacedKubelet, ""},
 		{"the worker's kubelet is replaced", "w-1", replacedKubelet, ""},
 	} {
 		t.Run(at.name, func(t *testing.T) {
-			t.Setenv("KUBERNETES", "1.35.4")
+			t.Setenv("KUBERNETES", previousVersion)
 			c := newPowerCutCluster(t)
 			c.must("apply", "-f", c.writePair())
 			c.kubectl("create", "configmap", "kept", "--from-literal=written=before")
-			t.Setenv("KUBERNETES", "1.36.3")
+			t.Setenv("KUBERNETES", defaultVersion)
 			file := c.writePair()
 			c.cutPowerAt(at, file)
 			c.recoversByOneApply(file)

@@ -64,7 +64,7 @@ func TestTeam(t *testing.T) {
 	})
 	c.part("an old checkout does not downgrade", func(t *testing.T) {
 		old := c.checkout("old", false)
-		c.replaceIn(old, `kubernetes = "`+kubernetesVersion(), `kubernetes = "1.34.4`)
+		c.replaceIn(old, `kubernetes = "`+kubernetesVersion(), `kubernetes = "`+oldestVersion)
 		c.says(c.run("plan", "-f", old), 3, "The cluster runs "+kubernetesVersion())
 	})
 	c.step("a CI job finishes an apply from a saved plan, and keeps no key", func(t *testing.T) {

@@ -5,23 +5,27 @@ package test
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
-const next, found = "--bundle /opt/next.bundle", "/opt/slipway-1.36.3-amd64.bundle"
+const next = "--bundle /opt/next.bundle"
+
+// found is the name under which a machine finds the bundle of the new version by itself.
+var found = "/opt/slipway-" + defaultVersion + "-amd64.bundle"
 
 // TestUpgradeByHand takes a cluster of people who go from machine to machine to the next version, with the mistakes that they make on
 // the way, and a run that is killed; then an operator takes it over, and finds nothing to change.
 func TestUpgradeByHand(t *testing.T) {
-	t.Setenv("KUBERNETES", "1.35.4")
+	t.Setenv("KUBERNETES", previousVersion)
 	c := newCluster(t, "handup", "10.91.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21", "w-2=22")
 	planes, all := []string{"cp-1", "cp-2", "cp-3"}, []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	c.bring(all...)
 	for _, m := range all {
-		if err := copyFile(filepath.Join(c.root, "build", "slipway-1.36.3-amd64.bundle"), c.inside(m, "opt/next.bundle")); err != nil {
+		if err := copyFile(bundlePath(c.root, defaultVersion), c.inside(m, "opt/next.bundle")); err != nil {
 			t.Fatal(err)
 		}
 		c.appendFile(m, "node.hcl", "upgrade { drain_timeout = \"20s\" }\n")
@@ -50,7 +54,7 @@ func TestUpgradeByHand(t *testing.T) {
 		}
 		return nil
 	})
-	t.Setenv("KUBERNETES", "1.36.3")
+	t.Setenv("KUBERNETES", defaultVersion)
 	c.adopted(all)
 	c.by("cp-2", 3, "slipway apply looks after this cluster", "upgrade plan")
 	c.by("w-1", 3, "slipway apply looks after this", "upgrade node")
@@ -81,15 +85,15 @@ func (c *cluster) refusesToUpgrade(planes []string) {
 		return out + c.kubectl("-n", "kube-system", "get", "configmap", "slipway", "-o", "jsonpath={.data}")
 	}
 	before := runs()
-	c.t.Log(c.by("cp-1", 2, "slipway upgrade plan 1.36.3", "upgrade plan"))
-	c.t.Log(c.by("cp-2", 2, "slipway upgrade node", "upgrade plan 1.36.3 "+next))
-	c.by("cp-1", 3, "does not go back", "upgrade apply 1.34.4 "+next)
-	c.by("cp-1", 3, "no Kubernetes 1.36.9 in this slipway", "upgrade plan 1.36.9")
-	c.by("cp-1", 1, "is for Kubernetes 1.35.4", "upgrade apply 1.36.3 --bundle /opt/slipway.bundle")
-	c.by("cp-1", 1, "no bundle for Kubernetes 1.36.3", "upgrade apply 1.36.3")
+	c.t.Log(c.by("cp-1", 2, "slipway upgrade plan "+defaultVersion, "upgrade plan"))
+	c.t.Log(c.by("cp-2", 2, "slipway upgrade node", "upgrade plan "+defaultVersion+" "+next))
+	c.by("cp-1", 3, "does not go back", "upgrade apply "+kubeversion.Known()[0].Newest+" "+next)
+	c.by("cp-1", 3, "Kubernetes 1.99 needs a newer Slipway", "upgrade plan 1.99.0")
+	c.by("cp-1", 1, "is for Kubernetes "+previousVersion, "upgrade apply "+defaultVersion+" --bundle /opt/slipway.bundle")
+	c.by("cp-1", 1, "no bundle for Kubernetes "+defaultVersion, "upgrade apply "+defaultVersion)
 	c.by("cp-2", 0, "no change of version is under way", "upgrade node "+next)
 	c.by("w-1", 0, "no change of version is under way", "upgrade node "+next)
-	c.by("w-1", 3, "this machine is a worker", "upgrade apply 1.36.3 "+next)
+	c.by("w-1", 3, "this machine is a worker", "upgrade apply "+defaultVersion+" "+next)
 	c.by("w-2", 3, "in no cluster that was made by hand", "upgrade node "+next)
 	c.by("cp-1", 3, "is not taken back", "rollback --yes")
 	c.kubectl("create", "poddisruptionbudget", "web", "--selector=app=web", "--min-available=4")
@@ -99,7 +103,7 @@ func (c *cluster) refusesToUpgrade(planes []string) {
 		}
 		return nil
 	})
-	c.by("cp-1", 4, "so that no node with one of them can be drained", "upgrade apply 1.36.3 "+next)
+	c.by("cp-1", 4, "so that no node with one of them can be drained", "upgrade apply "+defaultVersion+" "+next)
 	c.kubectl("delete", "poddisruptionbudget", "web")
 	if after := runs(); after != before {
 		c.t.Fatalf("what was refused has changed something:\n%s", diff(before, after))
@@ -111,16 +115,16 @@ func (c *cluster) refusesToUpgrade(planes []string) {
 func (c *cluster) putBackByHand() {
 	c.t.Helper()
 	c.exec("cp-1", "systemd-run", "--unit=killer", "bash", "-c",
-		"while sleep 0.5; do grep -q v1.36.3 /etc/kubernetes/manifests/kube-apiserver.yaml && pkill -9 -f 'kube-apiserve[r] --bind'; done")
+		"while sleep 0.5; do grep -q v"+defaultVersion+" /etc/kubernetes/manifests/kube-apiserver.yaml && pkill -9 -f 'kube-apiserve[r] --bind'; done")
 	start := time.Now()
-	c.t.Log(c.by("cp-1", 6, "it was put back to what it ran before", "upgrade apply 1.36.3"))
+	c.t.Log(c.by("cp-1", 6, "it was put back to what it ran before", "upgrade apply "+defaultVersion))
 	c.t.Logf("put back in %.0f s", time.Since(start).Seconds())
 	c.exec("cp-1", "systemctl", "stop", "killer")
-	if out := c.asAdmin("cp-2", "get", "nodes", "--no-headers"); strings.Count(out, "v1.35.4") != 4 || strings.Contains(out, "NotReady") {
+	if out := c.asAdmin("cp-2", "get", "nodes", "--no-headers"); strings.Count(out, "v"+previousVersion) != 4 || strings.Contains(out, "NotReady") {
 		c.t.Errorf("nodes:\n%s", out)
 	}
 	c.by("cp-2", 0, "no change of version is under way", "upgrade node")
-	c.by("cp-2", 2, "The cluster runs Kubernetes 1.35.4", "upgrade plan")
+	c.by("cp-2", 2, "The cluster runs Kubernetes "+previousVersion, "upgrade plan")
 }
 
 // upgradesPlanes changes one control plane after the other; runs on the first and the second are killed, and run again.
@@ -136,16 +140,16 @@ func (c *cluster) upgradesPlanes(planes []string) {
 		c.t.Logf("%s: %s: %.0f s", machine, arguments, time.Since(start).Seconds())
 		return out
 	}
-	killed("cp-1", "upgrade apply 1.36.3", 12*time.Second)
-	c.t.Log(timed("cp-1", "Next, on cp-2, cp-3", "upgrade apply 1.36.3"))
-	c.by("cp-1", 0, "cp-1 is at Kubernetes 1.36.3 already", "upgrade apply 1.36.3")
-	c.by("cp-2", 3, "slipway upgrade node", "upgrade apply 1.36.3")
-	c.by("cp-3", 3, "is unfinished, begun on cp-1", "upgrade apply 1.35.4")
+	killed("cp-1", "upgrade apply "+defaultVersion, 12*time.Second)
+	c.t.Log(timed("cp-1", "Next, on cp-2, cp-3", "upgrade apply "+defaultVersion))
+	c.by("cp-1", 0, "cp-1 is at Kubernetes "+defaultVersion+" already", "upgrade apply "+defaultVersion)
+	c.by("cp-2", 3, "slipway upgrade node", "upgrade apply "+defaultVersion)
+	c.by("cp-3", 3, "is unfinished, begun on cp-1", "upgrade apply "+previousVersion)
 	c.by("w-1", 3, "workers come after the control planes", "upgrade node")
 	c.by("w-2", 4, "its control planes cp-2 and cp-3 are not there yet", c.ticket("w-2")+" --bundle "+found)
 	c.by("cp-1", 3, "finish it first", "export")
 	c.by("cp-1", 1, "is unfinished, begun on cp-1", "status")
-	c.by("cp-2", 3, "not at Kubernetes 1.36.3 yet", "upgrade finish")
+	c.by("cp-2", 3, "not at Kubernetes "+defaultVersion+" yet", "upgrade finish")
 	c.t.Log(c.by("cp-3", 2, "slipway upgrade finish", "upgrade plan"))
 	killed("cp-2", "upgrade node", 5*time.Second)
 	killed("cp-2", "upgrade node", 9*time.Second)
@@ -169,7 +173,7 @@ func (c *cluster) upgradesWorker() {
 		return nil
 	})
 	c.t.Log(c.by("w-1", 1, "a disruption budget keeps it", "upgrade node"))
-	if out := c.kubectl("get", "node", "w-1", "--no-headers"); strings.Contains(out, "SchedulingDisabled") || !strings.Contains(out, "v1.35.4") {
+	if out := c.kubectl("get", "node", "w-1", "--no-headers"); strings.Contains(out, "SchedulingDisabled") || !strings.Contains(out, "v"+previousVersion) {
 		c.t.Errorf("a worker that could not be drained: %s", out)
 	}
 	c.kubectl("delete", "poddisruptionbudget", "web")
@@ -186,22 +190,22 @@ func (c *cluster) upgradesWorker() {
 // upgradedByHand wants all of it at the new version, and nothing left of the old one.
 func (c *cluster) upgradedByHand(machines []string) {
 	c.t.Helper()
-	if out := c.asAdmin("cp-2", "get", "nodes", "--no-headers"); strings.Count(out, "v1.36.3") != len(machines) || strings.Contains(out, "SchedulingDisabled") {
+	if out := c.asAdmin("cp-2", "get", "nodes", "--no-headers"); strings.Count(out, "v"+defaultVersion) != len(machines) || strings.Contains(out, "SchedulingDisabled") {
 		c.t.Errorf("nodes:\n%s", out)
 	}
 	images := c.asAdmin("cp-2", "get", "pods", "-A", "-o", "jsonpath={range .items[*]}{.metadata.name} {.spec.containers[*].image}{\"\\n\"}{end}")
-	if strings.Contains(images, "1.35.4") || strings.Count(images, "kube-proxy:v1.36.3") != len(machines) {
+	if strings.Contains(images, previousVersion) || strings.Count(images, "kube-proxy:v"+defaultVersion) != len(machines) {
 		c.t.Errorf("pods run:\n%s", images)
 	}
 	for _, m := range machines {
-		if out := c.exec(m, "ctr", "-n", "k8s.io", "images", "list", "-q"); strings.Contains(out, "1.35.4") || !strings.Contains(out, "kube-proxy:v1.36.3") {
+		if out := c.exec(m, "ctr", "-n", "k8s.io", "images", "list", "-q"); strings.Contains(out, previousVersion) || !strings.Contains(out, "kube-proxy:v"+defaultVersion) {
 			c.t.Errorf("images on %s:\n%s", m, out)
 		}
 	}
 	if out := c.asAdmin("cp-2", "get", "configmap", "kept", "-o", "jsonpath={.data.a}"); out != "b" {
 		c.t.Errorf("what was in the cluster is %q", out)
 	}
-	if out := c.asAdmin("cp-2", "-n", "kube-system", "get", "configmap", "slipway", "-o", "jsonpath={.data}"); !strings.Contains(out, "1.36.3") || strings.Contains(out, "upgrade.json") {
+	if out := c.asAdmin("cp-2", "-n", "kube-system", "get", "configmap", "slipway", "-o", "jsonpath={.data}"); !strings.Contains(out, defaultVersion) || strings.Contains(out, "upgrade.json") {
 		c.t.Errorf("the declaration:\n%s", out)
 	}
 	c.exec("cp-1", "bash", "-c", "set -e; for s in /var/lib/slipway/cluster/state/snapshots/*.db; do etcdutl snapshot status $s; done")

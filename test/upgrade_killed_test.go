@@ -10,8 +10,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // killedUpgrade is one killed apply of an upgrade.
@@ -26,7 +24,7 @@ type killedUpgrade struct {
 // names a version to begin at other than the oldest. The result is written to docs/results/torture-upgrade.md.
 func TestKilledUpgrades(t *testing.T) {
 	const kills = 10
-	versions := kubeversion.Known().Maintained().Newest()
+	versions := maintainedVersions
 	if i := slices.Index(versions, os.Getenv("UPGRADE_FROM")); i > 0 {
 		versions = versions[i:]
 	}

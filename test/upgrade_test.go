@@ -10,10 +10,13 @@ import (
 	"time"
 )
 
-// TestUpgrade takes a loaded cluster from the oldest version to the newest, one minor at a time, with what goes wrong on the way:
+// secondVersion is where the first upgrade of TestUpgrade goes.
+var secondVersion = maintainedVersions[1]
+
+// TestUpgrade takes a loaded cluster from the oldest maintained version to the default, one minor at a time, with what goes wrong on the way:
 // a version too far, a file that the new version cannot start with, an apply that is killed, a way back, and a power cut.
 func TestUpgrade(t *testing.T) {
-	t.Setenv("KUBERNETES", "1.34.4")
+	t.Setenv("KUBERNETES", oldestVersion)
 	c := newCluster(t, "upgrade", "10.89.0", highlyAvailableMachines()...)
 	file := c.write(highlyAvailable())
 	c.must("apply", "-f", file)
@@ -22,15 +25,18 @@ func TestUpgrade(t *testing.T) {
 	c.copyImage("slipway.local/loadbalancer:"+c.imageTag("loadbalancer"), "cp-1", "w-1", "w-2")
 	c.takeNotes()
 	c.step("a version too far is refused", func(t *testing.T) {
-		c.to("1.36.3", "")
-		if out := c.want(3, "plan", "-f", file); !strings.Contains(out, `kubernetes = "1.35.4"`) {
+		if secondVersion == defaultVersion {
+			t.Skip("only two minor versions are maintained")
+		}
+		c.to(defaultVersion, "")
+		if out := c.want(3, "plan", "-f", file); !strings.Contains(out, `kubernetes = "`+secondVersion+`"`) {
 			t.Errorf("the hop to make first is not named:\n%s", out)
 		}
 	})
 	c.step("a flag that the version does not know is refused", func(t *testing.T) { c.unknownFlag(file) })
 	c.step("a bad flag stops at the first node, which is put back", func(t *testing.T) { c.badFlag(file) })
 	c.step("an apply is killed, and the next goes on", func(t *testing.T) {
-		c.to("1.35.4", "")
+		c.to(secondVersion, "")
 		doing := c.killed(75*time.Second, "apply", "-f", file)
 		t.Logf("killed in %s", doing)
 		c.onTheWay(file)
@@ -39,23 +45,25 @@ func TestUpgrade(t *testing.T) {
 		start := time.Now()
 		c.must("rollback", "-f", file, "--yes")
 		t.Logf("taken back in %.0f s", time.Since(start).Seconds())
-		c.runs("1.34.4")
-		c.to("1.34.4", "")
+		c.runs(oldestVersion)
+		c.to(oldestVersion, "")
 		c.want(0, "plan", "-f", file)
 		c.unlost(before)
 	})
-	c.step("to 1.35.4", func(t *testing.T) { c.upgrades("1.35.4", before) })
-	c.step("to 1.36.3, with a power cut in the midst", func(t *testing.T) {
-		c.to("1.36.3", "")
+	for _, version := range maintainedVersions[1 : len(maintainedVersions)-1] {
+		c.step("to "+version, func(*testing.T) { c.upgrades(version, before) })
+	}
+	c.step("to "+defaultVersion+", with a power cut in the midst", func(t *testing.T) {
+		c.to(defaultVersion, "")
 		c.powerCut(file)
-		c.upgrades("1.36.3", before)
+		c.upgrades(defaultVersion, before)
 		c.keepsNotes(2)
 	})
 	c.step("a finished one can be taken back", func(t *testing.T) {
 		start := time.Now()
 		c.must("rollback", "-f", file, "--yes")
 		t.Logf("taken back in %.0f s", time.Since(start).Seconds())
-		c.runs("1.35.4")
+		c.runs(previousVersion)
 		c.unlost(before)
 		c.want(3, "rollback", "-f", file, "--yes")
 	})
@@ -98,23 +106,23 @@ func (c *cluster) runs(version string) {
 // unknownFlag is refused by all that could bring the cluster to the version, with its place, and nothing is changed.
 func (c *cluster) unknownFlag(file string) {
 	t := c.t
-	c.to("1.35.4", "component \"kube-apiserver\" { flags = { no-such-flag = \"1\", feature-gates = \"NoSuchGate=true\" } }\n")
-	for _, args := range [][]string{{"plan", "-f", file}, {"apply", "-f", file}, {"drill", "upgrade", "-f", file, "--to", "1.35.4", "--agree", "upgrade"}} {
+	c.to(secondVersion, "component \"kube-apiserver\" { flags = { no-such-flag = \"1\", feature-gates = \"NoSuchGate=true\" } }\n")
+	for _, args := range [][]string{{"plan", "-f", file}, {"apply", "-f", file}, {"drill", "upgrade", "-f", file, "--to", secondVersion, "--agree", "upgrade"}} {
 		out := c.want(3, args...)
-		for _, want := range []string{"kube-apiserver of Kubernetes 1.35.4 has no flag --no-such-flag", "has no feature gate NoSuchGate", "cluster.hcl line"} {
+		for _, want := range []string{"kube-apiserver of Kubernetes " + secondVersion + " has no flag --no-such-flag", "has no feature gate NoSuchGate", "cluster.hcl line"} {
 			if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
 				t.Errorf("%s does not say %q:\n%s", args[0], want, out)
 			}
 		}
 	}
-	c.to("1.34.4", "")
+	c.to(oldestVersion, "")
 	c.want(0, "plan", "-f", file)
 }
 
 // badFlag is an API server that cannot start: the node is on its old version again, and the others never noticed.
 func (c *cluster) badFlag(file string) {
 	t := c.t
-	c.to("1.35.4", "component \"kube-apiserver\" { flags = { audit-log-format = \"sideways\" } }\n")
+	c.to(secondVersion, "component \"kube-apiserver\" { flags = { audit-log-format = \"sideways\" } }\n")
 	client, stop := c.freshly(), make(chan struct{})
 	outage := c.outage(client, stop)
 	r := c.run("apply", "-f", file)
@@ -128,7 +136,7 @@ func (c *cluster) badFlag(file string) {
 		}
 	}
 	t.Logf("stopped and put back %.0f s after apply began; longest time without an answer through the shared address %.1f s", r.took.Seconds(), (<-outage).Seconds())
-	c.runs("1.34.4")
+	c.runs(oldestVersion)
 	if n := c.voters("cp-1"); n != 3 {
 		t.Errorf("%d voters", n)
 	}
@@ -137,11 +145,11 @@ func (c *cluster) badFlag(file string) {
 // onTheWay wants the journal to refuse what would leave the cluster between versions.
 func (c *cluster) onTheWay(file string) {
 	t := c.t
-	c.to("1.34.4", "")
+	c.to(oldestVersion, "")
 	if out := c.want(3, "plan", "-f", file); !strings.Contains(out, "unfinished") || !strings.Contains(out, "slipway rollback") {
 		t.Errorf("the change that is unfinished is not spoken of:\n%s", out)
 	}
-	c.to("1.35.4", "")
+	c.to(secondVersion, "")
 }
 
 // powerCut cuts the power of the first control plane that is changed, while it is.
@@ -152,7 +160,7 @@ func (c *cluster) powerCut(file string) {
 	var victim string
 	eventually(t, 5*time.Minute, "a control plane with a manifest of the new version", func() error {
 		for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
-			if strings.Contains(c.exec(m, "cat", "/etc/kubernetes/manifests/kube-apiserver.yaml"), "v1.36.3") {
+			if strings.Contains(c.exec(m, "cat", "/etc/kubernetes/manifests/kube-apiserver.yaml"), "v"+defaultVersion) {
 				victim = m
 				return nil
 			}
