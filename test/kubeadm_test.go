@@ -44,6 +44,13 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	timed("use", c.useCluster)
 	file := filepath.Join(c.dir, "cluster.hcl")
 	timed("export", func() { c.exportKubeadm(file) })
+	if to := os.Getenv("TAKE_OVER_TO"); to != "" { // a later patch release than that of KUBERNETES
+		c.replaceIn(file, kubernetesVersion()+"-amd64", to+"-amd64")
+		c.replaceIn(file, `"`+kubernetesVersion()+`"`, `"`+to+`"`)
+		if err := os.Setenv("KUBERNETES", to); err != nil {
+			t.Fatal(err)
+		}
+	}
 	timed("doctor", c.doctorFindsNothing)
 	before := c.everyObject(c.adminClient())
 	timed("refused without being asked for", func() {
