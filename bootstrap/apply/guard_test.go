@@ -142,7 +142,7 @@ func TestGuardFlags(t *testing.T) {
 	}
 	unknown := func(version string) []string {
 		return []string{
-			`Unknown flag: etcd of release 3.6.16 has no flag --quota-backend-byte. Did you mean "quota-backend-bytes"?`,
+			`Unknown flag: etcd of release 3.6 has no flag --quota-backend-byte. Did you mean "quota-backend-bytes"?`,
 			"Unknown flag: kube-scheduler of Kubernetes " + version + " has no flag --no-such-flag.",
 		}
 	}
@@ -160,9 +160,9 @@ func TestGuardFlags(t *testing.T) {
 	}
 	warnings, err := fleet.FlagWarnings(r.Fleet)
 	want := []string{
-		`--config of etcd of release 3.6.16 is deprecated: "flag is no longer supported - ignoring"`,
-		`--max-snapshots of etcd of release 3.6.16 is deprecated: "--max-snapshots is deprecated in 3.6 and will be decommissioned in 3.8."`,
-		"the bundle's etcd is release , and the flags of the file were checked by those of 3.6.16",
+		`--config of etcd of release 3.6 is deprecated: it has no effect`,
+		`--max-snapshots of etcd of release 3.6 is deprecated`,
+		"the bundle's etcd is release , and the flags of the file were checked by those of 3.6",
 	}
 	if diff := cmp.Diff(want, warnings); err != nil || diff != "" {
 		t.Errorf("%v: %s", err, diff)

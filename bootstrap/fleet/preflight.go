@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/flags"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/preflight"
@@ -36,7 +37,7 @@ func FlagWarnings(r *Fleet) (out []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if v := r.Bundle.Manifest().Versions["etcd"]; v != known.Version { // of a bundle that another slipway has built
+	if v := r.Bundle.Manifest().Versions["etcd"]; kubeversion.MinorOf(v) != known.Version {
 		out = append(out, fmt.Sprintf("the bundle's etcd is release %s, and the flags of the file were checked by those of %s", v, known.Version))
 	}
 	return out, nil

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"flag"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -37,19 +38,7 @@ func TestTable(t *testing.T) {
 	const path = "../../internal/flags/etcd.json"
 	flags, gates := map[string]string{}, map[string]string{}
 	c := newConfig()
-	c.flags.VisitAll(func(f *flag.Flag) {
-		_, ignored := f.Value.(*etcdflags.IgnoredFlag)
-		switch {
-		case ignored: // in upstream's words
-			flags[f.Name] = "flag is no longer supported - ignoring"
-		case deprecatedFlags[f.Name] != "":
-			flags[f.Name] = deprecatedFlags[f.Name]
-		case strings.Contains(strings.ToLower(f.Usage), "deprecated"):
-			flags[f.Name] = strings.Join(strings.Fields(f.Usage), " ")
-		default:
-			flags[f.Name] = ""
-		}
-	})
+	c.flags.VisitAll(func(f *flag.Flag) { flags[f.Name] = deprecation(f, c.flags) })
 	for name, gate := range c.embedded.ServerFeatureGate.(featuregate.MutableFeatureGate).GetAll() {
 		gates[string(name)] = stage(string(gate.PreRelease), gate.Default, gate.LockToDefault)
 	}
@@ -58,7 +47,7 @@ func TestTable(t *testing.T) {
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", " ")
 	err := encoder.Encode(map[string]any{
-		"version": version(t, "go.etcd.io/etcd/server/v3"), "programs": map[string]any{"etcd": flags}, "gates": gates,
+		"version": minorVersion(t, "go.etcd.io/etcd/server/v3"), "programs": map[string]any{"etcd": flags}, "gates": gates,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -77,6 +66,28 @@ func TestTable(t *testing.T) {
 	}
 }
 
+// replacement finds the flag that upstream's notice recommends, and the value that goes with it.
+var replacement = regexp.MustCompile(`\bUse '?(?:--)?([\w-]+)(=[\w=]+)?`)
+
+// deprecation classifies upstream's notice of a deprecated flag. The table holds our words, never the notice itself.
+// The result is "" for a flag that is not deprecated.
+func deprecation(f *flag.Flag, set *flag.FlagSet) string {
+	notice := deprecatedFlags[f.Name]
+	if notice == "" && strings.Contains(strings.ToLower(f.Usage), "deprecated") {
+		notice = f.Usage
+	}
+	_, ignored := f.Value.(*etcdflags.IgnoredFlag)
+	switch found := replacement.FindStringSubmatch(notice); {
+	case ignored || strings.Contains(notice, "ignoring"):
+		return "deprecated: it has no effect"
+	case notice == "":
+		return ""
+	case found != nil && set.Lookup(found[1]) != nil:
+		return "deprecated: use --" + found[1] + found[2]
+	}
+	return "deprecated"
+}
+
 // stage is a gate's as the table has it.
 func stage(stage string, on, locked bool) string {
 	if stage == "" {
@@ -89,8 +100,8 @@ func stage(stage string, on, locked bool) string {
 	return text
 }
 
-// version is that of a module in this program, without v.
-func version(t *testing.T, module string) string {
+// minorVersion is that of a module in this program, without v and patch.
+func minorVersion(t *testing.T, module string) string {
 	t.Helper()
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -98,7 +109,7 @@ func version(t *testing.T, module string) string {
 	}
 	for _, m := range info.Deps {
 		if m.Path == module {
-			return strings.TrimPrefix(m.Version, "v")
+			return m.Version[1:strings.LastIndex(m.Version, ".")]
 		}
 	}
 	t.Fatalf("this test was built without %s", module)

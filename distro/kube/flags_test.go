@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -25,10 +26,10 @@ import (
 var update = flag.Bool("update", false, "write the table anew")
 
 // TestTable: the flags and feature gates by which plans are checked are those of the programs that are compiled here. It is run for each
-// minor version: go test -modfile=1.36.mod -run TestTable .
+// minor version: go test -modfile=MINOR.mod -run TestTable .
 func TestTable(t *testing.T) {
-	version := version(t, "k8s.io/kubernetes")
-	path := fmt.Sprintf("../../internal/flags/kubernetes-%s.json", version[:strings.LastIndex(version, ".")])
+	version := minorVersion(t, "k8s.io/kubernetes")
+	path := fmt.Sprintf("../../internal/flags/kubernetes-%s.json", version)
 	programs := map[string]map[string]string{}
 	for name, set := range map[string]*pflag.FlagSet{
 		"kube-controller-manager": controllermanager.NewControllerManagerCommand().Flags(), // first: that of 1.34 changes a gate's default, which it may only as long as no set has gates
@@ -40,7 +41,7 @@ func TestTable(t *testing.T) {
 		programs[name] = map[string]string{}
 		set.VisitAll(func(f *pflag.Flag) {
 			if !strings.HasPrefix(f.Name, "test.") && f.Name != "update" { // kube-proxy takes in flags of this test, too
-				programs[name][f.Name] = deprecation(f)
+				programs[name][f.Name] = deprecation(f, set)
 			}
 		})
 	}
@@ -90,13 +91,34 @@ func kubeletFlags(t *testing.T) *pflag.FlagSet {
 	return set
 }
 
-// deprecation is what upstream says of an old flag: where it should, or in the flag's description. That may speak of old values, too.
-func deprecation(f *pflag.Flag) string {
-	text, usage := f.Deprecated, strings.ToLower(f.Usage)
-	if text == "" && (strings.HasPrefix(usage, "deprecated") || strings.Contains(usage, "this flag is deprecated")) {
-		text = f.Usage
+// replacement finds the flags that upstream's notice recommends.
+var replacement = regexp.MustCompile(`(?i)\b(?:use|or) --([\w-]+)`)
+
+// deprecation classifies upstream's notice of a deprecated flag. The table holds our words, never the notice itself.
+// The result is "" for a flag that is not deprecated.
+func deprecation(f *pflag.Flag, set *pflag.FlagSet) string {
+	notice, usage := strings.ToLower(f.Deprecated), strings.ToLower(f.Usage)
+	if notice == "" && (strings.HasPrefix(usage, "deprecated") || strings.Contains(usage, "this flag is deprecated")) {
+		notice = usage
 	}
-	return strings.Join(strings.Fields(text), " ")
+	notice = strings.Join(strings.Fields(notice), " ")
+	var instead []string
+	for _, found := range replacement.FindAllStringSubmatch(notice, -1) {
+		if set.Lookup(found[1]) != nil {
+			instead = append(instead, "--"+found[1])
+		}
+	}
+	switch {
+	case notice == "":
+		return ""
+	case len(instead) > 0:
+		return "deprecated: use " + strings.Join(instead, " or ")
+	case strings.Contains(notice, "no-op") || strings.Contains(notice, "no effect"):
+		return "deprecated: it has no effect"
+	case strings.Contains(notice, "config file"):
+		return "deprecated: the setting has moved to the configuration file"
+	}
+	return "deprecated"
 }
 
 // stage is a gate's as the table has it.
@@ -111,8 +133,8 @@ func stage(stage string, on, locked bool) string {
 	return text
 }
 
-// version is that of a module in this program, without v.
-func version(t *testing.T, module string) string {
+// minorVersion is that of a module in this program, without v and patch.
+func minorVersion(t *testing.T, module string) string {
 	t.Helper()
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -120,7 +142,7 @@ func version(t *testing.T, module string) string {
 	}
 	for _, m := range info.Deps {
 		if m.Path == module {
-			return strings.TrimPrefix(m.Version, "v")
+			return m.Version[1:strings.LastIndex(m.Version, ".")]
 		}
 	}
 	t.Fatalf("this test was built without %s", module)

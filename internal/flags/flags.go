@@ -1,5 +1,5 @@
-// Package flags knows which flags and feature gates the programs of each supported release take, and what upstream says of the old ones. Its tables
-// are written by the programs themselves: tests in distro/kube and distro/etcd hold them to what is compiled there.
+// Package flags knows which flags and feature gates the programs of each minor version take, and which flags are deprecated.
+// Tests in distro/kube and distro/etcd write its tables from the programs that are compiled there.
 package flags
 
 import (
@@ -15,10 +15,10 @@ import (
 //go:embed *.json
 var files embed.FS
 
-// Release is what the programs of one release take. Nobody may change one: all share it.
+// Release is what the programs of one minor version take. Nobody may change one: all share it.
 type Release struct {
-	Version  string                       `json:"version"`  // 1.36.3
-	Programs map[string]map[string]string `json:"programs"` // by program and flag: upstream's words where the flag is an old one, or ""
+	Version  string                       `json:"version"`  // minor version: 1.36
+	Programs map[string]map[string]string `json:"programs"` // by program and flag: "", "deprecated", or "deprecated: " and advice
 	Gates    map[string]Gate              `json:"gates"`    // feature gates by name; the programs of a release share them
 }
 

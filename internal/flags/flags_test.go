@@ -3,13 +3,14 @@ package flags
 import (
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/bundle/pin"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
-// TestEveryReleaseHasItsTable: a version that clusters may have is checked by the flags of just that version.
+// TestEveryReleaseHasItsTable: each known minor version has a table.
 func TestEveryReleaseHasItsTable(t *testing.T) {
 	releases, err := Kubernetes()
 	if err != nil {
@@ -28,24 +29,23 @@ func TestEveryReleaseHasItsTable(t *testing.T) {
 		}
 		checkStages(t, r)
 	}
-	slices.Sort(got)
-	if want := slices.Sorted(slices.Values(spec.SupportedKubernetes())); !slices.Equal(got, want) {
-		t.Errorf("tables of %q, supported are %q: distro/README.md tells how to write one", got, want)
+	var want []string
+	for _, minor := range kubeversion.Known() {
+		want = append(want, minor.Name())
+	}
+	if !slices.Equal(got, want) {
+		t.Errorf("there are tables of %q, expected %q: make flags writes them", got, want)
 	}
 	etcd, err := Etcd()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, v := range spec.SupportedKubernetes() {
-		parts, err := bundle.Parts(v)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, p := range parts {
-			if p.Name == "etcd" && p.Version != etcd.Version {
-				t.Errorf("the table is that of etcd %s, and clusters of %s run %s", etcd.Version, v, p.Version)
-			}
-		}
+	required, err := pin.Module{Dir: "../../distro/etcd", Modfile: "go.mod"}.Required()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if pinned := required["go.etcd.io/etcd/server/v3"]; !strings.HasPrefix(pinned, "v"+etcd.Version+".") {
+		t.Errorf("the table is that of etcd %s, and clusters run %s: make flags writes it anew", etcd.Version, pinned)
 	}
 	if !etcd.Has("etcd", "quota-backend-bytes") || etcd.Gates["TxnModeWriteWithSharedBuffer"] != (Gate{Stage: "BETA", On: true}) {
 		t.Errorf("%+v", etcd)

@@ -50,11 +50,11 @@ func (j *flagJudge) flag(name string) []FlagFinding {
 	case known && said == "":
 		return warned("--%s of %s is about to go%s", name, j.of(), j.leaves(has))
 	case known:
-		return warned("--%s of %s is deprecated: %q%s", name, j.of(), said, j.leaves(has))
+		return warned("--%s of %s is %s%s", name, j.of(), said, j.leaves(has))
 	case before >= 0:
 		word := ""
 		if said := j.releases[before].Programs[j.program][name]; said != "" {
-			word = fmt.Sprintf(" Upstream's word there: %q", said)
+			word = " There it was " + said + "."
 		}
 		return refused("Removed flag", "%s has no flag --%s any more. That of %s had it. Remove it here, or write what has taken its place.%s", j.of(), name, j.name(before), word)
 	case after >= 0:
@@ -160,5 +160,11 @@ func releasesOf(program, kubernetes string) (all []*flags.Release, now int, err 
 	if all, err = flags.Kubernetes(); err != nil {
 		return nil, 0, err
 	}
-	return all, slices.IndexFunc(all, func(r *flags.Release) bool { return kubeversion.SameMinor(r.Version, kubernetes) }), nil
+	now = slices.IndexFunc(all, func(r *flags.Release) bool { return r.Version == kubeversion.MinorOf(kubernetes) })
+	if now >= 0 { // messages name the version as the cluster file does
+		running := *all[now]
+		running.Version = kubernetes
+		all[now] = &running
+	}
+	return all, now, nil
 }

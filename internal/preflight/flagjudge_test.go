@@ -20,9 +20,9 @@ func releases() []*flags.Release {
 		return r
 	}
 	return []*flags.Release{
-		of("1.1.0", map[string]flags.Gate{"Gone": {Stage: "GA", On: true, Locked: true}, "Young": {Stage: "ALPHA"}}, "feature-gates", "", "gone", "Use --here instead.", "went", ""),
+		of("1.1.0", map[string]flags.Gate{"Gone": {Stage: "GA", On: true, Locked: true}, "Young": {Stage: "ALPHA"}}, "feature-gates", "", "gone", "deprecated: use --here", "went", ""),
 		of("1.2.0", map[string]flags.Gate{"Young": {Stage: "BETA", On: true}, "Grown": {Stage: "GA", On: true, Locked: true}, "Old": {Stage: "DEPRECATED"}, "Leaves": {Stage: "ALPHA"}, "Ripens": {Stage: "BETA", On: true}},
-			"feature-gates", "", "here", "", "emulated-version", "", "old", "Use --here instead.", "last", ""),
+			"feature-gates", "", "here", "", "emulated-version", "", "old", "deprecated: use --here", "last", ""),
 		of("1.3.0", map[string]flags.Gate{"Young": {Stage: "BETA", On: true}, "Grown": {Stage: "GA", On: true, Locked: true}, "Old": {Stage: "DEPRECATED"}, "Comes": {Stage: "ALPHA"}, "Ripens": {Stage: "GA", On: true, Locked: true}},
 			"feature-gates", "", "here", "", "emulated-version", "", "comes", ""),
 	}
@@ -36,9 +36,9 @@ func TestFlagJudge(t *testing.T) {
 		want        []string
 	}{
 		{"here", "x", false, nil},
-		{"old", "x", false, []string{`--old of kube-apiserver of Kubernetes 1.2.0 is deprecated: "Use --here instead."; Kubernetes 1.3.0 does not have it any more`}},
+		{"old", "x", false, []string{`--old of kube-apiserver of Kubernetes 1.2.0 is deprecated: use --here; Kubernetes 1.3.0 does not have it any more`}},
 		{"last", "x", false, []string{"--last of kube-apiserver of Kubernetes 1.2.0 is about to go; Kubernetes 1.3.0 does not have it any more"}},
-		{"gone", "x", true, []string{"Removed flag: " + of + `has no flag --gone any more. That of Kubernetes 1.1.0 had it. Remove it here, or write what has taken its place. Upstream's word there: "Use --here instead."`}},
+		{"gone", "x", true, []string{"Removed flag: " + of + `has no flag --gone any more. That of Kubernetes 1.1.0 had it. Remove it here, or write what has taken its place. There it was deprecated: use --here.`}},
 		{"went", "x", true, []string{"Removed flag: " + of + "has no flag --went any more. That of Kubernetes 1.1.0 had it. Remove it here, or write what has taken its place."}},
 		{"comes", "x", true, []string{"Flag of a later version: " + of + "has no flag --comes yet; that of Kubernetes 1.3.0 does. Remove it here until then."}},
 		{"here-", "x", true, []string{"Unknown flag: " + of + `has no flag --here-. Did you mean "here"?`}},
@@ -105,11 +105,11 @@ func TestRealGates(t *testing.T) {
 	}
 	const of = "kube-apiserver of Kubernetes 1.36.3 "
 	watches := func(of string) string {
-		return "--default-watch-cache-size of " + of + `is deprecated: "watch caches are sized automatically and this flag will be removed in a future version"`
+		return "--default-watch-cache-size of " + of + "is deprecated"
 	}
 	want := []string{
 		watches(of),
-		"Removed feature gate: " + of + "has no feature gate StructuredAuthorizationConfiguration any more. In Kubernetes 1.35.4 it was GA and on for good. Remove it here.",
+		"Removed feature gate: " + of + "has no feature gate StructuredAuthorizationConfiguration any more. In Kubernetes 1.35 it was GA and on for good. Remove it here.",
 		"Locked feature gate: " + of + "cannot set the feature gate ImageVolume to false: it is GA and on for good. Remove it here.",
 	}
 	if diff := cmp.Diff(want, told()); diff != "" {
@@ -119,9 +119,9 @@ func TestRealGates(t *testing.T) {
 	const was = "kube-apiserver of Kubernetes 1.35.4 "
 	want = []string{
 		watches(was),
-		"feature gate StructuredAuthorizationConfiguration of " + was + "is GA and on for good, and will be removed in a future release; Kubernetes 1.36.3 does not have it any more",
-		"feature gate ImageVolume of " + was + "is beta and on by default; in Kubernetes 1.36.3 it is GA and on for good",
-		"Flag of a later version: " + was + "has no flag --tls-curve-preferences yet; that of Kubernetes 1.36.3 does. Remove it here until then.",
+		"feature gate StructuredAuthorizationConfiguration of " + was + "is GA and on for good, and will be removed in a future release; Kubernetes 1.36 does not have it any more",
+		"feature gate ImageVolume of " + was + "is beta and on by default; in Kubernetes 1.36 it is GA and on for good",
+		"Flag of a later version: " + was + "has no flag --tls-curve-preferences yet; that of Kubernetes 1.36 does. Remove it here until then.",
 	}
 	if diff := cmp.Diff(want, told()); diff != "" {
 		t.Error(diff)
