@@ -7,7 +7,7 @@
 #
 #   SLIPWAY_CONTROL_PLANES  3                   1, 3, 5 or 7
 #   SLIPWAY_WORKERS         2                   0 to 50
-#   SLIPWAY_KUBERNETES      1.36.3              version of the bundle that you have
+#   SLIPWAY_KUBERNETES      1.37.3              version of the bundle that you have
 #   SLIPWAY_PROXY           nftables            kube-proxy's mode: nftables, iptables or ipvs
 #   SLIPWAY_MEMORY          2048                MiB for each machine
 #   SLIPWAY_CPUS            2                   processors for each machine
