@@ -16,7 +16,7 @@ import (
 // credentials.
 func (in *Input) authentication() *apiserverv1.AuthenticationConfiguration {
 	c := &apiserverv1.AuthenticationConfiguration{
-		// v1 is served from 1.34, the oldest version that Slipway installs.
+		// Every version of Kubernetes that Slipway knows serves v1.
 		TypeMeta: typeMeta("apiserver.config.k8s.io/v1", "AuthenticationConfiguration"),
 		Anonymous: &apiserverv1.AnonymousAuthConfig{
 			Enabled: true,

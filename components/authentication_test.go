@@ -59,7 +59,7 @@ func logsIn(t *testing.T, blocks string) *provider {
 		t.Fatal(err)
 	}
 	in := load(t, "vip")
-	if in.Cluster, err = spec.Read(file, spec.LoadOptions{NoSSH: true}); err != nil {
+	if in.Cluster, err = spec.Read(file, fixedVersion()); err != nil {
 		t.Fatal(err)
 	}
 	scheme := runtime.NewScheme()

@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
@@ -25,10 +26,15 @@ func cases() []string {
 	return []string{"vip", "balancer-nodes", "node-local", "external", "direct", "ipv6"}
 }
 
+// fixedVersion accepts the version that the files in testdata name. It never has to change.
+func fixedVersion() spec.LoadOptions {
+	return spec.LoadOptions{NoSSH: true, Minors: kubeversion.List{{Newest: "1.30.3"}}}
+}
+
 // load is what testdata/name declares, with certificates of its own and facts that fit it.
 func load(t *testing.T, name string) *Input {
 	t.Helper()
-	c, err := spec.Read(filepath.Join("testdata", name, "cluster.hcl"), spec.LoadOptions{NoSSH: true})
+	c, err := spec.Read(filepath.Join("testdata", name, "cluster.hcl"), fixedVersion())
 	if err != nil {
 		t.Fatal(err)
 	}

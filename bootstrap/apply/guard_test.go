@@ -13,6 +13,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/preflight"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -81,10 +83,10 @@ func TestGuardApplied(t *testing.T) {
 	if err := r.guardFile(); err != nil {
 		t.Errorf("the same again: %v", err)
 	}
-	r.Cluster.Network.DNS, r.Cluster.Network.Services, r.Cluster.Kubernetes = "k8s.example.com", netip.MustParsePrefix("10.97.0.0/16"), "1.35.4"
+	r.Cluster.Network.DNS, r.Cluster.Network.Services, r.Cluster.Kubernetes = "k8s.example.com", netip.MustParsePrefix("10.97.0.0/16"), versiontest.Previous()
 	const tail = " Write what was applied; slipway destroy begins anew."
 	want := []string{
-		`Changed version: The cluster runs 1.36.3, and an apply goes up only. Write kubernetes = "1.36.3"; slipway rollback takes the last change of version back where what is stored by now allows it.`,
+		`Changed version: The cluster runs ` + kubeversion.Default() + `, and an apply goes up only. Write kubernetes = "` + kubeversion.Default() + `"; slipway rollback takes the last change of version back where what is stored by now allows it.`,
 		`Changed range: network.services cannot be changed in a running cluster yet: it was applied as "10.96.0.0/16", and the file says "10.97.0.0/16".` + tail,
 		`Changed domain: network.dns cannot be changed in a running cluster yet: it was applied as "cluster.local", and the file says "k8s.example.com".` + tail,
 	}
@@ -92,7 +94,7 @@ func TestGuardApplied(t *testing.T) {
 		t.Error(diff)
 	}
 	// Kept by a version that did not know of the domain.
-	if err := r.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: "1.35.4", Pods: "10.244.0.0/16", Services: "10.97.0.0/16"}); err != nil {
+	if err := r.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: versiontest.Previous(), Pods: "10.244.0.0/16", Services: "10.97.0.0/16"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.guardFile(); err != nil {
@@ -106,7 +108,7 @@ func TestGuardShowsTheLine(t *testing.T) {
 	t.Setenv("HOME", dir)
 	path := filepath.Join(dir, "cluster.hcl")
 	write := func(address string) *spec.Cluster {
-		text := "cluster \"test\" { kubernetes = \"1.36.3\" }\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n" +
+		text := "cluster \"test\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n" +
 			"node \"w-1\" {\n  role = \"worker\"\n  address = \"" + address + "\"\n}\n"
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
@@ -146,16 +148,16 @@ func TestGuardFlags(t *testing.T) {
 			"Unknown flag: kube-scheduler of Kubernetes " + version + " has no flag --no-such-flag.",
 		}
 	}
-	if diff := cmp.Diff(unknown("1.36.3"), fleettest.Objections(t, r.guardFile())); diff != "" {
+	if diff := cmp.Diff(unknown(kubeversion.Default()), fleettest.Objections(t, r.guardFile())); diff != "" {
 		t.Error(diff)
 	}
 	// On the way back they are judged by the version before.
 	begun := time.Now()
-	if err := r.Dir.Put(journal.VersionChangeFile, &journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: begun, Finished: begun}); err != nil {
+	if err := r.Dir.Put(journal.VersionChangeFile, &journal.VersionChange{From: versiontest.Previous(), To: kubeversion.Default(), Begun: begun, Finished: begun}); err != nil {
 		t.Fatal(err)
 	}
 	r.TakeBack = true
-	if diff := cmp.Diff(unknown("1.35.4"), fleettest.Objections(t, r.guardFile())); diff != "" {
+	if diff := cmp.Diff(unknown(versiontest.Previous()), fleettest.Objections(t, r.guardFile())); diff != "" {
 		t.Error(diff)
 	}
 	warnings, err := fleet.FlagWarnings(r.Fleet)
@@ -184,7 +186,7 @@ func TestGuardFlags(t *testing.T) {
 // TestProtectedFlags: a file that would take away a protection is refused at its line, whether its cluster runs already or not, and so is a declaration.
 func TestProtectedFlags(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "cluster.hcl")
-	err := os.WriteFile(file, []byte(`cluster "a" { kubernetes = "1.36.3" }
+	err := os.WriteFile(file, []byte(`cluster "a" { kubernetes = "`+kubeversion.Default()+`" }
 component "kube-apiserver" {
   flags = {
     "enable-admission-plugins"  = "AlwaysPullImages"

@@ -19,10 +19,10 @@ func TestVersionComesFromTheMachines(t *testing.T) {
 		refusal      string
 		from         string // of the change of version that the apply makes
 	}{
-		"an old checkout":             {"1.34.4", "1.34.4", []string{"1.36.3", "1.36.3"}, "The cluster runs 1.36.3, and an apply goes up only", ""},
-		"an old state directory":      {"1.34.4", "1.36.3", []string{"1.36.3", "1.36.3"}, "", ""},
-		"another's upgrade, old file": {"1.35.4", "1.35.4", []string{"1.35.4", "1.36.3"}, "A change from 1.35.4 to 1.36.3 is unfinished", ""},
-		"another's upgrade, new file": {"1.35.4", "1.36.3", []string{"1.36.3", "1.35.4"}, "", "1.35.4"},
+		"an old checkout":             {"1.28.4", "1.28.4", []string{"1.30.3", "1.30.3"}, "The cluster runs 1.30.3, and an apply goes up only", ""},
+		"an old state directory":      {"1.28.4", "1.30.3", []string{"1.30.3", "1.30.3"}, "", ""},
+		"another's upgrade, old file": {"1.29.4", "1.29.4", []string{"1.29.4", "1.30.3"}, "A change from 1.29.4 to 1.30.3 is unfinished", ""},
+		"another's upgrade, new file": {"1.29.4", "1.30.3", []string{"1.30.3", "1.29.4"}, "", "1.29.4"},
 	} {
 		r := newApply(t)
 		r.Cluster.Kubernetes = c.cached

@@ -12,7 +12,7 @@ import (
 // TestJournalOfAChangeOfVersion: what the file may say while a change is unfinished, and what rollback may do.
 func TestJournalOfAChangeOfVersion(t *testing.T) {
 	begun := time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC)
-	half := journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: begun}
+	half := journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: begun}
 	done, back, undone := half, half, half
 	done.Finished, back.Back, undone.Back, undone.Finished = begun.Add(time.Hour), true, true, begun.Add(time.Hour)
 	for name, test := range map[string]struct {
@@ -22,19 +22,19 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 		refused  string // "" for none
 		aim      string // of the run; "" for the file's
 	}{
-		"a first change":                   {journal.VersionChange{}, "1.35.4", "1.36.3", false, "", "1.36.3"},
-		"no change":                        {done, "1.36.3", "1.36.3", false, "", ""},
-		"half way, and on":                 {half, "1.35.4", "1.36.3", false, "", "1.36.3"},
-		"half way, and the file back":      {half, "1.35.4", "1.35.4", false, "slipway rollback", ""},
-		"half way, and another":            {half, "1.35.4", "1.34.4", false, "which finishes it", ""},
-		"on the way back":                  {back, "1.36.3", "1.36.3", false, "is being taken back", ""},
-		"back, and up again":               {undone, "1.35.4", "1.36.3", false, "", "1.36.3"},
-		"rollback of nothing":              {journal.VersionChange{}, "1.36.3", "1.36.3", true, "never changed", ""},
-		"rollback half way":                {half, "1.35.4", "1.36.3", true, "", "1.35.4"},
-		"rollback of a finished one":       {done, "1.36.3", "1.36.3", true, "", "1.35.4"},
-		"rollback goes on":                 {back, "1.36.3", "1.36.3", true, "", "1.35.4"},
-		"rollback twice":                   {undone, "1.35.4", "1.36.3", true, "taken back already", ""},
-		"rollback of what is not the last": {done, "1.34.4", "1.36.3", true, "the cluster runs 1.34.4", ""},
+		"a first change":                   {journal.VersionChange{}, "1.29.4", "1.30.3", false, "", "1.30.3"},
+		"no change":                        {done, "1.30.3", "1.30.3", false, "", ""},
+		"half way, and on":                 {half, "1.29.4", "1.30.3", false, "", "1.30.3"},
+		"half way, and the file back":      {half, "1.29.4", "1.29.4", false, "slipway rollback", ""},
+		"half way, and another":            {half, "1.29.4", "1.28.4", false, "which finishes it", ""},
+		"on the way back":                  {back, "1.30.3", "1.30.3", false, "is being taken back", ""},
+		"back, and up again":               {undone, "1.29.4", "1.30.3", false, "", "1.30.3"},
+		"rollback of nothing":              {journal.VersionChange{}, "1.30.3", "1.30.3", true, "never changed", ""},
+		"rollback half way":                {half, "1.29.4", "1.30.3", true, "", "1.29.4"},
+		"rollback of a finished one":       {done, "1.30.3", "1.30.3", true, "", "1.29.4"},
+		"rollback goes on":                 {back, "1.30.3", "1.30.3", true, "", "1.29.4"},
+		"rollback twice":                   {undone, "1.29.4", "1.30.3", true, "taken back already", ""},
+		"rollback of what is not the last": {done, "1.28.4", "1.30.3", true, "the cluster runs 1.28.4", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newApply(t)

@@ -16,6 +16,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -50,7 +52,7 @@ func TestRedeclare(t *testing.T) {
 
 // TestApplyMarksTheCluster: what a file says of it elsewhere must not be overtaken here.
 func TestApplyMarksTheCluster(t *testing.T) {
-	client := fleettest.Declaring(t, "1.35.4")
+	client := fleettest.Declaring(t, versiontest.Previous())
 	c := fleettest.Begun(t, "10.0.0.100:6443")
 	c.Nodes = append(c.Nodes, fleettest.Declare("cp-2", spec.ControlPlane, "10.0.0.12"))
 	for range 2 {
@@ -70,7 +72,7 @@ func TestApplyMarksTheCluster(t *testing.T) {
 	if !errors.As(err, &refused) || !strings.Contains(err.Error(), "slipway apply looks after this cluster") || !strings.Contains(refused.Remedy(), "slipway plan -f FILE") {
 		t.Errorf("%v", err)
 	}
-	if c, err := Read(t.Context(), client.Typed, ""); err != nil || c.Kubernetes != "1.36.3" || len(c.ControlPlanes()) != 2 {
+	if c, err := Read(t.Context(), client.Typed, ""); err != nil || c.Kubernetes != kubeversion.Default() || len(c.ControlPlanes()) != 2 {
 		t.Errorf("the declaration says something else than the file: %v", err)
 	}
 	closed := fleettest.New(t)
@@ -82,6 +84,7 @@ func TestApplyMarksTheCluster(t *testing.T) {
 
 // TestJoinsWaitForUpgrades: a machine that joins would be newer than control planes that there are.
 func TestJoinsWaitForUpgrades(t *testing.T) {
+	before, now, later := versiontest.Previous(), kubeversion.Default(), versiontest.LaterPatch()
 	at := func(name, version string) corev1.Node {
 		n := corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		n.Status.NodeInfo.KubeletVersion = version
@@ -93,17 +96,17 @@ func TestJoinsWaitForUpgrades(t *testing.T) {
 		nodes []corev1.Node
 		want  string
 	}{
-		"all there":              {[]corev1.Node{at("cp-1", "v1.36.3"), at("cp-2", "v1.36.3")}, ""},
-		"one behind":             {[]corev1.Node{at("cp-1", "v1.36.3"), at("cp-2", "v1.35.4")}, "of its control planes cp-2 are not there yet"},
-		"a join that was cut":    {[]corev1.Node{at("cp-1", "v1.36.3")}, ""},
-		"newer than is declared": {[]corev1.Node{at("cp-1", "v1.37.0"), at("cp-2", "v1.37.0")}, ""},
+		"all there":              {[]corev1.Node{at("cp-1", "v"+now), at("cp-2", "v"+now)}, ""},
+		"one behind":             {[]corev1.Node{at("cp-1", "v"+now), at("cp-2", "v"+before)}, "of its control planes cp-2 are not there yet"},
+		"a join that was cut":    {[]corev1.Node{at("cp-1", "v"+now)}, ""},
+		"newer than is declared": {[]corev1.Node{at("cp-1", "v"+later), at("cp-2", "v"+later)}, ""},
 	} {
-		err := GuardJoin(t.Context(), fleettest.Declaring(t, "1.36.3", test.nodes...).Typed, c, "w-1")
+		err := GuardJoin(t.Context(), fleettest.Declaring(t, now, test.nodes...).Typed, c, "w-1")
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := GuardJoin(t.Context(), fleettest.Declaring(t, "1.36.3", at("cp-1", "v1.36.3"), at("cp-2", "v1.35.4")).Typed, c, "cp-2"); err != nil {
+	if err := GuardJoin(t.Context(), fleettest.Declaring(t, now, at("cp-1", "v"+now), at("cp-2", "v"+before)).Typed, c, "cp-2"); err != nil {
 		t.Errorf("its own second try: %v", err)
 	}
 }

@@ -30,18 +30,19 @@ func TestDrillTarget(t *testing.T) {
 		last    journal.VersionChange
 		want    string
 	}{
-		"the next minor":        {"1.35.4", journal.VersionChange{}, ""},
+		"the next minor":        {"1.29.4", journal.VersionChange{}, ""},
 		"never applied":         {"", journal.VersionChange{}, ""},
-		"there already":         {"1.36.3", journal.VersionChange{}, "runs 1.36.3 already"},
-		"two minors at once":    {"1.34.4", journal.VersionChange{}, "one minor version at a time"},
-		"half way there":        {"1.35.4", journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: began}, ""},
-		"half way to another":   {"1.34.4", journal.VersionChange{From: "1.34.4", To: "1.35.4", Begun: began}, "--to 1.35.4 finishes it"},
-		"half way back":         {"1.36.3", journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: began, Back: true}, "slipway rollback finishes it"},
-		"after a finished one":  {"1.35.4", journal.VersionChange{From: "1.34.4", To: "1.35.4", Begun: began, Finished: began.Add(time.Hour)}, ""},
-		"back from it, and now": {"1.35.4", journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: began, Back: true, Finished: began.Add(time.Hour)}, ""},
+		"there already":         {"1.30.3", journal.VersionChange{}, "runs 1.30.3 already"},
+		"two minors at once":    {"1.28.4", journal.VersionChange{}, "one minor version at a time"},
+		"half way there":        {"1.29.4", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began}, ""},
+		"half way to another":   {"1.28.4", journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began}, "--to 1.29.4 finishes it"},
+		"half way back":         {"1.30.3", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true}, "slipway rollback finishes it"},
+		"after a finished one":  {"1.29.4", journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began, Finished: began.Add(time.Hour)}, ""},
+		"back from it, and now": {"1.29.4", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true, Finished: began.Add(time.Hour)}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := fleettest.New(t)
+			r.Cluster.Kubernetes = "1.30.3"
 			if err := errors.Join(r.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: test.applied}), r.Dir.Put(journal.VersionChangeFile, test.last)); err != nil {
 				t.Fatal(err)
 			}

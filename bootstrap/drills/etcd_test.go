@@ -62,8 +62,8 @@ func TestEtcdDrillRefuses(t *testing.T) {
 			"the recovery of etcd from cp-1 is unfinished"},
 		"a change half way": {func(f *fleet.Fleet, _ *Options) error {
 			three(f)
-			return f.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: began})
-		}, "a change from 1.35.4 to 1.36.3 is unfinished"},
+			return f.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began})
+		}, "a change from 1.29.4 to 1.30.3 is unfinished"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := fleettest.New(t)

@@ -37,7 +37,7 @@ func maker(l *fleettest.EtcdLab, n spec.Node, server *storetest.Server) *backup.
 			Node: n.Name, Cluster: archive.Cluster{Name: l.Cluster.Name, ID: l.Certs.ClusterID()}, Schedule: "hourly", Verify: "hourly", Retain: 2,
 			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket, Spec: string(spec.Write(l.Cluster)),
 		},
-		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.36.3", Slipway: "test", Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
+		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test", Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
 		Due: backup.Due, Free: scratch.Free,
 	}
 }

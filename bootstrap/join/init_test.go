@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -24,14 +25,14 @@ var update = flag.Bool("update", false, "write the golden files anew")
 func beginning(t *testing.T) InitOptions {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "b.bundle")
-	bundletest.Write(t, path, "1.35.4", "one")
+	bundletest.Write(t, path, versiontest.Previous(), "one")
 	return InitOptions{Bundle: path, Node: "cp-1", Address: netip.MustParseAddr("10.0.0.11")}
 }
 
 // TestBeginningFiles: what flags make of a cluster, as the file that the machine keeps.
 func TestBeginningFiles(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "node.hcl")
-	text := "variable \"v\" { default = \"1.36.3\" }\ncluster \"own\" {\n  kubernetes = var.v\n}\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\n"
+	text := "variable \"v\" { default = \"" + kubeversion.Default() + "\" }\ncluster \"own\" {\n  kubernetes = var.v\n}\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func TestBeginningFiles(t *testing.T) {
 		"vip":    func(b *InitOptions) { b.Endpoint = "10.0.0.100" },
 		"node-local": func(b *InitOptions) {
 			b.LoadBalancer = spec.NodeLocal
-			b.Name, b.Kubernetes = "prod", "1.36.3"
+			b.Name, b.Kubernetes = "prod", kubeversion.Default()
 		},
 		"external": func(b *InitOptions) { b.LoadBalancer, b.Endpoint = spec.External, "api.example.com:443" },
 		"ranges": func(b *InitOptions) {
@@ -61,9 +62,10 @@ func TestBeginningFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			masked := versiontest.Mask(string(got))
 			golden := filepath.Join("testdata", "begin", name+".hcl")
 			if *update {
-				if err := os.WriteFile(golden, got, 0o644); err != nil {
+				if err := os.WriteFile(golden, []byte(masked), 0o644); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -71,7 +73,7 @@ func TestBeginningFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(string(want), string(got)); diff != "" {
+			if diff := cmp.Diff(string(want), masked); diff != "" {
 				t.Error(diff)
 			}
 			if c.StateDir != filepath.Join(home, "cluster", "state") || c.Bundle != b.Bundle || len(c.Nodes) != 1 {
@@ -106,7 +108,7 @@ func TestBeginningFiles(t *testing.T) {
 // TestBeginningRefused: what is wrong is named by flag or as the file that the flags make, and nothing is kept.
 func TestBeginningRefused(t *testing.T) {
 	two := filepath.Join(t.TempDir(), "two.hcl")
-	text := "cluster \"own\" { kubernetes = \"1.36.3\" }\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\nnode \"b\" {\n  role = \"worker\"\n  address = \"10.0.0.2\"\n}\n"
+	text := "cluster \"own\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\nnode \"b\" {\n  role = \"worker\"\n  address = \"10.0.0.2\"\n}\n"
 	if err := os.WriteFile(two, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -223,8 +225,7 @@ func TestBegunAlready(t *testing.T) {
 
 func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
 	t.Chdir(t.TempDir())
-	supported := kubeversion.Known().Newest()
-	if _, err := versionAt(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+supported[len(supported)-1]) {
-		t.Errorf("of %v: %v", supported, err)
+	if _, err := versionAt(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+kubeversion.Default()) {
+		t.Error(err)
 	}
 }

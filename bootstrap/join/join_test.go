@@ -21,6 +21,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -51,7 +53,7 @@ func TestJoiningDeclares(t *testing.T) {
 	if len(c.Nodes) != 2 || n.Name != "w-1" || n.Role != spec.Worker || n.Address.String() != "10.0.0.21" || !maps.Equal(n.Labels, map[string]string{"zone": "a"}) {
 		t.Errorf("%+v", c.Nodes)
 	}
-	if c.Kubernetes != "1.35.4" || c.Endpoint.String() != "10.0.0.11:6443" {
+	if c.Kubernetes != versiontest.Previous() || c.Endpoint.String() != "10.0.0.11:6443" {
 		t.Errorf("%s at %s", c.Kubernetes, c.Endpoint)
 	}
 }
@@ -126,7 +128,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 	}
 	read := fmt.Sprintf("file(%q)", secret)
 	for name, change := range map[string]*strings.Replacer{
-		"an endpoint": strings.NewReplacer("kubernetes = \"1.35.4\"", "kubernetes = \"1.35.4\"\n  endpoint = "+read),
+		"an endpoint": strings.NewReplacer("kubernetes = \""+versiontest.Previous()+"\"", "kubernetes = \""+versiontest.Previous()+"\"\n  endpoint = "+read),
 		"a flag":      strings.NewReplacer("cluster \"kubernetes\" {", "component \"etcd\" {\n  flags = { x = "+read+" }\n}\ncluster \"kubernetes\" {"),
 		"a label":     strings.NewReplacer("node \"cp-1\" {", "node \"cp-1\" {\n  labels = { x = "+read+" }"),
 		"a loop":      strings.NewReplacer("node \"cp-1\" {", "node \"cp\" {\n  for_each = { ("+read+") = 1 }"),
@@ -161,7 +163,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 			},
 			"slipway node balancer": func(*fleet.Fleet) error { _, _, err := Balancer([]byte(before), "cp-1", BalancerSeen{}); return err },
 			"slipway restore, at once": func(*fleet.Fleet) error {
-				_, err := declaration.ReadPast("x.slipway", []byte(before), "1.36.3")
+				_, err := declaration.ReadPast("x.slipway", []byte(before), kubeversion.Default())
 				return err
 			},
 		} {

@@ -134,8 +134,8 @@ func TestReverts(t *testing.T) {
 		"a third value":                   {edits{setLifetime(50)}, edits{setLifetime(60)}, "pki.", ""},
 		"the same file":                   {edits{addNode, setObject("a")}, edits{addNode, setObject("a")}, "", ""},
 		"a newer file":                    {edits{addName("a")}, edits{addName("a"), addName("b"), dropWorker}, "", ""},
-		"an upgrade after an upgrade":     {edits{setVersion("1.37.0")}, edits{setVersion("1.38.0")}, "", ""},
-		"an upgrade that was rolled back": {edits{setVersion("1.35.4")}, edits{addName("b")}, "kubernetes", "kubernetes"},
+		"an upgrade after an upgrade":     {edits{setVersion("1.31.0")}, edits{setVersion("1.32.0")}, "", ""},
+		"an upgrade that was rolled back": {edits{setVersion("1.29.4")}, edits{addName("b")}, "kubernetes", "kubernetes"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tm := newTeam(t)
@@ -225,7 +225,7 @@ func TestStateDirectoryIsACache(t *testing.T) {
 	alice, bob := tm.operator(), tm.operator()
 	bob.f.Cluster.SSH.User = "bob"
 	addNode(alice)
-	change := journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: time.Now().UTC()}
+	change := journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now().UTC()}
 	tm.must(alice.f.Dir.Put(journal.VersionChangeFile, change))
 	alice.apply()
 	l, _ := bob.plan()
@@ -286,7 +286,7 @@ func TestRecordIsAuthenticatedAndHoldsNoSecret(t *testing.T) {
 
 func TestOlderReleaseAndBundle(t *testing.T) {
 	l := &Log{last: &Record{
-		Entry:    Entry{Serial: 3, Command: "etcd remove", Slipway: "v2.0.0", Kubernetes: "1.36.3"},
+		Entry:    Entry{Serial: 3, Command: "etcd remove", Slipway: "v2.0.0", Kubernetes: "1.30.3"},
 		History:  []Entry{{Serial: 1, Slipway: "v1.9.0", Bundle: "old"}, {Serial: 2, Slipway: "v1.10.0", Bundle: "new"}},
 		Versions: map[string]string{"etcd": "3.6.16"},
 	}}
@@ -298,7 +298,7 @@ func TestOlderReleaseAndBundle(t *testing.T) {
 	for _, c := range []struct{ digest, etcd, want string }{
 		{"new", "3.6.16", ""}, {"next", "3.6.17", ""}, {"old", "3.6.16", "serial 1"}, {"other", "3.6.9", "etcd from 3.6.16 to 3.6.9"},
 	} {
-		got := l.OlderBundle(bundle.Manifest{Digest: c.digest, Kubernetes: "1.36.3", Versions: map[string]string{"etcd": c.etcd}})
+		got := l.OlderBundle(bundle.Manifest{Digest: c.digest, Kubernetes: "1.30.3", Versions: map[string]string{"etcd": c.etcd}})
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}

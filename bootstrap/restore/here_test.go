@@ -21,6 +21,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
@@ -71,23 +73,23 @@ func TestRestoreHere(t *testing.T) {
 func TestRestoreHereWithoutBalancer(t *testing.T) {
 	r := fleettest.New(t)
 	path, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
-		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"1.36.3\"\n  endpoint = \"10.0.0.11:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
+		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"" + kubeversion.Default() + "\"\n  endpoint = \"10.0.0.11:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
 	got, _, others, err := Here{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.cluster(t.TempDir())
 	if err != nil || got.Endpoint.String() != "10.0.0.12:6443" || len(others) != 1 {
 		t.Errorf("%+v, %+v, %v", got, others, err)
 	}
 	path, _ = fleettest.NewArchive(t, r, func(c *archive.Contents) {
-		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"1.36.2\"\n  endpoint = \"api.example.com:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
+		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"1.20.0\"\n  endpoint = \"api.example.com:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
 	named := Here{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
 	_, _, _, err = named.cluster(t.TempDir())
-	fleettest.Says(t, err, `Unsupported Kubernetes version, expected "1.34.4"`)
+	fleettest.Says(t, err, `Unsupported Kubernetes version, expected a patch release of `+kubeversion.Known().String())
 	if told := new(spec.StoredError); !errors.As(err, &told) || !strings.Contains(told.Remedy(), "--kubernetes") {
 		t.Error(err)
 	}
-	named.Kubernetes = "1.36.3"
-	if got, _, _, err = named.cluster(t.TempDir()); err != nil || got.EndpointText() != "api.example.com:6443" || got.Kubernetes != "1.36.3" {
+	named.Kubernetes = kubeversion.Default()
+	if got, _, _, err = named.cluster(t.TempDir()); err != nil || got.EndpointText() != "api.example.com:6443" || got.Kubernetes != kubeversion.Default() {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
@@ -132,10 +134,10 @@ func TestRestoreHereRefused(t *testing.T) {
 		of.Spec = spec.Write(&c)
 	})
 	for path, want := range map[string]string{path: "", other: "differ in more than nodes and version", filepath.Join(home, "inventory.json"): ""} {
-		got, here, others, err := Here{Archive: path, Kubernetes: "1.35.4"}.member(&c, "cp-1")
+		got, here, others, err := Here{Archive: path, Kubernetes: versiontest.Previous()}.member(&c, "cp-1")
 		if want != "" {
 			fleettest.Says(t, err, want)
-		} else if err != nil || here != "cp-1" || len(got.Nodes) != 1 || len(others) != 0 || got.Kubernetes != "1.35.4" {
+		} else if err != nil || here != "cp-1" || len(got.Nodes) != 1 || len(others) != 0 || got.Kubernetes != versiontest.Previous() {
 			t.Errorf("%+v, %v", got, err)
 		}
 	}
@@ -198,8 +200,8 @@ func TestJudgeHere(t *testing.T) {
 	fleettest.Says(t, judgeHere(t.Context(), r, m, false), "it takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
 	fleettest.Says(t, judgeHere(t.Context(), r, m, true), "it takes connections at 127.0.0.94, port 6443")
-	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.35.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
-	if got := journal.RestoreRemedy(r, j); got != "slipway restore /a.slipway --kubernetes 1.35.4 --gone cp-2,cp-3 finishes it" {
+	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.29.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
+	if got := journal.RestoreRemedy(r, j); got != "slipway restore /a.slipway --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
 		t.Error(got)
 	}
 }

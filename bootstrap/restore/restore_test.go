@@ -20,6 +20,8 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
@@ -31,11 +33,11 @@ func TestRestoreRefuses(t *testing.T) {
 	_, err = opened(t, func(c *archive.Contents) { c.Manifest.Taken = time.Now().Add(time.Hour) })
 	fleettest.Says(t, err, "from now", "clock")
 
-	r, err := opened(t, func(c *archive.Contents) { c.Manifest.Versions.Kubernetes = "1.35.4" })
+	r, err := opened(t, func(c *archive.Contents) { c.Manifest.Versions.Kubernetes = versiontest.Previous() })
 	if err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, guardVersions(r.Fleet, r.source), "is of Kubernetes 1.35.4, and the file says 1.36.3")
+	fleettest.Says(t, guardVersions(r.Fleet, r.source), "is of Kubernetes "+versiontest.Previous()+", and the file says "+kubeversion.Default())
 	r, _ = opened(t, nil)
 	if err := guardVersions(r.Fleet, r.source); err != nil { // another patch release
 		t.Error(err)
@@ -48,10 +50,10 @@ func TestRestoreRefuses(t *testing.T) {
 	fleettest.Says(t, r.findCerts(context.Background()), "another cluster of that name")
 
 	r, _ = opened(t, nil)
-	if err := r.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.35.4", To: "1.36.3", Begun: time.Now()}); err != nil {
+	if err := r.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, guardServing(t.Context(), r.Fleet, nil), "a change from Kubernetes 1.35.4 to 1.36.3 is unfinished")
+	fleettest.Says(t, guardServing(t.Context(), r.Fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
 
 	r, _ = opened(t, func(c *archive.Contents) {
 		c.Spec = []byte(strings.ReplaceAll(string(c.Spec), "10.244.0.0/16", "10.200.0.0/16"))

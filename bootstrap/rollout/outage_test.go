@@ -59,7 +59,7 @@ func (h *failingOnce) Dial(ctx context.Context, network, address string) (net.Co
 func TestThePlanOfAnOutage(t *testing.T) {
 	r := stopped(t)
 	r.Down, r.idle = errors.New("no API server is ready"), []*fleet.Machine{r.Machines[0], r.Machines[2]}
-	r.Change = &journal.VersionChange{From: "1.35.4", To: "1.36.3", Snapshot: "/s.db", Back: true}
+	r.Change = &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db", Back: true}
 	p := &plan.Plan{}
 	if err := r.AddStages(p); err != nil {
 		t.Fatal(err)

@@ -38,9 +38,9 @@ func TestThePlanShowsTheSnapshot(t *testing.T) {
 		"nothing of that":         {scale.MemberChanges{Members: fleettest.Members(1)}, nil, 0},
 		"a member leaves":         {leaves, nil, 1},
 		"a member that left":      {left, nil, 0},
-		"the version":             {scale.MemberChanges{}, &journal.VersionChange{From: "1.35.4", To: "1.36.3"}, 1},
-		"the version, on its way": {scale.MemberChanges{}, &journal.VersionChange{From: "1.35.4", To: "1.36.3", Snapshot: "/s.db"}, 0},
-		"both":                    {leaves, &journal.VersionChange{From: "1.35.4", To: "1.36.3"}, 1},
+		"the version":             {scale.MemberChanges{}, &journal.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
+		"the version, on its way": {scale.MemberChanges{}, &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db"}, 0},
+		"both":                    {leaves, &journal.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
 	} {
 		r := newRolling(t)
 		run := r.Fleet

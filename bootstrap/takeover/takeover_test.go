@@ -124,7 +124,7 @@ func TestRestoreEtcd(t *testing.T) {
 func TestGuardLive(t *testing.T) {
 	for want, change := range map[string]func(*fleet.Fleet, *spec.Cluster){
 		"":                    func(*fleet.Fleet, *spec.Cluster) {},
-		"Changed version":     func(_ *fleet.Fleet, live *spec.Cluster) { live.Kubernetes = "1.35.4" },
+		"Changed version":     func(_ *fleet.Fleet, live *spec.Cluster) { live.Kubernetes = "1.29.4" },
 		"Changed range":       func(_ *fleet.Fleet, live *spec.Cluster) { live.Network.Pods = netip.MustParsePrefix("10.0.0.0/8") },
 		"Changed pod network": func(_ *fleet.Fleet, live *spec.Cluster) { live.Network.Backend = "host-gw" },
 		"Shared address":      func(r *fleet.Fleet, _ *spec.Cluster) { r.Cluster.LoadBalancer.Kind = spec.VIP },

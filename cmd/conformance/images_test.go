@@ -23,7 +23,7 @@ func TestRegistry(t *testing.T) {
 		t.Fatal(err)
 	}
 	path := filepath.Join(t.TempDir(), "images.bundle")
-	bundletest.WriteImages(t, path, "1.36.3", map[string]v1.Image{"busybox": busybox})
+	bundletest.WriteImages(t, path, "1.30.3", map[string]v1.Image{"busybox": busybox})
 	b, err := bundle.Open(path)
 	if err != nil {
 		t.Fatal(err)

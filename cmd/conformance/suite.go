@@ -31,7 +31,7 @@ type suite struct {
 	processes                          int
 	sink                               event.Sink
 
-	tests   string // their version, such as 1.36.3
+	tests   string // their version, such as 1.30.3
 	results string // folder; "" as long as there are none
 }
 

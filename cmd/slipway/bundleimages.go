@@ -23,7 +23,7 @@ If the bundle was signed, the signature is lost.
 
 The files are as docker save, podman save, skopeo and ctr images export write them.`,
 		Example: `  docker save registry.example.com/team/app:1.4 -o app.tar
-  slipway bundle add-image slipway-1.36.3-amd64.bundle app.tar`,
+  slipway bundle add-image slipway-VERSION-amd64.bundle app.tar`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			o, err := output(cmd)

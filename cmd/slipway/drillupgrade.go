@@ -36,8 +36,8 @@ retry, no acknowledged write lost, no event missed by a watch, no object lost or
 
 If it is interrupted, it stops the load, removes its objects, and writes the report. The next apply
 or drill continues the upgrade.`,
-		Example: `  slipway drill upgrade -f cluster.hcl --to 1.36.3 --report upgrade.html
-  slipway drill upgrade -f cluster.hcl --to 1.36.3 --agree prod --write`,
+		Example: `  slipway drill upgrade -f cluster.hcl --to VERSION --report upgrade.html
+  slipway drill upgrade -f cluster.hcl --to VERSION --agree prod --write`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := flags.check(); err != nil {

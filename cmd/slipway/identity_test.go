@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
@@ -35,7 +36,7 @@ var changing = []string{
 	"etcd backup", "etcd backups --replaces 1",
 	"image load ARCHIVE", "image remove busybox", "node lost w-1 --yes", "power off w-1 --yes", "power cycle w-1 --yes",
 	"drill disk-full --agree NAME", "drill etcd-restore --agree NAME", "drill leader-loss --agree NAME", "drill machine-loss --agree NAME",
-	"drill node-loss --agree NAME", "drill quorum-loss --agree NAME", "drill upgrade --to 1.36.3 --agree NAME", "drill watch --agree NAME",
+	"drill node-loss --agree NAME", "drill quorum-loss --agree NAME", "drill upgrade --to " + kubeversion.Default() + " --agree NAME", "drill watch --agree NAME",
 }
 
 // exempt lists the other commands, and groups of commands.
@@ -76,8 +77,8 @@ case "$SSH_ORIGINAL_COMMAND" in
 esac
 `
 
-const identityFile = `cluster "NAME" {
-  kubernetes = "1.36.3"
+var identityFile = `cluster "NAME" {
+  kubernetes = "` + kubeversion.Default() + `"
   endpoint   = "192.0.2.100:6443"
   bundle     = %q
 }
@@ -111,7 +112,7 @@ func TestWrongIdentity(t *testing.T) {
 	const id, otherID = "0123456789abcdef0123456789abcdef", "ffffffffffffffffffffffffffffffff"
 	const copyID = id + "-abcd2345"
 	bundle := filepath.Join(t.TempDir(), "test.bundle")
-	bundletest.Write(t, bundle, "1.36.3", "one", "two")
+	bundletest.Write(t, bundle, kubeversion.Default(), "one", "two")
 	text := fmt.Sprintf(identityFile, bundle, fleettest.Recipient)
 	machines, servers := map[string]fleettest.Files{}, map[string]*hosttest.Server{}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {

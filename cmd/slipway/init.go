@@ -47,7 +47,7 @@ stored as a cluster file in /var/lib/slipway/cluster, without secrets. To remove
 run slipway reset.`,
 		Example: `  slipway init --single                                  one machine that also runs workloads
   slipway init --endpoint 10.0.0.100:6443                the first of three control planes
-  slipway init -f node.hcl --bundle slipway-1.36.3-amd64.bundle`,
+  slipway init -f node.hcl --bundle slipway-VERSION-amd64.bundle`,
 		Args: initArguments,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := output(cmd)

@@ -43,7 +43,7 @@ key from files or, with --token-file -, from standard input.
 
 You can interrupt it at any moment; run it again to finish. To remove everything again, run slipway
 reset.`,
-		Example: `  slipway join 10.0.0.100:6443 --token abcdef.0123456789abcdef --ca-hash sha256:1234… --bundle slipway-1.36.3-amd64.bundle
+		Example: `  slipway join 10.0.0.100:6443 --token abcdef.0123456789abcdef --ca-hash sha256:1234… --bundle slipway-VERSION-amd64.bundle
   slipway join 10.0.0.100:6443 --token-file - --ca-hash sha256:1234… < token
   slipway join 10.0.0.100:6443 --token-file token --ca-hash sha256:1234… --control-plane --certificate-key-file key`,
 		Args: asUsed,

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 )
 
 var update = flag.Bool("update", false, "write testdata/mistakes/answers.txt anew")
@@ -39,12 +41,12 @@ func TestMistakes(t *testing.T) {
 			got.WriteString(line + "\n")
 		case edited != nil:
 			got.WriteString("\n" + line + "\n")
-			editLine(t, filepath.Join(dir, "cluster.hcl"), edited[1], edited[2])
+			editLine(t, filepath.Join(dir, "cluster.hcl"), edited[1], versiontest.Expand(edited[2]))
 		case typed:
 			if !strings.HasPrefix(above, "cluster.hcl line ") {
 				got.WriteString("\n")
 			}
-			got.WriteString(line + "\n" + answer(t, dir, command))
+			got.WriteString(line + "\n" + maskVersions(answer(t, dir, versiontest.Expand(command))))
 			dir = mistakenFolder(t)
 		}
 		above = line
@@ -60,11 +62,23 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
+// maskVersions makes an answer independent of the list of versions. The lengths of versions decide where the
+// paragraph about them is wrapped, so that paragraph becomes one line.
+func maskVersions(answer string) string {
+	paragraph := regexp.MustCompile(`(?s)Slipway accepts any patch release.*?\.\nexit code`)
+	return versiontest.Mask(paragraph.ReplaceAllStringFunc(answer, func(text string) string {
+		return strings.ReplaceAll(strings.TrimSuffix(text, "\nexit code"), "\n", " ") + "\nexit code"
+	}))
+}
+
 // mistakenFolder is a folder with the files of testdata/mistakes.
 func mistakenFolder(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("testdata/mistakes")); err != nil {
+		t.Fatal(err)
+	}
+	if err := expandVersions(dir); err != nil {
 		t.Fatal(err)
 	}
 	return dir

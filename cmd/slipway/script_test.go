@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -27,15 +30,16 @@ func TestMain(m *testing.M) {
 }
 
 // TestScripts runs testdata/script. Scripts find a real SSH server, whose keys they may know or not, and a
-// small bundle. Nothing in them gets as far as to change this machine.
+// small bundle. Nothing in them gets as far as to change this machine. Scripts and their files name versions of
+// Kubernetes by the variables of package versiontest, such as ${DEFAULT_VERSION}.
 func TestScripts(t *testing.T) {
 	server := hosttest.Serve(t, hosttest.Setup{})
 	stranger, _ := hosttest.NewKey(t, t.TempDir(), "stranger", "ed25519")
 	_, other := hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
 	bundle := filepath.Join(t.TempDir(), "test.bundle")
-	bundletest.Write(t, bundle, "1.36.3", "one", "two")
+	bundletest.Write(t, bundle, kubeversion.Default(), "one", "two")
 	kubectl := filepath.Join(t.TempDir(), "kubectl.bundle")
-	bundletest.WriteProgram(t, kubectl, "1.36.3", "kube", fakeKubectl)
+	bundletest.WriteProgram(t, kubectl, kubeversion.Default(), "kube", fakeKubectl)
 	changed := filepath.Join(t.TempDir(), "known_hosts")
 	line := knownhosts.Line([]string{knownhosts.Normalize("127.0.0.1:" + strconv.Itoa(server.Port))}, other)
 	if err := os.WriteFile(changed, []byte(line+"\n"), 0o600); err != nil {
@@ -53,10 +57,27 @@ func TestScripts(t *testing.T) {
 			for name, value := range vars {
 				env.Setenv(name, value)
 			}
-			return nil
+			for _, v := range versiontest.Variables() {
+				env.Setenv(v.Name, v.Value)
+			}
+			return expandVersions(env.WorkDir)
 		},
 		Condition: condition,
 		Cmds:      map[string]func(*testscript.TestScript, bool, []string){"applied": makeState, "exits": exits, "has": has},
+	})
+}
+
+// expandVersions fills in the variables of package versiontest in all files below dir.
+func expandVersions(dir string) error {
+	return filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || !entry.Type().IsRegular() {
+			return err
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		return os.WriteFile(path, []byte(versiontest.Expand(string(text))), 0o600)
 	})
 }
 

@@ -26,8 +26,8 @@ func newUpgrade() *cobra.Command {
 bundle of the new version to every machine. Then run, in this order:
 
   1. on any control plane           slipway upgrade plan           shows the possible versions
-                                    slipway upgrade plan 1.36.3    shows the steps
-                                    slipway upgrade apply 1.36.3   starts, and upgrades this machine
+                                    slipway upgrade plan VERSION   shows the steps
+                                    slipway upgrade apply VERSION  starts, and upgrades this machine
   2. on each other control plane    slipway upgrade node           one after the other
   3. on each worker                 slipway upgrade node           drains and upgrades it
   4. on any control plane           slipway upgrade finish         upgrades kube-proxy and other pods
@@ -92,7 +92,7 @@ afterwards, it is rolled back with the declared version (exit code 6), and the c
 before.
 
 Until the upgrade is finished, no machine can join. If it is interrupted, run it again.`,
-		Example: "  slipway upgrade apply 1.36.3 --bundle slipway-1.36.3-amd64.bundle",
+		Example: "  slipway upgrade apply VERSION --bundle slipway-VERSION-amd64.bundle",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := output(cmd)
@@ -130,7 +130,7 @@ not finish within the cluster's drain_timeout, five minutes by default, nothing 
 
 A machine that is not healthy afterwards is rolled back (exit code 6). If it is interrupted, run it
 again.`,
-		Example: "  slipway upgrade node --bundle slipway-1.36.3-amd64.bundle",
+		Example: "  slipway upgrade node --bundle slipway-VERSION-amd64.bundle",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o, err := output(cmd)

@@ -27,7 +27,7 @@ During an upgrade, it shows what is left. It changes nothing.
 Exit code 0 if there is nothing to upgrade, 2 if there is, 3 if the version is not possible, 4 if a
 machine is unfit.`,
 		Example: `  slipway upgrade plan
-  slipway upgrade plan 1.36.3 --bundle slipway-1.36.3-amd64.bundle`,
+  slipway upgrade plan VERSION --bundle slipway-VERSION-amd64.bundle`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o, err := output(cmd)

@@ -137,7 +137,7 @@ func TestStopping(t *testing.T) {
 // TestSend sends what the machine lacks of what the changes need, once, and tells how far it is.
 func TestSend(t *testing.T) {
 	path, dir := filepath.Join(t.TempDir(), "b.bundle"), t.TempDir()
-	bundletest.Write(t, path, "1.36.3", "one", "three", "seventeen")
+	bundletest.Write(t, path, "1.30.3", "one", "three", "seventeen")
 	b, err := bundle.Open(path)
 	if err != nil {
 		t.Fatal(err)
@@ -182,7 +182,7 @@ func TestSendStops(t *testing.T) {
 		t.Fatal(err)
 	}
 	big := string(noise)
-	bundletest.Write(t, path, "1.36.3", big)
+	bundletest.Write(t, path, "1.30.3", big)
 	b, err := bundle.Open(path)
 	if err != nil {
 		t.Fatal(err)

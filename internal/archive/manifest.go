@@ -40,7 +40,7 @@ type Cluster struct {
 
 // Versions are those that ran when it was taken.
 type Versions struct {
-	Kubernetes string `json:"kubernetes"` // 1.36.3
+	Kubernetes string `json:"kubernetes"` // 1.30.3
 	Etcd       string `json:"etcd"`       // 3.6.16
 	Slipway    string `json:"slipway"`
 }

@@ -49,7 +49,7 @@ func putBy(t *testing.T, path, cluster, writer string, key crypto.Signer, hours 
 	_, err = archive.Create(path, archive.Contents{
 		Manifest: archive.Manifest{
 			Taken: time.Date(2026, 1, 1, hours, 0, 0, 0, time.UTC), Cluster: archive.Cluster{Name: "prod", ID: cluster}, Node: "cp-1",
-			Versions: archive.Versions{Kubernetes: "1.36.3", Etcd: "3.6.16"}, Etcd: archive.Etcd{Cluster: writer, Revision: 1, Members: []archive.Member{{Name: "cp-1"}}},
+			Versions: archive.Versions{Kubernetes: "1.30.3", Etcd: "3.6.16"}, Etcd: archive.Etcd{Cluster: writer, Revision: 1, Members: []archive.Member{{Name: "cp-1"}}},
 		},
 		Spec: []byte("cluster"), Secrets: map[string][]byte{"a": []byte("b")}, Recipients: []archive.Recipient{recipient}, Signer: key, Snapshot: snapshot,
 	})

@@ -23,7 +23,7 @@ func upgraded() *Report {
 	c.to(0)
 	rec := newRecorder(c.read)
 	for _, n := range []string{"cp-1", "cp-2", "w-1"} {
-		rec.Note(Version, n, "1.35.4")
+		rec.Note(Version, n, "1.29.4")
 		rec.Note(Cordon, n, "no")
 		rec.Note(Ready, n, "yes")
 	}
@@ -49,14 +49,14 @@ func upgraded() *Report {
 	rec.Note(Leader, "", "cp-2")
 	rec.Note(Holder, "", "cp-2")
 	tell(18, event.Done, "control-planes", "cp-1")
-	rec.Note(Version, "cp-1", "1.36.3")
+	rec.Note(Version, "cp-1", "1.30.3")
 	tell(18, event.Done, "control-planes", "")
 	tell(18, event.Started, "control-planes", "")
 	tell(18, event.Started, "control-planes", "cp-2")
 	c.to(19)
 	rec.Note(Leader, "", "cp-1")
 	tell(26, event.Done, "control-planes", "cp-2")
-	rec.Note(Version, "cp-2", "1.36.3")
+	rec.Note(Version, "cp-2", "1.30.3")
 	tell(26, event.Done, "control-planes", "")
 	tell(26, event.Started, "workers", "")
 	tell(26, event.Started, "workers", "w-1")
@@ -65,7 +65,7 @@ func upgraded() *Report {
 	rec.Note(Ready, "w-1", "KubeletNotReady")
 	c.to(33)
 	rec.Note(Ready, "w-1", "yes")
-	rec.Note(Version, "w-1", "1.36.3")
+	rec.Note(Version, "w-1", "1.30.3")
 	tell(35, event.Failed, "workers", "w-1")
 	rec.Note(Cordon, "w-1", "no")
 	tell(35, event.Done, "workers", "")
@@ -100,7 +100,7 @@ func upgraded() *Report {
 	rec.Late(3 * time.Millisecond)
 	c.to(40)
 	return rec.Report(Report{
-		Drill: "upgrade", Cluster: "ha", From: "1.35.4", To: "1.36.3", Endpoint: "10.0.0.100:6443", Via: "this machine", Rate: 4, PollRate: 2,
+		Drill: "upgrade", Cluster: "ha", From: "1.29.4", To: "1.30.3", Endpoint: "10.0.0.100:6443", Via: "this machine", Rate: 4, PollRate: 2,
 		Writes:  Writes{Acknowledged: 79, Unknown: 1, Lost: []string{"write-00003: number 7 was acknowledged, and it holds 6"}},
 		Watch:   Watch{Seen: 79, Breaks: 2, Delay: 0.031},
 		Objects: Objects{Compared: 31, ByDesign: 4},
@@ -116,7 +116,7 @@ func restored() *Report {
 	rec := newRecorder(c.read)
 	nodes := []string{"cp-1", "cp-2", "cp-3"}
 	for _, n := range slices.Concat(nodes, []string{"w-1"}) {
-		rec.Note(Version, n, "1.36.3")
+		rec.Note(Version, n, "1.30.3")
 		rec.Note(Ready, n, "yes")
 	}
 	rec.Note(Leader, "", "cp-2")

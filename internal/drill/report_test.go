@@ -187,7 +187,7 @@ func TestPage(t *testing.T) {
 	}
 	text := b.String()
 	for _, want := range []string{
-		"Kubernetes 1.35.4 → 1.36.3", "6 goals missed", "control-planes cp-1", "etcd leader", "VIP holder", "connection refused", "w-1 cordoned",
+		"Kubernetes 1.29.4 → 1.30.3", "6 goals missed", "control-planes cp-1", "etcd leader", "VIP holder", "connection refused", "w-1 cordoned",
 		"w-1 not Ready (KubeletNotReady)", "1 not measured", "write-00003: number 7 was acknowledged", "prefers-color-scheme: dark",
 	} {
 		if !strings.Contains(text, want) {

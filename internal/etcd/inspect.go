@@ -22,7 +22,7 @@ type Inspected struct {
 	Keys     int
 	Storage  string            // version of etcd that its form is of: 3.6.0; "" before 3.6
 	CA       string            // the authority of the Kubernetes cluster, PEM; "" where it holds none
-	Kubelets map[string]string // version of the kubelet by control plane: v1.36.3
+	Kubelets map[string]string // version of the kubelet by control plane: v1.30.3
 }
 
 const (

@@ -90,11 +90,11 @@ func storedNode(t *testing.T, name, role, version string) write {
 
 func TestInspect(t *testing.T) {
 	ca := write{key: "/registry/configmaps/kube-system/kube-root-ca.crt", value: stored(t, &corev1.ConfigMap{Data: map[string]string{"ca.crt": "PEM"}})}
-	path := database(t, "3.6.0", ca, storedNode(t, "cp-1", "control-plane", "v1.35.4"), storedNode(t, "cp-1", "control-plane", "v1.36.3"),
-		storedNode(t, "w-1", "worker", "v1.34.4"), storedNode(t, "cp-2", "control-plane", "v1.35.4"), write{key: "/registry/minions/cp-2", deleted: true},
-		storedNode(t, "cp-3", "control-plane", "v1.36.3; reboot"),
+	path := database(t, "3.6.0", ca, storedNode(t, "cp-1", "control-plane", "v1.29.4"), storedNode(t, "cp-1", "control-plane", "v1.30.3"),
+		storedNode(t, "w-1", "worker", "v1.28.4"), storedNode(t, "cp-2", "control-plane", "v1.29.4"), write{key: "/registry/minions/cp-2", deleted: true},
+		storedNode(t, "cp-3", "control-plane", "v1.30.3; reboot"),
 		write{key: "/registry/secrets/default/s", value: []byte("k8s:enc:secretbox:v1:key1:…")})
-	want := Inspected{Revision: 9, Keys: 5, Storage: "3.6.0", CA: "PEM", Kubelets: map[string]string{"cp-1": "v1.36.3"}}
+	want := Inspected{Revision: 9, Keys: 5, Storage: "3.6.0", CA: "PEM", Kubelets: map[string]string{"cp-1": "v1.30.3"}}
 	got, err := Inspect(path)
 	if d := cmp.Diff(want, got); err != nil || d != "" {
 		t.Errorf("%v (-want +got):\n%s", err, d)

@@ -27,17 +27,17 @@ func TestNeverMet(t *testing.T) {
 
 func TestRemovedAPIs(t *testing.T) {
 	const metrics = `# HELP apiserver_requested_deprecated_apis [STABLE] Gauge of deprecated APIs that have been requested
-apiserver_requested_deprecated_apis{group="flowcontrol.apiserver.k8s.io",removed_release="1.32",resource="flowschemas",subresource="",version="v1beta3"} 1
+apiserver_requested_deprecated_apis{group="flowcontrol.apiserver.k8s.io",removed_release="1.26",resource="flowschemas",subresource="",version="v1beta3"} 1
 apiserver_requested_deprecated_apis{group="",removed_release="",resource="componentstatuses",subresource="",version="v1"} 1
-apiserver_requested_deprecated_apis{group="a.k8s.io",removed_release="1.36",resource="things",subresource="",version="v1alpha1"} 1
-apiserver_requested_deprecated_apis{group="a.k8s.io",removed_release="1.36",resource="things",subresource="status",version="v1alpha1"} 1
-apiserver_requested_deprecated_apis{group="b.k8s.io",removed_release="1.36",resource="others",subresource="",version="v1"} 0
+apiserver_requested_deprecated_apis{group="a.k8s.io",removed_release="1.30",resource="things",subresource="",version="v1alpha1"} 1
+apiserver_requested_deprecated_apis{group="a.k8s.io",removed_release="1.30",resource="things",subresource="status",version="v1alpha1"} 1
+apiserver_requested_deprecated_apis{group="b.k8s.io",removed_release="1.30",resource="others",subresource="",version="v1"} 0
 apiserver_request_total{code="200"} 5
 `
 	for of, want := range map[string][]string{
-		"1.35.4": {"flowcontrol.apiserver.k8s.io/v1beta3 flowschemas"},
-		"1.36.3": {"a.k8s.io/v1alpha1 things", "flowcontrol.apiserver.k8s.io/v1beta3 flowschemas"},
-		"1.31.0": nil,
+		"1.29.4": {"flowcontrol.apiserver.k8s.io/v1beta3 flowschemas"},
+		"1.30.3": {"a.k8s.io/v1alpha1 things", "flowcontrol.apiserver.k8s.io/v1beta3 flowschemas"},
+		"1.25.0": nil,
 	} {
 		got, err := readUsage([]byte(metrics), of)
 		if diff := cmp.Diff(want, got.Removed); diff != "" || err != nil {
@@ -47,7 +47,7 @@ apiserver_request_total{code="200"} 5
 }
 
 func TestMeanTimeOfWebhooks(t *testing.T) {
-	u, err := readUsage([]byte(webhookMetric+"_sum{name=\"a\"} 6\n"+webhookMetric+"_count{name=\"a\"} 3\n"), "1.36.0")
+	u, err := readUsage([]byte(webhookMetric+"_sum{name=\"a\"} 6\n"+webhookMetric+"_count{name=\"a\"} 3\n"), "1.30.0")
 	if err != nil || u.Webhooks["a"] != 2*time.Second {
 		t.Error(u, err)
 	}

@@ -97,10 +97,10 @@ func TestInfo(t *testing.T) {
 			{Type: corev1.NodeDiskPressure, Status: corev1.ConditionTrue}, {Type: corev1.NodePIDPressure, Status: corev1.ConditionFalse},
 			{Type: corev1.NodeMemoryPressure, Status: corev1.ConditionUnknown}, {Type: corev1.NodeReady, Status: corev1.ConditionTrue},
 		},
-		NodeInfo: corev1.NodeSystemInfo{KubeletVersion: "v1.36.3", ContainerRuntimeVersion: "containerd://2.4.2", OSImage: "Debian", KernelVersion: "6.1"},
+		NodeInfo: corev1.NodeSystemInfo{KubeletVersion: "v1.30.3", ContainerRuntimeVersion: "containerd://2.4.2", OSImage: "Debian", KernelVersion: "6.1"},
 	}}
 	got := info(n, 7)
-	if got.Address != "10.0.0.21" || got.Version != "1.36.3" || got.Runtime != "containerd 2.4.2" || got.Pods != 7 || !got.Cordoned || got.NotReady != "" ||
+	if got.Address != "10.0.0.21" || got.Version != "1.30.3" || got.Runtime != "containerd 2.4.2" || got.Pods != 7 || !got.Cordoned || got.NotReady != "" ||
 		len(got.Conditions) != 2 || got.Conditions[0] != "DiskPressure" || got.Conditions[1] != "MemoryPressure" {
 		t.Errorf("%+v", got)
 	}

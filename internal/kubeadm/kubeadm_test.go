@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -33,7 +34,7 @@ func found(t *testing.T, name string, edit ...string) *Found {
 		}
 	}
 	var objects []runtime.Object
-	for _, document := range strings.Split(strings.NewReplacer(edit...).Replace(string(text)), "\n---\n") {
+	for _, document := range strings.Split(versiontest.Expand(strings.NewReplacer(edit...).Replace(string(text))), "\n---\n") {
 		o, _, err := scheme.Codecs.UniversalDeserializer().Decode([]byte(document), nil, nil)
 		if err != nil {
 			t.Fatalf("%v:\n%s", err, document)
@@ -72,15 +73,15 @@ func TestExportedFiles(t *testing.T) {
 		if _, err := spec.ReadStored(name, []byte(text.String()), spec.LoadOptions{Growing: true}); err != nil {
 			t.Errorf("%s cannot be read: %v", name, err)
 		}
-		path := filepath.Join("testdata", name+".hcl")
+		got, path := versiontest.Mask(text.String()), filepath.Join("testdata", name+".hcl")
 		if *update {
-			if err := os.WriteFile(path, []byte(text.String()), 0o644); err != nil {
+			if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
 				t.Fatal(err)
 			}
 		}
 		want, err := os.ReadFile(path)
-		if err != nil || string(want) != text.String() {
-			t.Errorf("%s (%v):\n%s", path, err, text.String())
+		if err != nil || string(want) != got {
+			t.Errorf("%s (%v):\n%s", path, err, got)
 		}
 	}
 }
@@ -88,10 +89,10 @@ func TestExportedFiles(t *testing.T) {
 // TestRefused breaks one thing after the other, and wants it told with a remedy, and nothing else.
 func TestRefused(t *testing.T) {
 	for want, edit := range map[string][]string{
-		"Kubernetes 1.33.0":                       {"v1.36.3", "v1.33.0"},
-		"kubelet of w-1 is of version 1.36.2":     {"kubeletVersion: v1.36.3 # w-1", "kubeletVersion: v1.36.2"},
+		"Kubernetes 1.20.0":                       {"v${DEFAULT_VERSION}", "v1.20.0"},
+		"kubelet of w-1 is of version 1.20.2":     {"kubeletVersion: v${DEFAULT_VERSION} # w-1", "kubeletVersion: v1.20.2"},
 		"linux on arm64":                          {"architecture: amd64 # w-1", "architecture: arm64"},
-		"cri-o://1.36":                            {"containerRuntimeVersion: containerd://2.1.0 # w-1", "containerRuntimeVersion: cri-o://1.36"},
+		"cri-o://1.30":                            {"containerRuntimeVersion: containerd://2.1.0 # w-1", "containerRuntimeVersion: cri-o://1.30"},
 		"its etcd is external":                    {"      local:\n        dataDir: /var/lib/etcd", "      external:\n        endpoints: [\"https://10.0.0.9:2379\"]"},
 		"of two families":                         {"podSubnet: 10.244.0.0/16", "podSubnet: 10.244.0.0/16,fd00::/48"},
 		"has no podSubnet":                        {"      podSubnet: 10.244.0.0/16\n", ""},
@@ -116,7 +117,7 @@ func TestRefused(t *testing.T) {
 				t.Errorf("%s: %+v", want, f)
 			}
 		}
-		if refused != 1 && !strings.Contains(want, "1.33.0") {
+		if refused != 1 && !strings.Contains(want, "1.20.0") {
 			t.Errorf("%s: %d refusals: %+v", want, refused, findings)
 		}
 	}

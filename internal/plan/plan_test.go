@@ -13,7 +13,7 @@ import (
 // sample is a plan that uses every field.
 func sample() *Plan {
 	return &Plan{
-		Format: FormatVersion, Cluster: "prod", ID: "0123", Kubernetes: "1.36.3", Spec: "sha256:ab", Warnings: []string{"w-1: swap is on"},
+		Format: FormatVersion, Cluster: "prod", ID: "0123", Kubernetes: "1.30.3", Spec: "sha256:ab", Warnings: []string{"w-1: swap is on"},
 		Nodes: []Node{
 			{Name: "cp-1", Role: "control-plane", Address: "10.0.0.11", Changes: []node.Change{
 				{ID: "file /etc/a", Action: node.Update, Before: "1\n", After: "2\n", Reason: "changed by hand"},

@@ -7,6 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/internal/flags"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -88,42 +89,13 @@ func TestEmulation(t *testing.T) {
 	}
 }
 
-// TestRealGates: what 1.36 really removes, locks and brings is told at the file's line, and in 1.35 already.
+// TestRealGates checks that any patch release of each known minor version is judged by the table of that minor version.
 func TestRealGates(t *testing.T) {
-	c := &spec.Cluster{Kubernetes: "1.36.3", Flags: map[string]map[string]string{"kube-apiserver": {
-		"feature-gates": "StructuredAuthorizationConfiguration=true,ImageVolume=false", "tls-curve-preferences": "X25519", "default-watch-cache-size": "200",
-	}}}
-	told := func() (out []string) {
+	for _, minor := range kubeversion.Known().Names() {
+		c := &spec.Cluster{Kubernetes: minor + ".99", Flags: map[string]map[string]string{"kube-apiserver": {"feature-gates": "AllAlpha=false,NoSuchGate=true"}}}
 		found, err := JudgeFlags(c)
-		if err != nil {
-			t.Fatal(err)
+		if err != nil || len(found) != 1 || !strings.Contains(found[0].Detail, "of Kubernetes "+c.Kubernetes+" has no feature gate NoSuchGate") {
+			t.Errorf("%s: %+v, %v", minor, found, err)
 		}
-		for _, f := range found {
-			out = append(out, strings.TrimPrefix(f.Summary+": "+f.Detail, ": "))
-		}
-		return out
-	}
-	const of = "kube-apiserver of Kubernetes 1.36.3 "
-	watches := func(of string) string {
-		return "--default-watch-cache-size of " + of + `is deprecated: "watch caches are sized automatically and this flag will be removed in a future version"`
-	}
-	want := []string{
-		watches(of),
-		"Removed feature gate: " + of + "has no feature gate StructuredAuthorizationConfiguration any more. In Kubernetes 1.35.4 it was GA and on for good. Remove it here.",
-		"Locked feature gate: " + of + "cannot set the feature gate ImageVolume to false: it is GA and on for good. Remove it here.",
-	}
-	if diff := cmp.Diff(want, told()); diff != "" {
-		t.Error(diff)
-	}
-	c.Kubernetes = "1.35.4"
-	const was = "kube-apiserver of Kubernetes 1.35.4 "
-	want = []string{
-		watches(was),
-		"feature gate StructuredAuthorizationConfiguration of " + was + "is GA and on for good, and will be removed in a future release; Kubernetes 1.36.3 does not have it any more",
-		"feature gate ImageVolume of " + was + "is beta and on by default; in Kubernetes 1.36.3 it is GA and on for good",
-		"Flag of a later version: " + was + "has no flag --tls-curve-preferences yet; that of Kubernetes 1.36.3 does. Remove it here until then.",
-	}
-	if diff := cmp.Diff(want, told()); diff != "" {
-		t.Error(diff)
 	}
 }

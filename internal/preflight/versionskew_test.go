@@ -3,19 +3,21 @@ package preflight
 import (
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 )
 
 func TestHop(t *testing.T) {
 	for _, test := range []struct{ from, to, want string }{
-		{"1.34.4", "1.34.4", ""},
-		{"1.34.4", "1.35.4", ""},
-		{"1.34.3", "1.34.4", ""},
-		{"1.34.4", "1.36.3", `Write kubernetes = "1.35.4" first`},
-		{"1.33.1", "1.36.3", `Write kubernetes = "1.34.4" first`},
-		{"1.30.1", "1.36.3", "There is no bundle of the version between"},
-		{"1.36.3", "1.35.4", "slipway rollback"},
-		{"1.36.3", "1.36.1", "an apply goes up only"},
-		{"what", "1.36.1", "cannot be read"},
+		{"1.28.4", "1.28.4", ""},
+		{"1.28.4", "1.29.4", ""},
+		{"1.28.9", "1.28.10", ""},
+		{versiontest.Older(), kubeversion.Default(), `Write kubernetes = "` + versiontest.Previous() + `" first`},
+		{"1.20.1", "1.30.3", "does not know the version between"},
+		{"1.30.3", "1.29.4", "slipway rollback"},
+		{"1.30.10", "1.30.9", "an apply goes up only"},
+		{"what", "1.30.1", "cannot be read"},
 	} {
 		got := Hop(test.from, test.to)
 		if test.want == "" && got != "" || !strings.Contains(got, test.want) {

@@ -19,6 +19,8 @@ import (
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
@@ -27,7 +29,7 @@ import (
 func keysOf(t *testing.T) (files map[string][]byte, id string) {
 	t.Helper()
 	c := &spec.Cluster{
-		Name: "prod", Kubernetes: "1.36.3", Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
+		Name: "prod", Kubernetes: kubeversion.Default(), Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
 		Network: spec.Network{Pods: netip.MustParsePrefix("10.244.0.0/16"), Services: netip.MustParsePrefix("10.96.0.0/16"), DNS: "cluster.local"},
 		PKI:     spec.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * time.Hour, Lifetime: time.Hour},
 		Nodes:   []spec.Node{{Name: "cp-1", Role: spec.ControlPlane, Address: netip.MustParseAddr("10.0.0.11")}},
@@ -81,7 +83,7 @@ func archiveOver(t *testing.T, files map[string][]byte, id, declared string, db 
 	_, err = archive.Create(path, archive.Contents{
 		Manifest: archive.Manifest{
 			Taken: time.Now(), Cluster: archive.Cluster{Name: "prod", ID: id}, Node: "cp-1",
-			Versions: archive.Versions{Kubernetes: "1.36.3", Etcd: "3.6.16"}, Etcd: archive.Etcd{Revision: 1, Members: []archive.Member{{Name: "cp-1"}}},
+			Versions: archive.Versions{Kubernetes: kubeversion.Default(), Etcd: "3.6.16"}, Etcd: archive.Etcd{Revision: 1, Members: []archive.Member{{Name: "cp-1"}}},
 		},
 		Spec: []byte(declared), Secrets: files, Recipients: []archive.Recipient{to}, Signer: signer, Snapshot: snapshot,
 	})
@@ -91,8 +93,8 @@ func archiveOver(t *testing.T, files map[string][]byte, id, declared string, db 
 	return path, key
 }
 
-const declaration = `cluster "prod" {
-  kubernetes = "1.36.3"
+var declaration = `cluster "prod" {
+  kubernetes = "` + kubeversion.Default() + `"
   endpoint   = "10.0.0.100:6443"
 }
 load_balancer "external" {}
@@ -210,7 +212,7 @@ func TestProgramsOfAnotherVersionProveNothing(t *testing.T) {
 	path, _ := archiveOf(t, files, id, declaration)
 	programs := t.TempDir()
 	for _, name := range []string{"kube", "etcdutl"} {
-		if err := os.WriteFile(filepath.Join(programs, name), []byte("#!/bin/sh\necho Kubernetes v1.35.4\n"), 0o700); err != nil {
+		if err := os.WriteFile(filepath.Join(programs, name), []byte("#!/bin/sh\necho Kubernetes v"+versiontest.Previous()+"\n"), 0o700); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -218,7 +220,7 @@ func TestProgramsOfAnotherVersionProveNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report.Restored || report.Proven || report.Found() != "" || len(report.Open) != 2 || !strings.Contains(report.Open[1], "are of Kubernetes 1.35.4, and the archive of 1.36.3") {
+	if report.Restored || report.Proven || report.Found() != "" || len(report.Open) != 2 || !strings.Contains(report.Open[1], "are of Kubernetes "+versiontest.Previous()+", and the archive of "+kubeversion.Default()) {
 		t.Errorf("%+v", report)
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/slipway/slipway/internal/hclfile"
 	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -20,6 +22,8 @@ func three() []string { return []string{"10.0.0.11", "10.0.0.12", "10.0.0.13"} }
 
 // TestFiles: each file is valid and formatted, and looks like the golden one.
 func TestFiles(t *testing.T) {
+	maintained := kubeversion.Known().Maintained().Newest()
+	others := strings.Join(maintained[:len(maintained)-1], " or ")
 	for name, a := range map[string]Answers{
 		"single":     {Name: "one", ControlPlanes: []string{"10.0.0.11"}, User: "root"},
 		"ha":         {Name: "prod", ControlPlanes: three(), Workers: []string{"10.0.0.21", "10.0.0.22"}, Endpoint: "10.0.0.100", User: "debian", PrivateKey: "~/.ssh/id_ed25519"},
@@ -30,8 +34,9 @@ func TestFiles(t *testing.T) {
 				t.Error(err)
 			}
 			golden, file := filepath.Join("testdata", name+".hcl"), filepath.Join(t.TempDir(), "cluster.hcl")
+			got := versiontest.Mask(strings.Replace(string(a.File()), others, "${OTHER_VERSIONS}", 1))
 			if *update {
-				if err := os.WriteFile(golden, a.File(), 0o644); err != nil {
+				if err := os.WriteFile(golden, []byte(got), 0o644); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -39,7 +44,7 @@ func TestFiles(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(string(want), string(a.File())); diff != "" {
+			if diff := cmp.Diff(string(want), got); diff != "" {
 				t.Errorf("(-want +got)\n%s", diff)
 			}
 			if err := os.WriteFile(file, a.File(), 0o644); err != nil {

@@ -20,7 +20,7 @@ const (
 // Cluster is one cluster as declared.
 type Cluster struct {
 	Name         string
-	Kubernetes   string         // version without "v": 1.36.3
+	Kubernetes   string         // version without "v": 1.30.3
 	Endpoint     netip.AddrPort // where clients reach the API; zero with node_local and no endpoint
 	EndpointName string         // set instead of Endpoint's address when the endpoint is a DNS name; the port is Endpoint's
 	StateDir     string         // operator's state directory, absolute

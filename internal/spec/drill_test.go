@@ -5,6 +5,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 )
 
 func TestDrillsAreAgreedTo(t *testing.T) {
@@ -36,18 +39,18 @@ func TestDrillsAreAgreedTo(t *testing.T) {
 // TestAnotherVersionThanTheFiles: a drill upgrades to what the file does not say yet.
 func TestAnotherVersionThanTheFiles(t *testing.T) {
 	operator(t)
-	path := source(t, strings.Replace(one, "1.36.3", "1.35.4", 1))
-	if c := load(t, path, LoadOptions{Kubernetes: "1.36.3"}); c.Kubernetes != "1.36.3" {
+	path := source(t, strings.Replace(one, kubeversion.Default(), versiontest.Previous(), 1))
+	if c := load(t, path, LoadOptions{Kubernetes: kubeversion.Default()}); c.Kubernetes != kubeversion.Default() {
 		t.Error(c.Kubernetes)
 	}
-	if c := load(t, path, LoadOptions{}); c.Kubernetes != "1.35.4" {
+	if c := load(t, path, LoadOptions{}); c.Kubernetes != versiontest.Previous() {
 		t.Error(c.Kubernetes)
 	}
 }
 
 func TestWriteVersion(t *testing.T) {
 	operator(t)
-	const text = "# mine\ncluster \"prod\" { \n  kubernetes   =   \"1.35.4\" # not yet\n}\nnode \"cp-1\" {\n  role    = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n"
+	var text = "# mine\ncluster \"prod\" { \n  kubernetes   =   \"" + versiontest.Previous() + "\" # not yet\n}\nnode \"cp-1\" {\n  role    = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n"
 	path := source(t, text)
 	link := filepath.Join(t.TempDir(), "link.hcl")
 	if err := os.Symlink(path, link); err != nil {
@@ -57,10 +60,10 @@ func TestWriteVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := load(t, link, LoadOptions{})
-	if err := c.WriteVersion("1.36.3"); err != nil {
+	if err := c.WriteVersion(kubeversion.Default()); err != nil {
 		t.Fatal(err)
 	}
-	if got := string(read(t, path)); got != strings.Replace(text, "1.35.4", "1.36.3", 1) {
+	if got := string(read(t, path)); got != strings.Replace(text, versiontest.Previous(), kubeversion.Default(), 1) {
 		t.Errorf("the file is now\n%s", got)
 	}
 	if info, err := os.Lstat(path); err != nil || info.Mode() != 0o600 {
@@ -74,9 +77,9 @@ func TestWriteVersion(t *testing.T) {
 // TestWriteVersionOfAComputedOne changes nothing.
 func TestWriteVersionOfAComputedOne(t *testing.T) {
 	operator(t)
-	text := "variable \"v\" { default = \"1.35.4\" }\n" + strings.Replace(one, `"1.36.3"`, "var.v", 1)
+	text := "variable \"v\" { default = \"" + versiontest.Previous() + "\" }\n" + strings.Replace(one, `"`+kubeversion.Default()+`"`, "var.v", 1)
 	path := source(t, text)
-	err := load(t, path, LoadOptions{}).WriteVersion("1.36.3")
+	err := load(t, path, LoadOptions{}).WriteVersion(kubeversion.Default())
 	if err == nil || !strings.Contains(err.Error(), "line 4: kubernetes = var.v is computed") {
 		t.Error(err)
 	}
@@ -91,7 +94,7 @@ func TestWriteVersionOfAnEditedFile(t *testing.T) {
 	path := source(t, one)
 	c := load(t, path, LoadOptions{})
 	write(t, path, []byte("# a line more\n"+one), 0o644)
-	if err := c.WriteVersion("1.35.4"); err == nil {
+	if err := c.WriteVersion(versiontest.Previous()); err == nil {
 		t.Errorf("the file is now\n%s", read(t, path))
 	}
 }

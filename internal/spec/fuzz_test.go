@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // FuzzLoad: no file makes the loader panic; two loads of one file agree in everything; what is
@@ -31,12 +32,13 @@ func FuzzLoad(f *testing.F) {
 	write(f, filepath.Join(dir, "sudo-password"), []byte("x\n"), 0o600)
 	write(f, filepath.Join(dir, "s3-credentials"), []byte("[default]\naws_access_key_id = a\naws_secret_access_key = b\n"), 0o600)
 	path := filepath.Join(dir, "cluster.hcl")
+	opts := LoadOptions{Minors: append(fixedMinors(), kubeversion.Known()...)}
 	f.Fuzz(func(t *testing.T, src []byte) {
 		if err := os.WriteFile(path, src, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		first, err := Read(path, LoadOptions{})
-		second, again := Read(path, LoadOptions{})
+		first, err := Read(path, opts)
+		second, again := Read(path, opts)
 		if !reflect.DeepEqual(first, second) {
 			t.Fatalf("two loads differ:\n%+v\n%+v", first, second)
 		}

@@ -8,9 +8,14 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 var update = flag.Bool("update", false, "write the golden files anew")
+
+// fixedMinors is the list of versions for the files in testdata. It never has to change.
+func fixedMinors() kubeversion.List { return kubeversion.ParseList("1.28.4\n1.29.4\n1.30.3") }
 
 // TestRefusals loads every testdata/*.hcl and compares what the user sees with the golden file beside it.
 // The files are loaded from a folder of their own, since git keeps no file modes for the keys.
@@ -39,7 +44,7 @@ func TestRefusals(t *testing.T) {
 	for _, c := range cases {
 		file := filepath.Base(c)
 		t.Run(strings.TrimSuffix(file, ".hcl"), func(t *testing.T) {
-			cluster, err := Read(file, LoadOptions{})
+			cluster, err := Read(file, LoadOptions{Minors: fixedMinors()})
 			if err == nil {
 				t.Fatalf("accepted: %+v", cluster)
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 )
 
 // source writes text as a cluster file in a folder of its own and gives its path.
@@ -44,9 +45,9 @@ func refused(t testing.TB, path string, opts LoadOptions, want ...string) {
 	}
 }
 
-const one = `
+var one = `
 cluster "prod" { 
-  kubernetes = "1.36.3" 
+  kubernetes = "` + kubeversion.Default() + `" 
 }
 node "cp-1" {
   role    = "control-plane"
@@ -66,7 +67,7 @@ func TestDefaults(t *testing.T) {
 	path := source(t, one)
 	ssh := SSH{User: "root", Port: 22, KnownHosts: filepath.Join(home, ".ssh/known_hosts"), Timeout: 10 * time.Second}
 	want := &Cluster{
-		Name: "prod", Kubernetes: "1.36.3", File: path,
+		Name: "prod", Kubernetes: kubeversion.Default(), File: path,
 		Endpoint:     netip.MustParseAddrPort("10.0.0.11:6443"),
 		StateDir:     filepath.Join(filepath.Dir(path), ".slipway/prod"),
 		LoadBalancer: LoadBalancing{Kind: Direct},
@@ -89,7 +90,7 @@ func TestEverythingSet(t *testing.T) {
 	home := operator(t)
 	path := source(t, `
 cluster "prod" {
-  kubernetes = "1.35.4"
+  kubernetes = "`+versiontest.Previous()+`"
   endpoint   = "[fd00:1::100]:8443"
   state      = "~/state"
   bundle     = "/srv/kube.bundle"
@@ -167,7 +168,7 @@ node "w" {
 	own := ssh
 	own.User, own.Bastions = "root", nil
 	want := &Cluster{
-		Name: "prod", Kubernetes: "1.35.4", File: path,
+		Name: "prod", Kubernetes: versiontest.Previous(), File: path,
 		Endpoint: netip.MustParseAddrPort("[fd00:1::100]:8443"), StateDir: filepath.Join(home, "state"), Bundle: "/srv/kube.bundle",
 		LoadBalancer: LoadBalancing{Kind: VIP, Interface: "bond0.100", RouterID: 7},
 		Network: Network{Plugin: Flannel, Pods: netip.MustParsePrefix("fd00:2::/48"), Services: netip.MustParsePrefix("fd00:3::/112"),
@@ -206,7 +207,7 @@ func TestEndpoints(t *testing.T) {
 		if tc.endpoint == "" {
 			endpoint = "null"
 		}
-		text := strings.Replace(one, `"1.36.3"`, "\"1.36.3\"\nendpoint = "+endpoint, 1) + `load_balancer "` + tc.lb + `" {}`
+		text := strings.Replace(one, `"`+kubeversion.Default()+`"`, "\""+kubeversion.Default()+"\"\nendpoint = "+endpoint, 1) + `load_balancer "` + tc.lb + `" {}`
 		c := load(t, source(t, text), LoadOptions{})
 		if c.Endpoint.String() != tc.addr || c.EndpointName != tc.name {
 			t.Errorf("%s %s: %s %q", tc.lb, tc.endpoint, c.Endpoint, c.EndpointName)
@@ -229,9 +230,14 @@ func TestNoSSH(t *testing.T) {
 
 func TestSupportedVersions(t *testing.T) {
 	operator(t)
-	path := source(t, one)
-	load(t, path, LoadOptions{Minors: kubeversion.List{{Newest: "1.36.1"}}})
-	refused(t, path, LoadOptions{Minors: kubeversion.List{{Newest: "1.37.0"}}}, `of 1.37,`)
+	opts := LoadOptions{Minors: fixedMinors()}
+	file := func(version string) string { return source(t, strings.Replace(one, kubeversion.Default(), version, 1)) }
+	for _, version := range []string{"1.28.4", "1.30.0", "1.30.12"} {
+		if c := load(t, file(version), opts); c.Kubernetes != version {
+			t.Errorf("%s is read as %s", version, c.Kubernetes)
+		}
+	}
+	refused(t, file("1.27.4"), opts, "of 1.28, 1.29 or 1.30,")
 }
 
 // maxFile is the size of the largest file that is read.

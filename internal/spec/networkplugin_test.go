@@ -6,10 +6,12 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 func withNetwork(settings string) []byte {
-	return []byte("cluster \"a\" { kubernetes = \"1.36.3\" }\nnode \"cp\" {\nrole = \"control-plane\"\naddress = \"10.0.0.1\"\n}\nnetwork {\n" + strings.ReplaceAll(settings, ";", "\n") + "\n}\n")
+	return []byte("cluster \"a\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"cp\" {\nrole = \"control-plane\"\naddress = \"10.0.0.1\"\n}\nnetwork {\n" + strings.ReplaceAll(settings, ";", "\n") + "\n}\n")
 }
 
 func TestOtherNetworkReadsBackEqual(t *testing.T) {

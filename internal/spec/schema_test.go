@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // walk visits every block type with the names of the blocks around it.
@@ -122,7 +123,7 @@ func TestReferenceExamples(t *testing.T) {
 	for _, m := range fence.FindAllStringSubmatch(string(read(t, "../../docs/spec.md")), -1) {
 		text := m[1]
 		if !strings.Contains(text, "cluster \"") {
-			text += "cluster \"x\" {\n kubernetes = \"1.36.3\"\n endpoint = \"10.0.0.100:6443\"\n}\n"
+			text += "cluster \"x\" {\n kubernetes = \"" + kubeversion.Default() + "\"\n endpoint = \"10.0.0.100:6443\"\n}\n"
 		}
 		if !strings.Contains(text, "load_balancer") {
 			text += "load_balancer \"external\" {}\n"

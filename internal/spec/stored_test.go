@@ -14,12 +14,13 @@ import (
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // stored is what Write made of a cluster with one node, with something changed in it.
 func stored(old, changed string) []byte {
-	const text = `cluster "a" {
-  kubernetes = "1.36.3"
+	var text = `cluster "a" {
+  kubernetes = "` + kubeversion.Default() + `"
   endpoint   = "10.0.0.1:6443"
 }
 node "cp" {

@@ -8,10 +8,12 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 )
 
-const sized = `
-variable "version" { default = "1.36.3" }
+var sized = `
+variable "version" { default = "` + kubeversion.Default() + `" }
 variable "nodes" {
   type    = map(object({ host = number, zone = optional(string, "z") }))
   default = { a = { host = 1 } }
@@ -40,7 +42,7 @@ func TestPrecedence(t *testing.T) {
 	operator(t)
 	path := source(t, sized)
 	hclFile := filepath.Join(t.TempDir(), "a.hcl")
-	write(t, hclFile, []byte("version = \"1.35.4\"\nnodes = { x = { host = 7, zone = \"q\" }, y = { host = 8 } }\n"), 0o644)
+	write(t, hclFile, []byte("version = \""+versiontest.Previous()+"\"\nnodes = { x = { host = 7, zone = \"q\" }, y = { host = 8 } }\n"), 0o644)
 	jsonFile := filepath.Join(t.TempDir(), "b.json")
 	write(t, jsonFile, []byte(`{"nodes": {"j": {"host": 9}}}`), 0o644)
 
@@ -55,12 +57,12 @@ func TestPrecedence(t *testing.T) {
 			t.Errorf("%s, %s; want %s, %s", c.Kubernetes, strings.Join(got, " "), version, nodes)
 		}
 	}
-	check(LoadOptions{}, "1.36.3", "w-a=10.0.1.1/z")
-	t.Setenv("SLIPWAY_VAR_version", "1.34.4")
-	check(LoadOptions{}, "1.34.4", "w-a=10.0.1.1/z")
-	check(LoadOptions{VarFiles: []string{hclFile}}, "1.35.4", "w-x=10.0.1.7/q w-y=10.0.1.8/z")
-	check(LoadOptions{VarFiles: []string{hclFile, jsonFile}}, "1.35.4", "w-j=10.0.1.9/z")
-	check(LoadOptions{VarFiles: []string{hclFile}, Vars: map[string]string{"version": "1.36.3", "nodes": "{}"}}, "1.36.3", "")
+	check(LoadOptions{}, kubeversion.Default(), "w-a=10.0.1.1/z")
+	t.Setenv("SLIPWAY_VAR_version", versiontest.Older())
+	check(LoadOptions{}, versiontest.Older(), "w-a=10.0.1.1/z")
+	check(LoadOptions{VarFiles: []string{hclFile}}, versiontest.Previous(), "w-x=10.0.1.7/q w-y=10.0.1.8/z")
+	check(LoadOptions{VarFiles: []string{hclFile, jsonFile}}, versiontest.Previous(), "w-j=10.0.1.9/z")
+	check(LoadOptions{VarFiles: []string{hclFile}, Vars: map[string]string{"version": kubeversion.Default(), "nodes": "{}"}}, kubeversion.Default(), "")
 }
 
 func TestBadValues(t *testing.T) {
@@ -73,9 +75,9 @@ func TestBadValues(t *testing.T) {
 	t.Setenv("SLIPWAY_VAR_nodes", "3")
 	refused(t, path, LoadOptions{}, "on SLIPWAY_VAR_nodes line 1")
 	file := filepath.Join(t.TempDir(), "a.hcl")
-	write(t, file, []byte("vesion = \"1.35.4\"\nblock {}\n"), 0o644)
+	write(t, file, []byte("vesion = \""+versiontest.Previous()+"\"\nblock {}\n"), 0o644)
 	refused(t, path, LoadOptions{VarFiles: []string{file}}, file+" line 2")
-	write(t, file, []byte("vesion = \"1.35.4\"\n"), 0o644)
+	write(t, file, []byte("vesion = \""+versiontest.Previous()+"\"\n"), 0o644)
 	refused(t, path, LoadOptions{VarFiles: []string{file}}, file+" line 1", `Did you mean "version"?`)
 	refused(t, path, LoadOptions{VarFiles: []string{"nowhere.hcl"}}, "Variables file not readable")
 }
@@ -113,12 +115,12 @@ locals {
 	if got := load(t, elsewhere, LoadOptions{}).Digest(); got != first {
 		t.Errorf("%s elsewhere, %s here", got, first)
 	}
-	fresh("a variable", LoadOptions{Vars: map[string]string{"version": "1.35.4"}})
+	fresh("a variable", LoadOptions{Vars: map[string]string{"version": versiontest.Previous()}})
 	write(t, note, []byte("b"), 0o644)
 	fresh("another note", LoadOptions{})
 	write(t, filepath.Join(filepath.Dir(path), "extra"), nil, 0o644)
 	fresh("a file that now exists", LoadOptions{})
-	t.Setenv("SLIPWAY_VAR_version", "1.34.4")
+	t.Setenv("SLIPWAY_VAR_version", versiontest.Older())
 	fresh("the environment", LoadOptions{})
 	write(t, path, []byte(text+"\n"), 0o644)
 	fresh("a newline", LoadOptions{})
@@ -126,7 +128,7 @@ locals {
 
 func TestJSON(t *testing.T) {
 	operator(t)
-	path := source(t, strings.Replace(one, "1.36.3", "1.2.3", 1)+`ssh { password = "hunter2" }`)
+	path := source(t, strings.Replace(one, kubeversion.Default(), "1.2.3", 1)+`ssh { password = "hunter2" }`)
 	_, err := Read(path, LoadOptions{})
 	var e *hclfile.Error
 	if !errors.As(err, &e) {
@@ -159,7 +161,7 @@ func TestJSON(t *testing.T) {
 
 func TestColorAndWidth(t *testing.T) {
 	operator(t)
-	_, err := Read(source(t, strings.Replace(one, "1.36.3", "1.2.3", 1)), LoadOptions{})
+	_, err := Read(source(t, strings.Replace(one, kubeversion.Default(), "1.2.3", 1)), LoadOptions{})
 	var e *hclfile.Error
 	if !errors.As(err, &e) {
 		t.Fatalf("%#v", err)
@@ -168,7 +170,7 @@ func TestColorAndWidth(t *testing.T) {
 	if err := errors.Join(e.Format(&plain, 0, false), e.Format(&color, 40, true)); err != nil {
 		t.Fatal(err)
 	}
-	if strings.Contains(plain.String(), "\x1b") || !strings.Contains(plain.String(), `"1.34.4", "1.35.4" or "1.36.3", and this is "1.2.3".`) {
+	if strings.Contains(plain.String(), "\x1b") || !strings.Contains(plain.String(), kubeversion.Known().String()+`, and this is "1.2.3".`) {
 		t.Errorf("%q", plain.String())
 	}
 	if !strings.Contains(color.String(), "\x1b[31mError\x1b[0m") {

@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // same compares what a cluster is, not where it was written down.
@@ -59,7 +60,7 @@ func reload(t *testing.T, text []byte) *Cluster {
 }
 
 func TestWrittenTaintsKeepNothingSaidApartFromNone(t *testing.T) {
-	c := reload(t, []byte(`cluster "a" { kubernetes = "1.36.3" }
+	c := reload(t, []byte(`cluster "a" { kubernetes = "`+kubeversion.Default()+`" }
 node "cp" {
   role    = "control-plane"
   address = "10.0.0.1"
@@ -86,9 +87,9 @@ node "plain" {
 }
 
 // everything sets each attribute that Write keeps.
-const everything = `
+var everything = `
 cluster "a" {
-  kubernetes = "1.36.3"
+  kubernetes = "` + kubeversion.Default() + `"
   endpoint   = "10.0.0.100:6443"
 }
 load_balancer "LB" {

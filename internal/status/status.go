@@ -7,7 +7,7 @@ import "time"
 // Status is one cluster at one moment. What could not be found out is zero, and told of in Problems.
 type Status struct {
 	Cluster      string         `json:"cluster"`
-	Kubernetes   string         `json:"kubernetes"` // version declared, 1.36.3
+	Kubernetes   string         `json:"kubernetes"` // version declared, 1.30.3
 	Endpoint     string         `json:"endpoint"`   // "10.0.0.100:6443"
 	Time         time.Time      `json:"time"`
 	Health       Health         `json:"health"`
@@ -47,7 +47,7 @@ type Node struct {
 	Ready      bool     `json:"ready"`
 	Cordoned   bool     `json:"cordoned,omitempty"`
 	Undeclared bool     `json:"undeclared,omitempty"` // in the cluster and not in the file
-	Version    string   `json:"version,omitempty"`    // of the kubelet, 1.36.3
+	Version    string   `json:"version,omitempty"`    // of the kubelet, 1.30.3
 	Runtime    string   `json:"runtime,omitempty"`    // "containerd 2.4.2"
 	OS         string   `json:"os,omitempty"`
 	Kernel     string   `json:"kernel,omitempty"`

@@ -16,7 +16,7 @@ const hash = "sha256:%08[1]x%056[1]d"
 
 // fresh is a plan for five bare machines.
 func fresh() *plan.Plan {
-	p := &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", Kubernetes: "1.36.3",
+	p := &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", Kubernetes: "1.30.3",
 		Warnings: []string{"cp-2: cgroup v1: Kubernetes will drop it in a release to come"}}
 	for i, name := range machines {
 		n := plan.Node{Name: name, Role: "control-plane", Address: fmt.Sprintf("10.0.0.%d", 11+i)}
@@ -42,7 +42,7 @@ func fresh() *plan.Plan {
 		for k := range files {
 			add(fmt.Sprintf("file /etc/kubernetes/%s/%d", []string{"pki", "manifests", "pki"}[k%3], k), 0)
 		}
-		for _, m := range []string{"kube:v1.36.3", "etcd:3.6.14", "pause:1", "coredns:1.15.0"} {
+		for _, m := range []string{"kube:v1.30.3", "etcd:3.6.14", "pause:1", "coredns:1.15.0"} {
 			add("image slipway.local/"+m, 40_000_000)
 		}
 		for _, u := range []string{"containerd.service", "kubelet.service"} {
@@ -68,7 +68,7 @@ func drift() *plan.Plan {
 	apiserver := node.Change{ID: "file /etc/kubernetes/manifests/kube-apiserver.yaml", Action: node.Update,
 		Before: fmt.Sprintf(manifest, "true"), After: fmt.Sprintf(manifest, "false")}
 	sysctl := node.Change{ID: "sysctl net.ipv4.ip_forward", Action: node.Update, Before: "0", After: "1"}
-	return &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", ID: "4f1c", Kubernetes: "1.36.3", Nodes: []plan.Node{
+	return &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", ID: "4f1c", Kubernetes: "1.30.3", Nodes: []plan.Node{
 		{Name: "cp-1", Role: "control-plane", Address: "10.0.0.11", Changes: []node.Change{
 			apiserver,
 			{ID: "file /etc/kubernetes/pki/sa.key", Action: node.Update, Before: fmt.Sprintf(hash, 1), After: fmt.Sprintf(hash, 2)},
@@ -92,8 +92,8 @@ func drift() *plan.Plan {
 
 // upgrade is a plan for a cluster that goes to another version.
 func upgrade() *plan.Plan {
-	p := &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", ID: "4f1c", From: "1.35.4", Kubernetes: "1.36.3",
-		Warnings: []string{"cluster.hcl line 12: --old of kube-apiserver of Kubernetes 1.36.3 is deprecated: \"Use --new instead.\""}}
+	p := &plan.Plan{Format: plan.FormatVersion, Cluster: "prod", ID: "4f1c", From: "1.29.4", Kubernetes: "1.30.3",
+		Warnings: []string{"cluster.hcl line 12: --old of kube-apiserver of Kubernetes 1.30.3 is deprecated: \"Use --new instead.\""}}
 	for i, name := range machines {
 		role := map[bool]string{true: "worker", false: "control-plane"}[strings.HasPrefix(name, "w-")]
 		p.Nodes = append(p.Nodes, plan.Node{Name: name, Role: role, Address: fmt.Sprintf("10.0.0.%d", 11+i), Changes: []node.Change{
@@ -101,10 +101,10 @@ func upgrade() *plan.Plan {
 		}})
 	}
 	p.Programs = []plan.Program{
-		{Name: "kube-apiserver", Nodes: []string{"cp-1", "cp-2", "cp-3"}, From: "slipway.local/kube:v1.35.4", To: "slipway.local/kube:v1.36.3", Flags: []plan.Flag{
+		{Name: "kube-apiserver", Nodes: []string{"cp-1", "cp-2", "cp-3"}, From: "slipway.local/kube:v1.29.4", To: "slipway.local/kube:v1.30.3", Flags: []plan.Flag{
 			{Name: "audit-log-maxage", Before: "--audit-log-maxage=30", After: "--audit-log-maxage=90"}, {Name: "gone", Before: "--gone"}, {Name: "new", After: "--new=1"},
 		}},
-		{Name: "kubelet", Nodes: machines, From: "kube:v1.35.4", To: "kube:v1.36.3"},
+		{Name: "kubelet", Nodes: machines, From: "kube:v1.29.4", To: "kube:v1.30.3"},
 		{Name: "etcd", Nodes: []string{"cp-1"}, Flags: []plan.Flag{{Name: "quota-backend-bytes", Before: "--quota-backend-bytes=1", After: "--quota-backend-bytes=2"}}},
 		{Name: "coredns", From: "slipway.local/dns:1", To: "slipway.local/coredns:2"},
 	}
@@ -124,7 +124,7 @@ func TestPlanHasNoSumWithoutAllEstimates(t *testing.T) {
 func TestPlan(t *testing.T) {
 	for name, p := range map[string]*plan.Plan{
 		"fresh": fresh(), "drift": drift(), "upgrade": upgrade(),
-		"empty": {Cluster: "prod", Kubernetes: "1.36.3", Nodes: make([]plan.Node, 5)},
+		"empty": {Cluster: "prod", Kubernetes: "1.30.3", Nodes: make([]plan.Node, 5)},
 	} {
 		for suffix, full := range map[string]bool{"": false, "-full": true} {
 			t.Run(name+suffix, func(t *testing.T) {

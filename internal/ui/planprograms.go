@@ -25,7 +25,7 @@ func (w *planWriter) programs(programs []plan.Program) {
 	w.WriteString(w.Table([]string{"program", "on", "image", "flags"}, rows))
 }
 
-// images is "kube:v1.35.4 → v1.36.3": registries are all the same, and so is the name most times.
+// images is "kube:v1.29.4 → v1.30.3": registries are all the same, and so is the name most times.
 func (w *planWriter) images(p plan.Program) string {
 	if p.From == p.To {
 		return w.Dim.Render("stays")

@@ -18,10 +18,10 @@ func leader() *status.Component { return &status.Component{Healthy: true, Leader
 
 func healthy() *status.Status {
 	const day = 24 * time.Hour
-	st := &status.Status{Cluster: "prod", Kubernetes: "1.36.3", Endpoint: "10.0.0.100:6443", Time: noon, Health: status.Healthy}
+	st := &status.Status{Cluster: "prod", Kubernetes: "1.30.3", Endpoint: "10.0.0.100:6443", Time: noon, Health: status.Healthy}
 	for i, name := range machines {
 		n := status.Node{Name: name, Role: "control-plane", Address: "10.0.0.1" + string(rune('1'+i)), Reachable: true,
-			Joined: true, Ready: true, Version: "1.36.3", Runtime: "containerd 2.4.2", Pods: 9}
+			Joined: true, Ready: true, Version: "1.30.3", Runtime: "containerd 2.4.2", Pods: 9}
 		if strings.HasPrefix(name, "w-") {
 			n.Role, n.Pods = "worker", 4
 		}
@@ -54,7 +54,7 @@ func degraded() *status.Status {
 	st.Nodes[1].Ready, st.Nodes[1].Reachable = false, false
 	st.Nodes[3].Cordoned, st.Nodes[3].Conditions = true, []string{"DiskPressure"}
 	st.Nodes[4] = status.Node{Name: "w-2", Role: "worker", Address: "10.0.0.15", Reachable: true}
-	st.Nodes = append(st.Nodes, status.Node{Name: "w-9", Role: "worker", Address: "10.0.0.29", Joined: true, Ready: true, Undeclared: true, Version: "1.35.4"})
+	st.Nodes = append(st.Nodes, status.Node{Name: "w-9", Role: "worker", Address: "10.0.0.29", Joined: true, Ready: true, Undeclared: true, Version: "1.29.4"})
 	st.ControlPlane[1] = status.ControlPlane{Node: "cp-2", Etcd: &status.Component{Message: "dial tcp 10.0.0.12:2379: i/o timeout"},
 		APIServer: &status.Component{Message: "the machine cannot be reached"}, ControllerManager: &status.Component{}, Scheduler: &status.Component{}}
 	st.ControlPlane[0].Scheduler.Healthy, st.ControlPlane[0].Scheduler.Message = false, "dial tcp 127.0.0.1:10259: connect: connection refused"
@@ -77,7 +77,7 @@ func degraded() *status.Status {
 func TestStatus(t *testing.T) {
 	for name, st := range map[string]*status.Status{
 		"healthy": healthy(), "degraded": degraded(),
-		"absent": {Cluster: "prod", Kubernetes: "1.36.3", Health: status.Absent, Nodes: degraded().Nodes[4:5]},
+		"absent": {Cluster: "prod", Kubernetes: "1.30.3", Health: status.Absent, Nodes: degraded().Nodes[4:5]},
 	} {
 		t.Run(name, func(t *testing.T) {
 			o, stdout, _ := output(Text)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
@@ -53,7 +54,7 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 	c := archive.Contents{
 		Manifest: archive.Manifest{
 			Taken: time.Now().Add(-time.Hour), Cluster: archive.Cluster{Name: r.Cluster.Name, ID: r.Certs.ClusterID()}, Node: "cp-1",
-			Versions: archive.Versions{Kubernetes: "1.36.1", Etcd: "3.6.14"},
+			Versions: archive.Versions{Kubernetes: versiontest.LaterPatch(), Etcd: "3.6.14"},
 			Etcd:     archive.Etcd{Revision: 4000, Members: []archive.Member{{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"}}},
 		},
 		Spec: spec.Write(r.Cluster), Secrets: LastingFiles(r.Certs), Snapshot: snapshot, Recipients: []archive.Recipient{recipient},

@@ -10,13 +10,14 @@ import (
 
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/spec"
 )
 
 // Begun is a cluster of one control plane, with or without an address of its own.
 func Begun(t *testing.T, endpoint string) *spec.Cluster {
 	t.Helper()
-	c := &spec.Cluster{Name: "test", Kubernetes: "1.36.3", Nodes: []spec.Node{Declare("cp-1", spec.ControlPlane, "10.0.0.11")}}
+	c := &spec.Cluster{Name: "test", Kubernetes: kubeversion.Default(), Nodes: []spec.Node{Declare("cp-1", spec.ControlPlane, "10.0.0.11")}}
 	c.LoadBalancer.Kind = spec.Direct
 	if endpoint != "" {
 		c.Endpoint, c.LoadBalancer.Kind = netip.MustParseAddrPort(endpoint), spec.VIP

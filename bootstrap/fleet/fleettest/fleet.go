@@ -30,6 +30,7 @@ import (
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
@@ -44,7 +45,7 @@ func Declare(name string, role spec.Role, address string) spec.Node {
 func New(t *testing.T) *fleet.Fleet {
 	t.Helper()
 	c := &spec.Cluster{
-		Name: "test", Kubernetes: "1.36.3", File: "cluster.hcl", Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
+		Name: "test", Kubernetes: kubeversion.Default(), File: "cluster.hcl", Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
 		LoadBalancer: spec.LoadBalancing{Kind: spec.VIP, RouterID: 51},
 		Network: spec.Network{
 			Pods: netip.MustParsePrefix("10.244.0.0/16"), Services: netip.MustParsePrefix("10.96.0.0/16"), Proxy: "nftables", Backend: "vxlan",

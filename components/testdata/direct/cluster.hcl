@@ -1,6 +1,6 @@
 # One machine.
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.30.3"
 }
 
 network { proxy = "ipvs" }

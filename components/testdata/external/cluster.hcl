@@ -1,6 +1,6 @@
 # The user's own balancer under a DNS name, and every choice of the network made otherwise.
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.30.3"
   endpoint   = "k8s.example.com:8443"
 }
 

@@ -1,6 +1,6 @@
 # Every node's own balancer, in containers behind the times: cgroup version 1, no CAP_SYS_RESOURCE.
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.30.3"
 }
 
 load_balancer "node_local" {}

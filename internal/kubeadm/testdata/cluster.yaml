@@ -15,7 +15,7 @@ data:
       local:
         dataDir: /var/lib/etcd
     kind: ClusterConfiguration
-    kubernetesVersion: v1.36.3
+    kubernetesVersion: v${DEFAULT_VERSION}
     networking:
       dnsDomain: cluster.local
       podSubnet: 10.244.0.0/16
@@ -125,7 +125,7 @@ status:
     architecture: amd64 # cp-1
     operatingSystem: linux
     containerRuntimeVersion: containerd://2.1.0 # cp-1
-    kubeletVersion: v1.36.3 # cp-1
+    kubeletVersion: v${DEFAULT_VERSION} # cp-1
 ---
 apiVersion: v1
 kind: Node
@@ -141,7 +141,7 @@ status:
     architecture: amd64 # cp-2
     operatingSystem: linux
     containerRuntimeVersion: containerd://2.1.0 # cp-2
-    kubeletVersion: v1.36.3 # cp-2
+    kubeletVersion: v${DEFAULT_VERSION} # cp-2
 ---
 apiVersion: v1
 kind: Node
@@ -157,7 +157,7 @@ status:
     architecture: amd64 # cp-3
     operatingSystem: linux
     containerRuntimeVersion: containerd://2.1.0 # cp-3
-    kubeletVersion: v1.36.3 # cp-3
+    kubeletVersion: v${DEFAULT_VERSION} # cp-3
 ---
 apiVersion: v1
 kind: Node
@@ -173,7 +173,7 @@ status:
     architecture: amd64 # w-1
     operatingSystem: linux
     containerRuntimeVersion: containerd://2.1.0 # w-1
-    kubeletVersion: v1.36.3 # w-1
+    kubeletVersion: v${DEFAULT_VERSION} # w-1
 ---
 apiVersion: v1
 kind: Pod
@@ -185,7 +185,7 @@ spec:
   nodeName: cp-1
   containers:
   - name: kube-apiserver
-    image: registry.k8s.io/kube-apiserver:v1.36.3
+    image: registry.k8s.io/kube-apiserver:v${DEFAULT_VERSION}
     command:
     - kube-apiserver
     - --advertise-address=10.0.0.11
@@ -211,7 +211,7 @@ spec:
   nodeName: cp-1
   containers:
   - name: kube-controller-manager
-    image: registry.k8s.io/kube-controller-manager:v1.36.3
+    image: registry.k8s.io/kube-controller-manager:v${DEFAULT_VERSION}
     command:
     - kube-controller-manager
     - --allocate-node-cidrs=true

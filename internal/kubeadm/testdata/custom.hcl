@@ -4,7 +4,7 @@
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
 # CoreDNS: its Corefile (ConfigMap kube-system/coredns) is not the one that kubeadm writes, and Slipway's takes its place: what was added to it, such as zones of your own, ends
 cluster "kubernetes" {
-  kubernetes = "1.36.3"
+  kubernetes = "${DEFAULT_VERSION}"
   endpoint   = "api.example.com:6443"
 }
 

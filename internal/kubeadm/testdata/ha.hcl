@@ -1,7 +1,7 @@
 # api.example.com:6443 stays as it is: whatever holds it is yours to look after. When all is taken over, the endpoint can be given to Slipway: free the address, and write load_balancer "vip" {}
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
 cluster "kubernetes" {
-  kubernetes = "1.36.3"
+  kubernetes = "${DEFAULT_VERSION}"
   endpoint   = "api.example.com:6443"
 }
 

@@ -1,7 +1,7 @@
 # its controlPlaneEndpoint 10.0.0.11:6443 is cp-1 itself, without which nothing reached the API: each node gets a balancer of its own (load_balancer "node_local")
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
 cluster "kubernetes" {
-  kubernetes = "1.36.3"
+  kubernetes = "${DEFAULT_VERSION}"
 }
 
 load_balancer "node_local" {

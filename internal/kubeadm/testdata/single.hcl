@@ -1,6 +1,6 @@
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
 cluster "kubernetes" {
-  kubernetes = "1.36.3"
+  kubernetes = "${DEFAULT_VERSION}"
 }
 
 network {

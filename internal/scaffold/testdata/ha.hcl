@@ -2,9 +2,9 @@
 # slipway apply changes it. You can add blocks, such as backup, network, oidc and pod_security. All settings:
 # https://github.com/slipway/slipway/blob/main/docs/spec.md
 
-# Kubernetes can also be 1.34.4 or 1.35.4. Each version needs its own bundle.
+# Kubernetes can also be ${OTHER_VERSIONS}. Each version needs its own bundle.
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "${DEFAULT_VERSION}"
   endpoint   = "10.0.0.100:6443"
 }
 

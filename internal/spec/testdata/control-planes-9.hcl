@@ -1,5 +1,5 @@
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "1.30.3"
   endpoint   = "10.0.0.100:6443"
 }
 

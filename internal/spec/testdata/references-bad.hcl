@@ -4,7 +4,7 @@ cluster "prod" {
   bundle     = each.key
 }
 
-variable "kubernetes" { default = "1.36.3" }
+variable "kubernetes" { default = "1.30.3" }
 locals { state = "x" }
 
 node "cp-1" {

@@ -1,5 +1,5 @@
 cluster "prod" {
-  kubernets = "1.36.3"
+  kubernets = "1.30.3"
   endpont = "10.0.0.100:6443"
   network {}
 }

@@ -1,5 +1,5 @@
 cluster "prod" {
-  kubernetes = "1.36"
+  kubernetes = "1.30"
 }
 
 node "cp-1" {

@@ -1,5 +1,5 @@
 cluster "prod" {
-  kubernetes = "1.36.2"
+  kubernetes = "1.31.0"
 }
 
 node "cp-1" {

@@ -1,5 +1,5 @@
 cluster "prod" {
-  kubernetes = "v1.36.3"
+  kubernetes = "v1.30.3"
 }
 
 node "cp-1" {

@@ -63,14 +63,14 @@ func TestBundleLines(t *testing.T) {
 	var b bytes.Buffer
 	began := time.Date(2026, 3, 14, 10, 0, 0, 0, time.UTC)
 	now := began
-	f := newLineFeed(plain(&b), Course{Title: "bundle 1.36.3"}, func() time.Time { return now })
+	f := newLineFeed(plain(&b), Course{Title: "bundle 1.30.3"}, func() time.Time { return now })
 	f.Emit(event.Event{Kind: event.Started, Subject: "part kube"})
 	for n := range int64(40) {
 		now = began.Add(time.Duration(n) * 5 * time.Second)
 		f.Emit(event.Event{Kind: event.Progress, Subject: "part kube", Message: fmt.Sprintf("%d packages compiled, last k8s.io/api", 10*n), Done: n})
 	}
 	for _, e := range []event.Event{
-		{Kind: event.Done, Subject: "part kube", Message: "1.36.3, not cached"},
+		{Kind: event.Done, Subject: "part kube", Message: "1.30.3, not cached"},
 		{Kind: event.Started, Subject: "part etcd"}, {Kind: event.Done, Subject: "part etcd", Message: "3.6.14, cached"},
 		{Kind: event.Started, Subject: "blobs"},
 		{Kind: event.Progress, Subject: "blobs", Message: "binary kube", Done: 1, Total: 2},

@@ -1,5 +1,5 @@
 cluster "kubernetes" {
-  kubernetes = "1.35.4"
+  kubernetes = "${PREVIOUS_VERSION}"
   endpoint   = "api.example.com:443"
 }
 

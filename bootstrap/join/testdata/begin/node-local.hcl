@@ -1,5 +1,5 @@
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "${DEFAULT_VERSION}"
 }
 
 load_balancer "node_local" {

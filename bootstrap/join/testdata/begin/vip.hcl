@@ -1,5 +1,5 @@
 cluster "kubernetes" {
-  kubernetes = "1.35.4"
+  kubernetes = "${PREVIOUS_VERSION}"
   endpoint   = "10.0.0.100:6443"
 }
 

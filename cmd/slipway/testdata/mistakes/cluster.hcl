@@ -1,5 +1,5 @@
 cluster "prod" {
-  kubernetes = "1.36.3"
+  kubernetes = "${DEFAULT_VERSION}"
   endpoint   = "10.0.0.100:6443"
 }
 
