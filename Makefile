@@ -13,6 +13,8 @@ LINT       := build/tools/golangci-lint
 LINT_VERSION := v2.15.0
 NFPM       := build/tools/nfpm
 NFPM_VERSION := v2.47.0
+GOVULNCHECK := build/tools/govulncheck
+GOVULNCHECK_VERSION := v1.10.0
 # The program tells its version and commit, where git knows them.
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
 PACKAGES   := curl gcc libc6-dev libseccomp-dev mmdebstrap systemd-container openssh-server openssh-client \
@@ -27,7 +29,7 @@ export CGO_ENABLED = 0
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up down build bundle bundles release deps vm-deps lab-deps lint unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
+.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps lint unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
 
@@ -54,10 +56,18 @@ bundles: deps $(SLIPWAY)
 $(NFPM):
 	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" github.com/goreleaser/nfpm/v2/cmd/nfpm@$(NFPM_VERSION)
 
+$(GOVULNCHECK):
+	GOBIN=$(CURDIR)/build/tools $(ROOMY) go install -ldflags "-s -w" golang.org/x/vuln/cmd/govulncheck@$(GOVULNCHECK_VERSION)
+
+# Known flaws in Slipway and in a bundle. BUNDLE=FILE checks that bundle and builds none. VULNDB=golang.org/x/vulndb works offline.
+vulncheck: $(SLIPWAY) $(GOVULNCHECK) $(if $(filter command,$(origin BUNDLE)),,bundle)
+	go run ./cmd/vulncheck $(if $(VULNDB),--vulndb '$(VULNDB)') --bundle '$(BUNDLE)' $(SLIPWAY)
+
 # The folder that users install from: build/release/VERSION. KEY signs it; docs/releasing.md says more. FLAGS are those of cmd/release.
-release: deps $(NFPM)
+# ONLY_BUNDLE=VERSION releases the bundle of that version of Kubernetes alone.
+release: deps $(GOVULNCHECK) $(if $(ONLY_BUNDLE),,$(NFPM))
 	@[ -n "$(KEY)" ] || { echo "which key signs the release? make release KEY=FILE (a new one: ssh-keygen -t ed25519 -f FILE)"; exit 1; }
-	go run ./cmd/release --key $(KEY) $(FLAGS)
+	go run ./cmd/release --key $(KEY) $(if $(VULNDB),--vulndb '$(VULNDB)') $(if $(ONLY_BUNDLE),--only-bundle $(ONLY_BUNDLE)) $(FLAGS)
 
 up: KUBECTL = $(SLIPWAY) lab exec cp-1 -- kubectl --kubeconfig /etc/kubernetes/admin.conf
 up: bundle
@@ -87,13 +97,13 @@ DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." 
                 "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./lost ./flannel ./metrics ./policy"
 
 # Many tests mostly wait, so more packages run at once than there are processors. Without GORACE, each process would sleep for a second at its end.
-unit: deps
+unit: deps $(GOVULNCHECK)
 	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(ROOMY) go test -vet=off -race -count=1 -p $$(($$(nproc) + 1)) -timeout 20m ./...
 	go test -vet=off -run TestErrorsAboutStoredText ./internal/spec
 	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests || exit 1; done
 
 # Compiles what the unit tests need, and runs none.
-unit-build: deps
+unit-build: deps $(GOVULNCHECK)
 	CGO_ENABLED=1 $(ROOMY) go list -race -buildvcs=false -export -test ./... >/dev/null
 	for tests in $(DISTRO_TESTS); do $(ROOMY) go test -C distro/$$tests -exec true >/dev/null || exit 1; done
 	$(ROOMY) go list -C test/s3 -buildvcs=false -export github.com/versity/versitygw/cmd/versitygw >/dev/null

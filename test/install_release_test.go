@@ -31,7 +31,7 @@ func (c *cluster) release(folder string) {
 	out, key := c.t.TempDir(), filepath.Join(c.t.TempDir(), "key")
 	for _, args := range [][]string{
 		{"ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", "release", "-f", key},
-		{"go", "run", "-trimpath", "./cmd/release", "--key", key, "--out", out, "--platforms", "linux/amd64", "--kubernetes", "1.36.3", "--allow-changes"},
+		{"go", "run", "-trimpath", "./cmd/release", "--key", key, "--out", out, "--platforms", "linux/amd64", "--kubernetes", "1.36.3", "--trial", "--vulndb", "none"},
 	} {
 		cmd := exec.CommandContext(c.t.Context(), args[0], args[1:]...)
 		cmd.Dir = c.root

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/vulncheck"
 )
 
 func main() {
@@ -29,9 +30,10 @@ func newRelease() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "release --key FILE",
 		Short: "Make the folder from which users install Slipway",
-		Long: `Release compiles slipway for each platform and builds a bundle for each version of Kubernetes. It adds
-packages, licences and a list of parts, and signs everything. Run it in the source tree. The same
-commit, Go release and key give the same bytes.`,
+		Long: `Release compiles slipway for each platform and builds a bundle for each version of Kubernetes. It stops
+at a known flaw that is not accepted. It adds packages, licences, a list of parts and release notes,
+and signs everything. Run it in the source tree. The same commit, Go release, key and database of
+flaws give the same bytes.`,
 		Example: `  ssh-keygen -t ed25519 -f ~/.ssh/slipway-release
   go run ./cmd/release --key ~/.ssh/slipway-release`,
 		Args:          cobra.NoArgs,
@@ -42,11 +44,17 @@ commit, Go release and key give the same bytes.`,
 	f := cmd.Flags()
 	f.StringVar(&m.keyFile, "key", "", "OpenSSH private key that signs the release; for one in the ssh-agent, its .pub file")
 	f.BoolVar(&m.unsigned, "unsigned", false, "sign nothing: for comparing a published release with its source. --key is then its public key")
-	f.BoolVar(&m.allowChanges, "allow-changes", false, "also release a source tree that is no clean commit, for a trial")
+	f.BoolVar(&m.trial, "trial", false, "make a release for a test, marked as one: the source tree may have changes, and Go may have known flaws")
+	f.StringVar(&m.onlyBundle, "only-bundle", "", "version of Kubernetes whose bundle is released alone, without programs and packages")
+	f.StringVar(&m.database, "vulndb", vulncheck.Online, "database of flaws: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]; "+noDatabase+" with --trial or --unsigned")
+	f.BoolVar(&m.allowOld, "allow-old-vulndb", false, "also use a database that has not changed for two weeks")
+	f.StringVar(&m.govulncheck, "govulncheck", filepath.Join("build", "tools", "govulncheck"), "the program govulncheck")
 	f.StringVar(&m.out, "out", filepath.Join("build", "release"), "folder for the release's own folder")
 	f.StringSliceVar(&m.platforms, "platforms", []string{"linux/amd64", "linux/arm64", "darwin/amd64", "darwin/arm64"}, "systems for which slipway is compiled")
 	f.StringSliceVar(&m.kubernetes, "kubernetes", kubeversion.Known().Maintained().Newest(), "versions of Kubernetes for which there is a bundle")
 	f.StringVar(&m.nfpm, "nfpm", filepath.Join("build", "tools", "nfpm"), "the program nfpm, which makes .deb and .rpm packages")
+	cmd.MarkFlagsMutuallyExclusive("only-bundle", "kubernetes")
+	cmd.MarkFlagsMutuallyExclusive("only-bundle", "platforms")
 	_ = cmd.MarkFlagRequired("key") // fails only for a flag that does not exist
 	return cmd
 }

@@ -10,18 +10,21 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/vulncheck"
 )
 
 // options say what to release.
 type options struct {
-	keyFile      string
-	unsigned     bool
-	allowChanges bool
-	out          string
-	platforms    []string
-	kubernetes   []string
-	nfpm         string
+	keyFile    string
+	unsigned   bool
+	out        string
+	platforms  []string
+	kubernetes []string
+	onlyBundle string // version of Kubernetes whose bundle is released alone, or ""
+	nfpm       string
+	flawPolicy
 }
 
 // maker makes one release.
@@ -34,33 +37,24 @@ type maker struct {
 	date     time.Time     // of the source, for all that has a date
 	parts    parts
 	licenses licenses
+	checker  *vulncheck.Checker // nil if the check is skipped
+	flaws    *vulncheck.Report  // its result
 }
 
 // make does every step, and then gives the release's folder its name.
 func (m *maker) make(ctx context.Context, log io.Writer) (err error) {
-	if err := m.prepare(); err != nil {
+	if err := m.prepare(ctx); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(m.scratch)) }()
-	for _, step := range []struct {
-		name string
-		do   func(context.Context) error
-	}{
-		{"compile slipway", m.compile},
-		{"build the bundles", m.bundles},
-		{"collect licences", m.writeLicenses},
-		{"list the parts", m.writeParts},
-		{"pack archives", m.archives},
-		{"make packages", m.packages},
-		{"sign", m.sign},
-	} {
+	for _, step := range m.steps() {
 		begun := time.Now()
 		if err := step.do(ctx); err != nil {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
 		fmt.Fprintf(log, "%-20s %s\n", step.name, time.Since(begun).Round(100*time.Millisecond))
 	}
-	final := filepath.Join(m.out, m.build.Version)
+	final := filepath.Join(m.out, m.name())
 	if m.unsigned { // it is there to be compared with the signed one
 		final += "-unsigned"
 	}
@@ -74,13 +68,52 @@ func (m *maker) make(ctx context.Context, log io.Writer) (err error) {
 	return nil
 }
 
+type step struct {
+	name string
+	do   func(context.Context) error
+}
+
+func (m *maker) steps() []step {
+	steps := []step{
+		{"compile slipway", m.compile}, // also for a bundle alone: it tells the version of the source
+		{"build the bundles", m.bundles},
+		{"look for flaws", m.checkFlaws},
+		{"write the notes", m.writeNotes},
+		{"collect licences", m.writeLicenses},
+		{"list the parts", m.writeParts},
+	}
+	if m.onlyBundle == "" {
+		steps = append(steps, step{"pack archives", m.archives}, step{"make packages", m.packages})
+	}
+	return append(steps, step{"sign", m.sign})
+}
+
+// name tells this release from all others. It is the name of its folder.
+func (m *maker) name() string {
+	name := m.build.Version
+	if m.onlyBundle != "" {
+		name += "-kubernetes-" + m.onlyBundle
+	}
+	if m.trial {
+		name += "-trial"
+	}
+	return name
+}
+
 // prepare checks all that can be wrong before work begins.
-func (m *maker) prepare() (err error) {
+func (m *maker) prepare(ctx context.Context) (err error) {
 	if m.signer, err = release.ReadSigner(m.keyFile, m.unsigned); err != nil {
 		return err
 	}
-	if _, err := os.Stat(m.nfpm); err != nil {
+	if m.onlyBundle != "" {
+		m.kubernetes, m.platforms = []string{m.onlyBundle}, nil
+	} else if _, err := os.Stat(m.nfpm); err != nil {
 		return fmt.Errorf("%w: run it through make release, which installs nfpm", err)
+	}
+	for _, version := range m.kubernetes {
+		if err := kubeversion.Known().Check(version); err != nil {
+			return err
+		}
 	}
 	if host() != machines {
 		return fmt.Errorf("bundles are built on %s, and this is %s", machines, host())
@@ -89,6 +122,9 @@ func (m *maker) prepare() (err error) {
 		if _, _, ok := strings.Cut(p, "/"); !ok {
 			return fmt.Errorf("platform %q: expected a system and an architecture, such as %s", p, machines)
 		}
+	}
+	if m.checker, err = m.openChecker(ctx); err != nil {
+		return err
 	}
 	if m.out, err = filepath.Abs(m.out); err != nil {
 		return err

@@ -57,12 +57,12 @@ func (m *maker) compile(ctx context.Context) error {
 func (m *maker) dateFrom(source release.Build) (err error) {
 	m.build = source
 	switch {
-	case m.allowChanges && source.Commit == "":
+	case m.trial && source.Commit == "":
 		m.build.Version, m.build.Date = "v0.0.0-unknown", "2026-01-01T00:00:00Z"
 	case source.Commit == "":
-		return errors.New("git does not know the commit: make a release in a clone that belongs to you, or add --allow-changes for a trial")
-	case source.Changed && !m.allowChanges:
-		return errors.New("the source tree has changes since its last commit: commit them, or add --allow-changes for a trial")
+		return errors.New("git does not know the commit: make a release in a clone that belongs to you, or add --trial")
+	case source.Changed && !m.trial:
+		return errors.New("the source tree has changes since its last commit: commit them, or add --trial")
 	}
 	m.date, err = time.Parse(time.RFC3339, m.build.Date)
 	return err

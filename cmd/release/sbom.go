@@ -25,8 +25,8 @@ const unknown = "NOASSERTION"
 func (m *maker) writeParts(context.Context) error {
 	doc := &v2_3.Document{
 		SPDXVersion: v2_3.Version, DataLicense: v2_3.DataLicense, SPDXIdentifier: "DOCUMENT",
-		DocumentName:      "slipway " + m.build.Version,
-		DocumentNamespace: "https://github.com/slipway/slipway/releases/" + m.build.Version + "/" + m.build.Commit,
+		DocumentName:      "slipway " + m.name(),
+		DocumentNamespace: "https://github.com/slipway/slipway/releases/" + m.name() + "/" + m.build.Commit,
 		CreationInfo:      &v2_3.CreationInfo{Creators: []common.Creator{{CreatorType: "Tool", Creator: "slipway-release"}}, Created: m.build.Date},
 	}
 	files := map[string]common.ElementID{}

@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/release"
 )
 
 // Options say what to build and where.
@@ -101,6 +102,9 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 	written, err := Open(o.Output)
 	if err != nil {
 		return Report{}, err
+	}
+	if err := release.CheckGo(manifest.Go); err != nil {
+		sink.Emit(event.Event{Kind: event.Warning, Subject: "Go", Message: err.Error()})
 	}
 	report.Path, report.Digest, report.Size = o.Output, written.Manifest().Digest, written.size
 	report.Executables, report.Debian = map[string]string{}, map[string]string{}

@@ -1,0 +1,28 @@
+package bundle
+
+import (
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/release"
+)
+
+func TestBuildWarnsOfAFlawedGo(t *testing.T) {
+	var warned atomic.Bool
+	sink := event.SinkFunc(func(e event.Event) {
+		if e.Kind == event.Warning && strings.Contains(e.Message, "newest patch of Go") {
+			warned.Store(true)
+		}
+	})
+	d, out := newTiny(t), filepath.Join(t.TempDir(), "tiny.bundle")
+	if _, err := build(t.Context(), Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: t.TempDir(), Output: out}, d.recipe(), d.unpack, sink); err != nil {
+		t.Fatal(err)
+	}
+	compiler := open(t, out).Manifest().Go
+	if flawed := release.CheckGo(compiler) != nil; warned.Load() != flawed {
+		t.Errorf("%s is flawed: %t; build warned: %t", compiler, flawed, warned.Load())
+	}
+}

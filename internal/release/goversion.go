@@ -1,0 +1,25 @@
+package release
+
+import (
+	"fmt"
+	"go/version"
+	"strings"
+)
+
+// CheckGo returns an error if programs that this release of Go compiles, such as "go1.26.0", must not reach users.
+// It needs no database, and so knows only one flaw. make vulncheck finds the others.
+func CheckGo(compiler string) error {
+	compiler, _, _ = strings.Cut(compiler, " ") // experiments follow
+	if !version.IsValid(compiler) {
+		return fmt.Errorf("%q is no release of Go, so its flaws are not known. Install the newest patch of Go, and build again", compiler)
+	}
+	fixed := "go1.26.9"
+	if version.Compare(compiler, "go1.27") >= 0 {
+		fixed = "go1.27.2"
+	}
+	if version.Compare(compiler, fixed) >= 0 {
+		return nil
+	}
+	return fmt.Errorf("%s has a flaw that lets any client crash an HTTP/2 server, such as a kubelet (CVE-2026-97032, fixed in %s). "+
+		"Install the newest patch of Go, and build again", compiler, fixed)
+}
