@@ -1,6 +1,12 @@
 package vulncheck
 
 import (
+	"compress/gzip"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -106,5 +112,25 @@ func TestAcceptances(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.says) {
 			t.Errorf("%q for %q: error %v", c.new, c.old, err)
 		}
+	}
+}
+
+func TestOnlineDatabase(t *testing.T) {
+	dir := strings.TrimPrefix(writeDatabase(t, flaw{"GO-2000-0001", stdlib, "0", "1.999.0", "runtime", "main"}), "file://")
+	files := map[string]string{
+		"/index/db.json.gz":        `{"modified": "2026-04-05T06:07:08Z"}`,
+		"/index/modules.json.gz":   `[{"path": "stdlib", "vulns": [{"id": "GO-2000-0001"}]}]`,
+		"/ID/GO-2000-0001.json.gz": string(must(os.ReadFile(filepath.Join(dir, "GO-2000-0001.json")))(t)),
+	}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		packed := gzip.NewWriter(w)
+		defer packed.Close()
+		fmt.Fprint(packed, files[r.URL.Path])
+	}))
+	defer server.Close()
+	checker := must(NewChecker(t.Context(), govulncheck, server.URL, writeAccepted(t, "")))(t)
+	r := must(checker.Check(t.Context(), []Program{must(ReadProgram("tiny", compileTiny(t, "-s -w")))(t)}))(t)
+	if r.Err() == nil || r.WithoutGo().Err() != nil || r.Database.String() != server.URL+" of 2026-04-05" {
+		t.Errorf("error %v\n%s", r.Err(), r.Markdown())
 	}
 }
