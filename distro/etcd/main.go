@@ -12,6 +12,8 @@ import (
 
 	"go.etcd.io/etcd/etcdctl/v3/ctlv3"
 	"go.etcd.io/etcd/server/v3/etcdmain"
+
+	"github.com/slipway/slipway/distro/etcd/upstream"
 )
 
 func main() {
@@ -21,7 +23,7 @@ func main() {
 	case "etcdctl":
 		ctlv3.MustStart()
 	case "etcdutl":
-		runEtcdutl()
+		upstream.Run("go.etcd.io/etcd/etcdutl/v3")
 	default:
 		if err := discardUnusedLog(args); err != nil {
 			fmt.Fprintln(os.Stderr, "etcd does not start:", err)

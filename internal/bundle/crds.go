@@ -50,12 +50,3 @@ func (b *builder) recordCRDs(ctx context.Context, blobs blobSet) (node.Blob, err
 // CRDs returns MetalLB's CustomResourceDefinitions as a YAML stream. [Open] has checked their size and digest.
 // A bundle of format 2 has none, and the result is "".
 func (b *Bundle) CRDs() string { return b.crds }
-
-func (b *Bundle) readCRDs() error {
-	if b.manifest.CRDs.Digest == "" {
-		return nil
-	}
-	text, err := b.readChecked("list of CRDs", b.manifest.CRDs)
-	b.crds = string(text)
-	return err
-}

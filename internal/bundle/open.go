@@ -118,10 +118,12 @@ func (b *Bundle) read() error {
 	if err := b.readIndex(entries); err != nil {
 		return err
 	}
-	if err := b.complete(); err != nil {
+	if err := b.complete(); err != nil || b.manifest.CRDs.Digest == "" {
 		return err
 	}
-	return b.readCRDs()
+	crds, err := b.readChecked("list of CRDs", b.manifest.CRDs)
+	b.crds = string(crds)
+	return err
 }
 
 // decode takes the manifest out of its JSON.

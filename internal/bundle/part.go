@@ -84,7 +84,8 @@ func Parts(ctx context.Context, o Options, sink event.Sink) ([]Part, error) {
 	if v["kube"] != o.Kubernetes {
 		return nil, fmt.Errorf("%s pins Kubernetes %s, expected %s", modules["kube"].Modfile, v["kube"], o.Kubernetes)
 	}
-	etcd := Part{Name: "etcd", Version: v["etcd"], Dir: "etcd", Package: ".", Output: "etcd", Links: []string{"etcdctl", "etcdutl"}}
+	etcd := Part{Name: "etcd", Version: v["etcd"], Dir: "etcd", Package: ".", Output: "etcd", Links: []string{"etcdctl", "etcdutl"},
+		Mains: []string{"go.etcd.io/etcd/etcdutl/v3"}, Upstream: "./upstream"}
 	parts := slices.Concat([]Part{kubePart(v, released), etcd}, containerdParts(v), []Part{runcPart(v)}, cniParts(v), addonParts(v))
 	for i := range parts {
 		parts[i].Modfile = modules[parts[i].Dir].Modfile

@@ -1,8 +1,7 @@
-package bundle
+// Package overlay makes the main packages of other modules importable, by an overlay for go build.
+package overlay
 
 import (
-	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"go/parser"
@@ -14,8 +13,8 @@ import (
 	"strconv"
 )
 
-// goPackage is what go list says of a package.
-type goPackage struct {
+// Package is what go list -json says of a package.
+type Package struct {
 	ImportPath                      string
 	Dir                             string
 	GoFiles                         []string
@@ -23,43 +22,19 @@ type goPackage struct {
 	Module                          struct{ Dir string }
 }
 
-// list finds a package as p is compiled with it. Go downloads its module if needed, and checks the module's sum.
-func (c compiler) list(ctx context.Context, p Part, pattern string) (goPackage, error) {
-	args := slices.Concat([]string{"list", "-find", "-json"}, p.buildFlags(), []string{pattern})
-	cmd := c.command(ctx, p, args...)
-	var stderr bytes.Buffer
-	cmd.Stderr = &stderr
-	out, err := cmd.Output()
-	if err != nil {
-		return goPackage{}, fmt.Errorf("go list %s in %s: %w\n%s", pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
-	}
-	var found goPackage
-	if err := json.Unmarshal(out, &found); err != nil {
-		return goPackage{}, fmt.Errorf("go list %s in %s: %w", pattern, cmd.Dir, err)
-	}
-	return found, nil
-}
-
-// writeOverlay writes the files that make p.Mains importable into dir. It returns the argument for go build -overlay.
-// The path of dir does not reach the executable.
-func (c compiler) writeOverlay(ctx context.Context, p Part, dir string) (string, error) {
-	host, err := c.list(ctx, p, p.Upstream)
-	if err != nil {
-		return "", err
-	}
+// Write writes an overlay into dir, and returns the argument for go build -overlay. The overlay puts mains below the package
+// host, and replaces host's file run.go with one whose Run calls them by their import paths. With -trimpath, the path of dir
+// does not reach the executable. A main package that has more than Go files is an error.
+func Write(dir string, host Package, mains []Package) (string, error) {
 	files := map[string][]byte{} // by path below host.Dir
 	var imports, cases string
-	for _, main := range p.Mains {
-		found, err := c.list(ctx, p, main)
-		if err != nil {
-			return "", err
-		}
-		folder, name := path.Base(main), fmt.Sprintf("main%d", len(files))
-		if err := addRenamed(files, folder, found); err != nil {
+	for _, main := range mains {
+		folder, name := path.Base(main.ImportPath), fmt.Sprintf("main%d", len(files))
+		if err := addRenamed(files, folder, main); err != nil {
 			return "", err
 		}
 		imports += fmt.Sprintf("import %s %q\n", name, host.ImportPath+"/"+folder)
-		cases += fmt.Sprintf("case %q: %s.Main()\n", main, name)
+		cases += fmt.Sprintf("case %q: %s.Main()\n", main.ImportPath, name)
 	}
 	files["run.go"] = fmt.Appendf(nil, "package upstream\n%sfunc Run(path string) {\nswitch path {\n%sdefault: panic(\"this executable lacks \" + path)\n}\n}\n", imports, cases)
 
@@ -80,7 +55,7 @@ func (c compiler) writeOverlay(ctx context.Context, p Part, dir string) (string,
 }
 
 // addRenamed adds the files of a main package to files, below folder. Only their package clause changes. One more file exports main as Main.
-func addRenamed(files map[string][]byte, folder string, main goPackage) error {
+func addRenamed(files map[string][]byte, folder string, main Package) error {
 	if other := slices.Concat(main.CgoFiles, main.SFiles, main.EmbedPatterns); len(other) > 0 {
 		return fmt.Errorf("%s needs %v, expected only Go files: make it a part of its own", main.ImportPath, other)
 	}

@@ -1,0 +1,41 @@
+package bundle
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/internal/bundle/overlay"
+)
+
+// list finds a package as p is compiled with it. Go downloads its module if needed, and checks the module's sum.
+func (c compiler) list(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
+	args := slices.Concat([]string{"list", "-find", "-json"}, p.buildFlags(), []string{pattern})
+	cmd := c.command(ctx, p, args...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
+	out, err := cmd.Output()
+	if err != nil {
+		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w\n%s", pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
+	}
+	var found overlay.Package
+	if err := json.Unmarshal(out, &found); err != nil {
+		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w", pattern, cmd.Dir, err)
+	}
+	return found, nil
+}
+
+// writeOverlay writes the overlay for p.Mains into dir. It returns the argument for go build -overlay.
+func (c compiler) writeOverlay(ctx context.Context, p Part, dir string) (string, error) {
+	var packages []overlay.Package
+	for _, path := range append([]string{p.Upstream}, p.Mains...) {
+		found, err := c.list(ctx, p, path)
+		if err != nil {
+			return "", err
+		}
+		packages = append(packages, found)
+	}
+	return overlay.Write(dir, packages[0], packages[1:])
+}
