@@ -38,7 +38,7 @@ func raiseFirewall(ctx context.Context, config *subnet.Config, was previous, own
 
 func raiseRules(ctx context.Context, config *subnet.Config, was previous, own *lease.Lease) error {
 	if config.EnableNFTables {
-		return raiseTables(ctx, config.Network, own.Subnet)
+		return raiseTables(ctx, config.Network)
 	}
 	var manager iptables.IPTablesManager
 	if err := manager.Init(ctx); err != nil {

@@ -26,10 +26,8 @@ func checkTables(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("nftables rules of table %s: %w", flannelTable, err)
 	}
-	for _, chain := range []string{masqueradeChain, forwardChain} {
-		if !slices.ContainsFunc(rules, func(r *knftables.Rule) bool { return r.Chain == chain }) {
-			return fmt.Errorf("nftables table %s, chain %s is empty", flannelTable, chain)
-		}
+	if !slices.ContainsFunc(rules, func(r *knftables.Rule) bool { return r.Chain == masqueradeChain }) {
+		return fmt.Errorf("nftables table %s, chain %s is empty", flannelTable, masqueradeChain)
 	}
 	return nil
 }

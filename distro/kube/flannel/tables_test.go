@@ -3,9 +3,12 @@ package flannel
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
+	"syscall"
 	"testing"
 	"time"
 
@@ -40,7 +43,7 @@ func TestRulesComeBack(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	network, pods := ip.IP4Net{IP: ip.MustParseIP4("10.244.0.0"), PrefixLen: 16}, ip.IP4Net{IP: ip.MustParseIP4("10.244.3.0"), PrefixLen: 24}
+	network := ip.IP4Net{IP: ip.MustParseIP4("10.244.0.0"), PrefixLen: 16}
 	flushed := make(chan error, 1)
 	raised := 0
 	err := keepTables(ctx, time.Millisecond, func() error {
@@ -49,7 +52,7 @@ func TestRulesComeBack(t *testing.T) {
 			return nil
 		}
 		time.AfterFunc(time.Second, func() { flushed <- nft("flush ruleset") })
-		return raiseTables(ctx, network, pods)
+		return raiseTables(ctx, network)
 	})
 	if err != nil || raised != 2 {
 		t.Fatalf("raised %d times: %v", raised, err)
@@ -59,9 +62,13 @@ func TestRulesComeBack(t *testing.T) {
 	}
 }
 
-// TestRulesAreUpstreams: flannel's own code makes the same table, so that it can take over a node, and we one of its.
-func TestRulesAreUpstreams(t *testing.T) {
+// TestRuleActsLikeFlannels sends packets through flannel's rules, and through ours in their place.
+func TestRuleActsLikeFlannels(t *testing.T) {
 	ownNetwork(t)
+	const setUp = "ip link set lo up; ip address add 198.51.100.1/32 dev lo; ip route add local default dev lo; ip route add 224.0.0.0/4 dev lo"
+	if out, err := exec.CommandContext(t.Context(), "sh", "-ec", setUp).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
 	network, own := ip.IP4Net{IP: ip.MustParseIP4("10.244.0.0"), PrefixLen: 16}, &lease.Lease{Subnet: ip.IP4Net{IP: ip.MustParseIP4("10.244.3.0"), PrefixLen: 24}}
 	var upstream nftables.NFTablesManager
 	if err := upstream.Init(t.Context()); err != nil {
@@ -73,20 +80,65 @@ func TestRulesAreUpstreams(t *testing.T) {
 		t.Fatal(err)
 	}
 	upstream.SetupAndEnsureForwardRules(t.Context(), network, no6, resyncSeconds)
-	list := func() string {
-		out, err := exec.CommandContext(t.Context(), "nft", "list", "table", "ip", flannelTable).CombinedOutput()
-		if err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		return string(out)
+	want := []string{"10.244.3.5 to 192.0.2.5, mark 0x0", "10.244.4.5 to 192.0.2.5, mark 0x0"}
+	if got := masqueraded(t); !slices.Equal(got, want) {
+		t.Errorf("flannel masquerades %q, want %q", got, want)
 	}
-	want := list()
-	for range 2 { // over upstream's rules, and over our own
-		if err := raiseTables(t.Context(), network, own.Subnet); err != nil {
+	for _, before := range []string{"flannel's rules", "our rule"} {
+		if err := raiseTables(t.Context(), network); err != nil {
 			t.Fatal(err)
 		}
-		if got := list(); got != want {
-			t.Errorf("got\n%s\nwant\n%s", got, want)
+		if got := masqueraded(t); !slices.Equal(got, want) {
+			t.Errorf("in place of %s, ours masquerades %q, want %q", before, got, want)
 		}
+	}
+}
+
+// masqueraded sends packets between this node's pods, other pods and the outside. It lists those that arrive with another source.
+func masqueraded(t *testing.T) (changed []string) {
+	t.Helper()
+	server, err := net.ListenUDP("udp4", &net.UDPAddr{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer server.Close()
+	if err := server.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	hosts := []string{"10.244.3.5", "10.244.4.5", "192.0.2.5"}
+	for _, from := range hosts {
+		for _, to := range append(hosts, "224.0.0.1") {
+			for _, mark := range []int{0, 0x4000} {
+				packet := fmt.Sprintf("%s to %s, mark %#x", from, to, mark)
+				send(t, from, fmt.Sprintf("%s:%d", to, server.LocalAddr().(*net.UDPAddr).Port), mark)
+				_, source, err := server.ReadFromUDP(make([]byte, 1))
+				if err != nil {
+					t.Fatalf("%s: %v", packet, err)
+				}
+				if source.IP.String() != from {
+					changed = append(changed, packet)
+				}
+			}
+		}
+	}
+	return changed
+}
+
+func send(t *testing.T, from, to string, mark int) {
+	t.Helper()
+	dialer := net.Dialer{LocalAddr: &net.UDPAddr{IP: net.ParseIP(from)}, Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			if err := unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark); err != nil {
+				t.Error(err)
+			}
+		})
+	}}
+	conn, err := dialer.Dial("udp4", to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := conn.Write([]byte{0}); err != nil {
+		t.Fatal(err)
 	}
 }
