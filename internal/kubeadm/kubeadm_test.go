@@ -1,6 +1,7 @@
 package kubeadm
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"os"
@@ -27,6 +28,7 @@ func found(t *testing.T, name string, edit ...string) *Found {
 	if err != nil {
 		t.Fatal(err)
 	}
+	text = bytes.Replace(text, []byte("# the tests add kubeadm's\n"), []byte("\n"+kubeadmCorefile(t)), 1)
 	for i := 0; i < len(edit); i += 2 {
 		if !strings.Contains(string(text), edit[i]) {
 			t.Fatalf("%s holds no %q", name, edit[i])

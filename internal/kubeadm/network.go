@@ -93,39 +93,10 @@ func (r *reading) addons() {
 			r.refuse("uninstall it, by the means that it was installed by: Slipway brings its own", "the Deployment kube-system/%s chooses its pods by other labels than k8s-app=%s, which cannot be changed", d.Name, label)
 		}
 	}
-	if usual := strings.ReplaceAll(usualCorefile, "DOMAIN", r.cluster.Network.DNS); strings.Join(strings.Fields(r.corefile), " ") != strings.Join(strings.Fields(usual), " ") {
-		r.tell("CoreDNS: its Corefile (ConfigMap kube-system/coredns) is not the one that kubeadm writes, and Slipway's takes its place: what was added to it, such as zones of your own, ends")
-	}
+	r.dns()
 }
 
 func selects(d appsv1.Deployment, app string) bool {
 	s := d.Spec.Selector
 	return s != nil && len(s.MatchExpressions) == 0 && maps.Equal(s.MatchLabels, map[string]string{"k8s-app": app})
 }
-
-// usualCorefile is https://github.com/kubernetes/kubernetes/blob/v1.36.3/cmd/kubeadm/app/phases/addons/dns/manifests.go
-const usualCorefile = `
-.:53 {
-    errors
-    health {
-       lameduck 5s
-    }
-    ready
-    kubernetes DOMAIN in-addr.arpa ip6.arpa {
-       pods insecure
-       fallthrough in-addr.arpa ip6.arpa
-       ttl 30
-    }
-    prometheus :9153
-    forward . /etc/resolv.conf {
-       max_concurrent 1000
-    }
-    cache 30 {
-       disable success DOMAIN
-       disable denial DOMAIN
-    }
-    loop
-    reload
-    loadbalance
-}
-`

@@ -1,0 +1,60 @@
+package kubeadm
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"text/template"
+
+	"github.com/slipway/slipway/internal/kubeversion"
+)
+
+// kubeadmSource is the Go file with kubeadm's manifests of CoreDNS, in the default version of Kubernetes.
+var kubeadmSource = sync.OnceValues(func() ([]byte, error) {
+	minors := kubeversion.Known()
+	dir, err := exec.Command("go", "list", "-C", "../../distro/kube", "-modfile="+minors[len(minors)-1].Name()+".mod", "-find", "-f", "{{.Dir}}",
+		"k8s.io/kubernetes/cmd/kubeadm/app/phases/addons/dns").Output()
+	if err != nil {
+		return nil, err
+	}
+	return os.ReadFile(filepath.Join(strings.TrimSpace(string(dir)), "manifests.go"))
+})
+
+// kubeadmCorefile returns the Corefile that kubeadm writes, indented as in its ConfigMap.
+func kubeadmCorefile(t *testing.T) string {
+	t.Helper()
+	source, err := kubeadmSource()
+	if err != nil {
+		t.Fatalf("read kubeadm's source: %v", err)
+	}
+	_, text, found := strings.Cut(string(source), "Corefile: |\n")
+	if !found {
+		t.Fatal("kubeadm's manifests.go has no Corefile")
+	}
+	text, _, _ = strings.Cut(text, "`")
+	var out strings.Builder
+	if err := template.Must(template.New("Corefile").Parse(text)).Execute(&out, map[string]string{"DNSDomain": "cluster.local"}); err != nil {
+		t.Fatal(err)
+	}
+	return out.String()
+}
+
+func TestCorefileSettings(t *testing.T) {
+	want := corefileSettings(".:53 {\n a {\n  x 1\n }\n b\n}\n")
+	for text, same := range map[string]bool{
+		"# note\n.:53 {\nb # note\n\n\ta   {\nx 1\n}\n}": true,
+		".:53 {\n a {\n  x 2\n }\n b\n}\n":               false,
+		".:53 {\n a {\n }\n x 1\n b\n}\n":                false,
+		".:53 {\n a {\n  x 1\n }\n}\n":                   false,
+		".:53 {\n a {\n  x 1\n }\n b\n}\nc {\n}\n":       false,
+		"}\n{\n{\n{\n": false,
+	} {
+		if slices.Equal(corefileSettings(text), want) != same {
+			t.Errorf("%q: want the same settings: %t", text, same)
+		}
+	}
+}
