@@ -27,26 +27,6 @@ net.ipv4.ip_forward = 1
 net.bridge.bridge-nf-call-iptables = 1
 `
 
-// kubeletUnit is upstream's unit with kubeadm's drop-in.
-// https://github.com/kubernetes/release/tree/master/cmd/krel/templates/latest
-const kubeletUnit = `[Unit]
-Description=kubelet: The Kubernetes Node Agent
-Wants=network-online.target
-After=network-online.target containerd.service
-StartLimitIntervalSec=0
-
-[Service]
-Environment="KUBELET_KUBECONFIG_ARGS=--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf"
-Environment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml"
-EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
-ExecStart=/usr/local/bin/kubelet $KUBELET_KUBECONFIG_ARGS $KUBELET_CONFIG_ARGS $KUBELET_KUBEADM_ARGS
-Restart=always
-RestartSec=10
-
-[Install]
-WantedBy=multi-user.target
-`
-
 // forKubeadm fits a file of slipway's to kubeadm's cluster: the balancer's port is all that differs.
 func (k *kubeadmSide) forKubeadm(content []byte) []byte {
 	shared := k.c.net + ".100:"

@@ -58,7 +58,7 @@ func roleOf(machine string) string {
 func (k *kubeadmSide) ownFiles(machine string) ([]byte, error) {
 	files := map[string][]byte{
 		"/etc/sysctl.d/99-kubernetes.conf":    []byte(kubeadmSysctls),
-		"/etc/systemd/system/kubelet.service": []byte(kubeletUnit),
+		"/etc/systemd/system/kubelet.service": []byte(serviceUnit(kubeadmKubelet("/usr/local/bin/kubelet"))),
 	}
 	for path, content := range k.files[machine] {
 		files[path] = k.forKubeadm(content)

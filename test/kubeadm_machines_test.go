@@ -16,49 +16,13 @@ import (
 	"time"
 )
 
-// Units and settings as the packages of containerd, kubelet and kubeadm bring them, and as people are told to write them.
+// kubeadmFiles stand in for the packages of containerd, kubelet and kubeadm. They lie at the packages' paths, and a drop-in
+// replaces the kubelet's command, because a take-over has to cope with both.
 var kubeadmFiles = map[string]string{
-	"usr/lib/systemd/system/kubelet.service": `[Unit]
-Description=kubelet: The Kubernetes Node Agent
-Wants=network-online.target
-After=network-online.target
-
-[Service]
-ExecStart=/usr/bin/kubelet
-Restart=always
-StartLimitInterval=0
-RestartSec=10
-
-[Install]
-WantedBy=multi-user.target
-`,
-	"usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf": `# Note: This dropin only works with kubeadm and kubelet v1.11+
-[Service]
-Environment="KUBELET_KUBECONFIG_ARGS=--bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf"
-Environment="KUBELET_CONFIG_ARGS=--config=/var/lib/kubelet/config.yaml"
-EnvironmentFile=-/var/lib/kubelet/kubeadm-flags.env
-EnvironmentFile=-/etc/default/kubelet
-ExecStart=
-ExecStart=/usr/bin/kubelet $KUBELET_KUBECONFIG_ARGS $KUBELET_CONFIG_ARGS $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS
-`,
-	"usr/lib/systemd/system/containerd.service": `[Unit]
-Description=containerd container runtime
-After=network.target local-fs.target
-
-[Service]
-ExecStart=/usr/bin/containerd
-Type=notify
-Delegate=yes
-KillMode=process
-Restart=always
-RestartSec=5
-LimitNPROC=infinity
-LimitCORE=infinity
-TasksMax=infinity
-
-[Install]
-WantedBy=multi-user.target
-`,
+	"usr/lib/systemd/system/kubelet.service":                   serviceUnit("ExecStart=/usr/bin/kubelet"),
+	"usr/lib/systemd/system/kubelet.service.d/10-kubeadm.conf": "[Service]\nExecStart=\n" + kubeadmKubelet("/usr/bin/kubelet"),
+	"usr/lib/systemd/system/containerd.service": serviceUnit("ExecStart=/usr/bin/containerd\nType=notify\n" +
+		"KillMode=process\nDelegate=yes\nTasksMax=infinity"), // pods outlive containerd, and have their own limits
 	"etc/containerd/config.toml": `version = 3
 [plugins.'io.containerd.cri.v1.images'.pinned_images]
   sandbox = "PAUSE"

@@ -46,9 +46,17 @@ func kubeRouterImage(t *testing.T) string {
 	return saved
 }
 
-// routerManifest is the path of a manifest in the folder kuberouter.
+// routerManifest is the path of a manifest in the folder kuberouter. That of kube-router itself is made from its module.
 func (c *cluster) routerManifest(name string) string {
-	return filepath.Join(c.root, "test", "kuberouter", name+".yaml")
+	c.t.Helper()
+	if name != "kube-router" {
+		return filepath.Join(c.root, "test", "kuberouter", name+".yaml")
+	}
+	path := filepath.Join(c.dir, "kube-router.yaml")
+	if err := os.WriteFile(path, kubeRouterManifest(c.t), 0o644); err != nil {
+		c.t.Fatal(err)
+	}
+	return path
 }
 
 // installRouter installs kube-router, a proxy for Services and the echo pods, without Slipway. kubelet is where the machines have that program.
