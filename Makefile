@@ -25,7 +25,7 @@ VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon
 VM_BOX     := build/vm/bookworm.box
 
 export CGO_ENABLED = 0
-# As in internal/bundle/goenv.go: with the same flags everywhere, Go compiles each package once. With more memory, it compiles faster.
+# As in internal/bundle/compile/goenv.go: with the same flags everywhere, Go compiles each package once. With more memory, it compiles faster.
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 

@@ -22,6 +22,7 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -56,7 +57,7 @@ func compileKubeadm(root, version string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	kube := parts[slices.IndexFunc(parts, func(p bundle.Part) bool { return p.Name == "kube" })]
+	kube := parts[slices.IndexFunc(parts, func(p compile.Part) bool { return p.Name == "kube" })]
 	out := filepath.Join(root, "build", "bench", "kubeadm-"+kube.Version)
 	flags := strings.Join(append([]string{"-s", "-w"}, kube.LDFlags...), " ")
 	build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-modfile="+kube.Modfile, "-ldflags="+flags, "-o", out, "./kubeadm")

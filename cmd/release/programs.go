@@ -17,7 +17,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/slipway/slipway/internal/agent"
-	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/release"
 )
 
@@ -80,7 +80,7 @@ func (m *maker) goBuild(ctx context.Context, platform string, flags ...string) e
 	args = append(args, "-ldflags=-s -w -X github.com/slipway/slipway/internal/release.key="+m.signer.Encoded(),
 		"-o", m.program(platform), "./cmd/slipway")
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Env = bundle.GoEnv("GOOS="+system, "GOARCH="+arch)
+	cmd.Env = compile.GoEnv("GOOS="+system, "GOARCH="+arch)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("for %s: %w\n%s", platform, err, out)
 	}

@@ -42,7 +42,7 @@ func (b *builder) assemble(ctx context.Context) (Manifest, blobSet, error) {
 	if m.CRDs, err = b.recordCRDs(ctx, blobs); err != nil {
 		return Manifest{}, nil, err
 	}
-	program, err := buildinfo.ReadFile(b.parts[b.recipe.parts[0].Name].path)
+	program, err := buildinfo.ReadFile(b.parts[b.recipe.parts[0].Name].Path)
 	if err != nil {
 		return Manifest{}, nil, err
 	}
@@ -153,7 +153,7 @@ func (b *builder) writeExecutable(part string) func(io.Writer) error {
 		if !ok {
 			return fmt.Errorf("the distribution has no part %s", part)
 		}
-		f, err := os.Open(made.path)
+		f, err := os.Open(made.Path)
 		if err != nil {
 			return err
 		}

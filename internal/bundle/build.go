@@ -16,6 +16,8 @@ import (
 	"github.com/gofrs/flock"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/bundle/compile"
+	"github.com/slipway/slipway/internal/bundle/debian"
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
@@ -62,13 +64,13 @@ func Build(ctx context.Context, o Options, sink event.Sink) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
-	d := debian{lists: filepath.Join(o.Distro, "debian"), cache: filepath.Join(o.Cache, "debian"), arch: runtime.GOARCH}
+	d := debian.Unpacker{Lists: filepath.Join(o.Distro, "debian"), Cache: filepath.Join(o.Cache, "debian"), Arch: runtime.GOARCH}
 	// Without a stage: parts, packages and blobs are what there is to follow.
-	return build(ctx, o, recipeOf(parts), d.unpack, sink)
+	return build(ctx, o, recipeOf(parts), d.Unpack, sink)
 }
 
 // unpackFunc makes the root filesystem of a list of Debian packages.
-type unpackFunc func(ctx context.Context, list string, sink event.Sink) (rootfs, error)
+type unpackFunc func(ctx context.Context, list string, sink event.Sink) (debian.Root, error)
 
 func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink event.Sink) (report Report, err error) {
 	start := time.Now()
@@ -79,7 +81,7 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 	defer func() { err = errors.Join(err, unlock()) }()
 
 	b := builder{Options: o, recipe: r, arch: runtime.GOARCH, sink: sink,
-		parts: map[string]madePart{}, roots: map[string]rootfs{}}
+		parts: map[string]compile.Executable{}, roots: map[string]debian.Root{}}
 	tasks, taskCtx := errgroup.WithContext(ctx)
 	tasks.Go(func() error {
 		defer exit.OnPanic()
@@ -109,7 +111,7 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 	report.Path, report.Digest, report.Size = o.Output, written.Manifest().Digest, written.size
 	report.Executables, report.Debian = map[string]string{}, map[string]string{}
 	for name, part := range b.parts {
-		report.Executables[name] = part.path
+		report.Executables[name] = part.Path
 	}
 	for _, root := range b.roots {
 		maps.Copy(report.Debian, root.Versions)
@@ -124,25 +126,25 @@ type builder struct {
 	recipe
 	arch  string
 	sink  event.Sink
-	parts map[string]madePart // by name
-	roots map[string]rootfs   // by list
+	parts map[string]compile.Executable // by name
+	roots map[string]debian.Root        // by list
 }
 
 // compileAll compiles one part after the other: go build keeps all processors busy by itself.
 func (b *builder) compileAll(ctx context.Context, report *Report) error {
-	c := compiler{distro: b.Distro, cache: filepath.Join(b.Cache, "parts"), arch: b.arch}
+	c := compile.Compiler{Distro: b.Distro, Cache: filepath.Join(b.Cache, "parts"), Arch: b.arch}
 	for _, p := range b.recipe.parts {
 		start := b.start("part " + p.Name)
-		made, err := c.compile(ctx, p, b.sink)
+		made, err := c.Compile(ctx, p, b.sink)
 		if err != nil {
 			return err
 		}
-		info, err := os.Stat(made.path)
+		info, err := os.Stat(made.Path)
 		if err != nil {
 			return err
 		}
 		b.parts[p.Name] = made
-		took := Took{p.Name, p.Version, info.Size(), time.Since(start), made.cached}
+		took := Took{p.Name, p.Version, info.Size(), time.Since(start), made.Cached}
 		report.Parts = append(report.Parts, took)
 		b.done("part "+p.Name, took)
 	}
@@ -152,7 +154,7 @@ func (b *builder) compileAll(ctx context.Context, report *Report) error {
 // unpackAll unpacks all lists at once, for most of that is waiting for Debian's archive.
 func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Report) error {
 	lists := b.lists()
-	roots, took := make([]rootfs, len(lists)), make([]Took, len(lists))
+	roots, took := make([]debian.Root, len(lists)), make([]Took, len(lists))
 	tasks, ctx := errgroup.WithContext(ctx)
 	for i, list := range lists {
 		tasks.Go(func() error {
@@ -191,7 +193,7 @@ func (b *builder) done(subject string, t Took) {
 	if t.Cached {
 		how = "cached"
 	}
-	b.sink.Emit(event.Event{Kind: event.Done, Subject: subject, Message: cmp.Or(t.Version, suite) + ", " + how})
+	b.sink.Emit(event.Event{Kind: event.Done, Subject: subject, Message: cmp.Or(t.Version, debian.Suite) + ", " + how})
 }
 
 // lockCache waits until no other build uses the cache.

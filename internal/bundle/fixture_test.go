@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/internal/bundle/compile"
+	"github.com/slipway/slipway/internal/bundle/debian"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -42,7 +44,7 @@ func (d tiny) recipe() recipe {
 	hello := layer{parts: []string{"hello"}}
 	tools := layer{debian: "tools", links: map[string]string{"usr/sbin/alias": "tool"}, users: []string{"tool:99"}}
 	return recipe{
-		parts: []Part{{Name: "hello", Version: "1.2.3", Dir: "hello", Package: ".", Output: "hello",
+		parts: []compile.Part{{Name: "hello", Version: "1.2.3", Dir: "hello", Package: ".", Output: "hello",
 			Links: []string{"bonjour"}, LDFlags: []string{"-X main.word=moin"}}},
 		binaries: []binaryRecipe{
 			{"hello", "hello", []string{controlPlane, worker}, ""},
@@ -57,11 +59,11 @@ func (d tiny) recipe() recipe {
 }
 
 // unpack makes what mmdebstrap would, and with what differs from one machine and moment to another.
-func (d tiny) unpack(_ context.Context, list string, _ event.Sink) (rootfs, error) {
+func (d tiny) unpack(_ context.Context, list string, _ event.Sink) (debian.Root, error) {
 	path := filepath.Join(d.t.TempDir(), list+".tar")
 	f, err := os.Create(path)
 	if err != nil {
-		return rootfs{}, err
+		return debian.Root{}, err
 	}
 	w := tar.NewWriter(f)
 	now := time.Now()
@@ -80,16 +82,16 @@ func (d tiny) unpack(_ context.Context, list string, _ event.Sink) (rootfs, erro
 	} {
 		e.header.Size = int64(len(e.content))
 		if err := w.WriteHeader(&e.header); err != nil {
-			return rootfs{}, err
+			return debian.Root{}, err
 		}
 		if _, err := w.Write([]byte(e.content)); err != nil {
-			return rootfs{}, err
+			return debian.Root{}, err
 		}
 	}
 	if err := w.Close(); err != nil {
-		return rootfs{}, err
+		return debian.Root{}, err
 	}
-	return rootfs{Path: path, Versions: map[string]string{"tool": "1:2.0+deb12u1"}}, f.Close()
+	return debian.Root{Path: path, Versions: map[string]string{"tool": "1:2.0+deb12u1"}}, f.Close()
 }
 
 // build builds the tiny bundle with a cache and returns its path and report.

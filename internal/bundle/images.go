@@ -19,7 +19,7 @@ func AddImages(b *Bundle, path string, files ...*imagefile.File) error {
 		return err
 	}
 	named := blobSet{}
-	for _, o := range (&Bundle{manifest: m}).owners() {
+	for _, o := range m.owners() {
 		named[o.blob.Digest] = all[o.blob.Digest]
 	}
 	return writeFile(path, func(w io.Writer) error { return writeArchive(w, m, nil, named) })

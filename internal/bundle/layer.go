@@ -5,6 +5,8 @@ import (
 	"os"
 	"path"
 	"strings"
+
+	"github.com/slipway/slipway/internal/bundle/compile"
 )
 
 // layer is the recipe of one image layer.
@@ -30,7 +32,7 @@ const (
 )
 
 // tree lays out l from what was made for it; root is the tar archive of l's Debian packages, or nil.
-func (l layer) tree(parts map[string]madePart, root *os.File) (tree, error) {
+func (l layer) tree(parts map[string]compile.Executable, root *os.File) (tree, error) {
 	t := tree{}
 	if root != nil {
 		var err error
@@ -55,7 +57,7 @@ func (l layer) tree(parts map[string]madePart, root *os.File) (tree, error) {
 			return nil, fmt.Errorf("the distribution has no part %s", name)
 		}
 		file := path.Join(binDir, part.Output)
-		if err := t.executable(file, part.path); err != nil {
+		if err := t.executable(file, part.Path); err != nil {
 			return nil, err
 		}
 		if l.setuid {

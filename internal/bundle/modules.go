@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/bundle/pin"
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
@@ -52,7 +53,7 @@ func pinPatch(ctx context.Context, o Options, pinned pin.Module, sink event.Sink
 	}
 	inputs := sha256.New()
 	fmt.Fprintln(inputs, minimums)
-	if err := hashModule(inputs, pinned); err != nil {
+	if err := compile.HashModule(inputs, pinned); err != nil {
 		return pin.Module{}, err
 	}
 	m := pin.Module{Dir: pinned.Dir}

@@ -112,7 +112,7 @@ func (b *Bundle) read() error {
 	if err != nil {
 		return fmt.Errorf("is cut off within %s; copy or build it again", manifestEntry)
 	}
-	if err := b.decode(text); err != nil {
+	if err := b.manifest.decode(text); err != nil {
 		return err
 	}
 	if err := b.readIndex(entries); err != nil {
@@ -127,7 +127,7 @@ func (b *Bundle) read() error {
 }
 
 // decode takes the manifest out of its JSON.
-func (b *Bundle) decode(text []byte) error {
+func (m *Manifest) decode(text []byte) error {
 	var header struct {
 		Format int    `json:"format"`
 		Needs  string `json:"needs"`
@@ -142,15 +142,15 @@ func (b *Bundle) decode(text []byte) error {
 	case header.Format < oldestFormat:
 		return fmt.Errorf("has format %d, and this slipway reads %d to %d: build it again with this one", header.Format, oldestFormat, FormatVersion)
 	}
-	if err := json.Unmarshal(text, &b.manifest); err != nil {
+	if err := json.Unmarshal(text, m); err != nil {
 		return fmt.Errorf("%s: %w", manifestEntry, err)
 	}
-	canonical, err := seal(b.manifest)
+	canonical, err := seal(*m)
 	if err != nil {
 		return err
 	}
 	if string(canonical) != string(text) {
-		return fmt.Errorf("%s was changed: it is not what its digest %s says", manifestEntry, b.manifest.Digest)
+		return fmt.Errorf("%s was changed: it is not what its digest %s says", manifestEntry, m.Digest)
 	}
 	return nil
 }
@@ -196,7 +196,7 @@ func (b *Bundle) complete() error {
 		}
 	}
 	var missing []error
-	for _, o := range b.owners() {
+	for _, o := range b.manifest.owners() {
 		s, ok := b.index[o.blob.Digest]
 		switch {
 		case !ok:
@@ -218,19 +218,19 @@ type owner struct {
 }
 
 // owners lists every use of every blob, in the manifest's order.
-func (b *Bundle) owners() (all []owner) {
-	if b.manifest.Modules.Digest != "" {
-		all = append(all, owner{"list of modules", b.manifest.Modules})
+func (m Manifest) owners() (all []owner) {
+	if m.Modules.Digest != "" {
+		all = append(all, owner{"list of modules", m.Modules})
 	}
-	if b.manifest.CRDs.Digest != "" {
-		all = append(all, owner{"list of CRDs", b.manifest.CRDs})
+	if m.CRDs.Digest != "" {
+		all = append(all, owner{"list of CRDs", m.CRDs})
 	}
-	for _, binary := range b.manifest.Binaries {
+	for _, binary := range m.Binaries {
 		if binary.Image == "" {
 			all = append(all, owner{"binary " + binary.Name, binary.Blob})
 		}
 	}
-	for _, image := range b.manifest.Images {
+	for _, image := range m.Images {
 		all = append(all, owner{"image " + image.Name + " manifest", image.Manifest})
 		for i, bl := range image.Blobs {
 			name := "image " + image.Name + " config"

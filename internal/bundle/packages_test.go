@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"context"
 	"io"
 	"io/fs"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/slipway/slipway/internal/bundle/debian"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -31,7 +33,7 @@ func TestProgramsOfPackagesRun(t *testing.T) {
 		"test-tools":   {"bash -c true", "curl --version", "dig -v", "getent passwd root", "ip -V", "iperf -v", "nc -h"},
 		"nginx":        {"nginx -v"},
 	}
-	d := debian{lists: "../../distro/debian", cache: t.TempDir(), arch: runtime.GOARCH}
+	d := debian.Unpacker{Lists: "../../distro/debian", Cache: t.TempDir(), Arch: runtime.GOARCH}
 	var seen []string
 	for _, image := range append(images(), testSuiteOf(t).images...) {
 		for _, l := range image.layers {
@@ -74,9 +76,9 @@ func checkApplets(t *testing.T, l layer, applets []string) {
 	}
 }
 
-func extract(t *testing.T, d debian, l layer) (root string) {
+func extract(t *testing.T, d debian.Unpacker, l layer) (root string) {
 	t.Helper()
-	made, err := d.unpack(t.Context(), l.debian, event.Discard)
+	made, err := d.Unpack(t.Context(), l.debian, event.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,4 +135,82 @@ func runIn(root, program string) (string, error) {
 		return string(out), err
 	}
 	return "", fs.ErrNotExist
+}
+
+// needMmdebstrap skips on machines that cannot unpack packages; the project's own checks run on one
+// that can.
+func needMmdebstrap(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("mmdebstrap"); err != nil || testing.Short() {
+		t.Skip("needs mmdebstrap and Debian's archive")
+	}
+}
+
+func TestPackagesAreUnpackedOnceAndAlike(t *testing.T) {
+	needMmdebstrap(t)
+	lists := t.TempDir()
+	if err := os.WriteFile(filepath.Join(lists, "list.txt"), []byte("netbase\n"), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	var layers []string
+	for range 2 { // each with a cache of its own
+		d := debian.Unpacker{Lists: lists, Cache: t.TempDir(), Arch: runtime.GOARCH}
+		root, err := d.Unpack(t.Context(), "list", event.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if root.Cached || root.Versions["netbase"] == "" {
+			t.Errorf("%+v", root)
+		}
+		f, err := os.Open(root.Path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer f.Close()
+		files, err := layer{debian: "list"}.tree(nil, f)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, ok := files["etc/protocols"]; !ok {
+			t.Error("no etc/protocols in the tree")
+		}
+		var out strings.Builder
+		if err := files.writeTo(&out); err != nil {
+			t.Fatal(err)
+		}
+		layers = append(layers, out.String())
+
+		again, err := d.Unpack(t.Context(), "list", event.Discard)
+		if err != nil || !again.Cached || again.Path != root.Path {
+			t.Errorf("again: %+v, %v", again, err)
+		}
+		testFallback(t, d, root)
+	}
+	if layers[0] != layers[1] {
+		t.Error("the same packages gave different layers")
+	}
+}
+
+// testFallback unpacks once more where Debian cannot be asked.
+func testFallback(t *testing.T, d debian.Unpacker, want debian.Root) {
+	t.Helper()
+	path := os.Getenv("PATH")
+	if err := os.Setenv("PATH", t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	defer os.Setenv("PATH", path)
+	var warned string
+	got, err := d.Unpack(t.Context(), "list", event.SinkFunc(func(e event.Event) {
+		if e.Kind == event.Warning {
+			warned = e.Message
+		}
+	}))
+	if err != nil || got.Path != want.Path || !maps.Equal(got.Versions, want.Versions) || !strings.Contains(warned, "earlier build") {
+		t.Errorf("%+v, %v, warned %q", got, err, warned)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := d.Unpack(ctx, "list", event.Discard); err == nil {
+		t.Error("a cancelled build fell back on an earlier one")
+	}
 }

@@ -1,6 +1,10 @@
 package bundle
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/slipway/slipway/internal/bundle/compile"
+)
 
 // The roles of machines, as the spec names them.
 const (
@@ -11,7 +15,7 @@ const (
 
 // recipe says what a bundle is made of.
 type recipe struct {
-	parts    []Part
+	parts    []compile.Part
 	binaries []binaryRecipe
 	images   []imageRecipe
 	packages []string // Debian packages whose versions the manifest tells
@@ -34,7 +38,7 @@ type imageRecipe struct {
 }
 
 // recipeOf is the recipe of a real bundle.
-func recipeOf(parts []Part) recipe {
+func recipeOf(parts []compile.Part) recipe {
 	return recipe{
 		parts:    parts,
 		binaries: binaries(),

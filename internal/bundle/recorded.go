@@ -2,9 +2,7 @@ package bundle
 
 import (
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -14,30 +12,11 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Modfile is a go.mod and its go.sum.
-type Modfile struct {
-	Mod string `json:"mod"`
-	Sum string `json:"sum"`
-}
-
-// readModfile reads the modfile of m. A module without requirements has no sums.
-func readModfile(m pin.Module) (Modfile, error) {
-	mod, err := os.ReadFile(m.Path())
-	if err != nil {
-		return Modfile{}, err
-	}
-	sum, err := os.ReadFile(pin.SumFile(m.Path()))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Modfile{}, err
-	}
-	return Modfile{string(mod), string(sum)}, nil
-}
-
 // recordModules adds the modfiles of all parts to blobs, and returns their blob.
 func (b *builder) recordModules(blobs blobSet) (node.Blob, error) {
-	files := map[string]Modfile{}
+	files := map[string]pin.Files{}
 	for _, p := range b.recipe.parts {
-		f, err := readModfile(p.module(b.Distro))
+		f, err := p.Module(b.Distro).Read()
 		if err != nil {
 			return node.Blob{}, err
 		}
@@ -53,7 +32,7 @@ func (b *builder) recordModules(blobs blobSet) (node.Blob, error) {
 
 // Modfiles returns the modfiles that the bundle was compiled with, by their directory in distro. It checks their digest.
 // A bundle of format 2 has none, which is an error.
-func (b *Bundle) Modfiles() (map[string]Modfile, error) {
+func (b *Bundle) Modfiles() (map[string]pin.Files, error) {
 	recorded := b.manifest.Modules
 	if recorded.Digest == "" {
 		return nil, fmt.Errorf("bundle %s does not record its modules: build it with the commit of Slipway that made it", b.path)
@@ -62,7 +41,7 @@ func (b *Bundle) Modfiles() (map[string]Modfile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("bundle %s: %w", b.path, err)
 	}
-	var files map[string]Modfile
+	var files map[string]pin.Files
 	if err := json.Unmarshal(text, &files); err != nil {
 		return nil, fmt.Errorf("bundle %s: its list of modules: %w", b.path, err)
 	}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/bundle/compile"
+	"github.com/slipway/slipway/internal/bundle/debian"
 	"github.com/slipway/slipway/internal/event"
 )
 
@@ -19,22 +21,21 @@ func BuildTestSuite(ctx context.Context, o Options, sink event.Sink) (Report, er
 	if err != nil {
 		return Report{}, err
 	}
-	c := compiler{distro: o.Distro, arch: runtime.GOARCH}
-	source, err := c.command(ctx, all[0], "list", "-modfile="+all[0].Modfile, "-f", "{{.Dir}}", "k8s.io/kubernetes/test/images/agnhost").Output()
+	agnhost, err := compile.Compiler{Distro: o.Distro, Arch: runtime.GOARCH}.List(ctx, all[0], "k8s.io/kubernetes/test/images/agnhost")
 	if err != nil {
 		return Report{}, fmt.Errorf("find the source of Kubernetes %s: %w", o.Kubernetes, err)
 	}
-	r, err := testSuite(all, filepath.Dir(strings.TrimSpace(string(source))))
+	r, err := testSuite(all, filepath.Dir(agnhost.Dir))
 	if err != nil {
 		return Report{}, err
 	}
-	d := debian{lists: filepath.Join(o.Distro, "debian"), cache: filepath.Join(o.Cache, "debian"), arch: runtime.GOARCH}
-	return build(ctx, o, r, d.unpack, sink)
+	d := debian.Unpacker{Lists: filepath.Join(o.Distro, "debian"), Cache: filepath.Join(o.Cache, "debian"), Arch: runtime.GOARCH}
+	return build(ctx, o, r, d.Unpack, sink)
 }
 
 // testSuite is the recipe of the test suite. Sources is the folder of upstream's own recipes.
-func testSuite(all []Part, sources string) (recipe, error) {
-	var parts []Part
+func testSuite(all []compile.Part, sources string) (recipe, error) {
+	var parts []compile.Part
 	for _, p := range all {
 		if slices.Contains([]string{"kube", "etcd", "coredns", "pause"}, p.Name) {
 			parts = append(parts, p)

@@ -27,7 +27,7 @@ import (
 // blobs, each by what it belongs to, executables and layers that decompress to other bytes than
 // promised, blobs that nothing names, and any other byte that Build would not have written.
 func (b *Bundle) Verify(ctx context.Context, sink event.Sink) error {
-	names := b.namesByDigest()
+	names := b.manifest.namesByDigest()
 	var problems problemList
 	for d := range b.index {
 		if names[d] == "" {
@@ -89,9 +89,9 @@ func (p *problemList) join() error {
 }
 
 // namesByDigest says to what each blob belongs.
-func (b *Bundle) namesByDigest() map[string]string {
+func (m Manifest) namesByDigest() map[string]string {
 	names := map[string]string{}
-	for _, o := range b.owners() {
+	for _, o := range m.owners() {
 		if names[o.blob.Digest] != "" {
 			names[o.blob.Digest] += ", "
 		}

@@ -35,7 +35,7 @@ func TestVerifyAcceptsWhatWasBuilt(t *testing.T) {
 func TestAChangedByteInABlobIsNamed(t *testing.T) {
 	path, _ := newTiny(t).build(t.TempDir())
 	b := open(t, path)
-	for _, o := range b.owners() {
+	for _, o := range b.manifest.owners() {
 		at := b.index[o.blob.Digest]
 		for _, offset := range []int64{at.offset, at.offset + at.size/2, at.offset + at.size - 1} {
 			flip(t, path, offset)
@@ -118,7 +118,7 @@ func TestAMissingBlobIsNamed(t *testing.T) {
 	for d, s := range b.index {
 		if s == last {
 			_, err := Open(path)
-			if err == nil || !strings.Contains(err.Error(), b.namesByDigest()[d][:8]) || !strings.Contains(err.Error(), d) {
+			if err == nil || !strings.Contains(err.Error(), b.manifest.namesByDigest()[d][:8]) || !strings.Contains(err.Error(), d) {
 				t.Errorf("%s: %v", d, err)
 			}
 		}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/bundle/compile"
 )
 
 const govulncheck = "../../build/tools/govulncheck"
@@ -49,7 +49,7 @@ import ("os"; "golang.org/x/mod/semver")
 func main() { println(semver.IsValid(os.Args[0]), semver.Compare(os.Args[0], "v1")) }
 `)
 	cmd := exec.CommandContext(t.Context(), "go", "build", "-buildvcs=false", "-ldflags="+ldflags, "-o", "tiny", ".")
-	cmd.Dir, cmd.Env = dir, bundle.GoEnv("GOOS=linux", "GOPROXY=off")
+	cmd.Dir, cmd.Env = dir, compile.GoEnv("GOOS=linux", "GOPROXY=off")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}

@@ -5,7 +5,9 @@ package pin
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
@@ -153,4 +155,23 @@ func (m Module) exclude(versions []module.Version) error {
 		}
 		return nil
 	})
+}
+
+// Files are the contents of a modfile and of its file of sums.
+type Files struct {
+	Mod string `json:"mod"`
+	Sum string `json:"sum"`
+}
+
+// Read returns the contents of the module's files. A module without requirements has no sums.
+func (m Module) Read() (Files, error) {
+	mod, err := os.ReadFile(m.Path())
+	if err != nil {
+		return Files{}, err
+	}
+	sum, err := os.ReadFile(SumFile(m.Path()))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return Files{}, err
+	}
+	return Files{string(mod), string(sum)}, nil
 }

@@ -1,4 +1,4 @@
-package bundle
+package compile
 
 import "os"
 

@@ -1,4 +1,5 @@
-package bundle
+// Package debian unpacks Debian packages for the images of a bundle.
+package debian
 
 import (
 	"bytes"
@@ -19,32 +20,32 @@ import (
 	"github.com/slipway/slipway/internal/event"
 )
 
-// debian unpacks Debian packages into root filesystems, and keeps them.
-type debian struct {
-	lists string // directory of NAME.txt: package names, # comments
-	cache string
-	arch  string // GOARCH, which Debian names alike for those we support
+// Unpacker unpacks Debian packages into root filesystems, and keeps them.
+type Unpacker struct {
+	Lists string // directory of NAME.txt: package names, # comments
+	Cache string
+	Arch  string // GOARCH, which Debian names alike for those we support
 }
 
-// rootfs is the unpacked packages of one list with all that they depend on.
-type rootfs struct {
+// Root is the unpacked packages of one list with all that they depend on.
+type Root struct {
 	Path     string            // tar archive as mmdebstrap left it
 	Versions map[string]string // of the packages on the list and of those that they need
 	Cached   bool
 }
 
-// unpack makes the root filesystem of list, or finds it made for the very versions that Debian has
+// Unpack makes the root filesystem of list, or finds it made for the very versions that Debian has
 // now. Without a network it falls back, with a warning, on what was made last.
-func (d debian) unpack(ctx context.Context, list string, sink event.Sink) (rootfs, error) {
+func (d Unpacker) Unpack(ctx context.Context, list string, sink event.Sink) (Root, error) {
 	wanted, err := d.read(list)
 	if err != nil {
-		return rootfs{}, err
+		return Root{}, err
 	}
 	versions, err := d.resolve(ctx, wanted)
 	if err != nil {
 		last, lastErr := d.last(wanted)
 		if lastErr != nil || ctx.Err() != nil {
-			return rootfs{}, fmt.Errorf("packages of %s: %w", list, err)
+			return Root{}, fmt.Errorf("packages of %s: %w", list, err)
 		}
 		problem, _, _ := strings.Cut(err.Error(), "\n")
 		sink.Emit(event.Event{Kind: event.Warning, Subject: "packages " + list,
@@ -53,34 +54,34 @@ func (d debian) unpack(ctx context.Context, list string, sink event.Sink) (rootf
 	}
 	base := d.base(wanted) + "-" + versionsKey(versions)
 	if _, err := os.Stat(base + ".json"); err == nil {
-		return rootfs{base + ".tar", versions, true}, nil
+		return Root{base + ".tar", versions, true}, nil
 	}
 	if err := d.bootstrap(ctx, versions, base+".tar"); err != nil {
-		return rootfs{}, fmt.Errorf("packages of %s: %w", list, err)
+		return Root{}, fmt.Errorf("packages of %s: %w", list, err)
 	}
 	note, err := json.Marshal(versions)
 	if err != nil {
-		return rootfs{}, err
+		return Root{}, err
 	}
 	// Written last: the note says that the archive is whole.
-	return rootfs{base + ".tar", versions, false}, durable.WriteFile(base+".json", note, 0o644)
+	return Root{base + ".tar", versions, false}, durable.WriteFile(base+".json", note, 0o644)
 }
 
 // last is what was made last for wanted.
-func (d debian) last(wanted []string) (rootfs, error) {
+func (d Unpacker) last(wanted []string) (Root, error) {
 	notes, err := filepath.Glob(d.base(wanted) + "-*.json")
 	if err != nil || len(notes) == 0 {
-		return rootfs{}, errors.Join(err, os.ErrNotExist)
+		return Root{}, errors.Join(err, os.ErrNotExist)
 	}
 	newest, err := newestOf(notes)
 	if err != nil {
-		return rootfs{}, err
+		return Root{}, err
 	}
 	note, err := os.ReadFile(newest)
 	if err != nil {
-		return rootfs{}, err
+		return Root{}, err
 	}
-	r := rootfs{Path: strings.TrimSuffix(newest, ".json") + ".tar", Cached: true}
+	r := Root{Path: strings.TrimSuffix(newest, ".json") + ".tar", Cached: true}
 	return r, json.Unmarshal(note, &r.Versions)
 }
 
@@ -101,8 +102,8 @@ func newestOf(paths []string) (newest string, err error) {
 var packageName = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]+$`)
 
 // read returns the package names of the list.
-func (d debian) read(list string) ([]string, error) {
-	path := filepath.Join(d.lists, list+".txt")
+func (d Unpacker) read(list string) ([]string, error) {
+	path := filepath.Join(d.Lists, list+".txt")
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("read package list: %w", err)
@@ -124,9 +125,9 @@ func (d debian) read(list string) ([]string, error) {
 }
 
 // base is where in the cache root filesystems of wanted lie, whatever their versions.
-func (d debian) base(wanted []string) string {
-	sum := sha256.Sum256([]byte(suite + " " + d.arch + " " + strings.Join(wanted, " ")))
-	return filepath.Join(d.cache, hex.EncodeToString(sum[:8]))
+func (d Unpacker) base(wanted []string) string {
+	sum := sha256.Sum256([]byte(Suite + " " + d.Arch + " " + strings.Join(wanted, " ")))
+	return filepath.Join(d.Cache, hex.EncodeToString(sum[:8]))
 }
 
 func versionsKey(versions map[string]string) string {

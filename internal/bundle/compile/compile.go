@@ -1,4 +1,4 @@
-package bundle
+package compile
 
 import (
 	"bufio"
@@ -20,47 +20,47 @@ import (
 	"github.com/slipway/slipway/internal/event"
 )
 
-// compiler turns parts into executables, and keeps them.
-type compiler struct {
-	distro string // directory of the nested modules
-	cache  string
-	arch   string // GOARCH
+// Compiler turns parts into executables, and keeps them.
+type Compiler struct {
+	Distro string // directory of the nested modules
+	Cache  string // directory of the executables
+	Arch   string // GOARCH
 }
 
-// madePart is a part and its executable in the cache.
-type madePart struct {
+// Executable is a part and its executable in the cache.
+type Executable struct {
 	Part
-	path   string
-	cached bool // its inputs are those of an earlier build, so go build was not even started
+	Path   string
+	Cached bool // its inputs are those of an earlier build, so go build was not even started
 }
 
-// compile makes p, or finds it made.
-func (c compiler) compile(ctx context.Context, p Part, sink event.Sink) (madePart, error) {
+// Compile compiles p into the cache, unless the same inputs were compiled before. It reports its progress to sink.
+func (c Compiler) Compile(ctx context.Context, p Part, sink event.Sink) (Executable, error) {
 	key, err := c.key(ctx, p)
 	if err != nil {
-		return madePart{}, fmt.Errorf("compile %s: %w", p.Name, err)
+		return Executable{}, fmt.Errorf("compile %s: %w", p.Name, err)
 	}
-	path, err := filepath.Abs(filepath.Join(c.cache, p.Output+"-"+key[:32]))
+	path, err := filepath.Abs(filepath.Join(c.Cache, p.Output+"-"+key[:32]))
 	if err != nil {
-		return madePart{}, err
+		return Executable{}, err
 	}
 	if _, err := os.Stat(path); err == nil {
-		return madePart{p, path, true}, nil
+		return Executable{p, path, true}, nil
 	}
-	if err := os.MkdirAll(c.cache, 0o755); err != nil {
-		return madePart{}, err
+	if err := os.MkdirAll(c.Cache, 0o755); err != nil {
+		return Executable{}, err
 	}
 	unfinished := path + ".part"
 	if err := c.build(ctx, p, unfinished, sink); err != nil {
-		return madePart{}, fmt.Errorf("compile %s %s: %w", p.Name, p.Version, err)
+		return Executable{}, fmt.Errorf("compile %s %s: %w", p.Name, p.Version, err)
 	}
 	if err := durable.Sync(unfinished); err != nil {
-		return madePart{}, err
+		return Executable{}, err
 	}
-	return madePart{p, path, false}, durable.Rename(unfinished, path)
+	return Executable{p, path, false}, durable.Rename(unfinished, path)
 }
 
-func (c compiler) build(ctx context.Context, p Part, out string, sink event.Sink) error {
+func (c Compiler) build(ctx context.Context, p Part, out string, sink event.Sink) error {
 	args := []string{"build", "-v"}
 	if p.Test {
 		args = []string{"test", "-c", "-vet=off"} // upstream has vetted them
@@ -97,10 +97,10 @@ func (c compiler) build(ctx context.Context, p Part, out string, sink event.Sink
 
 // command is the go command in p's module. It is interrupted, not killed, when ctx ends, so that
 // it takes its compilers with it.
-func (c compiler) command(ctx context.Context, p Part, args ...string) *exec.Cmd {
+func (c Compiler) command(ctx context.Context, p Part, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir = filepath.Join(c.distro, p.Dir)
-	cmd.Env = GoEnv("GOOS=linux", "GOARCH="+c.arch)
+	cmd.Dir = filepath.Join(c.Distro, p.Dir)
+	cmd.Env = GoEnv("GOOS=linux", "GOARCH="+c.Arch)
 	if p.CGO {
 		cmd.Env = append(cmd.Env, "CGO_ENABLED=1")
 	}
@@ -135,7 +135,7 @@ func watch(stderr io.Reader, p Part, sink event.Sink) (problems []string) {
 
 // key identifies all that p is made of: its row, its module's files, and the toolchain with its settings.
 // Other modules are pinned by go.sum, which is one of those files.
-func (c compiler) key(ctx context.Context, p Part) (string, error) {
+func (c Compiler) key(ctx context.Context, p Part) (string, error) {
 	hash := sha256.New()
 	if err := json.NewEncoder(hash).Encode(p); err != nil {
 		return "", err
@@ -144,18 +144,18 @@ func (c compiler) key(ctx context.Context, p Part) (string, error) {
 	env, err := c.command(ctx, p, "env", "GOVERSION", "GOOS", "GOARCH", "GOAMD64", "GOARM64", "GOFLAGS", "GOEXPERIMENT",
 		"CC", "CGO_ENABLED", "CGO_CFLAGS", "CGO_LDFLAGS").Output()
 	if err != nil {
-		return "", fmt.Errorf("go env in %s: %w", filepath.Join(c.distro, p.Dir), err)
+		return "", fmt.Errorf("go env in %s: %w", filepath.Join(c.Distro, p.Dir), err)
 	}
 	hash.Write(env)
-	if err := hashModule(hash, p.module(c.distro)); err != nil {
+	if err := HashModule(hash, p.Module(c.Distro)); err != nil {
 		return "", err
 	}
 	return hex.EncodeToString(hash.Sum(nil)), nil
 }
 
-// hashModule writes the modfile of m to hash, and the names and contents of its sources.
-func hashModule(hash io.Writer, m pin.Module) error {
-	modfile, err := readModfile(m)
+// HashModule writes the modfile of m to hash, and the names and contents of its sources.
+func HashModule(hash io.Writer, m pin.Module) error {
+	modfile, err := m.Read()
 	if err != nil {
 		return err
 	}

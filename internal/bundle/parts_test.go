@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/bundle/pin"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kubeversion"
@@ -17,7 +18,7 @@ import (
 const distroDir = "../../distro"
 
 // partsOf returns the parts of a version that the source tree pins.
-func partsOf(t *testing.T, version string) []Part {
+func partsOf(t *testing.T, version string) []compile.Part {
 	t.Helper()
 	t.Setenv("GOPROXY", "off")
 	parts, err := Parts(t.Context(), Options{Kubernetes: version, Distro: distroDir, Cache: t.TempDir()}, event.Discard)
@@ -38,18 +39,18 @@ func TestPartsArePinnedByTheirModfiles(t *testing.T) {
 	for _, minor := range kubeversion.Known() {
 		for _, p := range partsOf(t, minor.Newest) {
 			checkPinned(t, p)
-			required, err := p.module(distroDir).Required()
+			required, err := p.Module(distroDir).Required()
 			if old := minimums.Raise(required); err != nil || len(old) > 0 && !minor.EndOfLife {
-				t.Errorf("%s needs %v: run make pin (%v)", p.module(distroDir).Path(), old, err)
+				t.Errorf("%s needs %v: run make pin (%v)", p.Module(distroDir).Path(), old, err)
 			}
 		}
 	}
 }
 
 // checkPinned checks that the package of a part is a tool of its modfile, or a program of ours.
-func checkPinned(t *testing.T, p Part) {
+func checkPinned(t *testing.T, p compile.Part) {
 	t.Helper()
-	m := p.module(distroDir)
+	m := p.Module(distroDir)
 	if strings.HasPrefix(p.Package, ".") {
 		if _, err := os.Stat(filepath.Join(m.Dir, p.Package, "main.go")); err != nil {
 			t.Error(err)

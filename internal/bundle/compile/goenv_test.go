@@ -1,4 +1,4 @@
-package bundle
+package compile
 
 import (
 	"os"
@@ -8,7 +8,7 @@ import (
 
 // With other flags, a first build would compile Kubernetes' libraries twice.
 func TestMakefileHasTheSameGoFlags(t *testing.T) {
-	text, err := os.ReadFile("../../Makefile")
+	text, err := os.ReadFile("../../../Makefile")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,4 @@
-package bundle
+package compile
 
 import (
 	"bytes"
@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/bundle/overlay"
 )
 
-// list finds a package as p is compiled with it. Go downloads its module if needed, and checks the module's sum.
-func (c compiler) list(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
+// List finds a package as p is compiled with it. Go downloads its module if needed, and checks the module's sum.
+func (c Compiler) List(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
 	args := slices.Concat([]string{"list", "-find", "-json"}, p.buildFlags(), []string{pattern})
 	cmd := c.command(ctx, p, args...)
 	var stderr bytes.Buffer
@@ -28,10 +28,10 @@ func (c compiler) list(ctx context.Context, p Part, pattern string) (overlay.Pac
 }
 
 // writeOverlay writes the overlay for p.Mains into dir. It returns the argument for go build -overlay.
-func (c compiler) writeOverlay(ctx context.Context, p Part, dir string) (string, error) {
+func (c Compiler) writeOverlay(ctx context.Context, p Part, dir string) (string, error) {
 	var packages []overlay.Package
 	for _, path := range append([]string{p.Upstream}, p.Mains...) {
-		found, err := c.list(ctx, p, path)
+		found, err := c.List(ctx, p, path)
 		if err != nil {
 			return "", err
 		}

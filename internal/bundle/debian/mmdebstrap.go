@@ -1,4 +1,4 @@
-package bundle
+package debian
 
 import (
 	"context"
@@ -15,17 +15,17 @@ import (
 	"github.com/slipway/slipway/internal/durable"
 )
 
-// suite is the Debian release whose packages go into images. mmdebstrap adds its updates and
+// Suite is the Debian release whose packages go into images. mmdebstrap adds its updates and
 // security archives by itself.
-const suite = "bookworm"
+const Suite = "bookworm"
 
 // installLine is what apt's simulation prints for a package and its version:
 // Inst haproxy (2.6.12-1+deb12u4 Debian-Security:12/oldstable-security [amd64])
 var installLine = regexp.MustCompile(`(?m)^Inst (\S+) (?:\[\S+\] )?\((\S+) `)
 
 // resolve asks Debian which versions of which packages it would install for wanted.
-func (d debian) resolve(ctx context.Context, wanted []string) (map[string]string, error) {
-	out, err := d.mmdebstrap(ctx, "--simulate", "--verbose", "--include="+strings.Join(wanted, ","), suite, "-")
+func (d Unpacker) resolve(ctx context.Context, wanted []string) (map[string]string, error) {
+	out, err := d.mmdebstrap(ctx, "--simulate", "--verbose", "--include="+strings.Join(wanted, ","), Suite, "-")
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func (d debian) resolve(ctx context.Context, wanted []string) (map[string]string
 
 // bootstrap unpacks exactly these versions into a tar archive at path. Packages are extracted, not
 // installed: no maintainer script runs, so nothing of this machine or this moment gets in.
-func (d debian) bootstrap(ctx context.Context, versions map[string]string, path string) error {
+func (d Unpacker) bootstrap(ctx context.Context, versions map[string]string, path string) error {
 	var include []string
 	for name, version := range versions {
 		include = append(include, name+"="+version)
@@ -53,7 +53,7 @@ func (d debian) bootstrap(ctx context.Context, versions map[string]string, path 
 		return err
 	}
 	unfinished := path + ".part"
-	if _, err := d.mmdebstrap(ctx, "--include="+strings.Join(include, ","), "--format=tar", suite, unfinished); err != nil {
+	if _, err := d.mmdebstrap(ctx, "--include="+strings.Join(include, ","), "--format=tar", Suite, unfinished); err != nil {
 		return errors.Join(err, os.RemoveAll(unfinished))
 	}
 	if err := durable.Sync(unfinished); err != nil {
@@ -63,8 +63,8 @@ func (d debian) bootstrap(ctx context.Context, versions map[string]string, path 
 }
 
 // mmdebstrap runs it and returns what it printed.
-func (d debian) mmdebstrap(ctx context.Context, args ...string) ([]byte, error) {
-	args = append([]string{"--variant=extract", "--architectures=" + d.arch}, args...)
+func (d Unpacker) mmdebstrap(ctx context.Context, args ...string) ([]byte, error) {
+	args = append([]string{"--variant=extract", "--architectures=" + d.Arch}, args...)
 	cmd := exec.CommandContext(ctx, "mmdebstrap", args...)
 	cmd.Env = append(os.Environ(), "SOURCE_DATE_EPOCH=0", "LC_ALL=C")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it sweeps up behind it
