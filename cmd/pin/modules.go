@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/bundle/pin"
 	"github.com/slipway/slipway/internal/kubeversion"
 )
@@ -45,7 +46,7 @@ func pinModules(ctx context.Context, list kubeversion.List) error {
 }
 
 // pinKubernetes writes the modfile of a minor version. A new one is modelled on that of the previous version.
-func pinKubernetes(ctx context.Context, minor kubeversion.Minor, previous pin.Module, minimums pin.Minimums) (pin.Module, error) {
+func pinKubernetes(ctx context.Context, minor kubeversion.Minor, previous pin.Module, minimums pin.Minimums) (_ pin.Module, err error) {
 	m := pin.Module{Dir: "distro/kube", Modfile: minor.Name() + ".mod"}
 	like := m
 	if _, err := os.Stat(filepath.Join(m.Dir, m.Modfile)); errors.Is(err, fs.ErrNotExist) {
@@ -55,7 +56,7 @@ func pinKubernetes(ctx context.Context, minor kubeversion.Minor, previous pin.Mo
 	if err != nil {
 		return m, err
 	}
-	defer os.RemoveAll(scratch)
+	defer func() { err = errors.Join(err, rmtree.RemoveAll(scratch)) }()
 	fresh := pin.Module{Dir: m.Dir, Modfile: filepath.Join(scratch, m.Modfile)} // an error leaves the old files as they are
 	if err := fresh.Kubernetes(ctx, minor.Newest, like, minimums); err != nil {
 		return m, err
