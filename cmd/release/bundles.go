@@ -29,13 +29,16 @@ func (m *maker) bundles(ctx context.Context) error {
 	return nil
 }
 
-// place puts a bundle into the release, signed.
+// place puts a bundle into the release, signed. It also notes the module that only the manifest names.
 func (m *maker) place(from, to string) error {
 	b, err := bundle.Open(from)
 	if err != nil {
 		return err
 	}
 	defer b.Close()
+	if err := m.parts.addLocalPath(filepath.Base(to), b.Manifest().Versions["local-path-provisioner"]); err != nil {
+		return err
+	}
 	if m.unsigned {
 		return os.Rename(from, to)
 	}

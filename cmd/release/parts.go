@@ -54,6 +54,17 @@ func (p *parts) addBundle(file string, made bundle.Report) error {
 	return nil
 }
 
+// addLocalPath adds the module of local-path-provisioner to the add-ons of a bundle. Go does not record it, because
+// an overlay renames its only package.
+func (p *parts) addLocalPath(file, version string) error {
+	i := slices.IndexFunc(p.programs, func(x program) bool { return x.in == file && x.name == "coredns" })
+	if i < 0 || version == "" {
+		return fmt.Errorf("%s: expected a program coredns that holds local-path-provisioner", file)
+	}
+	p.programs[i].modules = append(p.programs[i].modules, module{"github.com/rancher/local-path-provisioner", "v" + version})
+	return nil
+}
+
 // addProgram reads from a program which modules are in it.
 func (p *parts) addProgram(name, in, executable string) error {
 	info, err := buildinfo.ReadFile(executable)

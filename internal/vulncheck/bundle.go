@@ -62,6 +62,9 @@ func ReadBundle(ctx context.Context, file string) ([]Program, error) {
 	if len(programs) == 0 {
 		return nil, fmt.Errorf("bundle %s holds no Go program", file)
 	}
+	for i := range programs {
+		programs[i].restoreMains(b.Manifest().Versions)
+	}
 	return programs, nil
 }
 

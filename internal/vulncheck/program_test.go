@@ -129,3 +129,15 @@ func imageOf(t *testing.T, files map[string][]byte) v1.Image {
 	layer := must(tarball.LayerFromOpener(func() (io.ReadCloser, error) { return io.NopCloser(bytes.NewReader(archive.Bytes())), nil }))(t)
 	return must(mutate.AppendLayers(empty.Image, layer))(t)
 }
+
+func TestRestoreMains(t *testing.T) {
+	const localPath = "github.com/rancher/local-path-provisioner"
+	p := Program{unversioned: []string{overlayModule}, contents: contents{Symbols: []symbol{
+		{overlayModule, "Run"}, {overlayModule + "/local-path-provisioner", "main"}, {overlayModule + "/new", "main"},
+	}}}
+	p.restoreMains(map[string]string{"local-path-provisioner": "0.0.1"})
+	if p.contents.Symbols[1].Package != localPath || !slices.Equal(p.contents.Modules, []moduleVersion{{localPath, "v0.0.1"}}) ||
+		!slices.Equal(p.unversioned, []string{overlayModule + "/new"}) {
+		t.Errorf("%+v", p)
+	}
+}

@@ -36,7 +36,8 @@ func (r Report) Err() error {
 		problems = append(problems, fmt.Errorf("findings that are not accepted: %d. Raise the module in distro/minimums.txt and run make pin, or give a reason in %s", others, AcceptedFile))
 	}
 	if len(r.Unchecked) > 0 {
-		problems = append(problems, fmt.Errorf("modules that cannot be checked: %d. Use upstream's module, not a directory or a fork", len(r.Unchecked)))
+		problems = append(problems, fmt.Errorf("modules that cannot be checked: %d. Use upstream's module, not a directory or a fork. "+
+			"A renamed main package needs a row in internal/vulncheck/renamed.go", len(r.Unchecked)))
 	}
 	return errors.Join(problems...)
 }
