@@ -17,7 +17,7 @@ var files embed.FS
 
 // Release is what the programs of one minor version take. Nobody may change one: all share it.
 type Release struct {
-	Version  string                       `json:"version"`  // minor version: 1.36
+	Version  string                       `json:"version"`  // minor version: 1.30
 	Programs map[string]map[string]string `json:"programs"` // by program and flag: "", "deprecated", or "deprecated: " and advice
 	Gates    map[string]Gate              `json:"gates"`    // feature gates by name; the programs of a release share them
 }

@@ -47,7 +47,7 @@ func knownHosts(path string) error {
 			"slipway hosts scan", hclfile.Reason(err))
 	}
 	if _, err := knownhosts.New(path); err != nil {
-		what := strings.ReplaceAll(strings.TrimPrefix(err.Error(), "knownhosts: "), path+":", "line ")
+		what := strings.TrimPrefix(err.Error(), "knownhosts: "+path+": ")
 		return fmt.Errorf("%s. Expected lines of ssh's known_hosts form: HOST TYPE KEY", what)
 	}
 	return nil
