@@ -136,6 +136,7 @@ test-vm: bundle vm-deps $(VM_BOX)
 pin:
 	go run ./cmd/pin $(if $(filter command,$(origin KUBERNETES)),$(KUBERNETES))
 	$(MAKE) flags
+	go test -vet=off ./internal/flags -update
 
 # What programs take, as they say themselves: internal/flags holds it, and plans are checked by it. Without UPDATE=-update the tables are only compared.
 # Kubernetes is compiled already where its bundle is.

@@ -39,7 +39,7 @@ func (in *Input) approver() []runtime.Object {
 			},
 		}},
 	}
-	daemon := daemonSet(approverName, map[string]string{"k8s-app": approverName}, pod, nil)
+	daemon := daemonSet(approverName, map[string]string{"k8s-app": approverName}, pod, in.inputsOf("kube", nil))
 	daemon.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
 	out := []runtime.Object{
 		serviceAccount(approverName),

@@ -123,7 +123,7 @@ func (in *Input) cloudController() runtime.Object {
 			},
 		}},
 		Volumes: []corev1.Volume{hostPath("bmcs", layout.Cloud, corev1.HostPathDirectoryOrCreate)},
-	}, nil)
+	}, in.inputsOf("kube", nil))
 	daemon.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
 	return daemon
 }

@@ -25,7 +25,7 @@ func (in *Input) controlPlaneMetrics() ([]runtime.Object, error) {
 	if !in.Cluster.Metrics {
 		return nil, nil
 	}
-	daemon := daemonSet(metricsName, map[string]string{"k8s-app": metricsName}, in.metricsPod(), nil)
+	daemon := daemonSet(metricsName, map[string]string{"k8s-app": metricsName}, in.metricsPod(), in.inputsOf("kube", nil))
 	daemon.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
 	return []runtime.Object{
 		serviceAccount(metricsName),

@@ -70,7 +70,7 @@ func (u *upgradeBench) packNew(role string, had, names map[string]string) error 
 		if role == "worker" && (i.Name == "loadbalancer" || i.Name == "kube") { // what no pod of theirs runs
 			return true
 		}
-		return named(had, i.Name) == named(names, i.Name) && slices.ContainsFunc(oldImages, func(o bundle.Image) bool { return o.Manifest.Digest == i.Manifest.Digest })
+		return slices.Equal(named(had, i.Name), named(names, i.Name)) && slices.ContainsFunc(oldImages, func(o bundle.Image) bool { return o.Manifest.Digest == i.Manifest.Digest })
 	})
 	layout, err := u.to.layout(images, names)
 	if err != nil {
@@ -80,16 +80,4 @@ func (u *upgradeBench) packNew(role string, had, names map[string]string) error 
 		return err
 	}
 	return archive.Close()
-}
-
-// named are the names under which kubeadm looks for an image of the bundle.
-func named(names map[string]string, image string) string {
-	var out []string
-	for theirs, ours := range names {
-		if ours == image {
-			out = append(out, theirs)
-		}
-	}
-	slices.Sort(out)
-	return fmt.Sprint(out)
 }

@@ -102,6 +102,9 @@ func (b *bench) packPackages(path string) error {
 			return err
 		}
 	}
+	if err := b.addNewerEtcd(archive, names); err != nil {
+		return err
+	}
 	layout, err := b.layout(images, names)
 	if err != nil {
 		return err
@@ -130,7 +133,7 @@ func (c *cluster) installKubeadm(payload string, machines []string) {
 			return fmt.Errorf("%w\n%s", err, out)
 		}
 		_, err := c.script(m, `sysctl -q -p /etc/sysctl.d/k8s.conf; swapoff -a; systemctl daemon-reload; systemctl enable -q --now containerd; systemctl enable -q kubelet
-ctr -n k8s.io images import --label io.cri-containerd.pinned=pinned /opt/images.tar >/dev/null; rm /opt/images.tar`)
+for file in /opt/*images.tar; do ctr -n k8s.io images import --label io.cri-containerd.pinned=pinned $file >/dev/null; rm $file; done`)
 		return err
 	})
 	if err != nil {

@@ -148,3 +148,15 @@ func put(archive *tar.Writer, name string, mode int64, content []byte) error {
 	_, err := archive.Write(content)
 	return err
 }
+
+// named are the names under which kubeadm looks for an image of the bundle.
+func named(names map[string]string, image string) []string {
+	var out []string
+	for theirs, ours := range names {
+		if ours == image {
+			out = append(out, theirs)
+		}
+	}
+	slices.Sort(out)
+	return out
+}

@@ -58,6 +58,7 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 			t.Errorf("the refusal does not tell how:\n%s", out)
 		}
 	})
+	timed("a newer etcd converts its data", func() { c.convertEtcd(file) })
 	timed("plan", func() {
 		out := c.want(2, "plan", "-f", file, "--take-over")
 		for _, want := range []string{"/etc/kubernetes/manifests/etcd.yaml", "10-kubeadm.conf", "DaemonSet kube-flannel/kube-flannel-ds", "ConfigMap kube-system/kubeadm-config", "/var/lib/slipway-removed/kubeadm-"} {

@@ -7,16 +7,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/go-containerregistry/pkg/name"
-	v1 "github.com/google/go-containerregistry/pkg/v1"
-	"github.com/google/go-containerregistry/pkg/v1/empty"
-	"github.com/google/go-containerregistry/pkg/v1/mutate"
-	"github.com/google/go-containerregistry/pkg/v1/tarball"
 )
 
 // kubeRouterImage compiles kube-router, and writes it as an image, as docker save would.
@@ -27,20 +20,15 @@ func kubeRouterImage(t *testing.T) string {
 	if said, err := exec.Command("kuberouter/files.sh", files).CombinedOutput(); err != nil {
 		t.Fatalf("build kube-router: %v\n%s", err, said)
 	}
-	layer, err := tarball.LayerFromFile(files, tarball.WithCompressedCaching)
+	layer, err := os.ReadFile(files)
 	if err != nil {
 		t.Fatal(err)
 	}
-	image, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
-		OS: runtime.GOOS, Architecture: runtime.GOARCH, RootFS: v1.RootFS{Type: "layers"}, Config: v1.Config{Env: []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"}},
-	})
+	image, err := savedImage("example.com/kube-router:test", layer)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if image, err = mutate.AppendLayers(image, layer); err != nil {
-		t.Fatal(err)
-	}
-	if err := tarball.WriteToFile(saved, name.MustParseReference("example.com/kube-router:test"), image); err != nil {
+	if err := os.WriteFile(saved, image, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	return saved

@@ -32,6 +32,8 @@ func (r *Apply) aim(was string) ([]spec.Objection, error) {
 	case j.Unfinished():
 		r.Change = &j
 	case was == "" || was == now:
+	case r.TakeOver && kubeversion.SameMinor(was, now): // was may be from a takeover that never began: guardVersion decides
+		r.Change = &journal.VersionChange{From: was, To: now}
 	default:
 		if at.Detail = preflight.Hop(was, now); at.Detail == "" {
 			r.Change = &journal.VersionChange{From: was, To: now}
@@ -49,6 +51,8 @@ func (r *Apply) guardVersion() error {
 	known := kubeversion.Known()
 	minor, _ := known.Find(r.Cluster.Kubernetes)
 	switch {
+	case r.TakeOver && r.Change != nil && !takeover.Starting(r.Fleet) && kubeversion.Older(r.Change.To, r.Change.From):
+		at.Summary, at.Detail = "Changed version", preflight.Hop(r.Change.From, r.Change.To)
 	case r.TakingOver && r.Change != nil && !takeover.Starting(r.Fleet) && !kubeversion.SameMinor(r.Change.From, r.Change.To):
 		at.Summary = "Changed version"
 		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. Upgrade afterwards.", r.Change.From)

@@ -2,11 +2,13 @@ package apply
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/kubeversion"
 )
 
 // TestJournalOfAChangeOfVersion: what the file may say while a change is unfinished, and what rollback may do.
@@ -69,5 +71,53 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 				t.Errorf("while it is under way the cluster counts as one of %s already", got)
 			}
 		})
+	}
+}
+
+func TestGuardVersion(t *testing.T) {
+	for name, test := range map[string]struct {
+		was, now          string
+		takingOver, begun bool
+		refused           string
+	}{
+		"a takeover raises the patch":              {"1.30.3", "1.30.8", true, false, ""},
+		"an earlier attempt changed no machine":    {"1.30.8", "1.30.3", true, false, ""},
+		"a begun takeover goes on":                 {"1.30.3", "1.30.8", true, true, ""},
+		"a begun takeover never lowers the patch":  {"1.30.8", "1.30.3", true, true, "goes up only"},
+		"a begun takeover keeps the minor version": {"1.29.4", "1.30.3", true, true, "takeover is unfinished"},
+		"--take-over is no way to a lower patch":   {"1.30.8", "1.30.3", false, true, "goes up only"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newApply(t)
+			r.Cluster.Kubernetes, r.TakeOver, r.TakingOver = test.now, true, test.takingOver
+			for _, m := range r.Machines {
+				m.Facts.Cluster, m.Taken = "", test.takingOver
+			}
+			if test.begun {
+				r.Machines[0].Facts.Cluster = r.Certs.ClusterID()
+			}
+			if refusals, err := r.aim(test.was); err != nil || len(refusals) > 0 {
+				t.Fatalf("%v, %v", refusals, err)
+			}
+			err := r.guardVersion()
+			if test.refused == "" && (err != nil || r.Change != nil) || test.refused != "" && !strings.Contains(fmt.Sprint(err), test.refused) {
+				t.Errorf("change %v, error %v", r.Change, err)
+			}
+		})
+	}
+}
+
+func TestEndOfLifeGetsNoNewCluster(t *testing.T) {
+	for _, minor := range kubeversion.Known() {
+		for _, exists := range []bool{false, true} {
+			r := newApply(t)
+			r.Cluster.Kubernetes = minor.Newest
+			for _, m := range r.Machines {
+				m.Facts.Cluster, m.Taken = "", exists
+			}
+			if err := r.guardVersion(); (err != nil) != (minor.EndOfLife && !exists) {
+				t.Errorf("%+v, the cluster exists: %t: %v", minor, exists, err)
+			}
+		}
 	}
 }

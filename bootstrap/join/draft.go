@@ -93,6 +93,7 @@ func versionAt(path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	maps.DeleteFunc(bundles, func(version, _ string) bool { return !kubeversion.Known().Accepts(version) })
 	if len(bundles) == 0 {
 		_, err := bundle.Find(".", self, kubeversion.Default())
 		return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", err)

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/slipway/slipway/internal/flags"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/layout"
@@ -43,10 +44,14 @@ func (r *Rollout) GuardDisk(_ context.Context, _ *kube.Client, refuse func(name,
 	return nil
 }
 
-// guardStored: what etcd holds in a form that API servers of the new version do not know would be lost to them. The forms
-// that this program knows are those of the newest version.
+// guardStored refuses objects that etcd holds in an API version which the new minor version has removed. Its API servers could not read them.
 func (r *Rollout) guardStored(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	if !kubeversion.SameMinor(r.Change.To, kubeversion.Default()) {
+	releases, err := flags.Kubernetes()
+	if err != nil {
+		return err
+	}
+	target := slices.IndexFunc(releases, func(release *flags.Release) bool { return release.Version == kubeversion.MinorOf(r.Change.To) })
+	if target < 0 || kubeversion.MinorsBetween(r.Change.From, r.Change.To) != 1 {
 		return nil
 	}
 	client, err := r.ControlPlanes()[0].Etcd()
@@ -59,7 +64,7 @@ func (r *Rollout) guardStored(ctx context.Context, _ *kube.Client, refuse func(n
 		return err
 	}
 	for _, kind := range slices.SortedFunc(maps.Keys(stored), func(a, b schema.GroupVersionKind) int { return strings.Compare(a.String(), b.String()) }) {
-		if scheme.Scheme.IsGroupRegistered(kind.Group) && !scheme.Scheme.Recognizes(kind) {
+		if scheme.Scheme.IsGroupRegistered(kind.Group) && releases[target].Removed(kind.GroupVersion().String(), kind.Kind) {
 			refuse("", fmt.Sprintf("etcd holds %d objects as %s %s, which Kubernetes %s does not know any more", stored[kind], kind.GroupVersion(), kind.Kind, r.Change.To),
 				"write them anew with the version that runs, such as with kubectl get --all-namespaces -o json | kubectl replace -f -")
 		}

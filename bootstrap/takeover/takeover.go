@@ -99,6 +99,11 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 			}
 		}
 	}
+	for _, m := range f.ControlPlanes() {
+		if err := guardEtcd(ctx, m, f.Bundle.Manifest().Versions["etcd"]); err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+	}
 	p.Warnings = append(p.Warnings, fmt.Sprintf("kubeadm's files on each machine are copied to %s before the first is replaced; its objects that are replaced are kept in %s",
 		node.KeptDir(f.Certs.ClusterID()), f.Cluster.StateDir))
 	return nil

@@ -56,7 +56,7 @@ func (r *Upgrade) Possible(ctx context.Context) (u Versions, err error) {
 	versions := slices.Concat(kubeversion.Known().Newest(), slices.Collect(maps.Keys(bundles)))
 	slices.SortFunc(versions, kubeversion.Compare)
 	for _, v := range slices.Compact(versions) {
-		if !kubeversion.Older(u.From, v) {
+		if !kubeversion.Older(u.From, v) || !kubeversion.Known().Accepts(v) {
 			continue
 		}
 		next := Version{Version: v, Bundle: bundles[v]}

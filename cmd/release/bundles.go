@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -18,6 +19,9 @@ func (m *maker) bundles(ctx context.Context) error {
 		report, err := bundle.Build(ctx, bundle.Options{Kubernetes: version, Distro: "distro", Cache: filepath.Join("build", "cache"), Output: plain}, event.Discard)
 		if err != nil {
 			return err
+		}
+		if report.StalePackages && !m.trial {
+			return errors.New("the archive of Debian did not answer, so the images may lack security fixes: try again when it does")
 		}
 		if err := m.parts.addBundle(name, report); err != nil {
 			return err

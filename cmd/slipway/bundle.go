@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -44,19 +45,11 @@ records its Go modules and their sums. With --like, build uses those of an exist
 		Example: "  slipway bundle build --kubernetes " + kubeversion.Default(),
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if like != "" {
-				b, err := bundle.Open(like) // its modfiles choose the code that is compiled
-				if err != nil {
-					return err
-				}
-				defer b.Close()
-				o.Like, o.Kubernetes = b, b.Manifest().Kubernetes
-				if o.Output == "" {
-					return &exitError{exit.Input, errors.New("--like needs --out, so that the original stays")}
-				}
-			}
 			if err := kubeversion.Known().Check(o.Kubernetes); err != nil {
 				return &exitError{exit.Input, fmt.Errorf("--kubernetes: %w", err)}
+			}
+			if like != "" && o.Output == "" {
+				return &exitError{exit.Input, errors.New("--like needs --out: name a new file")}
 			}
 			if o.Output == "" {
 				o.Output = filepath.Join("build", bundle.FileName(o.Kubernetes, runtime.GOARCH))
@@ -65,7 +58,7 @@ records its Go modules and their sums. With --like, build uses those of an exist
 			if err != nil {
 				return err
 			}
-			return buildBundle(cmd, o, out)
+			return buildBundle(cmd, o, like, out)
 		},
 	}
 	f := cmd.Flags()
@@ -78,9 +71,17 @@ records its Go modules and their sums. With --like, build uses those of an exist
 	return cmd
 }
 
-func buildBundle(cmd *cobra.Command, o bundle.Options, out *ui.Output) error {
-	feed := out.Follow(live.Course{Title: "bundle " + o.Kubernetes, Query: true})
+func buildBundle(cmd *cobra.Command, o bundle.Options, like string, out *ui.Output) (err error) {
+	feed := out.Follow(live.Course{Title: "bundle " + cmp.Or(like, o.Kubernetes), Query: true})
 	defer feed.Close()
+	if like != "" {
+		// Its modfiles choose the code that is compiled, so it needs the same trust as a bundle that is installed.
+		if o.Like, err = bundle.OpenWarning(like, feed); err != nil {
+			return err
+		}
+		defer o.Like.Close()
+		o.Kubernetes = o.Like.Manifest().Kubernetes
+	}
 	report, err := bundle.Build(cmd.Context(), o, feed)
 	feed.Close()
 	if err != nil {

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/proof"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/ui"
@@ -118,12 +121,25 @@ func bundleOf(path string, sink event.Sink) func(string) (*bundle.Bundle, error)
 			if err != nil {
 				return nil, err
 			}
-			if path, err = bundle.Find(".", self, version); err != nil {
+			if path, err = findSameMinor(self, version); err != nil {
 				return nil, err
 			}
 		}
 		return bundle.OpenWarning(path, sink)
 	}
+}
+
+// findSameMinor finds the bundle of a version, or else the newest one of its minor version.
+func findSameMinor(self, version string) (string, error) {
+	bundles, err := bundle.List(".", self)
+	if err != nil {
+		return "", err
+	}
+	maps.DeleteFunc(bundles, func(v, _ string) bool { return !kubeversion.SameMinor(v, version) })
+	if len(bundles) > 0 && bundles[version] == "" {
+		version = slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)
+	}
+	return bundle.Find(".", self, version)
 }
 
 // writeProof shows a report to people.

@@ -7,13 +7,17 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"reflect"
 	"regexp"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/pflag"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	utilfeature "k8s.io/apiserver/pkg/util/feature"
+	"k8s.io/client-go/kubernetes/scheme"
 	cliflag "k8s.io/component-base/cli/flag"
 	apiserver "k8s.io/kubernetes/cmd/kube-apiserver/app"
 	controllermanager "k8s.io/kubernetes/cmd/kube-controller-manager/app"
@@ -54,7 +58,7 @@ func TestTable(t *testing.T) {
 	encoder := json.NewEncoder(&got)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", " ")
-	if err := encoder.Encode(map[string]any{"version": version, "programs": programs, "gates": gates}); err != nil {
+	if err := encoder.Encode(map[string]any{"version": version, "programs": programs, "gates": gates, "kinds": unstableKinds()}); err != nil {
 		t.Fatal(err)
 	}
 	if *update {
@@ -72,6 +76,21 @@ func TestTable(t *testing.T) {
 	if !bytes.Equal(got.Bytes(), want) {
 		t.Errorf("%s is not what Kubernetes %s says: go test -modfile=… -run TestTable . -update writes it anew; then read what has changed", path, version)
 	}
+}
+
+// unstableKinds lists the kinds of Kubernetes' alpha and beta APIs, by API version. Only these can be removed.
+func unstableKinds() map[string]string {
+	kinds := map[string][]string{}
+	for kind, goType := range scheme.Scheme.AllKnownTypes() {
+		if _, stored := reflect.New(goType).Interface().(metav1.Object); stored && strings.ContainsAny(kind.Version, "ab") {
+			kinds[kind.GroupVersion().String()] = append(kinds[kind.GroupVersion().String()], kind.Kind)
+		}
+	}
+	table := map[string]string{}
+	for version, names := range kinds {
+		table[version] = strings.Join(slices.Sorted(slices.Values(names)), " ")
+	}
+	return table
 }
 
 // kubeletFlags is put together as upstream does it inside the kubelet's command, which parses flags by itself.

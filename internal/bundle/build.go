@@ -43,6 +43,9 @@ type Report struct {
 	Parts    []Took        `json:"parts"`
 	Packages []Took        `json:"packages"` // lists of Debian packages
 
+	Like          string `json:"like,omitempty"`          // how the bundle compares with Options.Like, as a sentence
+	StalePackages bool   `json:"stalePackages,omitempty"` // Debian did not answer, and the packages are those of an earlier build
+
 	Executables map[string]string `json:"-"` // part → its file in the cache
 	Debian      map[string]string `json:"-"` // every Debian package that images are made of → its version
 }
@@ -60,6 +63,9 @@ type Took struct {
 // the same cache made of the same inputs is used again. The same inputs give the same bytes,
 // whatever the cache. The output is there whole or not at all; an older one is replaced.
 func Build(ctx context.Context, o Options, sink event.Sink) (Report, error) {
+	if o.Like != nil && sameFile(o.Like.path, o.Output) {
+		return Report{}, fmt.Errorf("%s is the bundle that is built again: name another file for the result", o.Output)
+	}
 	parts, err := Parts(ctx, o, sink)
 	if err != nil {
 		return Report{}, err
@@ -115,6 +121,10 @@ func build(ctx context.Context, o Options, r recipe, unpack unpackFunc, sink eve
 	}
 	for _, root := range b.roots {
 		maps.Copy(report.Debian, root.Versions)
+		report.StalePackages = report.StalePackages || root.Stale
+	}
+	if o.Like != nil {
+		report.Like = o.Like.manifest.differences(written.manifest)
 	}
 	report.Took = time.Since(start)
 	return report, written.Close()

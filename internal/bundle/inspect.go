@@ -77,6 +77,9 @@ func (r Report) Print(w io.Writer) error {
 		parts.AppendRow(table.Row{p.Name, p.Version, megabytes(p.Size), seconds(p.Took.Seconds()), how})
 	}
 	_, err := fmt.Fprintf(w, "%s\n\n%s: %s, %s, %s\n", parts.Render(), r.Path, megabytes(r.Size), seconds(r.Took.Seconds()), r.Digest)
+	if err == nil && r.Like != "" {
+		_, err = fmt.Fprintln(w, r.Like)
+	}
 	return err
 }
 

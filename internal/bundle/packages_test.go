@@ -205,7 +205,7 @@ func testFallback(t *testing.T, d debian.Unpacker, want debian.Root) {
 			warned = e.Message
 		}
 	}))
-	if err != nil || got.Path != want.Path || !maps.Equal(got.Versions, want.Versions) || !strings.Contains(warned, "earlier build") {
+	if err != nil || got.Path != want.Path || !got.Stale || !maps.Equal(got.Versions, want.Versions) || !strings.Contains(warned, "earlier build") {
 		t.Errorf("%+v, %v, warned %q", got, err, warned)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

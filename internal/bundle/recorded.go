@@ -1,15 +1,19 @@
 package bundle
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/opencontainers/go-digest"
 
 	"github.com/slipway/slipway/internal/bundle/pin"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/quote"
 )
 
 // recordModules adds the modfiles of all parts to blobs, and returns their blob.
@@ -71,4 +75,30 @@ func (all modules) useRecorded(b *Bundle, cache string) error {
 		all[name] = pin.Module{Dir: m.Dir, Modfile: filepath.Join(dir, name+".mod")}
 	}
 	return err
+}
+
+// differences says in a sentence how a bundle that was built again differs from m.
+func (m Manifest) differences(again Manifest) string {
+	if m.Digest == again.Digest {
+		return "It is the same as the original."
+	}
+	var names []string
+	for _, b := range m.Binaries {
+		if !slices.ContainsFunc(again.Binaries, func(o Binary) bool { return o.Name == b.Name && o.SHA256 == b.SHA256 }) {
+			names = append(names, "binary "+b.Name)
+		}
+	}
+	for _, i := range m.Images {
+		if !slices.ContainsFunc(again.Images, func(o Image) bool { return o.Manifest.Digest == i.Manifest.Digest }) {
+			names = append(names, "image "+i.Name)
+		}
+	}
+	return fmt.Sprintf("It DIFFERS from the original in %s. The original was compiled with %s, and this one with %s.",
+		quote.Line(cmp.Or(strings.Join(names, ", "), "its manifest")), quote.Line(m.Go), again.Go)
+}
+
+func sameFile(a, b string) bool {
+	first, errA := os.Stat(a)
+	second, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(first, second)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/slipway/slipway/internal/bundle/pin"
@@ -15,8 +16,9 @@ func TestRecordedModulesGiveTheSameBytes(t *testing.T) {
 	d := newTiny(t)
 	first, _ := d.build(t.TempDir())
 	d.write("hello/go.mod", "module example.org/hello\n\ngo 1.21.0\n")
-	if changed, _ := d.build(t.TempDir()); open(t, changed).Manifest().Binaries[0].SHA256 == open(t, first).Manifest().Binaries[0].SHA256 {
-		t.Fatal("another modfile gave the same program")
+	changed, _ := d.build(t.TempDir())
+	if said := open(t, first).manifest.differences(open(t, changed).manifest); !strings.Contains(said, "binary hello") {
+		t.Fatalf("with another modfile: %s", said)
 	}
 
 	o := Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: t.TempDir(), Output: filepath.Join(t.TempDir(), "again.bundle")}
@@ -31,6 +33,10 @@ func TestRecordedModulesGiveTheSameBytes(t *testing.T) {
 	}
 	if !bytes.Equal(contentOf(t, first), contentOf(t, o.Output)) {
 		t.Error("the bundle was built again with other bytes")
+	}
+	o.Like, o.Output = open(t, first), first
+	if _, err := Build(t.Context(), o, event.Discard); err == nil || !strings.Contains(err.Error(), "name another file") {
+		t.Errorf("building over the original: %v", err)
 	}
 }
 

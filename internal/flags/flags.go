@@ -20,6 +20,7 @@ type Release struct {
 	Version  string                       `json:"version"`  // minor version: 1.30
 	Programs map[string]map[string]string `json:"programs"` // by program and flag: "", "deprecated", or "deprecated: " and advice
 	Gates    map[string]Gate              `json:"gates"`    // feature gates by name; the programs of a release share them
+	Kinds    map[string]string            `json:"kinds"`    // the kinds of each alpha and beta API version, separated by spaces
 }
 
 // Gate is how far a feature is.
@@ -96,6 +97,13 @@ func (r *Release) GateNames() []string { return slices.Sorted(maps.Keys(r.Gates)
 func (r *Release) Has(program, flag string) bool {
 	_, has := r.Programs[program][flag]
 	return has
+}
+
+// Removed reports whether a built-in kind is of an alpha or beta API that the release does not have.
+// apiVersion is as in an object: apps/v1beta1.
+func (r *Release) Removed(apiVersion, kind string) bool {
+	version := apiVersion[strings.LastIndexByte(apiVersion, '/')+1:]
+	return (strings.Contains(version, "alpha") || strings.Contains(version, "beta")) && !slices.Contains(strings.Fields(r.Kinds[apiVersion]), kind)
 }
 
 // Setting is one feature gate as the value of a flag sets it.

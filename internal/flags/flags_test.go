@@ -84,3 +84,24 @@ func TestSettings(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+func TestRemovedKinds(t *testing.T) {
+	r := Release{Kinds: map[string]string{"example.k8s.io/v1beta2": "Widget Gadget"}}
+	for kind, want := range map[[2]string]bool{
+		{"example.k8s.io/v1beta2", "Gadget"}: false, {"example.k8s.io/v1beta2", "Gad"}: true,
+		{"example.k8s.io/v1alpha1", "Gadget"}: true, {"beta.k8s.io/v1", "Gadget"}: false, {"v1", "Pod"}: false,
+	} {
+		if got := r.Removed(kind[0], kind[1]); got != want {
+			t.Errorf("%v: removed is %t", kind, got)
+		}
+	}
+	all, err := Kubernetes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range all[1:] { // the oldest is never the target of an upgrade
+		if len(r.Kinds) == 0 {
+			t.Errorf("the table of %s has no kinds: run make flags", r.Version)
+		}
+	}
+}

@@ -71,22 +71,17 @@ func (f *Found) Spec() (*spec.Cluster, []Finding) {
 
 // version sets the cluster's version to the highest patch release that any of its parts runs, so that a takeover lowers none.
 func (r *reading) version() {
-	var running []string
+	r.cluster.Kubernetes = strings.TrimPrefix(r.config.KubernetesVersion, "v")
 	for _, n := range r.nodes {
-		running = append(running, n.Status.NodeInfo.KubeletVersion)
+		r.runs("the kubelet of "+n.Name, n.Status.NodeInfo.KubeletVersion)
 	}
 	for _, pod := range r.system {
 		for _, c := range pod.Spec.Containers {
-			if slices.Contains([]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", proxyName}, c.Name) {
-				name, _, _ := strings.Cut(c.Image, "@")
-				running = append(running, name[strings.LastIndexByte(name, ':')+1:])
+			name, _, _ := strings.Cut(c.Image, "@")
+			tag := strings.ReplaceAll(name[strings.LastIndexByte(name, ':')+1:], "_", "+") // a tag cannot hold a plus sign
+			if kubeversion.MinorOf(tag) != "" && slices.Contains([]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", proxyName}, c.Name) {
+				r.runs("pod "+pod.Name, tag)
 			}
-		}
-	}
-	r.cluster.Kubernetes = strings.TrimPrefix(r.config.KubernetesVersion, "v")
-	for _, v := range running {
-		if v = strings.TrimPrefix(v, "v"); kubeversion.Valid(v) && kubeversion.SameMinor(v, r.cluster.Kubernetes) && kubeversion.Older(r.cluster.Kubernetes, v) {
-			r.cluster.Kubernetes = v
 		}
 	}
 	known := kubeversion.Known()
@@ -100,12 +95,19 @@ func (r *reading) version() {
 	r.refuse(remedy, "it runs Kubernetes %s, and Slipway takes over any patch release of %s", r.cluster.Kubernetes, known)
 }
 
+// runs raises the cluster's version to that of one of its parts. It refuses a part of another minor version.
+func (r *reading) runs(part, version string) {
+	switch {
+	case !kubeversion.SameMinor(version, r.cluster.Kubernetes):
+		r.refuse("finish the upgrade with kubeadm first", "%s is of version %s, and the cluster of %s", part, strings.TrimPrefix(version, "v"), r.cluster.Kubernetes)
+	case kubeversion.Older(r.cluster.Kubernetes, version):
+		r.cluster.Kubernetes = kubeversion.Plain(version)
+	}
+}
+
 func (r *reading) readNodes() {
 	for i := range r.nodes {
 		n, info := &r.nodes[i], r.nodes[i].Status.NodeInfo
-		if v := strings.TrimPrefix(info.KubeletVersion, "v"); !kubeversion.SameMinor(v, r.cluster.Kubernetes) {
-			r.refuse("finish the upgrade with kubeadm first", "the kubelet of %s is of version %s, and the cluster of %s", n.Name, v, r.cluster.Kubernetes)
-		}
 		if info.OperatingSystem != "linux" || info.Architecture != "amd64" {
 			r.refuse("drain the node and take it out of the cluster", "%s is a machine of %s on %s, and Slipway's bundles are for linux on amd64", n.Name, info.OperatingSystem, info.Architecture)
 		}

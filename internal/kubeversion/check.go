@@ -34,19 +34,19 @@ func (l List) Hint(text string) string {
 	if m, known := l.Find(version + ".0"); known && version == m.Name() {
 		return fmt.Sprintf("Write %q.", m.Newest)
 	}
-	if numbers(version) == nil {
+	if Plain(version) == "" {
 		version += ".0"
 	}
-	switch n := numbers(version); {
+	switch {
 	case text == "latest" || text == "stable":
 		return fmt.Sprintf("Name one version, so that the result is always the same. The newest that this Slipway knows is %q.", l.Default())
-	case n == nil:
+	case Plain(version) == "":
 		return fmt.Sprintf("Write a version such as %q.", l.Default())
 	case Older(version, l[0].Name()+".0"):
 		return fmt.Sprintf("Kubernetes %s is too old for this Slipway.", MinorOf(version))
 	case Older(l.Default(), version) && !SameMinor(l.Default(), version):
 		return fmt.Sprintf("Kubernetes %s needs a newer Slipway.", MinorOf(version))
 	default:
-		return fmt.Sprintf("Write \"%d.%d.%d\".", n[0], n[1], n[2])
+		return fmt.Sprintf("Write %q.", Plain(version))
 	}
 }

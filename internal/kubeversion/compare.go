@@ -23,12 +23,17 @@ func numbers(text string) []int {
 	return out
 }
 
-// Valid reports whether text names a release as Slipway writes it: three numbers, with no "v" and no suffix.
-// A valid version is safe in a file name.
-func Valid(text string) bool {
-	n := numbers(text)
-	return n != nil && text == fmt.Sprintf("%d.%d.%d", n[0], n[1], n[2])
+// Plain returns version as Slipway writes it: three numbers, with no "v" and no suffix. It returns "" if version is not a version.
+func Plain(version string) string {
+	n := numbers(version)
+	if n == nil {
+		return ""
+	}
+	return fmt.Sprintf("%d.%d.%d", n[0], n[1], n[2])
 }
+
+// Valid reports whether text is a plain version. A valid version is safe in a file name.
+func Valid(text string) bool { return text != "" && text == Plain(text) }
 
 // MinorOf returns version without its patch: 1.30 for 1.30.2. It returns "" if version is not a version.
 func MinorOf(version string) string {

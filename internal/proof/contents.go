@@ -45,10 +45,11 @@ func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err
 	return found, err
 }
 
-// fits reports whether programs of a version may run over the archive. A proof needs the very same. To read, an upgrade's step is allowed.
+// fits reports whether programs of a version may run over the archive. A proof needs the same minor version, as a restore does.
+// To read, the next one is allowed, too.
 func (r *run) fits(version string) bool {
 	own := r.report.Manifest.Versions.Kubernetes
-	return version == own || r.use != nil && Reads(version, own)
+	return kubeversion.SameMinor(version, own) || r.use != nil && Reads(version, own)
 }
 
 // Reads reports whether an API server can read what one of the version written has stored.

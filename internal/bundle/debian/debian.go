@@ -32,6 +32,7 @@ type Root struct {
 	Path     string            // tar archive as mmdebstrap left it
 	Versions map[string]string // of the packages on the list and of those that they need
 	Cached   bool
+	Stale    bool // Debian did not answer, and may have newer versions
 }
 
 // Unpack makes the root filesystem of list, or finds it made for the very versions that Debian has
@@ -54,7 +55,7 @@ func (d Unpacker) Unpack(ctx context.Context, list string, sink event.Sink) (Roo
 	}
 	base := d.base(wanted) + "-" + versionsKey(versions)
 	if _, err := os.Stat(base + ".json"); err == nil {
-		return Root{base + ".tar", versions, true}, nil
+		return Root{Path: base + ".tar", Versions: versions, Cached: true}, nil
 	}
 	if err := d.bootstrap(ctx, versions, base+".tar"); err != nil {
 		return Root{}, fmt.Errorf("packages of %s: %w", list, err)
@@ -64,7 +65,7 @@ func (d Unpacker) Unpack(ctx context.Context, list string, sink event.Sink) (Roo
 		return Root{}, err
 	}
 	// Written last: the note says that the archive is whole.
-	return Root{base + ".tar", versions, false}, durable.WriteFile(base+".json", note, 0o644)
+	return Root{Path: base + ".tar", Versions: versions}, durable.WriteFile(base+".json", note, 0o644)
 }
 
 // last is what was made last for wanted.
@@ -81,7 +82,7 @@ func (d Unpacker) last(wanted []string) (Root, error) {
 	if err != nil {
 		return Root{}, err
 	}
-	r := Root{Path: strings.TrimSuffix(newest, ".json") + ".tar", Cached: true}
+	r := Root{Path: strings.TrimSuffix(newest, ".json") + ".tar", Cached: true, Stale: true}
 	return r, json.Unmarshal(note, &r.Versions)
 }
 

@@ -29,6 +29,14 @@ func (m Module) Kubernetes(ctx context.Context, version string, like Module, min
 	if err != nil {
 		return err
 	}
+	// With the known sums, Go checks unchanged modules even if it has no checksum database.
+	known, err := like.Read()
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(SumFile(m.Path()), []byte(known.Sum), 0o644); err != nil {
+		return err
+	}
 	if err := m.startFromUpstream(ctx, version, template); err != nil {
 		return err
 	}
@@ -53,9 +61,6 @@ func (m Module) Kubernetes(ctx context.Context, version string, like Module, min
 func (m Module) startFromUpstream(ctx context.Context, version string, template *modfile.File) error {
 	text := fmt.Appendf(nil, "module %s\n", template.Module.Mod.Path)
 	if err := os.WriteFile(m.Path(), text, 0o644); err != nil {
-		return err
-	}
-	if err := os.WriteFile(SumFile(m.Path()), nil, 0o644); err != nil {
 		return err
 	}
 	upstream, released, err := m.upstream(ctx, version)
