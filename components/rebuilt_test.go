@@ -3,27 +3,21 @@ package components
 import (
 	"reflect"
 	"testing"
-
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 )
 
 // A bundle with a security fix has images of the same names. Every workload must still roll.
 func TestRebuiltImagesRollEveryWorkload(t *testing.T) {
 	in, _ := withPool(t, "vip")
 	in.Cluster.Metrics = true
-	templates := func() map[string]corev1.PodTemplateSpec {
+	templates := func() map[string]any {
 		objects, err := in.Objects()
 		if err != nil {
 			t.Fatal(err)
 		}
-		found := map[string]corev1.PodTemplateSpec{}
+		found := map[string]any{}
 		for _, o := range objects {
-			switch o := o.(type) {
-			case *appsv1.DaemonSet:
-				found[o.Name] = o.Spec.Template
-			case *appsv1.Deployment:
-				found[o.Name] = o.Spec.Template
+			if kind := o.GetKind(); kind == "DaemonSet" || kind == "Deployment" {
+				found[o.GetName()] = o.Object["spec"]
 			}
 		}
 		return found
