@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/slipway/slipway/internal/drill"
 	"github.com/slipway/slipway/internal/kubeversion"
 )
 
@@ -49,7 +50,9 @@ func TestPatchRelease(t *testing.T) {
 	file := c.write(highlyAvailable())
 	c.must("apply", "-f", file)
 	c.runs(patch)
-	c.upgradeUnderLoad(newest)
+	if r := c.upgradeUnderLoad(newest); r.API.Failed > 0 {
+		t.Errorf("requests failed during the upgrade: %+v", r.API)
+	}
 
 	stop := c.keepWriting()
 	back := c.run("rollback", "-f", file, "--yes")
@@ -63,18 +66,14 @@ func TestPatchRelease(t *testing.T) {
 	c.want(0, "plan", "-f", c.to(patch, ""))
 }
 
-// upgradeUnderLoad upgrades the cluster of highlyAvailable with a drill. It fails if an API request fails, or if anything is lost.
-func (c *cluster) upgradeUnderLoad(version string) {
+// upgradeUnderLoad upgrades the cluster of highlyAvailable with a drill, and returns its report. The drill must meet its
+// goals: nothing is lost, no outage is long, and no request fails twice.
+func (c *cluster) upgradeUnderLoad(version string) *drill.Report {
 	c.t.Helper()
-	r := c.drill(-1, "upgrade", "-f", filepath.Join(c.dir, "cluster.hcl"), "--to", version, "--bundle", bundlePath(c.root, version), "--agree", c.name)
-	if r.Failure != "" || r.API.Requests == 0 || r.API.Failed > 0 {
-		c.t.Errorf("to %s: %s %+v", version, r.Failure, r.API)
-	}
-	if r.Writes.Unchecked+r.Objects.Unchecked != "" || len(r.Writes.Lost)+len(r.Writes.Stale)+len(r.Objects.Lost)+len(r.Objects.Changed) > 0 {
-		c.t.Errorf("to %s: %+v %+v", version, r.Writes, r.Objects)
-	}
+	r := c.drill(0, "upgrade", "-f", filepath.Join(c.dir, "cluster.hcl"), "--to", version, "--bundle", bundlePath(c.root, version), "--agree", c.name)
 	c.runs(version)
 	c.want(0, "plan", "-f", c.to(version, ""))
+	return r
 }
 
 // keepWriting creates ConfigMaps through the endpoint, up to 20 a second, until stop is called. stop fails the
