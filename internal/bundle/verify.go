@@ -123,7 +123,7 @@ func (b *Bundle) verifyBlob(ctx context.Context, d string, content digest.Digest
 		return err
 	}
 	hash = digest.SHA256.Digester()
-	if err := decompress(hash.Hash(), bufio.NewReader(contextReader{ctx, r})); err != nil {
+	if err := decompress(hash.Hash(), contextReader{ctx, r}); err != nil {
 		return fmt.Errorf("decompress: %w", err)
 	}
 	if got := hash.Digest(); got != content {
@@ -132,28 +132,36 @@ func (b *Bundle) verifyBlob(ctx context.Context, d string, content digest.Digest
 	return nil
 }
 
-// decompress writes what r holds. Slipway compresses with zstd. Layers of the user's images are as they were: some with gzip, some not at all.
-func decompress(w io.Writer, r *bufio.Reader) error {
-	start, err := r.Peek(2)
+// decompress writes what r holds.
+func decompress(w io.Writer, r io.Reader) error {
+	raw, err := Uncompressed(r)
 	if err != nil {
 		return err
 	}
-	var raw io.Reader = r
+	defer raw.Close()
+	_, err = io.Copy(w, raw)
+	return err
+}
+
+// Uncompressed returns the contents of a blob of a bundle. The caller closes the result. Slipway compresses with zstd.
+// The layers of the user's images keep their format, which may be gzip or no compression.
+func Uncompressed(stored io.Reader) (io.ReadCloser, error) {
+	r := bufio.NewReader(stored)
+	start, err := r.Peek(2)
+	if err != nil {
+		return nil, err
+	}
 	switch {
 	case bytes.Equal(start, []byte{0x1f, 0x8b}):
-		if raw, err = gzip.NewReader(r); err != nil {
-			return err
-		}
+		return gzip.NewReader(r)
 	case bytes.Equal(start, []byte{0x28, 0xb5}):
 		decoder, err := blob.Decompress(r, zstd.WithDecoderConcurrency(1))
 		if err != nil {
-			return err
+			return nil, err
 		}
-		defer decoder.Close()
-		raw = decoder
+		return decoder.IOReadCloser(), nil
 	}
-	_, err = io.Copy(w, raw)
-	return err
+	return io.NopCloser(r), nil
 }
 
 // contextReader ends reading when its context ends.

@@ -4,7 +4,6 @@ import (
 	"archive/tar"
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"context"
 	"debug/elf"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"io"
 	"path"
 
-	"github.com/slipway/slipway/internal/blob"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node"
@@ -73,26 +71,12 @@ func readLayer(b *bundle.Bundle, layer node.Blob) ([]Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	var start [2]byte
-	if _, err := stored.ReadAt(start[:], 0); err != nil {
+	r, err := bundle.Uncompressed(stored)
+	if err != nil {
 		return nil, err
 	}
-	switch start {
-	case [2]byte{0x28, 0xb5}: // zstd
-		r, err := blob.Decompress(stored)
-		if err != nil {
-			return nil, err
-		}
-		defer r.Close()
-		return readArchive(r)
-	case [2]byte{0x1f, 0x8b}: // gzip, in an image that a user has added
-		r, err := gzip.NewReader(stored)
-		if err != nil {
-			return nil, err
-		}
-		return readArchive(r)
-	}
-	return readArchive(stored)
+	defer r.Close()
+	return readArchive(r)
 }
 
 // readArchive reads the Go programs in a tar archive, whatever their names and modes are.

@@ -17,7 +17,7 @@ import (
 // ownModules starts the path of each module in this repository. The database has no entries for them.
 const ownModules = "github.com/slipway/slipway"
 
-// Program is a compiled Go program, as far as govulncheck needs to know it.
+// Program describes a compiled Go program for govulncheck: its modules and its functions.
 type Program struct {
 	Name string // kube, runc, slipway
 	Go   string // the release of Go that compiled it: go1.26.0
