@@ -62,6 +62,10 @@ func strongCiphers() []string {
 
 func (in *Input) apiserverCommand(n spec.Node) []string {
 	c := in.Cluster
+	plugins := "NodeRestriction"
+	if c.Network.DenyExternalIPs {
+		plugins += "," + DenyExternalIPsPlugin
+	}
 	var chosen []string
 	if c.Audit.Webhook.URL != "" {
 		chosen = append(chosen, "--audit-webhook-config-file="+auditWebhookPath)
@@ -84,7 +88,7 @@ func (in *Input) apiserverCommand(n spec.Node) []string {
 		"--allow-privileged=true",
 		"--authorization-mode=Node,RBAC",
 		"--authentication-config=" + authenticationPath,
-		"--enable-admission-plugins=NodeRestriction",
+		"--enable-admission-plugins=" + plugins,
 		"--enable-bootstrap-token-auth=true",
 		"--client-ca-file=" + layout.PKI + "/ca.crt",
 		"--tls-cert-file=" + layout.PKI + "/apiserver.crt",

@@ -40,7 +40,7 @@ func (in *Input) approver() []runtime.Object {
 		}},
 	}
 	daemon := daemonSet(approverName, map[string]string{"k8s-app": approverName}, pod, in.inputsOf("kube", nil))
-	daemon.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
+	daemon.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
 	out := []runtime.Object{
 		serviceAccount(approverName),
 		clusterRole("slipway:kubelet-approver",

@@ -124,7 +124,7 @@ func (in *Input) cloudController() runtime.Object {
 		}},
 		Volumes: []corev1.Volume{hostPath("bmcs", layout.Cloud, corev1.HostPathDirectoryOrCreate)},
 	}, in.inputsOf("kube", nil))
-	daemon.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
+	daemon.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
 	return daemon
 }
 

@@ -26,7 +26,7 @@ func (in *Input) controlPlaneMetrics() ([]runtime.Object, error) {
 		return nil, nil
 	}
 	daemon := daemonSet(metricsName, map[string]string{"k8s-app": metricsName}, in.metricsPod(), in.inputsOf("kube", nil))
-	daemon.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
+	daemon.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
 	return []runtime.Object{
 		serviceAccount(metricsName),
 		// The components ask the program, too, who it is.

@@ -128,7 +128,7 @@ func addonTolerations() []corev1.Toleration {
 	return []corev1.Toleration{
 		{Key: Uninitialized, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a cloud controller may need DNS
 		{Key: "CriticalAddonsOnly", Operator: corev1.TolerationOpExists},
-		{Key: "node-role.kubernetes.io/control-plane", Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
+		{Key: controlPlaneRole, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	}
 }
 

@@ -165,7 +165,7 @@ func (in *Input) kubeletConfig(n spec.Node) *kubeletv1.KubeletConfiguration {
 // usual one, which keeps workloads off.
 func (in *Input) Taints(n spec.Node) []corev1.Taint {
 	if n.Taints == nil && n.Role == spec.ControlPlane && len(in.Cluster.Workers()) > 0 {
-		return []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
+		return []corev1.Taint{{Key: controlPlaneRole, Effect: corev1.TaintEffectNoSchedule}}
 	}
 	var out []corev1.Taint
 	for _, t := range n.Taints {

@@ -61,7 +61,7 @@ func (in *Input) metallbController() *appsv1.Deployment {
 	deployment := in.addon(metallb, map[string]string{"k8s-app": metallb}, pod, nil, 1)
 	deployment.Namespace = AddressesNamespace
 	if slices.ContainsFunc(in.Cluster.ControlPlanes(), func(n spec.Node) bool { return !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) }) {
-		deployment.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
+		deployment.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
 	}
 	return deployment
 }

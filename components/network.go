@@ -73,7 +73,7 @@ func (in *Input) network() ([]runtime.Object, error) {
 	if n.MTU != 0 {
 		pod.Containers[0].Command = append(pod.Containers[0].Command, fmt.Sprintf("--mtu=%d", n.MTU))
 	}
-	return append(confineFlannel(),
+	return append(confineFlannel().objects(),
 		serviceAccount("flannel"),
 		role,
 		bind("flannel", "flannel", account("flannel")),

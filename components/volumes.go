@@ -28,7 +28,8 @@ const (
 	// In kube-system the provisioner could take the identity of anything that runs there: it may start pods, which reach the nodes' files.
 	volumesNamespace = "slipway-volumes"
 	// volumesHelper runs on the volume's node, and has no rights in the cluster.
-	volumesHelper = "local-path-helper"
+	volumesHelper     = "local-path-helper"
+	volumesHelperPath = "/usr/local/bin/" + volumesHelper
 )
 
 // volumesDirectory is closed to other users of the machine: the directories in it are open to all, since any user may run in a pod.
@@ -52,8 +53,8 @@ func (in *Input) volumes() ([]runtime.Object, error) {
 	account := serviceAccount(provisioner)
 	labels := map[string]string{"k8s-app": provisioner}
 	deployment := in.addon(provisioner, labels, in.provisionerPod(), data, 1)
-	// Its rights reach every node's files. So it runs only where whoever is root has the cluster anyway.
-	deployment.Spec.Template.Spec.NodeSelector["node-role.kubernetes.io/control-plane"] = ""
+	// Its token can delete the volumes of every node, so no worker may get it.
+	deployment.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
 	deployment.Spec.Template.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	helper := serviceAccount(volumesHelper)
 	helper.AutomountServiceAccountToken = ptr.To(false)
@@ -75,7 +76,7 @@ func (in *Input) volumes() ([]runtime.Object, error) {
 	}
 	own := []rbacv1.PolicyRule{rule("", []string{"pods"}, "get", "list", "watch", "create", "delete"), rule("", []string{"pods/log"}, "get"), rule("", []string{"configmaps"}, "get", "list", "watch")}
 	out = append(out, grant(volumesNamespace, provisioner, own, subject)...)
-	return append(out, deployment, volumesClass()), nil
+	return append(append(out, in.confineProvisioner()...), deployment, volumesClass()), nil
 }
 
 // retiredVolumes are what makes new volumes, where the file turns that off. Volumes that exist stay, with their data.
@@ -102,6 +103,18 @@ func volumesClass() *storagev1.StorageClass {
 	}
 }
 
+// volumesDirectories returns the directories for new volumes on all nodes, sorted.
+func (in *Input) volumesDirectories() []string {
+	directories := []string{in.Cluster.Volumes.Directory}
+	for _, n := range in.Cluster.Nodes {
+		if n.Role != spec.LoadBalancer {
+			directories = append(directories, in.Cluster.VolumesOn(n))
+		}
+	}
+	slices.Sort(directories)
+	return slices.Compact(directories)
+}
+
 // volumesConfig says where volumes are on each node, and which pod makes and removes their directories.
 func (in *Input) volumesConfig() (map[string]string, error) {
 	type place struct {
@@ -109,18 +122,14 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 		Paths []string `json:"paths"`
 	}
 	places := []place{{"DEFAULT_PATH_FOR_NON_LISTED_NODES", []string{in.Cluster.Volumes.Directory}}}
-	directories := []string{in.Cluster.Volumes.Directory}
 	for _, n := range in.Cluster.Nodes {
 		if n.Role != spec.LoadBalancer && n.Volumes != "" {
 			places = append(places, place{n.Name, []string{n.Volumes}})
-			directories = append(directories, n.Volumes)
 		}
 	}
 	// The helper, distro/addons/volume.go, wants layout.VolumesMark in these. That of an older bundle ignores the variable.
-	slices.Sort(directories)
-	env := []corev1.EnvVar{{Name: "SLIPWAY_MARKED_DIRECTORIES", Value: strings.Join(slices.Compact(directories), "\n")}}
-	const helper = "/usr/local/bin/" + volumesHelper
-	config, err := json.MarshalIndent(map[string]any{"nodePathMap": places, "setupCommand": helper, "teardownCommand": helper}, "", "  ")
+	env := []corev1.EnvVar{{Name: "SLIPWAY_MARKED_DIRECTORIES", Value: strings.Join(in.volumesDirectories(), "\n")}}
+	config, err := json.MarshalIndent(map[string]any{"nodePathMap": places, "setupCommand": volumesHelperPath, "teardownCommand": volumesHelperPath}, "", "  ")
 	if err != nil {
 		return nil, err
 	}

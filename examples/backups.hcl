@@ -25,6 +25,12 @@ backup {
   }
 }
 
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
+}
+
 ssh {
   user        = "debian"
   private_key = "~/.ssh/id_ed25519"

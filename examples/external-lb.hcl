@@ -17,6 +17,12 @@ pki {
   lifetime    = "90d" # of every other certificate; apply renews them in time
 }
 
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
+}
+
 ssh {
   user               = "debian"
   private_key        = "~/.ssh/id_ed25519"

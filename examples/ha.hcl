@@ -31,6 +31,12 @@ address_pool "lab" {
   addresses = ["10.77.0.200-10.77.0.220"]
 }
 
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
+}
+
 # How the machines are reached. The lab makes the key, and collects the machines' host keys;
 # on machines of your own, slipway hosts scan does that.
 ssh {

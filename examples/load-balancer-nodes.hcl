@@ -10,6 +10,12 @@ load_balancer "vip" {
   router_id = 52
 }
 
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
+}
+
 ssh {
   user        = "root"
   private_key = "~/.ssh/id_ed25519"

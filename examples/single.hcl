@@ -5,6 +5,12 @@ cluster "single" {
   # No endpoint and no load_balancer: clients reach the API server at the node's own address.
 }
 
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
+}
+
 ssh {
   user        = "debian" # with sudo; as root, sudo is not used
   private_key = "~/.ssh/id_ed25519"

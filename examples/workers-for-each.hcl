@@ -51,6 +51,12 @@ load_balancer "vip" {
   router_id = 77     # set it when other keepalived installations share the network
 }
 
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
+}
+
 ssh {
   user        = "debian"
   private_key = "~/.ssh/id_ed25519"

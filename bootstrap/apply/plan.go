@@ -137,6 +137,9 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 	if err := r.recall(ctx); err != nil {
 		return err
 	}
+	if err := defaultExternalIPs(r.Fleet); err != nil {
+		return err
+	}
 	if err := scale.LoadEntries(ctx, r.Fleet); err != nil {
 		return err
 	}

@@ -58,6 +58,8 @@ func manifested(files map[string][]byte) (journal.Applied, error) {
 	was := journal.Applied{
 		Kubernetes: version, Pods: fleet.Option(controllers, "--cluster-cidr"), Services: fleet.Option(api, "--service-cluster-ip-range"),
 		DNS: strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
+
+		DenyExternalIPs: strings.Contains(fleet.Option(api, "--enable-admission-plugins"), components.DenyExternalIPsPlugin),
 	}
 	if fleet.Option(controllers, "--allocate-node-cidrs") != "true" {
 		was.Pods = cmp.Or(was.Pods, spec.None)

@@ -104,6 +104,10 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 		defer exit.OnPanic()
 		x.Dials = askAll(ctx, x, "ports of pods", dials, x.dial)
 	})
+	all.Go(func() {
+		defer exit.OnPanic()
+		x.skip("Pod Security", x.tryHostPath(ctx))
+	})
 	x.Logs = askAll(ctx, x, "logs of failing pods", failing, x.lastError)
 	all.Wait()
 	for _, m := range x.Machines {
@@ -140,6 +144,17 @@ func askAll[Q comparable](ctx context.Context, x *Examination, what string, ques
 	}
 	all.Wait()
 	return answers
+}
+
+// tryHostPath finds out whether the cluster has a default Pod Security level. It tries several namespaces, since some may be exempt.
+func (x *Examination) tryHostPath(ctx context.Context) (err error) {
+	names := diagnose.UnlabelledNamespaces(&x.Evidence)
+	for _, name := range names[:min(len(names), 5)] {
+		if x.AcceptsHostPath, err = x.api.AcceptsHostPath(ctx, name); !x.AcceptsHostPath {
+			break
+		}
+	}
+	return err
 }
 
 func (x *Examination) askKubelet(ctx context.Context, name string) (string, error) {

@@ -72,17 +72,26 @@ func (b InitOptions) keep(home string) (*spec.Cluster, error) {
 	if c, err = declaration.CompleteAs(fleet.DraftName, c, b.Bundle); err != nil {
 		return nil, err
 	}
-	text := spec.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	dir := filepath.Join(home, filepath.Base(declaration.Dir))
 	file := filepath.Join(dir, filepath.Base(declaration.File))
 	before, err := os.ReadFile(file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if kept, err := declaration.ReadStored(declaration.File, before, c.Bundle); err == nil {
+	kept, unreadable := declaration.ReadStored(declaration.File, before, c.Bundle)
+	if unreadable == nil {
 		before = spec.Write(kept) // another version of the program may have left other lines empty
 	}
 	changed, begun := fleet.Exists(filepath.Join(home, "inventory.json")), fleet.Exists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
+	protections := &spec.Cluster{Network: spec.Network{DenyExternalIPs: true}, PodSecurity: spec.PodSecurity{Enforce: "baseline"}}
+	if changed && unreadable == nil { // an existing cluster stays as it is
+		protections = kept
+	}
+	c.Network.DefaultDenyExternalIPs(protections.Network.DenyExternalIPs)
+	if b.File == "" {
+		c.PodSecurity = protections.PodSecurity
+	}
+	text := spec.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case changed && begun && !same && grown(before, c) != nil:
 		return nil, grown(before, c)

@@ -229,3 +229,23 @@ func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// TestInitKeepsAnEarlierCluster: init, run again on a cluster from before the protections, neither refuses nor adds them.
+func TestInitKeepsAnEarlierCluster(t *testing.T) {
+	b, home := beginning(t), t.TempDir()
+	c, err := b.keep(home)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.PodSecurity, c.Network.DenyExternalIPs, c.Network.ExternalIPsSet = spec.PodSecurity{}, false, false
+	for path, content := range map[string][]byte{c.File: spec.Write(c), filepath.Join(home, "inventory.json"): nil, c.StateDir: nil} {
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, again := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
+		if got, err := again.keep(home); err != nil || got.PodSecurity.Declared() || got.Network.DenyExternalIPs {
+			t.Errorf("file %q: %+v, %v", again.File, got, err)
+		}
+	}
+}

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/lock"
@@ -173,7 +175,12 @@ func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink ev
 		if err != nil {
 			return err
 		}
-		return client.DeleteNode(ctx, m.Node.Name)
+		err = client.DeleteNode(ctx, m.Node.Name)
+		if apierrors.IsForbidden(err) && strings.Contains(err.Error(), components.NodeDeletionPolicy) {
+			fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete one with taints: kubectl delete node "+m.Node.Name)
+			return nil
+		}
+		return err
 	}})
 }
 

@@ -24,14 +24,30 @@ type Applied struct {
 	DNS        string `json:"dns,omitempty"`    // not kept by the first versions
 	Plugin     string `json:"plugin,omitempty"` // not kept by versions that had only flannel; may be UnknownPlugin
 	NoProxy    bool   `json:"noProxy,omitempty"`
+	// DenyExternalIPs is the default for files without external_ips: see [Inherit].
+	DenyExternalIPs bool `json:"denyExternalIPs,omitempty"`
 }
 
 func Wished(c *spec.Cluster) Applied {
 	n := c.Network
 	return Applied{
 		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), spec.None), Services: n.Services.String(), DNS: n.DNS,
-		Plugin: n.Plugin, NoProxy: !n.HasProxy(),
+		Plugin: n.Plugin, NoProxy: !n.HasProxy(), DenyExternalIPs: n.DenyExternalIPs,
 	}
+}
+
+// Inherit gives f.Cluster the applied value of each setting that the file omits and whose default depends on the cluster.
+// It reads the state directory, and reports whether that knows an applied cluster. A cluster that was made by hand has
+// these settings in its declaration, and is left alone.
+func Inherit(f *fleet.Fleet) (found bool, err error) {
+	if f.Here != "" || f.Dir == nil {
+		return false, nil
+	}
+	var was Applied
+	if found, err = f.Dir.Get(AppliedFile, &was); found {
+		f.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+	}
+	return found, err
 }
 
 // Outdated says how the version that runs differs from the one that was last applied from here; "" where it does not. The next apply would take

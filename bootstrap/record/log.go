@@ -103,6 +103,9 @@ func (l *Log) UpdateCache() error {
 	if err := writeState(l.fleet, l.last.State); err != nil {
 		return err
 	}
+	if _, err := journal.Inherit(l.fleet); err != nil {
+		return err
+	}
 	l.cursor.Cached = l.last.version()
 	return l.fleet.Dir.Put(cursorFile, l.cursor)
 }

@@ -62,6 +62,9 @@ func (r *Restore) guardSpec() error {
 	if !found && archived != nil {
 		was = journal.Wished(archived)
 	}
+	if r.Here == "" {
+		r.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+	}
 	objections, err := journal.GuardSkipped(r.Fleet)
 	if err != nil {
 		return err

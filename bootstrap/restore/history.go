@@ -24,6 +24,11 @@ func (r *Restore) readRecord(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if !r.journal.Unfinished() {
+		if err := log.UpdateCache(); err != nil {
+			return err
+		}
+	}
 	inputs, err := record.NewInputs(r.Fleet, "", nil)
 	if err != nil {
 		return err
@@ -31,9 +36,6 @@ func (r *Restore) readRecord(ctx context.Context) error {
 	r.history = history{fleet: r.Fleet, log: log, inputs: inputs}
 	if r.journal.Unfinished() {
 		return nil
-	}
-	if err := log.UpdateCache(); err != nil {
-		return err
 	}
 	return cmp.Or(r.guardSpec(), r.history.guardReverts(r.options.Overrule))
 }

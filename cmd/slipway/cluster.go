@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
@@ -128,6 +129,9 @@ func followOn(out *ui.Output, c *spec.Cluster, timeout time.Duration, title stri
 	}
 	defer r.Close()
 	r.Timeout = timeout
+	if _, err := journal.Inherit(r); err != nil {
+		return feed, err
+	}
 	return feed, coded(work(r))
 }
 

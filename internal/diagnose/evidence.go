@@ -55,6 +55,8 @@ type Answers struct {
 	Logs     map[Container]string // the last error
 	Dials    map[Dial]string
 	Kubelets map[string]string // asked through the API server, by node
+	// AcceptsHostPath says that the namespaces without a Pod Security label accept a pod that mounts its machine's files.
+	AcceptsHostPath bool
 }
 
 // Container is one whose log may say why it fails.

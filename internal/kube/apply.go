@@ -57,7 +57,7 @@ func (c *Client) Diff(ctx context.Context, objects []*unstructured.Unstructured)
 }
 
 func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Change, error) {
-	o, err := c.withDefaultClass(ctx, o)
+	o, err := c.complete(ctx, o)
 	if err != nil || o == nil {
 		return nil, err
 	}
@@ -88,6 +88,15 @@ func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Chang
 	}
 	before, after, err := texts(live, would)
 	return &Change{ID: ID(o), Before: before, After: after, HandedOver: others}, err
+}
+
+// complete returns o with the values that depend on what the cluster holds, or nil if o must not be applied.
+func (c *Client) complete(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	o, err := c.withFormerDirectories(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	return c.withDefaultClass(ctx, o)
 }
 
 func creation(o *unstructured.Unstructured) (*Change, error) {
@@ -131,7 +140,7 @@ func (c *Client) Apply(ctx context.Context, objects []*unstructured.Unstructured
 	for _, o := range rest {
 		g.Go(func() error {
 			defer exit.OnPanic()
-			o, err := c.withDefaultClass(ctx, o)
+			o, err := c.complete(ctx, o)
 			if err != nil || o == nil {
 				return err
 			}

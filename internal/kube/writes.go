@@ -2,11 +2,13 @@ package kube
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	coordination "k8s.io/client-go/applyconfigurations/coordination/v1"
 )
@@ -52,4 +54,20 @@ func (c *Client) WebhooksAnswer(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// AcceptsHostPath reports whether the namespace accepts a pod that mounts the files of its machine. It creates one as a
+// dry run. Any refusal by the API server counts as no.
+func (c *Client) AcceptsHostPath(ctx context.Context, namespace string) (bool, error) {
+	_, err := c.Typed.CoreV1().Pods(namespace).Create(ctx, &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: statusName},
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "none", Image: "none:1"}},
+			Volumes:    []corev1.Volume{{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}}}},
+		},
+	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if errors.As(err, new(*apierrors.StatusError)) {
+		return false, nil
+	}
+	return err == nil, err
 }

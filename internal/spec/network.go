@@ -24,10 +24,23 @@ type Network struct {
 	NodePorts string // "30000-32767"
 	// IgnorePolicies is policies = false: NetworkPolicies have no effect.
 	IgnorePolicies bool
+
+	// DenyExternalIPs is external_ips = false: Services get no new externalIPs.
+	DenyExternalIPs bool
+	// ExternalIPsSet says that the file has external_ips. Without it, see [Network.DefaultDenyExternalIPs].
+	ExternalIPsSet bool
 }
 
 // EnforcesPolicies reports whether Slipway's own enforcer of NetworkPolicies runs.
 func (n Network) EnforcesPolicies() bool { return n.HasFlannel() && !n.IgnorePolicies }
+
+// DefaultDenyExternalIPs sets DenyExternalIPs, unless the file has external_ips. The default depends on the cluster:
+// a new one denies them, and an existing one stays as it is.
+func (n *Network) DefaultDenyExternalIPs(deny bool) {
+	if !n.ExternalIPsSet {
+		n.DenyExternalIPs = deny
+	}
+}
 
 // readNetwork comes after the nodes: the default ranges are of the family of their addresses.
 func (d *draft) readNetwork(s hclfile.Section) {
@@ -66,6 +79,9 @@ func (d *draft) readNetwork(s hclfile.Section) {
 		n.IgnorePolicies = !enforced
 	}
 	d.Network = d.readPlugin(s, n, pods == None)
+	if allowed, ok := s.Bool("external_ips"); ok {
+		d.Network.DenyExternalIPs, d.Network.ExternalIPsSet = !allowed, true
+	}
 }
 
 // LeastMTU is the size of packets that every IPv4 host takes.
@@ -155,6 +171,9 @@ func (w writer) network(n Network) {
 		b.text("node_ports", n.NodePorts)
 		if n.HasFlannel() {
 			b.body.SetAttributeValue("policies", cty.BoolVal(!n.IgnorePolicies))
+		}
+		if n.DenyExternalIPs || n.ExternalIPsSet { // a stored declaration without it allows them
+			b.body.SetAttributeValue("external_ips", cty.BoolVal(!n.DenyExternalIPs))
 		}
 	})
 }

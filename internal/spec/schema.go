@@ -49,6 +49,7 @@ func fileType() *hclfile.BlockType {
 			optional("dns", cty.String),
 			optional("node_ports", cty.String),
 			optional("policies", cty.Bool),
+			optional("external_ips", cty.Bool),
 		}},
 		{Name: "dns", Once: true, Blocks: []*hclfile.BlockType{
 			{Name: "forward", Label: `a domain, such as "corp.example.com"`, Attrs: []hclfile.Attribute{

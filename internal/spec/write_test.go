@@ -104,6 +104,7 @@ network {
   dns        = "example.org"
   node_ports = "31000-32000"
   policies   = false
+  external_ips = true
 }
 cloud {
   provider = "external"

@@ -1,5 +1,5 @@
 # A Kubernetes cluster. After each change of this file, slipway plan shows what would change on the machines, and
-# slipway apply changes it. You can add blocks, such as backup, network, oidc and pod_security. All settings:
+# slipway apply changes it. You can add blocks, such as backup, network and oidc. All settings:
 # https://github.com/slipway/slipway/blob/main/docs/spec.md
 
 # Kubernetes can also be ${OTHER_VERSIONS}. Each version needs its own bundle.
@@ -11,6 +11,12 @@ cluster "prod" {
 # The control planes hold the endpoint's address: one at a time, and another one if that fails. Many clouds do not let
 # an address move. There, use "node_local" or "external".
 load_balancer "vip" {}
+
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
+}
 
 # slipway hosts scan writes the machines' host keys into known_hosts, beside this file.
 # If sudo asks for a password, write it into a file with mode 0600, and add sudo_password_file = "PATH".

@@ -1,5 +1,5 @@
 # A Kubernetes cluster. After each change of this file, slipway plan shows what would change on the machines, and
-# slipway apply changes it. You can add blocks, such as backup, network, oidc and pod_security. All settings:
+# slipway apply changes it. You can add blocks, such as backup, network and oidc. All settings:
 # https://github.com/slipway/slipway/blob/main/docs/spec.md
 
 # Kubernetes can also be ${OTHER_VERSIONS}. Each version needs its own bundle.
@@ -15,6 +15,12 @@ load_balancer "node_local" {}
 network {
   pods     = "172.20.0.0/16"
   services = "172.21.0.0/16"
+}
+
+# Pods cannot mount a machine's files, use its network or be privileged. A namespace that needs this opts out:
+# kubectl label namespace NAME pod-security.kubernetes.io/enforce=privileged
+pod_security {
+  enforce = "baseline"
 }
 
 # slipway hosts scan writes the machines' host keys into known_hosts, beside this file.

@@ -4,14 +4,15 @@ cluster "kubernetes" {
 }
 
 network {
-  plugin     = "flannel"
-  pods       = "10.1.0.0/16"
-  services   = "10.2.0.0/16"
-  proxy      = "iptables"
-  backend    = "vxlan"
-  dns        = "cluster.local"
-  node_ports = "30000-32767"
-  policies   = true
+  plugin       = "flannel"
+  pods         = "10.1.0.0/16"
+  services     = "10.2.0.0/16"
+  proxy        = "iptables"
+  backend      = "vxlan"
+  dns          = "cluster.local"
+  node_ports   = "30000-32767"
+  policies     = true
+  external_ips = false
 }
 
 pki {
@@ -23,6 +24,10 @@ pki {
 
 etcd {
   quota_gib = 8
+}
+
+pod_security {
+  enforce = "baseline"
 }
 
 upgrade {

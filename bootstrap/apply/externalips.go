@@ -1,0 +1,59 @@
+package apply
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// defaultExternalIPs decides about externalIPs for a file that does not: a new cluster denies them, and an existing
+// one stays as it is. It needs the facts of the control planes.
+func defaultExternalIPs(f *fleet.Fleet) error {
+	found, err := journal.Inherit(f)
+	if !found && f.Bare() {
+		f.Cluster.Network.DefaultDenyExternalIPs(true)
+	}
+	return err
+}
+
+// warnOfExternalIPs adds to p the Services with externalIPs that the cluster would refuse if they were new.
+func warnOfExternalIPs(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	used, err := client.ExternalIPs(ctx)
+	p.Warnings = append(p.Warnings, externalIPWarnings(f.Cluster, used)...)
+	return err
+}
+
+func externalIPWarnings(c *spec.Cluster, used []kube.ExternalIP) (warnings []string) {
+	reserved := components.ReservedRanges(c)
+	var own, others []string
+	for _, u := range used {
+		declared := slices.ContainsFunc(c.Nodes, func(n spec.Node) bool { return n.Address == u.Address })
+		if u.OfNode || declared || slices.ContainsFunc(reserved, func(r netip.Prefix) bool { return r.Contains(u.Address) }) {
+			own = append(own, u.String())
+		} else if c.Network.DenyExternalIPs {
+			others = append(others, u.String())
+		}
+	}
+	if len(own) > 0 {
+		warnings = append(warnings, "these Services take the traffic to addresses of the cluster itself. They keep working, "+
+			"but cannot get more ports or be created again: "+strings.Join(quote.Lines(own, len(own)), "; "))
+	}
+	if len(others) > 0 {
+		warnings = append(warnings, "these Services have externalIPs. They keep working, but cannot get more addresses or be created again "+
+			"without external_ips = true in the network block: "+strings.Join(quote.Lines(others, len(others)), "; "))
+	}
+	return warnings
+}

@@ -1,0 +1,78 @@
+package components
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	admission "k8s.io/api/admissionregistration/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// admissionPolicy is a ValidatingAdmissionPolicy for resources of the core API group. It states a limit that RBAC
+// cannot express. API servers evaluate it themselves, and refuse a request if an expression is false or fails.
+// https://kubernetes.io/docs/reference/access-authn-authz/validating-admission-policy/
+type admissionPolicy struct {
+	name       string
+	resources  []string
+	operations []admission.OperationType
+	namespace  string // "" for all
+	appliesIf  string // CEL; the policy ignores other requests
+	variables  []admission.Variable
+	rules      []admission.Validation
+	// forEachNode evaluates the policy once for each selected Node, which is in params. All evaluations must pass.
+	forEachNode *metav1.LabelSelector
+}
+
+// objects returns the policy and its binding.
+func (p admissionPolicy) objects() []runtime.Object {
+	const version = "admissionregistration.k8s.io/v1"
+	match := &admission.MatchResources{
+		ResourceRules: []admission.NamedRuleWithOperations{{RuleWithOperations: admission.RuleWithOperations{
+			Operations: p.operations,
+			Rule:       admission.Rule{APIGroups: []string{""}, APIVersions: []string{"v1"}, Resources: p.resources},
+		}}},
+	}
+	if p.namespace != "" {
+		match.NamespaceSelector = &metav1.LabelSelector{MatchLabels: map[string]string{"kubernetes.io/metadata.name": p.namespace}}
+	}
+	policy := &admission.ValidatingAdmissionPolicy{
+		TypeMeta: typeMeta(version, "ValidatingAdmissionPolicy"), ObjectMeta: meta("", p.name, nil),
+		Spec: admission.ValidatingAdmissionPolicySpec{
+			MatchConstraints: match, MatchConditions: []admission.MatchCondition{{Name: "applies", Expression: p.appliesIf}},
+			Variables: p.variables, Validations: p.rules,
+		},
+	}
+	binding := &admission.ValidatingAdmissionPolicyBinding{
+		TypeMeta: typeMeta(version, "ValidatingAdmissionPolicyBinding"), ObjectMeta: meta("", p.name, nil),
+		Spec: admission.ValidatingAdmissionPolicyBindingSpec{PolicyName: p.name, ValidationActions: []admission.ValidationAction{admission.Deny}},
+	}
+	if p.forEachNode != nil {
+		policy.Spec.ParamKind = &admission.ParamKind{APIVersion: "v1", Kind: "Node"}
+		binding.Spec.ParamRef = &admission.ParamRef{Selector: p.forEachNode, ParameterNotFoundAction: new(admission.AllowAction)}
+	}
+	return []runtime.Object{policy, binding}
+}
+
+// require returns a rule that refuses a request with message unless all conditions, in CEL, are true.
+func require(message string, conditions ...string) admission.Validation {
+	if len(conditions) > 1 {
+		return require(message, "("+strings.Join(conditions, ") &&\n(")+")")
+	}
+	return admission.Validation{Expression: conditions[0], Message: message, Reason: new(metav1.StatusReasonForbidden)}
+}
+
+// fromServiceAccount returns a CEL condition for the requests of that account.
+func fromServiceAccount(namespace, name string) string {
+	return "request.userInfo.username == " + strconv.Quote("system:serviceaccount:"+namespace+":"+name)
+}
+
+// celList returns values as a sorted list without duplicates.
+func celList(values []string) string {
+	var quoted []string
+	for _, v := range slices.Compact(slices.Sorted(slices.Values(values))) {
+		quoted = append(quoted, strconv.Quote(v))
+	}
+	return "[" + strings.Join(quoted, ", ") + "]"
+}

@@ -1,0 +1,88 @@
+package components
+
+import (
+	"fmt"
+	"slices"
+
+	admission "k8s.io/api/admissionregistration/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+const (
+	// NodeDeletionPolicy is the admission policy that keeps a kubelet from deleting a Node with taints.
+	NodeDeletionPolicy = "slipway-node-deletion"
+
+	controlPlaneRole = "node-role.kubernetes.io/control-plane" // a label and a taint
+	// staticPodsLabel on a namespace lets kubelets publish static pods with any labels there.
+	staticPodsLabel = "slipway.dev/static-pods"
+
+	fromKubelet = `"system:nodes" in request.userInfo.?groups.orValue([])`
+)
+
+// confineNodes limits what root on a node can do with the kubelet's certificate and with the tokens of the node's pods.
+// It adds to the admission plugin NodeRestriction, and applies with every pod network.
+func (*Input) confineNodes() ([]runtime.Object, error) {
+	return slices.Concat(confineNodeWrites().objects(), confineNodeDeletion().objects(), confineMirrorPods().objects()), nil
+}
+
+// confineNodeWrites protects the fields of a Node that other nodes and controllers trust. An account that may delete
+// any Node is exempt: it is a controller of nodes, such as the one that assigns pod ranges.
+func confineNodeWrites() admissionPolicy {
+	unchanged := func(field, empty string) string {
+		return fmt.Sprintf("object.%[1]s.orValue(%[2]s) == (oldObject == null ? %[2]s : oldObject.%[1]s.orValue(%[2]s))", field, empty)
+	}
+	const trusted = `k in ["` + controlPlaneRole + `", "node-role.kubernetes.io/master"] || k.matches("^(.*[.])?node-restriction[.]kubernetes[.]io/")`
+	return admissionPolicy{
+		name: "slipway-nodes", resources: []string{"nodes", "nodes/status"}, operations: []admission.OperationType{admission.Create, admission.Update},
+		appliesIf: fromKubelet + ` || request.userInfo.username.startsWith("system:serviceaccount:") &&` +
+			` !authorizer.group("").resource("nodes").check("delete").allowed()`,
+		variables: []admission.Variable{
+			{Name: "labels", Expression: `object.metadata.?labels.orValue({})`},
+			{Name: "oldLabels", Expression: `oldObject == null ? {} : oldObject.metadata.?labels.orValue({})`},
+		},
+		rules: []admission.Validation{
+			require("only the controller manager assigns a Node's pod range", unchanged("spec.?podCIDR", `""`), unchanged("spec.?podCIDRs", "[]")),
+			// The garbage collector deletes a Node whose owner is missing. A finalizer keeps a removed Node in the cluster.
+			require("kubelets and pods may not change a Node's ownerReferences or finalizers",
+				unchanged("metadata.?ownerReferences", "[]"), unchanged("metadata.?finalizers", "[]")),
+			require("kubelets and pods may not change a Node's control-plane or node-restriction labels",
+				`variables.labels.all(k, !(`+trusted+`) || variables.oldLabels[?k] == variables.labels[?k])`,
+				`variables.oldLabels.all(k, !(`+trusted+`) || k in variables.labels)`),
+		},
+	}
+}
+
+// confineNodeDeletion keeps a kubelet from dropping its taints by deleting its Node and registering again.
+// Kubelets of a cluster that is open for joining may delete their own Node, so that slipway reset can leave.
+func confineNodeDeletion() admissionPolicy {
+	return admissionPolicy{
+		name: NodeDeletionPolicy, resources: []string{"nodes"}, operations: []admission.OperationType{admission.Delete}, appliesIf: fromKubelet,
+		rules: []admission.Validation{require("only an administrator may delete a Node with taints",
+			`oldObject.spec.?taints.orValue([]).all(t, t.effect == "PreferNoSchedule" || t.key.matches("^node[.](cloudprovider[.])?kubernetes[.]io/"))`)},
+	}
+}
+
+// confineMirrorPods keeps a kubelet from joining a Service, such as the cluster's DNS, with a mirror pod that has the
+// Service's labels. The static pods of Slipway and kubeadm pass.
+func confineMirrorPods() admissionPolicy {
+	return admissionPolicy{
+		name: "slipway-mirror-pods", resources: []string{"pods"}, operations: []admission.OperationType{admission.Create}, appliesIf: fromKubelet,
+		rules: []admission.Validation{require(
+			"a static pod with labels could take the traffic of a Service. To allow it: kubectl label namespace NAMESPACE "+staticPodsLabel+"=allowed",
+			`namespaceObject.metadata.?labels[?"`+staticPodsLabel+`"].orValue("") == "allowed" ||`+
+				` object.metadata.?labels.orValue({}).all(k, request.namespace == "kube-system" && k in ["component", "tier"])`)},
+	}
+}
+
+// confineFlannel lets each flannel pod change only its own Node, and none of its labels.
+func confineFlannel() admissionPolicy {
+	return admissionPolicy{
+		name: "slipway-flannel", resources: []string{"nodes/status"}, operations: []admission.OperationType{admission.Update},
+		appliesIf: fromServiceAccount(metav1.NamespaceSystem, "flannel"),
+		rules: []admission.Validation{
+			require("flannel may change only its own node", `object.metadata.name in request.userInfo.extra["authentication.kubernetes.io/node-name"]`),
+			require("flannel may not change labels", `object.metadata.?labels == oldObject.metadata.?labels`),
+		},
+	}
+}
