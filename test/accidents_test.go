@@ -30,6 +30,7 @@ func TestAccidents(t *testing.T) {
 	c.createInShop(c.webShop(1))
 	c.inShop("rollout", "status", "deployment/web", "--timeout=3m")
 	c.doctorFindsNothing()
+	c.doctorSays("", 0, "no Pod Security level is enforced", "default, shop")
 	c.part("doctor explains objects", c.doctorExplains)
 	c.part("the support bundle has no secrets", c.bundleHasNoSecrets)
 	c.part("doctor does without the file or the keys", c.doctorDoesWithout)

@@ -76,7 +76,10 @@ func TestHighlyAvailableCluster(t *testing.T) {
 	c.part("people log in by a provider", func(t *testing.T) { c.peopleLogIn(people) })
 	c.part("a setting that cannot work is put back", func(t *testing.T) { c.settingIsPutBack(file, people) })
 	c.part("secrets are sealed and strangers kept out", func(t *testing.T) { c.hardened() })
-	c.part("a worker's flannel cannot harm other nodes", func(t *testing.T) { c.flannelIsConfined() })
+	c.part("admission refuses attacks", func(t *testing.T) {
+		c.admissionRefusesAttacks()
+		c.try(c.as(""), "POST", "namespaces/default/services", service("s", "192.0.2.1", 80), "Use of external IPs is denied")
+	})
 	c.part("the holder of the address loses power", func(t *testing.T) { c.holderDies(all) })
 	c.part("an API server hangs", func(t *testing.T) { c.serverHangs() })
 	c.part("a file of another name cannot destroy it", func(*testing.T) { c.strangerCannotDestroy() })

@@ -18,7 +18,7 @@ func TestVariants(t *testing.T) {
 		},
 		{
 			name: "balancers", net: "10.84.0", machines: []string{"cp-1=11", "lb-1=31", "lb-2=32"}, nodes: []string{"cp-1"},
-			body: "load_balancer \"vip\" {}\n" + nodeBlock("cp-1", "control-plane", "11") +
+			body: "load_balancer \"vip\" {}\n" + allowExternalIPs + nodeBlock("cp-1", "control-plane", "11") +
 				nodeBlock("lb-1", "load-balancer", "31") + nodeBlock("lb-2", "load-balancer", "32"),
 		},
 	} {
@@ -26,6 +26,7 @@ func TestVariants(t *testing.T) {
 			c := newCluster(t, v.name, v.net, v.machines...)
 			if v.name != "local" {
 				c.comesUp(c.write(v.body), v.nodes)
+				c.ownAddressesAreRefused(c.net + ".31")
 				return
 			}
 			logs := newCollector(t, c.dir, c.net+".1")

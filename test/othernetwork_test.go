@@ -69,6 +69,7 @@ func TestOtherNetwork(t *testing.T) {
 		c.routed()
 		c.want(0, "plan", "-f", file)
 	})
+	c.part("nodes are confined", func(*testing.T) { c.nodesAreConfined() })
 	c.step("a rollout and a restore with it", func(*testing.T) {
 		c.replaceIn(file, "max_pods = 90", "max_pods = 80")
 		c.must("apply", "-f", file)

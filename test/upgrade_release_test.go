@@ -24,16 +24,8 @@ const earlierVersion = "1.34.4"
 
 // TestEarlierRelease lets this program take on a cluster that earlierCommit has made, while a client writes. Then it upgrades
 // the cluster under load through every minor version to the default one.
-// EARLIER_TREE names a source tree of that commit with the bundle of earlierVersion; without it, the test builds one.
 func TestEarlierRelease(t *testing.T) {
-	tree := os.Getenv("EARLIER_TREE")
-	if tree == "" {
-		tree = t.TempDir()
-		build := exec.Command("sh", "-c", `git -C .. archive "$1" | tar -x -C "$2" && make -C "$2" bundle KUBERNETES="$3"`, "build", earlierCommit, tree, earlierVersion)
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("%v\n%s", err, out)
-		}
-	}
+	tree := earlierTree(t, earlierCommit, earlierVersion)
 	t.Setenv("KUBERNETES", earlierVersion)
 	planes := []string{"cp-1", "cp-2", "cp-3"}
 	c := newCluster(t, "earlier", "10.55.0", highlyAvailableMachines()...)
@@ -101,4 +93,18 @@ func TestEarlierRelease(t *testing.T) {
 	if out := c.want(0, "status", "-f", file); strings.Contains(out, "end of life") {
 		t.Errorf("status of the default version:\n%s", out)
 	}
+}
+
+// earlierTree returns a source tree of that commit, with its program and the bundle of that version. It builds one,
+// unless EARLIER_TREE names it.
+func earlierTree(t *testing.T, commit, version string) string {
+	if tree := os.Getenv("EARLIER_TREE"); tree != "" {
+		return tree
+	}
+	tree := t.TempDir()
+	build := exec.Command("sh", "-c", `git -C .. archive "$1" | tar -x -C "$2" && make -C "$2" bundle KUBERNETES="$3"`, "build", commit, tree, version)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return tree
 }
