@@ -12,6 +12,10 @@ import (
 // peerPrefix begins the names of the sets that only ever allow.
 const peerPrefix = "peers-"
 
+// elementsPerStatement keeps the time to load a table from growing with elements times sets: each statement searches the list of all sets.
+// A batch fits into one netlink attribute, which holds 64 KiB.
+const elementsPerStatement = 500
+
 // table is the content of an nftables table. A name always stands for the same type of set, and a key for the same verdict.
 type table struct {
 	chains map[string][]string // the rules of each
@@ -106,16 +110,20 @@ func (s set) object(name string) knftables.Object {
 	return &knftables.Set{Name: name, Type: s.keyType}
 }
 
-// without returns the elements of s that other lacks.
+// without returns the elements of s that other lacks. Those of a plain set come in batches, each as one [knftables.Element] whose key is a list.
 func (s set) without(name string, other set) (out []*knftables.Element) {
+	var keys []string
 	for key, verdict := range s.elements {
 		switch _, both := other.elements[key]; {
 		case both:
 		case verdict == "":
-			out = append(out, &knftables.Element{Set: name, Key: []string{key}})
+			keys = append(keys, key)
 		default:
 			out = append(out, &knftables.Element{Map: name, Key: []string{key}, Value: []string{verdict}})
 		}
+	}
+	for batch := range slices.Chunk(keys, elementsPerStatement) {
+		out = append(out, &knftables.Element{Set: name, Key: []string{strings.Join(batch, ", ")}})
 	}
 	return out
 }
