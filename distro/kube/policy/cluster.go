@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	networkinginformers "k8s.io/client-go/informers/networking/v1"
 	"k8s.io/client-go/kubernetes"
@@ -107,11 +108,14 @@ func (c *cluster) current(ctx context.Context, namespace string) error {
 	if err != nil {
 		return err
 	}
+	generations := map[types.UID]int64{}
+	for _, o := range copies {
+		p := o.(*networkingv1.NetworkPolicy)
+		generations[p.UID] = p.Generation
+	}
 	missing := func(p networkingv1.NetworkPolicy) bool {
-		return !slices.ContainsFunc(copies, func(o any) bool {
-			have := o.(*networkingv1.NetworkPolicy)
-			return have.UID == p.UID && have.Generation >= p.Generation
-		})
+		generation, have := generations[p.UID]
+		return !have || generation < p.Generation
 	}
 	if len(copies) != len(live.Items) || slices.ContainsFunc(live.Items, missing) {
 		return fmt.Errorf("the newest policies of the namespace %s have not arrived yet", namespace)
