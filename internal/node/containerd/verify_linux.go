@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	snapshotsapi "github.com/containerd/containerd/api/services/snapshots/v1"
-	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
+	"github.com/opencontainers/go-digest"
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
@@ -57,7 +57,7 @@ func (c Client) verify(ctx context.Context, m machine.Machine, l layer) error {
 	if err != nil {
 		return err
 	}
-	repaired, err := repairLayer(m.Path(dir), ContentPath(m, l.blob.Digest.String()), l.blob)
+	repaired, err := repairLayer(m.Path(dir), ContentPath(m, l.blob.Digest.String()), l)
 	if err != nil {
 		return fmt.Errorf("layer %s: %w", l.blob.Digest, err)
 	}
@@ -75,17 +75,18 @@ func (c Client) verify(ctx context.Context, m machine.Machine, l layer) error {
 }
 
 // repairLayer gives the regular files below dir the content that they have in the layer at blobPath, and returns how
-// many differed. It changes nothing unless the layer has its digest.
-func repairLayer(dir, blobPath string, layer ocispec.Descriptor) (repaired int, err error) {
+// many differed. It changes nothing unless the blob unpacks to l.diff, which names the snapshot: any image can claim
+// the snapshot of another image for a blob of its own.
+func repairLayer(dir, blobPath string, l layer) (repaired int, err error) {
 	packed, err := os.Open(blobPath)
 	if err != nil {
 		return 0, err
 	}
 	defer packed.Close()
-	if got, err := layer.Digest.Algorithm().FromReader(packed); err != nil || got != layer.Digest {
-		return 0, errors.Join(errors.New("its copy in containerd's store is damaged"), err)
+	if err := checkDiff(packed, l); err != nil {
+		return 0, fmt.Errorf("its copy in containerd's store is damaged, or the image is forged: %w", err)
 	}
-	unpacked, err := decompress(io.NewSectionReader(packed, 0, layer.Size), layer.MediaType)
+	unpacked, err := decompress(io.NewSectionReader(packed, 0, l.blob.Size), l.blob.MediaType)
 	if err != nil {
 		return 0, err
 	}
@@ -114,6 +115,20 @@ func repairLayer(dir, blobPath string, layer ocispec.Descriptor) (repaired int, 
 			repaired++
 		}
 	}
+}
+
+// checkDiff returns an error unless packed decompresses to l.diff.
+func checkDiff(packed io.ReaderAt, l layer) error {
+	unpacked, err := decompress(io.NewSectionReader(packed, 0, l.blob.Size), l.blob.MediaType)
+	if err != nil {
+		return err
+	}
+	defer unpacked.Close()
+	got, err := digest.FromReader(unpacked)
+	if err == nil && got != l.diff {
+		err = fmt.Errorf("it holds %s, expected %s", got, l.diff)
+	}
+	return err
 }
 
 func decompress(r io.Reader, mediaType string) (io.ReadCloser, error) {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,11 +16,12 @@ import (
 )
 
 // writeLayer writes a layer in which every name has this content.
-func writeLayer(t *testing.T, content string, names ...string) (path string, layer ocispec.Descriptor) {
+func writeLayer(t *testing.T, content string, names ...string) (path string, l layer) {
 	t.Helper()
 	var packed bytes.Buffer
 	compressor := gzip.NewWriter(&packed)
-	w := tar.NewWriter(compressor)
+	diff := digest.SHA256.Digester()
+	w := tar.NewWriter(io.MultiWriter(compressor, diff.Hash()))
 	for _, name := range names {
 		if err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(content))}); err != nil {
 			t.Fatal(err)
@@ -32,8 +34,8 @@ func writeLayer(t *testing.T, content string, names ...string) (path string, lay
 	if err := errors.Join(w.Close(), compressor.Close(), os.WriteFile(path, packed.Bytes(), 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	return path, ocispec.Descriptor{
-		MediaType: ocispec.MediaTypeImageLayerGzip, Digest: digest.FromBytes(packed.Bytes()), Size: int64(packed.Len())}
+	return path, layer{diff: diff.Digest(), blob: ocispec.Descriptor{
+		MediaType: ocispec.MediaTypeImageLayerGzip, Digest: digest.FromBytes(packed.Bytes()), Size: int64(packed.Len())}}
 }
 
 func TestDamagedFilesAreRepaired(t *testing.T) {
@@ -78,5 +80,22 @@ func TestRepairTrustsNeitherLayerNorLinks(t *testing.T) {
 		if got, err := os.ReadFile(victim); len(got) > 0 || err != nil {
 			t.Errorf("%s holds %q: %v", victim, got, err)
 		}
+	}
+}
+
+// TestImageCannotOverwriteSnapshotOfAnother: an added image claims the diff ID of a signed layer for its own blob.
+func TestImageCannotOverwriteSnapshotOfAnother(t *testing.T) {
+	program := filepath.Join(t.TempDir(), "kube")
+	if err := os.WriteFile(program, []byte("signed"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	_, signed := writeLayer(t, "signed", "kube")
+	path, forged := writeLayer(t, "forged", "kube")
+	forged.diff = signed.diff
+	if _, err := repairLayer(filepath.Dir(program), path, forged); err == nil {
+		t.Error("the layer is accepted")
+	}
+	if got, err := os.ReadFile(program); string(got) != "signed" {
+		t.Errorf("the program holds %q: %v", got, err)
 	}
 }
