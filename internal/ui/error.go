@@ -125,6 +125,17 @@ func failureText(s look.Stream, failures []Failure) string {
 	return b.String()
 }
 
+// wrap breaks long lines between words. It leaves lines whole that are indented by four spaces, since users paste them.
+func wrap(text string, width int) string {
+	lines := strings.Split(text, "\n")
+	for i, line := range lines {
+		if !strings.HasPrefix(line, "    ") {
+			lines[i] = ansi.Wordwrap(line, width, "")
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
 // failureBody is the error led by its node, then its remedy, later lines indented.
 func failureBody(s look.Stream, f Failure, margin string) string {
 	text := look.Clean(f.Error)
@@ -136,7 +147,7 @@ func failureBody(s look.Stream, f Failure, margin string) string {
 	}
 	if s.Terminal != nil {
 		width, _ := s.Size()
-		text = ansi.Wordwrap(text, max(20, width-9), "")
+		text = wrap(text, max(20, width-9))
 	}
 	return strings.ReplaceAll(text, "\n", "\n"+margin)
 }

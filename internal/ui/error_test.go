@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"testing"
 )
@@ -81,5 +82,15 @@ func TestQuotedTextCommandsNoTerminal(t *testing.T) {
 		if !strings.Contains(shown, "y") || strings.ContainsAny(strings.ReplaceAll(shown, "\x1b[31m", ""), "\x1b\x07\u009b\r") {
 			t.Errorf("%q", shown)
 		}
+	}
+}
+
+func TestIndentedRemedyIsNotWrapped(t *testing.T) {
+	flag := "--trust-bundle=sha256:" + strings.Repeat("a", 64)
+	o, _, _ := output(Text)
+	o.err.Terminal = os.Stdin // any file counts as a terminal of 80 columns
+	got := failureBody(o.err, Failure{Error: strings.Repeat("word ", 100), Remedy: "add:\n  " + flag}, "")
+	if !strings.Contains(got, flag) || !strings.Contains(got, "word\n") {
+		t.Errorf("expected wrapped words and a whole flag:\n%s", got)
 	}
 }
