@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -81,6 +82,7 @@ func TestGuide(t *testing.T) {
 	c := newCluster(t, "guide", "10.97.0", "cp-1=11", "w-1=21", newcomer+"=22")
 	c.installs()
 	c.givesKey()
+	c.refusesUnsignedBundle()
 	for _, command := range c.page("your-own-machines.md", "test/install_release_test.go", "slipway ") {
 		command = strings.ReplaceAll(command, "10.0.0.", c.net+".")
 		typed := "cd /root/prod; export HOME=/root; echo yes | " + command // the guide has the reader compare fingerprints and type yes
@@ -96,6 +98,15 @@ func TestGuide(t *testing.T) {
 	if want := "node/cp-1\nnode/w-1\n"; nodes != want {
 		t.Errorf("nodes %q, want %q", nodes, want)
 	}
+}
+
+// refusesUnsignedBundle checks that the installed release accepts the bundle of the source tree only by its digest.
+func (c *cluster) refusesUnsignedBundle() {
+	c.t.Helper()
+	c.copyFile(c.bundle(), c.inside(newcomer, "root/own.bundle"))
+	said := c.exec(newcomer, "sh", "-c", "slipway bundle verify /root/own.bundle 2>&1; test $? = 3")
+	flag := regexp.MustCompile(`--trust-bundle=\S+`).FindString(said)
+	c.exec(newcomer, "sh", "-c", "slipway bundle verify /root/own.bundle "+flag)
 }
 
 // givesKey puts the key that the machines accept where the newcomer has it.

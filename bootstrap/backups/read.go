@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/proof"
+	"github.com/slipway/slipway/internal/release"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -72,6 +73,8 @@ func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 	r.Path, r.Quota = file, spec.MaxEtcdQuota
 	past.Contents, err = proof.Read(ctx, r.Options, query)
 	switch {
+	case errors.As(err, new(*release.UntrustedError)) && r.Fleet != nil && proof.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+		// A control plane reads the archive with the programs that it runs already.
 	case !errors.Is(err, proof.ErrNoPrograms):
 		return past, err
 	case r.Fleet == nil || !proof.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):

@@ -24,12 +24,18 @@ const (
 	StateDir = Dir + "/state"
 )
 
-// Save writes the cluster file of c to path, and returns c as this machine reads it from there.
+// Save writes the cluster file of c to path, and returns c as this machine reads it from there. It adds
+// c.TrustedBundles to those that the machine remembers.
 func Save(path string, c *spec.Cluster, bundle string) (*spec.Cluster, error) {
 	if err := durable.WriteFile(path, spec.Write(c), 0o600); err != nil {
 		return nil, err
 	}
-	return spec.Complete(path, c, spec.LoadOptions{Growing: true, StateDir: filepath.Join(filepath.Dir(path), filepath.Base(StateDir)), Bundle: bundle})
+	saved := *c
+	var err error
+	if saved.TrustedBundles, err = addTrusted(filepath.Dir(path), c.TrustedBundles); err != nil {
+		return nil, err
+	}
+	return spec.Complete(path, &saved, spec.LoadOptions{Growing: true, StateDir: filepath.Join(filepath.Dir(path), filepath.Base(StateDir)), Bundle: bundle})
 }
 
 // SaveHere saves f.Cluster as this machine's own cluster, for commands that run on it later.
@@ -37,7 +43,9 @@ func SaveHere(f *fleet.Fleet) error {
 	if err := durable.MkdirAll(Dir, 0o700); err != nil {
 		return err
 	}
-	_, err := Save(File, f.Cluster, f.Cluster.Bundle)
+	c := *f.Cluster
+	c.TrustedBundles = f.TrustedBundles
+	_, err := Save(File, &c, c.Bundle)
 	return err
 }
 
@@ -62,7 +70,12 @@ func OwnCluster() (*spec.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return spec.ReadStored(File, text, spec.LoadOptions{Growing: true, StateDir: StateDir})
+	c, err := spec.ReadStored(File, text, spec.LoadOptions{Growing: true, StateDir: StateDir})
+	if err != nil {
+		return nil, err
+	}
+	c.TrustedBundles, err = TrustedBundles()
+	return c, err
 }
 
 // OwnNode is Own for slipway upgrade: it refuses machines that are not in a cluster made by hand, and says how those are upgraded.

@@ -25,6 +25,9 @@ type Fleet struct {
 	Here    string        // name of the node that is this very machine; "" if all are reached over SSH
 	Timeout time.Duration // for each thing that is waited for; 0: five minutes
 
+	// TrustedBundles starts as Cluster.TrustedBundles, and stays when a stored declaration replaces Cluster.
+	TrustedBundles []string
+
 	Binary agent.Binary
 	Bundle *bundle.Bundle
 	Dir    *statedir.Dir
@@ -73,7 +76,7 @@ func (c *connections) OnClose(end func() error) { c.open = append(c.open, end) }
 
 // Open takes the cluster's state directory for this run alone, and opens its bundle.
 func Open(c *spec.Cluster, sink event.Sink) (_ *Fleet, err error) {
-	r := &Fleet{Cluster: c, Sink: sink}
+	r := &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink}
 	defer func() {
 		if err != nil {
 			r.Close()
@@ -109,7 +112,7 @@ func View(c *spec.Cluster, sink event.Sink) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Fleet{Cluster: c, Sink: sink, Binary: binary, Dir: dir}, nil
+	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Binary: binary, Dir: dir}, nil
 }
 
 // StoredCerts is the PKI as the state directory has it; the error is statedir.ErrEmpty where there is none.
@@ -120,7 +123,7 @@ func (f *Fleet) StoredCerts() (*pki.Set, error) {
 	return f.Dir.Load()
 }
 
-// OpenBundle finds and opens the bundle; verbs that install nothing do without.
+// OpenBundle finds and opens the bundle, and refuses one that is not trusted. Verbs that install nothing do without.
 func (f *Fleet) OpenBundle() (err error) {
 	path := f.Cluster.Bundle
 	if path == "" {
@@ -129,7 +132,7 @@ func (f *Fleet) OpenBundle() (err error) {
 			return err
 		}
 	}
-	if f.Bundle, err = bundle.OpenWarning(path, f.Sink); err != nil {
+	if f.Bundle, err = bundle.OpenTrusted(path, f.TrustedBundles, f.Sink); err != nil {
 		return err
 	}
 	if v := f.Bundle.Manifest().Kubernetes; v != f.Cluster.Kubernetes {
@@ -141,7 +144,7 @@ func (f *Fleet) OpenBundle() (err error) {
 // Beside is another run on the same cluster, under this one's lock, which tells sink what it does. It must be disconnected before this one
 // is closed.
 func (f *Fleet) Beside(sink event.Sink) *Fleet {
-	return &Fleet{Cluster: f.Cluster, Sink: sink, Here: f.Here, Timeout: f.Timeout, Binary: f.Binary, Dir: f.Dir}
+	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Here: f.Here, Timeout: f.Timeout, Binary: f.Binary, Dir: f.Dir}
 }
 
 // Close ends connections and gives the state directory free.

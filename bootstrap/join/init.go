@@ -22,7 +22,7 @@ import (
 
 // InitOptions describes the cluster that slipway init starts on this machine. The zero value takes everything from the machine and its bundle.
 type InitOptions struct {
-	File         string // cluster file with this machine as its only node; then only Bundle is used besides
+	File         string // cluster file with this machine as its only node; then only Bundle and TrustedBundles are used besides
 	Bundle       string // path of the bundle; "" to look beside the program
 	Name         string // of the cluster
 	Kubernetes   string
@@ -35,6 +35,8 @@ type InitOptions struct {
 	Proxy        string
 	ExtraSANs    []string
 	Single       bool // workloads run on this control plane, too
+
+	TrustedBundles []string // digests of bundles and fingerprints of keys, besides those in File
 }
 
 // existsError refuses to start a cluster on a machine that is in one. Path is the cluster file if that cluster was started here with other
@@ -69,6 +71,7 @@ func (b InitOptions) keep(home string) (*spec.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.TrustedBundles = append(c.TrustedBundles, b.TrustedBundles...)
 	if c, err = declaration.CompleteAs(fleet.DraftName, c, b.Bundle); err != nil {
 		return nil, err
 	}

@@ -39,6 +39,8 @@ type Options struct {
 	Labels   map[string]string
 	Taints   []spec.Taint
 
+	TrustedBundles []string // digests of bundles and fingerprints of keys
+
 	ControlPlane   bool
 	CertificateKey string // decrypts the certificates that the cluster offers to control planes
 }
@@ -48,7 +50,7 @@ type Options struct {
 // moment: joining again finishes, also with another token. What the user can fix is a *kube.JoinError, a *hclfile.Error or a *fleet.UnfitError, and
 // comes before anything has changed.
 func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration) error {
-	r := &fleet.Fleet{Sink: sink, Timeout: timeout}
+	r := &fleet.Fleet{TrustedBundles: j.TrustedBundles, Sink: sink, Timeout: timeout}
 	defer r.Close()
 	var err error
 	if r.Binary, err = agent.Self(); err != nil {

@@ -117,6 +117,10 @@ func TestTicketCommand(t *testing.T) {
 	if got := strings.Fields(ticket.Command()); !slices.Equal(got[:len(want)], want) {
 		t.Error(got)
 	}
+	ticket.TrustedBundles = []string{"sha256:a", "SHA256:b"}
+	if got := ticket.Worker().Command(); !strings.Contains(got, " --trust-bundle=sha256:a --trust-bundle=SHA256:b") {
+		t.Error(got)
+	}
 }
 
 // TestTheDeclarationReadsNoFiles: whoever can write to the cluster's API learns nothing of the machine that reads its declaration, neither by

@@ -35,12 +35,17 @@ type Ticket struct {
 	Endpoint string    `json:"endpoint"`
 	CAHash   string    `json:"caHash"`
 
+	TrustedBundles []string `json:"trustedBundles,omitempty"` // as the operator has named them, never from the cluster
+
 	CertificateKey string `json:"certificateKey,omitempty"` // good for two hours
 }
 
 // Command is the slipway join command for this ticket.
 func (t Ticket) Command() string {
 	text := fmt.Sprintf("slipway join %s --token %s --ca-hash %s", t.Endpoint, t.Token, t.CAHash)
+	for _, name := range t.TrustedBundles {
+		text += " --trust-bundle=" + name
+	}
 	if t.CertificateKey != "" {
 		text += " --control-plane --certificate-key " + t.CertificateKey
 	}
@@ -96,7 +101,7 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Tic
 			return Ticket{}, err
 		}
 	}
-	t := Ticket{Endpoint: in.Endpoint(), CAHash: f.Certs.CAHash()}
+	t := Ticket{Endpoint: in.Endpoint(), CAHash: f.Certs.CAHash(), TrustedBundles: f.TrustedBundles}
 	if wanted.Lifetime > 0 {
 		t.Expires = time.Now().Add(wanted.Lifetime)
 	}

@@ -31,7 +31,7 @@ import (
 // Worker upgrades the machine that it runs on, the named worker of c, to the declared version. It needs only the rights of the machine's
 // own kubelet: to cordon the node, evict its pods, and uncordon it. Interrupted, it is finished by running it again.
 func Worker(ctx context.Context, c *spec.Cluster, name string, sink event.Sink, timeout time.Duration) (u Progress, err error) {
-	r := New(&fleet.Fleet{Cluster: c, Sink: sink, Timeout: timeout, Here: name})
+	r := New(&fleet.Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Timeout: timeout, Here: name})
 	defer r.Close()
 	if r.Binary, err = agent.Self(); err != nil {
 		return u, err

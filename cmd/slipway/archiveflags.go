@@ -77,7 +77,11 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	r.Sink, r.FindBundle = feed, bundleOf(f.bundle, feed)
+	trusted := []string(f.trusted)
+	if r.Fleet != nil {
+		trusted = r.Fleet.TrustedBundles
+	}
+	r.Sink, r.FindBundle = feed, bundleOf(f.bundle, trusted, feed)
 	if r.Fleet == nil {
 		return r.Read(ctx, file)
 	}
@@ -85,9 +89,9 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	if r.Fleet.Sink = feed; f.bundle == "" {
 		r.FindBundle = func(written string) (*bundle.Bundle, error) {
 			if c := r.Fleet.Cluster; proof.Reads(c.Kubernetes, written) {
-				return bundleOf(c.Bundle, feed)(c.Kubernetes)
+				return bundleOf(c.Bundle, trusted, feed)(c.Kubernetes)
 			}
-			return bundleOf("", feed)(written)
+			return bundleOf("", trusted, feed)(written)
 		}
 	}
 	if fleet.Exists(file) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 	"runtime"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,18 +22,19 @@ import (
 func newBundle() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bundle",
-		Short: "Build, inspect and verify bundles",
+		Short: "Build, inspect, verify and sign bundles",
 		Long: `A bundle is one file with everything that the machines of a cluster run, binaries and OCI images,
 for one Kubernetes version. The machines download nothing. Build compiles it from this project's
 source tree; the same inputs give the same bytes.`,
 	}
-	cmd.AddCommand(newBundleBuild(), newBundleInspect(), newBundleVerify(), newBundleAddImage())
+	cmd.AddCommand(newBundleBuild(), newBundleInspect(), newBundleVerify(), newBundleSign(), newBundleAddImage())
 	return cmd
 }
 
 func newBundleBuild() *cobra.Command {
 	var o bundle.Options
 	var like string
+	var trusted trustFlag
 	cmd := &cobra.Command{
 		Use:   "build",
 		Short: "Compile the distribution into a bundle",
@@ -58,7 +60,7 @@ records its Go modules and their sums. With --like, build uses those of an exist
 			if err != nil {
 				return err
 			}
-			return buildBundle(cmd, o, like, out)
+			return buildBundle(cmd, o, like, trusted, out)
 		},
 	}
 	f := cmd.Flags()
@@ -67,17 +69,18 @@ records its Go modules and their sums. With --like, build uses those of an exist
 	f.StringVar(&o.Distro, "distro", "distro", "folder of the distribution's modules")
 	f.StringVar(&o.Cache, "cache", filepath.Join("build", "cache"), "folder for files that the next build reuses")
 	f.StringVar(&o.Output, "out", "", "the bundle's file (default build/slipway-VERSION-ARCH.bundle)")
+	trusted.add(cmd)
 	cmd.MarkFlagsMutuallyExclusive("kubernetes", "like")
 	return cmd
 }
 
-func buildBundle(cmd *cobra.Command, o bundle.Options, like string, out *ui.Output) (err error) {
+func buildBundle(cmd *cobra.Command, o bundle.Options, like string, trusted []string, out *ui.Output) (err error) {
 	feed := out.Follow(live.Course{Title: "bundle " + cmp.Or(like, o.Kubernetes), Query: true})
 	defer feed.Close()
 	if like != "" {
 		// Its modfiles choose the code that is compiled, so it needs the same trust as a bundle that is installed.
-		if o.Like, err = bundle.OpenWarning(like, feed); err != nil {
-			return err
+		if o.Like, err = bundle.OpenTrusted(like, trusted, feed); err != nil {
+			return coded(err)
 		}
 		defer o.Like.Close()
 		o.Kubernetes = o.Like.Manifest().Kubernetes
@@ -87,7 +90,14 @@ func buildBundle(cmd *cobra.Command, o bundle.Options, like string, out *ui.Outp
 	if err != nil {
 		return err
 	}
-	return out.Value(report, report.Print)
+	if err := out.Value(report, report.Print); err != nil {
+		return err
+	}
+	if (release.Origin{Digest: report.Digest}).Check(nil) != nil {
+		out.Note("This slipway is a release, and uses your bundle only if you name it. Give --trust-bundle=%[1]s, or write trusted_bundles = [%[1]q] "+
+			"into the cluster block. Or sign it with your own key: slipway bundle sign --help", report.Digest)
+	}
+	return nil
 }
 
 func newBundleInspect() *cobra.Command {
@@ -113,7 +123,7 @@ func newBundleInspect() *cobra.Command {
 				if err := shown.Print(w); err != nil {
 					return err
 				}
-				_, err := fmt.Fprintf(w, "\n%s\n", origin(shown.Signer))
+				_, err := fmt.Fprintf(w, "\n%s\n", newBundleOrigin(b).describe())
 				return err
 			})
 		},
@@ -121,10 +131,15 @@ func newBundleInspect() *cobra.Command {
 }
 
 func newBundleVerify() *cobra.Command {
-	return &cobra.Command{
+	var trusted trustFlag
+	cmd := &cobra.Command{
 		Use:   "verify FILE",
-		Short: "Check a whole bundle for damage",
-		Args:  asUsed,
+		Short: "Check a whole bundle for damage, and that it is trusted",
+		Long: `Verify reads the whole bundle, and ends with exit code 1 if it is damaged. It ends with 3 if this
+slipway would refuse the bundle: the release key has not signed it, and --trust-bundle names neither
+its digest nor its key. A slipway that you built yourself has no release key. It accepts every
+bundle unless you give --trust-bundle.`,
+		Args: asUsed,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			out, err := output(cmd)
 			if err != nil {
@@ -137,35 +152,52 @@ func newBundleVerify() *cobra.Command {
 			defer b.Close()
 			feed := out.Follow(live.Course{Title: "verify " + args[0], Query: true})
 			defer feed.Close()
+			if err := bundle.CheckTrust(b, trusted, feed); err != nil {
+				return coded(err)
+			}
 			err = b.Verify(cmd.Context(), feed)
 			feed.Close()
 			if err != nil {
 				return err
 			}
-			verdict := struct {
-				Path   string `json:"path"`
-				Digest string `json:"digest"`
-				Signer string `json:"signer,omitempty"`
-			}{args[0], b.Manifest().Digest, b.Signer()}
+			verdict := newBundleOrigin(b)
 			return out.Value(verdict, func(w io.Writer) error {
-				_, err := fmt.Fprintf(w, "%s is whole: %s\n%s\n", verdict.Path, verdict.Digest, origin(verdict.Signer))
+				_, err := fmt.Fprintf(w, "%s is whole: %s\n%s\n", verdict.Path, verdict.Digest, verdict.describe())
 				return err
 			})
 		},
 	}
+	trusted.add(cmd)
+	return cmd
 }
 
-// origin says who made a bundle, by the fingerprint of the key that signed it.
-func origin(signer string) string {
+// bundleOrigin is the answer of bundle verify and bundle sign.
+type bundleOrigin struct {
+	Path   string   `json:"path"`
+	Digest string   `json:"digest"`
+	Signer string   `json:"signer,omitempty"`
+	Added  []string `json:"added,omitempty"` // images that no signature covers
+}
+
+func newBundleOrigin(b *bundle.Bundle) bundleOrigin {
+	return bundleOrigin{b.Path(), b.Manifest().Digest, b.Signer(), b.Manifest().AddedImages()}
+}
+
+// describe says who signed the bundle, and which images the signature does not cover.
+func (o bundleOrigin) describe() (text string) {
 	key, _ := release.Key() // one that cannot be read is told where a bundle is opened
 	switch {
-	case signer == "":
+	case o.Signer == "":
 		return "Built locally: nobody has signed it."
-	case signer == key:
-		return "Released by those who released this slipway: signed with " + signer + "."
+	case o.Signer == key:
+		text = "Released by those who released this slipway: signed with " + o.Signer + "."
 	case key == "":
-		return "Signed with " + signer + ". Compare that with the key of the release: this slipway was built locally and knows none."
+		text = "Signed with " + o.Signer + ". Compare that with the key of the release: this slipway was built locally and knows none."
 	default:
-		return "Signed with " + signer + ", which is not the key of this slipway's release, " + key + "."
+		text = "Signed with " + o.Signer + ", which is not the key of this slipway's release, " + key + "."
 	}
+	if len(o.Added) > 0 {
+		text += "\nThe signature does not cover the added images: " + strings.Join(o.Added, ", ") + "."
+	}
+	return text
 }

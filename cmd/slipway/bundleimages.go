@@ -8,10 +8,12 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/images"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/event"
 )
 
 func newBundleAddImage() *cobra.Command {
-	return &cobra.Command{
+	var trusted trustFlag
+	cmd := &cobra.Command{
 		Use:   "add-image BUNDLE FILE…",
 		Short: "Add your own images to a bundle",
 		Long: `Add-image writes the bundle anew with the images of the files. The next apply gives them to all nodes
@@ -19,7 +21,8 @@ that run pods, and the kubelet never deletes them. An image that was added befor
 replaced.
 
 Each bundle needs them: one for another version of Kubernetes does not know what was added to this one.
-If the bundle was signed, the signature is lost.
+A signed bundle keeps its signature, which does not cover the added images. The bundle gets a new
+digest, which does.
 
 The files are as docker save, podman save, skopeo and ctr images export write them.`,
 		Example: `  docker save registry.example.com/team/app:1.4 -o app.tar
@@ -30,9 +33,10 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 			if err != nil {
 				return err
 			}
-			b, err := bundle.Open(args[0])
+			// The user will trust the new digest, so the old contents must be trusted already.
+			b, err := bundle.OpenTrusted(args[0], trusted, event.SinkFunc(func(e event.Event) { o.Warn("%s", e.Message) }))
 			if err != nil {
-				return err
+				return coded(err)
 			}
 			defer func() { err = errors.Join(err, b.Close()) }()
 			files, closeFiles, err := images.Open(b.Manifest().Arch, args[1:])
@@ -40,7 +44,8 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 				return coded(err)
 			}
 			defer func() { err = errors.Join(err, closeFiles()) }()
-			if err := bundle.AddImages(b, args[0], files...); err != nil {
+			digest, err := bundle.AddImages(b, args[0], files...)
+			if err != nil {
 				return fmt.Errorf("add images to %s: %w", args[0], err)
 			}
 			var refs []string
@@ -50,7 +55,16 @@ The files are as docker save, podman save, skopeo and ctr images export write th
 					refs, rows = append(refs, i.Ref), append(rows, []string{i.Ref, "added"})
 				}
 			}
-			return o.Table(refs, []string{"IMAGE", ""}, rows)
+			if err := o.Table(refs, []string{"IMAGE", ""}, rows); err != nil {
+				return err
+			}
+			if b.Signer() != "" {
+				o.Note("The bundle keeps its signature, which does not cover the added images.")
+			}
+			o.Note("Its digest is now %s.", digest)
+			return nil
 		},
 	}
+	trusted.add(cmd)
+	return cmd
 }

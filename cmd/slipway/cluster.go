@@ -27,6 +27,7 @@ type clusterFlags struct {
 	named        func() bool // somebody chose the very file, and not one of that name in any folder
 	vars         map[string]string
 	varFiles     []string
+	trusted      trustFlag
 	timeout      time.Duration
 	keysInMemory bool
 	noSSHFiles   bool // SSH keys and known_hosts need not be there
@@ -44,6 +45,7 @@ func (f *clusterFlags) addFile(cmd *cobra.Command) {
 	f.named = func() bool { return given(flags.Lookup("file")) || filepath.IsAbs(f.file) }
 	flags.StringToStringVar(&f.vars, "var", nil, "set a variable of the cluster file: name=value")
 	flags.StringArrayVar(&f.varFiles, "var-file", nil, "read variables from a file")
+	f.trusted.add(cmd)
 	_ = cmd.MarkFlagFilename("file", "hcl") // fails only for a flag that does not exist
 	cmd.Args = pointToFile(cmd.Args)
 }
@@ -87,6 +89,7 @@ func (f *clusterFlags) load() (*spec.Cluster, error) {
 	if err != nil {
 		return nil, &exitError{exit.Input, err}
 	}
+	c.TrustedBundles = f.trusted.plus(c.TrustedBundles)
 	return c, nil
 }
 

@@ -104,5 +104,6 @@ func (f *drillFlags) loadAt(to, from string) (c, file *spec.Cluster, err error) 
 	if c, err = spec.Read(f.file, options); err != nil {
 		return nil, nil, &exitError{exit.Input, err}
 	}
+	c.TrustedBundles = file.TrustedBundles
 	return c, file, nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/proof"
+	"github.com/slipway/slipway/internal/release"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
@@ -30,6 +31,7 @@ func newEtcdVerify() *cobra.Command {
 	var identities []string
 	var bundlePath, scratch, caHash string
 	var quota int64
+	var trusted trustFlag
 	var objects objectFlags
 	cmd := &cobra.Command{
 		Use:   "verify ARCHIVE",
@@ -84,11 +86,14 @@ signature without --ca-hash. They are listed.`,
 			}
 			how.Path = file
 			feed := o.Follow(live.Course{Title: "verify " + filepath.Base(args[0]), Query: true})
-			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, feed)
+			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, trusted, feed)
 			report, err := proof.Prove(cmd.Context(), how)
 			feed.Close()
 			if large := new(archive.TooLargeError); errors.As(err, &large) {
 				return fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
+			}
+			if errors.As(err, new(*release.UntrustedError)) {
+				return coded(err)
 			}
 			if err != nil {
 				return err
@@ -104,6 +109,7 @@ signature without --ca-hash. They are listed.`,
 		},
 	}
 	objects.add(cmd)
+	trusted.add(cmd)
 	cmd.Flags().StringArrayVar(&identities, "identity", nil, "file with the age identity or SSH private key that opens the archive")
 	cmd.Flags().StringVar(&caHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
 	cmd.Flags().StringVar(&bundlePath, "bundle", "", "the bundle of the archive's version (default: in the working directory, in build or beside the program)")
@@ -114,7 +120,7 @@ signature without --ca-hash. They are listed.`,
 }
 
 // bundleOf opens the bundle that the flag names, or else finds that of the version.
-func bundleOf(path string, sink event.Sink) func(string) (*bundle.Bundle, error) {
+func bundleOf(path string, trusted []string, sink event.Sink) func(string) (*bundle.Bundle, error) {
 	return func(version string) (*bundle.Bundle, error) {
 		if path == "" {
 			self, err := os.Executable()
@@ -125,7 +131,7 @@ func bundleOf(path string, sink event.Sink) func(string) (*bundle.Bundle, error)
 				return nil, err
 			}
 		}
-		return bundle.OpenWarning(path, sink)
+		return bundle.OpenTrusted(path, trusted, sink)
 	}
 }
 

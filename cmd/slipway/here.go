@@ -28,6 +28,7 @@ func (f *clusterFlags) which(cmd *cobra.Command) (c *spec.Cluster, here string, 
 	if !slices.ContainsFunc(own.ControlPlanes(), func(n spec.Node) bool { return n.Name == here }) {
 		return nil, "", &exitError{exit.Input, fmt.Errorf("this machine is a worker, and holds no keys of the cluster: run this on %s, or name the cluster's file with -f", own.ControlPlanes()[0].Name)}
 	}
+	own.TrustedBundles = f.trusted.plus(own.TrustedBundles)
 	return own, here, nil
 }
 

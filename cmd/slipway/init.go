@@ -97,6 +97,7 @@ run slipway reset.`,
 	flags := cmd.Flags()
 	flags.StringVarP(&b.File, "file", "f", "", "cluster file that declares this machine; replaces the flags that describe the cluster")
 	flags.StringVar(&b.Bundle, "bundle", "", "bundle file (default: found beside the program, in . or in ./build)")
+	(*trustFlag)(&b.TrustedBundles).add(cmd)
 	flags.StringVar(&b.Name, "name", "", `the cluster's name (default "kubernetes")`)
 	flags.StringVar(&b.Kubernetes, "kubernetes", "", "Kubernetes version (default: the bundle's)")
 	flags.StringVar(&b.Node, "node-name", "", "the node's name (default: the host's)")

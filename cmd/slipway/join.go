@@ -91,6 +91,7 @@ reset.`,
 	flags.StringVar(&keyFile, "certificate-key-file", "", "file with the certificate key; - for standard input")
 	flags.StringSliceVar(&j.CAHashes, "ca-hash", nil, "hash of the cluster's certificate authority, sha256:…")
 	flags.StringVar(&j.Bundle, "bundle", "", "bundle file (default: found beside the program, in . or in ./build)")
+	(*trustFlag)(&j.TrustedBundles).add(cmd)
 	flags.StringVar(&j.Node, "node-name", "", "the node's name (default: the host's)")
 	flags.TextVar(&j.Address, "address", netip.Addr{}, "this machine's address in the cluster (default: the one that leads to ENDPOINT)")
 	flags.StringToStringVar(&j.Labels, "label", nil, "label of the node: key=value")

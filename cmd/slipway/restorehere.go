@@ -62,6 +62,11 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	if err != nil {
 		return nil, nil, coded(err)
 	}
+	remembered, err := declaration.TrustedBundles()
+	if err != nil {
+		return nil, nil, err
+	}
+	c.TrustedBundles = file.trusted.plus(remembered)
 	from.Others = others
 	return c, opener(fleet.OpenHere(here)), nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/base64"
 	"errors"
 	"io/fs"
 	"os"
@@ -10,11 +11,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+	_ "unsafe" // for go:linkname
 
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
+	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/host/hosttest"
 	"github.com/slipway/slipway/internal/kubeversion"
@@ -24,8 +27,14 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// TestMain lets scripts run this very program as slipway.
+// releaseKey is the variable that the linker sets in a released program.
+//
+//go:linkname releaseKey github.com/slipway/slipway/internal/release.key
+var releaseKey string
+
+// TestMain lets scripts run this very program as slipway. If $RELEASE_KEY holds a public key, it is a release of that key.
 func TestMain(m *testing.M) {
+	releaseKey = os.Getenv("RELEASE_KEY")
 	testscript.Main(m, map[string]func(){"slipway": main})
 }
 
@@ -35,7 +44,8 @@ func TestMain(m *testing.M) {
 func TestScripts(t *testing.T) {
 	server := hosttest.Serve(t, hosttest.Setup{})
 	stranger, _ := hosttest.NewKey(t, t.TempDir(), "stranger", "ed25519")
-	_, other := hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
+	otherKey, other := hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
+	signing, public := hosttest.NewKey(t, t.TempDir(), "release", "ed25519")
 	bundle := filepath.Join(t.TempDir(), "test.bundle")
 	bundletest.Write(t, bundle, kubeversion.Default(), "one", "two")
 	kubectl := filepath.Join(t.TempDir(), "kubectl.bundle")
@@ -47,6 +57,8 @@ func TestScripts(t *testing.T) {
 	}
 	vars := map[string]string{
 		"SSH_PORT": strconv.Itoa(server.Port), "SSH_KEY": server.Key, "STRANGERS_KEY": stranger, "BUNDLE": bundle, "KUBECTL_BUNDLE": kubectl,
+		"BUNDLE_DIGEST": digestOf(t, bundle), "KUBECTL_DIGEST": digestOf(t, kubectl),
+		"SIGNING_KEY": signing, "SIGNING_PUBLIC": base64.StdEncoding.EncodeToString(public.Marshal()), "OTHER_KEY": otherKey,
 		"KNOWN_HOSTS": hosttest.KnownHosts(t, server), "CHANGED_HOSTS": changed,
 		"FINGERPRINT": ssh.FingerprintSHA256(server.HostKeys[0]), "OTHER_FINGERPRINT": ssh.FingerprintSHA256(other),
 	}
@@ -65,6 +77,16 @@ func TestScripts(t *testing.T) {
 		Condition: condition,
 		Cmds:      map[string]func(*testscript.TestScript, bool, []string){"applied": makeState, "exits": exits, "has": has},
 	})
+}
+
+func digestOf(t *testing.T, path string) string {
+	t.Helper()
+	b, err := bundle.Open(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer b.Close()
+	return b.Manifest().Digest
 }
 
 // expandVersions fills in the variables of package versiontest in all files below dir.

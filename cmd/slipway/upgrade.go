@@ -46,11 +46,13 @@ instead.`,
 // byHand are the flags of verbs that change a machine of a cluster that was made by hand, and what the machine is.
 type byHand struct {
 	bundle  string
+	trusted trustFlag
 	timeout time.Duration
 }
 
 func (f *byHand) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.bundle, "bundle", "", "bundle of the new version (default: found beside the program, in . or in ./build)")
+	f.trusted.add(cmd)
 	timeoutFlag(cmd.Flags(), &f.timeout)
 }
 
@@ -63,6 +65,7 @@ func (f *byHand) place(verb string) (c *spec.Cluster, here spec.Node, err error)
 	if c, here, err = declaration.OwnNode(); err != nil {
 		return nil, here, coded(err)
 	}
+	c.TrustedBundles = f.trusted.plus(c.TrustedBundles)
 	if f.bundle != "" {
 		if c.Bundle, err = filepath.Abs(f.bundle); err != nil {
 			return nil, here, err
@@ -108,7 +111,7 @@ Until the upgrade is finished, no machine can join. If it is interrupted, run it
 				u, err = upgrade.New(r).Apply(cmd.Context(), strings.TrimPrefix(args[0], "v"))
 				return err
 			})
-			return upgraded(o, feed, here.Name, u, err)
+			return flags.upgraded(o, feed, here.Name, u, err)
 		},
 	}
 	flags.add(cmd)
@@ -147,12 +150,12 @@ again.`,
 					u, err = upgrade.New(r).Node(cmd.Context())
 					return err
 				})
-				return upgraded(o, feed, here.Name, u, err)
+				return flags.upgraded(o, feed, here.Name, u, err)
 			}
 			feed := o.Follow(live.Course{Title: "upgrade " + here.Name, Nodes: []string{here.Name}})
 			u, err = upgrade.Worker(cmd.Context(), c, here.Name, feed, flags.timeout)
 			feed.Close()
-			return upgraded(o, feed, here.Name, u, coded(err))
+			return flags.upgraded(o, feed, here.Name, u, coded(err))
 		},
 	}
 	flags.add(cmd)
@@ -182,7 +185,7 @@ then, those pods run in their old version, which is safe.`,
 				u, err = upgrade.New(r).Finish(cmd.Context())
 				return err
 			})
-			return upgraded(o, feed, here.Name, u, err)
+			return flags.upgraded(o, feed, here.Name, u, err)
 		},
 	}
 	flags.add(cmd)
@@ -190,13 +193,16 @@ then, those pods run in their old version, which is safe.`,
 }
 
 // upgraded ends one step, with what is to be done next.
-func upgraded(o *ui.Output, feed live.Feed, here string, u upgrade.Progress, err error) error {
+func (f *byHand) upgraded(o *ui.Output, feed live.Feed, here string, u upgrade.Progress, err error) error {
 	if err != nil {
 		return err
 	}
 	o.Times(feed.Times())
 	for _, line := range nextSteps(here, u) {
 		o.Note("%s", line)
+	}
+	if !u.Finished && len(f.trusted) > 0 {
+		o.Note("On the other machines, add: --trust-bundle=%s", strings.Join(f.trusted, " --trust-bundle="))
 	}
 	return nil
 }

@@ -37,14 +37,18 @@ func (s blobSet) addPacked(p packed) {
 	s[p.Digest.String()] = blobSource{p.Size, func() (io.ReadCloser, error) { return os.Open(p.Path) }, p.Path}
 }
 
-// seal encodes m with its digest set.
-func seal(m Manifest) ([]byte, error) {
+// sum computes the value of [Manifest.Digest].
+func (m Manifest) sum() (string, error) {
 	m.Digest = ""
 	open, err := json.Marshal(m)
-	if err != nil {
+	return digest.FromBytes(open).String(), err
+}
+
+// seal encodes m with its digest set.
+func seal(m Manifest) (_ []byte, err error) {
+	if m.Digest, err = m.sum(); err != nil {
 		return nil, err
 	}
-	m.Digest = digest.FromBytes(open).String()
 	b, err := json.MarshalIndent(m, "", "  ")
 	return append(b, '\n'), err
 }

@@ -6,23 +6,29 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/distribution/reference"
+
 	"github.com/slipway/slipway/internal/imagefile"
 )
 
 // AddImages writes the bundle b anew, with images of the user's for all machines that run pods. An image that was added before under the same name is
-// replaced. Nobody has signed what comes out.
-func AddImages(b *Bundle, path string, files ...*imagefile.File) error {
+// replaced. The signature stays, and covers everything but the added images. It returns the new digest.
+func AddImages(b *Bundle, path string, files ...*imagefile.File) (string, error) {
 	m := b.manifest
 	m.Images = slices.Clone(m.Images)
 	all := b.sources()
 	if err := m.addImages(all, files); err != nil {
-		return err
+		return "", err
+	}
+	sum, err := m.sum()
+	if err != nil {
+		return "", err
 	}
 	named := blobSet{}
 	for _, o := range m.owners() {
 		named[o.blob.Digest] = all[o.blob.Digest]
 	}
-	return writeFile(path, func(w io.Writer) error { return writeArchive(w, m, nil, named) })
+	return sum, writeFile(path, func(w io.Writer) error { return writeArchive(w, m, b.signature, named) })
 }
 
 // OfImages writes a bundle of nothing but images, to send them to machines.
@@ -37,14 +43,39 @@ func OfImages(path, arch string, files ...*imagefile.File) error {
 func (m *Manifest) addImages(blobs blobSet, files []*imagefile.File) error {
 	for _, f := range files {
 		for _, i := range f.Images {
-			if strings.HasPrefix(i.Ref, registry+"/") {
-				return fmt.Errorf("%s is named as the cluster's own images are: give it another name", i.Ref)
-			}
 			m.Images = slices.DeleteFunc(m.Images, func(o Image) bool { return o.Ref == i.Ref })
 			m.Images = append(m.Images, Image{Name: i.Ref, Ref: i.Ref, Roles: []string{controlPlane, worker}, Added: true, Manifest: i.Manifest, Blobs: i.Blobs})
 			for _, blob := range append(slices.Clone(i.Blobs), i.Manifest) {
 				blobs[blob.Digest] = blobSource{size: blob.Size, open: func() (io.ReadCloser, error) { return io.NopCloser(f.Blob(blob.Digest)), nil }}
 			}
+		}
+	}
+	return m.checkAdded()
+}
+
+// AddedImages returns the references of the user's own images.
+func (m Manifest) AddedImages() (refs []string) {
+	for _, i := range m.Images {
+		if i.Added {
+			refs = append(refs, i.Ref)
+		}
+	}
+	return refs
+}
+
+// checkAdded refuses added images that could take the place of the bundle's own, since no signature covers them.
+// Components find images by Name, and containerd finds them by Ref or by ID. A full reference outside the bundle's
+// registry is none of these.
+func (m Manifest) checkAdded() error {
+	for _, i := range m.Images {
+		if !i.Added {
+			continue
+		}
+		if full, err := reference.ParseDockerRef(i.Ref); err != nil || full.String() != i.Ref || i.Name != i.Ref {
+			return fmt.Errorf("added image %.100q is listed as %.100q, expected one full reference for both: get the bundle again", i.Ref, i.Name)
+		}
+		if strings.HasPrefix(i.Ref, registry+"/") {
+			return fmt.Errorf("%s is named as the cluster's own images are: give it another name", i.Ref)
 		}
 	}
 	return nil

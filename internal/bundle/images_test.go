@@ -15,7 +15,9 @@ import (
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/host/hosttest"
 	"github.com/slipway/slipway/internal/imagefile"
+	"github.com/slipway/slipway/internal/release"
 )
 
 // saved is an image as docker save writes it, with one layer that is compressed and one that is not.
@@ -67,7 +69,7 @@ func TestImagesAreAdded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := bundle.AddImages(b, path, saved(t, "team/app:1", content)); err != nil {
+		if _, err := bundle.AddImages(b, path, saved(t, "team/app:1", content)); err != nil {
 			t.Fatal(err)
 		}
 		if err := b.Close(); err != nil {
@@ -86,7 +88,37 @@ func TestImagesAreAdded(t *testing.T) {
 	if len(m.Images) != 1 || m.Images[0].Ref != "docker.io/team/app:1" || !m.Images[0].Added || len(m.Binaries) != 1 {
 		t.Errorf("%+v", m)
 	}
-	if err := bundle.AddImages(b, path, saved(t, "slipway.local/kube:v1.30.3", "x")); err == nil || !strings.Contains(err.Error(), "another name") {
+	if _, err := bundle.AddImages(b, path, saved(t, "slipway.local/kube:v1.30.3", "x")); err == nil || !strings.Contains(err.Error(), "another name") {
 		t.Errorf("an image of the cluster's own name: %v", err)
+	}
+}
+
+func TestAddImagesKeepsTheSignature(t *testing.T) {
+	key, _ := hosttest.NewKey(t, t.TempDir(), "key", "ed25519")
+	signer, err := release.ReadSigner(key, false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "x.bundle")
+	bundletest.Write(t, path, "1.30.3", "program")
+	open := func(trusted ...string) *bundle.Bundle {
+		b, err := bundle.OpenTrusted(path, trusted, event.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = b.Close() })
+		return b
+	}
+	if err := open().Sign(path, signer); err != nil {
+		t.Fatal(err)
+	}
+	for _, name := range []string{"team/app:1", "team/app:2"} {
+		sum, err := bundle.AddImages(open(signer.Fingerprint()), path, saved(t, name, name))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if b := open(sum); b.Signer() != signer.Fingerprint() {
+			t.Fatalf("with %s, the signer is %q", name, b.Signer())
+		}
 	}
 }

@@ -79,7 +79,7 @@ func TestCRDsTravelInTheBundle(t *testing.T) {
 		t.Fatal(err)
 	}
 	rewritten := filepath.Join(t.TempDir(), "rewritten.bundle")
-	if err := AddImages(open(t, report.Path), rewritten); err != nil {
+	if _, err := AddImages(open(t, report.Path), rewritten); err != nil {
 		t.Fatal(err)
 	}
 	b := open(t, rewritten)

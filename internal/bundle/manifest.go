@@ -1,7 +1,7 @@
 // Package bundle reads and builds the one file that holds everything a cluster of one Kubernetes
 // version needs on its machines: binaries and OCI images, content-addressed.
 //
-// A bundle is an uncompressed tar archive: "manifest.json" first, "manifest.json.sig" if the bundle was released, then one entry
+// A bundle is an uncompressed tar archive: "manifest.json" first, "manifest.json.sig" if the bundle is signed, then one entry
 // "blobs/sha256/HEX" per blob, in order of digest. Blobs are compressed one by one (zstd), so that any
 // one can be sent to a machine as it lies here.
 package bundle

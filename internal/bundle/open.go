@@ -27,15 +27,16 @@ type Bundle struct {
 	index    map[string]section // by digest
 	crds     string
 
-	signature []byte // of the manifest; nil if nobody has signed it
+	signature []byte // of Manifest.signedText; nil if nobody has signed it
 	signer    string // fingerprint of the key that made it
 }
 
 // section is where a blob lies in the file.
 type section struct{ offset, size int64 }
 
-// Open opens a bundle whose programs are to be run. One that other users may have made or changed is an error that is a
-// *trust.Error. It reads the manifest, the index and the CRDs, but no other blob. A file that is no bundle, is of another format version, or lacks blobs
+// Open opens a bundle, and does not ask who built it: use [OpenTrusted] if its programs are to be run. One that other users may have
+// made or changed is a *trust.Error. Open reads the manifest, the index and the CRDs, but no other blob.
+// A file that is no bundle, is of another format version, or lacks blobs
 // that its manifest names is an error that says so.
 func Open(path string) (*Bundle, error) {
 	f, err := trust.Open(path)
@@ -152,7 +153,7 @@ func (m *Manifest) decode(text []byte) error {
 	if string(canonical) != string(text) {
 		return fmt.Errorf("%s was changed: it is not what its digest %s says", manifestEntry, m.Digest)
 	}
-	return nil
+	return m.checkAdded()
 }
 
 // readIndex notes where each blob lies, up to the archive's end or to where the file is cut off.

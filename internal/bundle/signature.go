@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/release"
@@ -26,7 +28,7 @@ func (b *Bundle) readSignature(entry io.Reader, size int64) error {
 	if err != nil {
 		return fmt.Errorf("is cut off within %s; copy it again", signatureEntry)
 	}
-	manifest, err := seal(b.manifest)
+	manifest, err := b.manifest.signedText()
 	if err != nil {
 		return err
 	}
@@ -41,46 +43,51 @@ func (b *Bundle) readSignature(entry io.Reader, size int64) error {
 // Signer is the fingerprint of the key that signed the bundle; "" if nobody did.
 func (b *Bundle) Signer() string { return b.signer }
 
-// OpenWarning is Open, and warns of a bundle of which Doubt has something to say.
-func OpenWarning(path string, sink event.Sink) (*Bundle, error) {
+// OpenTrusted opens a bundle whose programs are to be installed or run. It is [Open] followed by [CheckTrust].
+func OpenTrusted(path string, trusted []string, sink event.Sink) (*Bundle, error) {
 	b, err := Open(path)
 	if err != nil {
 		return nil, err
 	}
-	doubt, err := b.Doubt()
-	if err != nil {
-		return nil, errors.Join(err, b.Close())
-	}
-	if doubt != "" {
-		sink.Emit(event.Event{Kind: event.Warning, Message: doubt})
+	if err := CheckTrust(b, trusted, sink); err != nil {
+		_ = b.Close() // read only
+		return nil, err
 	}
 	return b, nil
 }
 
-// Doubt says why a released slipway does not know where the bundle is from. It is "" for a bundle that the same people released, and always for a
-// slipway that was built locally, as its bundles are.
-func (b *Bundle) Doubt() (string, error) {
-	trusted, err := release.Key()
-	if err != nil || trusted == "" {
-		return "", err
+// CheckTrust returns a [*release.UntrustedError] unless b is released, or trusted names its digest or its signer: see
+// [release.Origin.Check]. It warns of added images that neither the signature nor a trusted digest covers.
+//
+// The result holds for as long as b is open, even if the file changes: b keeps the manifest in memory, and every blob
+// is compared with its digest before it is used.
+func CheckTrust(b *Bundle, trusted []string, sink event.Sink) error {
+	if err := (release.Origin{Path: b.path, Digest: b.manifest.Digest, Signer: b.signer}).Check(trusted); err != nil {
+		return err
 	}
-	return b.doubt(trusted), nil
+	if added := b.manifest.AddedImages(); b.signer != "" && len(added) > 0 && !slices.Contains(trusted, b.manifest.Digest) {
+		sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf(
+			"the signature of bundle %s does not cover its added images: %s. If you added them, name the bundle's digest in trusted_bundles or with --trust-bundle: %s",
+			b.path, strings.Join(added, ", "), b.manifest.Digest)})
+	}
+	return nil
 }
 
-func (b *Bundle) doubt(trusted string) string {
-	switch b.signer {
-	case trusted:
-		return ""
-	case "":
-		return fmt.Sprintf("bundle %s was built locally: it has no signature of a release", b.path)
-	default:
-		return fmt.Sprintf("bundle %s was signed with another key than this slipway: %s, expected %s", b.path, b.signer, trusted)
+// signedText returns what a signature covers: the manifest as it was before images were added.
+func (m Manifest) signedText() ([]byte, error) {
+	all := m.Images
+	m.Images = nil
+	for _, i := range all {
+		if !i.Added {
+			m.Images = append(m.Images, i)
+		}
 	}
+	return seal(m)
 }
 
 // Sign writes the bundle anew, with a signature. An older one is replaced.
 func (b *Bundle) Sign(path string, signer *release.Signer) error {
-	manifest, err := seal(b.manifest)
+	manifest, err := b.manifest.signedText()
 	if err != nil {
 		return err
 	}

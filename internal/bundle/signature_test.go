@@ -2,11 +2,14 @@ package bundle
 
 import (
 	"bytes"
+	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/host/hosttest"
 	"github.com/slipway/slipway/internal/release"
 )
@@ -42,23 +45,6 @@ func TestSignedBundle(t *testing.T) {
 	if want := signer.Fingerprint(); b.Signer() != want {
 		t.Errorf("signer %q, want %q", b.Signer(), want)
 	}
-	if doubt := b.doubt(signer.Fingerprint()); doubt != "" {
-		t.Error(doubt)
-	}
-	if doubt := b.doubt(newSigner(t).Fingerprint()); !strings.Contains(doubt, "another key") {
-		t.Errorf("with another release's key: %q", doubt)
-	}
-	if doubt, err := b.Doubt(); doubt != "" || err != nil {
-		t.Errorf("in a slipway that was built locally: %q, %v", doubt, err)
-	}
-}
-
-func TestUnsignedBundleIsTold(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
-	b := open(t, path)
-	if doubt := b.doubt(newSigner(t).Fingerprint()); b.Signer() != "" || !strings.Contains(doubt, "built locally") {
-		t.Errorf("%q, %q", b.Signer(), doubt)
-	}
 }
 
 // TestSignatureOfAnotherBundle: what one bundle was signed with is worth nothing in another.
@@ -77,5 +63,56 @@ func TestSignatureOfAnotherBundle(t *testing.T) {
 	}
 	if got, err := Open(path); err == nil || !strings.Contains(err.Error(), "signature is of other contents") {
 		t.Errorf("%v, %v", got, err)
+	}
+}
+
+// forge writes b again with a changed manifest and the old signature.
+func forge(t *testing.T, b *Bundle, change func(*Manifest)) string {
+	t.Helper()
+	m := b.manifest
+	m.Images = slices.Clone(m.Images)
+	change(&m)
+	path := filepath.Join(t.TempDir(), "forged.bundle")
+	if err := writeFile(path, func(w io.Writer) error { return writeArchive(w, m, b.signature, b.sources()) }); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func TestAddedImagesCannotReplaceSignedOnes(t *testing.T) {
+	signer := newSigner(t)
+	b := open(t, signed(t, signer))
+	own, other := b.manifest.Images[0], b.manifest.Images[1]
+	add := func(name, ref string) func(*Manifest) {
+		return func(m *Manifest) {
+			m.Images = append(m.Images, Image{Name: name, Ref: ref, Roles: other.Roles, Added: true, Manifest: other.Manifest, Blobs: other.Blobs})
+		}
+	}
+	const app = "docker.io/team/app:1"
+	for name, change := range map[string]func(*Manifest){
+		"the name of a signed image":      add(own.Name, app),
+		"the name as a reference":         add(own.Name, own.Name),
+		"the reference of a signed image": add(own.Ref, own.Ref),
+		"the image of the next version":   add(Reference(own.Name, "9.9.9"), Reference(own.Name, "9.9.9")),
+		"the ID of a signed image":        add(own.Blobs[0].Digest, own.Blobs[0].Digest),
+		"control characters":              add(app+"\x1b[2J", app+"\x1b[2J"),
+		"a signed image marked as added":  func(m *Manifest) { m.Images[0].Name, m.Images[0].Ref, m.Images[0].Added = app, app, true },
+		"an image not marked as added":    func(m *Manifest) { add(app, app)(m); m.Images[2].Added = false },
+	} {
+		if _, err := OpenTrusted(forge(t, b, change), []string{signer.Fingerprint()}, event.Discard); err == nil {
+			t.Errorf("%s: the bundle is accepted", name)
+		}
+	}
+
+	extended := open(t, forge(t, b, add(app, app)))
+	if err := CheckTrust(extended, []string{b.manifest.Digest}, event.Discard); err == nil {
+		t.Error("the digest of the original is accepted for a bundle with another image")
+	}
+	for trusted, warns := range map[string]bool{signer.Fingerprint(): true, extended.manifest.Digest: false} {
+		var said string
+		err := CheckTrust(extended, []string{trusted}, event.SinkFunc(func(e event.Event) { said += e.Message }))
+		if err != nil || strings.Contains(said, app) != warns {
+			t.Errorf("trusting %s: error %v, warning %q", trusted, err, said)
+		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
+	"errors"
 	"maps"
 	"net/netip"
 	"os"
@@ -17,10 +18,12 @@ import (
 	"filippo.io/age"
 
 	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/release"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
@@ -222,5 +225,18 @@ func TestProgramsOfAnotherVersionProveNothing(t *testing.T) {
 	}
 	if report.Restored || report.Proven || report.Found() != "" || len(report.Open) != 2 || !strings.Contains(report.Open[1], "are of Kubernetes "+versiontest.Previous()+", and the archive of "+kubeversion.Default()) {
 		t.Errorf("%+v", report)
+	}
+}
+
+func TestUntrustedBundleEndsTheProof(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("programs run on Linux")
+	}
+	files, id := keysOf(t)
+	path, _ := archiveOf(t, files, id, declaration)
+	refusal := new(release.UntrustedError)
+	find := func(string) (*bundle.Bundle, error) { return nil, refusal }
+	if _, err := Prove(t.Context(), Options{Path: path, Keys: files, FindBundle: find, Temp: t.TempDir()}); !errors.Is(err, refusal) {
+		t.Errorf("error %v, expected the refusal", err)
 	}
 }

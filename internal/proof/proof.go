@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/release"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/trust"
@@ -145,6 +146,9 @@ func (r *run) restore(ctx context.Context) (err error) {
 	}
 	b, why := r.programs()
 	if unsafe := new(trust.Error); errors.As(why, &unsafe) {
+		return why
+	}
+	if untrusted := new(release.UntrustedError); errors.As(why, &untrusted) {
 		return why
 	}
 	if b == nil {

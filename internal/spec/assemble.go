@@ -94,6 +94,7 @@ func (d *draft) readCluster(top hclfile.Section) {
 	if path, ok := s.File("bundle", "bundle", nil); ok {
 		d.Bundle = path
 	}
+	d.TrustedBundles = readTrustedBundles(s)
 	d.Manifests = readManifests(s)
 	d.StateDir = cmp.Or(d.opts.StateDir, d.StateDir)
 	d.Bundle = cmp.Or(d.opts.Bundle, d.Bundle)

@@ -52,6 +52,10 @@ type Cluster struct {
 	Places       Places         // in the file
 	digest       string
 	sources      map[string]*hcl.File // to show Places in
+
+	// TrustedBundles are digests of bundles and fingerprints of keys that the operator trusts. They are never part of a
+	// stored declaration: Write leaves them out, and ReadStored refuses them.
+	TrustedBundles []string
 }
 
 // Digest is "sha256:…" over everything that was read to make the cluster: the file, files of variables,

@@ -32,6 +32,7 @@ func fileType() *hclfile.BlockType {
 			optional("endpoint", cty.String),
 			ownFile("state", cty.String),
 			ownFile("bundle", cty.String),
+			ownFile("trusted_bundles", cty.List(cty.String)),
 			ownFile("manifests", cty.List(cty.String)),
 		}},
 		{Name: "load_balancer", Label: `its kind: "vip", "node_local" or "external"`, Kinds: lbKinds(), Once: true, Attrs: []hclfile.Attribute{

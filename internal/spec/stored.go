@@ -37,6 +37,7 @@ func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
+	out.TrustedBundles = c.TrustedBundles
 	return out, nil
 }
 
