@@ -3,143 +3,192 @@ package policy
 import (
 	"cmp"
 	"fmt"
-	"math"
+	"iter"
+	"maps"
 	"net/netip"
 	"slices"
 
-	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/apimachinery/pkg/util/sets"
-	"k8s.io/klog/v2"
-	"k8s.io/utils/ptr"
 )
 
-// compiler resolves selectors and names of ports, each one once.
+// compiler compiles the policies of one namespace. It pays the budget before it does any work or adds any output.
 type compiler struct {
-	namespaces []*corev1.Namespace
-	endpoints  map[string][]endpoint // by namespace
-	groups     map[string]group
-	named      map[string]namedPort
-	spent      map[string]int // of each namespace's budget
+	*resolver
+	namespace string
+	local     []endpoint // of the namespace, on this node
+	budget    *budget
+	paid      sets.Set[string] // the keys of the sets that the namespace has paid for
+
+	problems     int
+	firstProblem string
 }
 
-// compile cannot fail, or one user's policy would stop the rules of all. What cannot be understood allows nothing.
+func newCompiler(shared *resolver, namespace string, local []endpoint, b *budget) *compiler {
+	return &compiler{resolver: shared, namespace: namespace, local: local, budget: b, paid: sets.New[string]()}
+}
+
+// compile cannot fail, or one user's policy would stop the rules of all. What cannot be understood, or is over budget, allows nothing.
 func compile(now snapshot, all []endpoint) rules {
-	c := compiler{namespaces: now.namespaces, endpoints: map[string][]endpoint{}, groups: map[string]group{}, named: map[string]namedPort{}, spent: map[string]int{}}
-	r := rules{isolated: map[direction]map[netip.Addr][]*policy{ingress: {}, egress: {}}}
+	shared := newResolver(now.namespaces, all)
+	r := rules{isolated: map[direction]map[netip.Addr][]*policy{ingress: {}, egress: {}}, warnings: map[string]string{}}
 	local := map[string][]endpoint{}
 	for _, e := range all {
-		if e.pod != nil {
-			c.endpoints[e.namespace] = append(c.endpoints[e.namespace], e)
-		}
 		if e.local {
 			local[e.namespace], r.local = append(local[e.namespace], e), append(r.local, e.address)
 		}
 	}
-	oldestFirst := func(a, b *networkingv1.NetworkPolicy) int { // so a new policy does not take an old one's budget
-		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
-	}
-	for _, np := range slices.SortedFunc(slices.Values(now.policies), oldestFirst) {
-		selector, err := metav1.LabelSelectorAsSelector(&np.Spec.PodSelector)
-		if err != nil {
-			klog.Warningf("NetworkPolicy %s/%s isolates all pods of its namespace: %v", np.Namespace, np.Name, err)
+	policies := map[string][]*networkingv1.NetworkPolicy{}
+	for _, np := range now.policies {
+		if len(local[np.Namespace]) > 0 {
+			policies[np.Namespace] = append(policies[np.Namespace], np)
 		}
-		for _, kind := range np.Spec.PolicyTypes {
-			d := ingress
-			if kind == networkingv1.PolicyTypeEgress {
-				d = egress
-			}
-			var compiled *policy
-			for _, e := range local[np.Namespace] {
-				policies := r.isolated[d][e.address]
-				switch {
-				case err != nil || e.pod == nil: // the policy may be meant for this pod
-					r.isolated[d][e.address] = policies
-				case selector.Matches(labels.Set(e.pod.Labels)):
-					if compiled == nil {
-						compiled = c.policy(np, d)
-					}
-					if len(compiled.allowances) > 0 {
-						policies = append(policies, compiled)
-					}
-					r.isolated[d][e.address] = policies
-				}
-			}
+	}
+	node := reserve{size: clusterSize{len(shared.all), len(now.namespaces)}}
+	for _, name := range namespacesByAge(policies, now.namespaces) {
+		c := newCompiler(shared, name, local[name], node.open(len(local[name])))
+		slices.SortFunc(policies[name], oldestFirst)
+		c.addPolicies(r, policies[name])
+		node.settle(c.budget)
+		if c.problems > 0 {
+			r.warnings[name] = fmt.Sprintf("parts left out: %d, the first in %s", c.problems, c.firstProblem)
 		}
 	}
 	return r
 }
 
-func (c compiler) policy(np *networkingv1.NetworkPolicy, d direction) *policy {
+// oldestFirst keeps a new object from taking the budget of an old one.
+func oldestFirst[T metav1.Object](a, b T) int {
+	return cmp.Or(a.GetCreationTimestamp().Compare(b.GetCreationTimestamp().Time), cmp.Compare(a.GetName(), b.GetName()))
+}
+
+// namespacesByAge returns the keys of policies, oldest first. Namespaces that are not known yet come last.
+func namespacesByAge(policies map[string][]*networkingv1.NetworkPolicy, known []*corev1.Namespace) (names []string) {
+	left := maps.Clone(policies)
+	known = slices.DeleteFunc(slices.Clone(known), func(n *corev1.Namespace) bool { return policies[n.Name] == nil })
+	slices.SortFunc(known, oldestFirst)
+	for _, n := range known {
+		names = append(names, n.Name)
+		delete(left, n.Name)
+	}
+	return append(names, slices.Sorted(maps.Keys(left))...)
+}
+
+// addPolicies adds the isolated pods of the namespace to r.
+// If it is unknown whether a policy selects a pod, the policy isolates it and allows nothing.
+func (c *compiler) addPolicies(r rules, policies []*networkingv1.NetworkPolicy) {
+	isolatesAll := map[direction]bool{} // has the directions that any policy limits
+	for _, np := range policies {
+		selected, err := c.selectLocal(&np.Spec.PodSelector)
+		if err != nil {
+			c.report(np, "its podSelector, so all pods are isolated", err)
+		}
+		for _, d := range directionsOf(np) {
+			isolatesAll[d] = isolatesAll[d] || err != nil
+			if len(selected) == 0 {
+				continue
+			}
+			p := c.policy(np, d, len(selected))
+			for _, address := range selected {
+				list := r.isolated[d][address]
+				if len(p.allowances) > 0 {
+					list = append(list, p)
+				}
+				r.isolated[d][address] = list
+			}
+		}
+	}
+	for d, all := range isolatesAll {
+		for _, e := range c.local {
+			if _, done := r.isolated[d][e.address]; !done && (all || e.pod == nil) {
+				r.isolated[d][e.address] = nil
+			}
+		}
+	}
+}
+
+// directionsOf returns the directions that np limits, each one once.
+func directionsOf(np *networkingv1.NetworkPolicy) (out []direction) {
+	for _, kind := range np.Spec.PolicyTypes {
+		d := ingress
+		if kind == networkingv1.PolicyTypeEgress {
+			d = egress
+		}
+		out = append(out, d)
+	}
+	return slices.Compact(out) // the API allows at most two
+}
+
+// selectLocal returns the addresses of the namespace's pods on this node that s selects.
+func (c *compiler) selectLocal(s *metav1.LabelSelector) (selected []netip.Addr, err error) {
+	if err := c.budget.spend(cost{steps: matchSteps(s) * (parseSteps + len(c.local))}); err != nil {
+		return nil, err
+	}
+	selector, err := metav1.LabelSelectorAsSelector(s)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range c.local {
+		if e.pod != nil && selector.Matches(labels.Set(e.pod.Labels)) {
+			selected = append(selected, e.address)
+		}
+	}
+	return selected, nil
+}
+
+// policy compiles one direction of np, which selects that many addresses. It leaves out the rules, peers and ports that do not fit the budget.
+func (c *compiler) policy(np *networkingv1.NetworkPolicy, d direction, selected int) *policy {
 	p := &policy{name: np.Namespace + "/" + np.Name}
-	leftOut := 0
-	allow := func(peers []networkingv1.NetworkPolicyPeer, ports []networkingv1.NetworkPolicyPort) {
-		if !c.afford(np.Namespace, cost(peers, ports)) {
-			leftOut++
-			return
+	for peers, ports := range rulesOf(np, d) {
+		if err := c.budget.spend(cost{steps: parseSteps + len(peers) + len(ports)}); err != nil {
+			c.report(np, "the remaining rules", err)
+			break
+		}
+		if err := c.budget.spend(allowanceCost(peers, ports, selected, len(p.allowances) == 0)); err != nil {
+			c.report(np, "a rule", err)
+			continue
 		}
 		a := allowance{anyPeer: len(peers) == 0, anyPort: len(ports) == 0}
 		for _, peer := range peers {
-			if err := c.addPeer(&a, np.Namespace, peer); err != nil {
-				klog.Warningf("NetworkPolicy %s: a peer is left out: %v", p.name, err)
+			if err := c.addPeer(&a, peer); err != nil {
+				c.report(np, "a peer", err)
 			}
 		}
 		for _, port := range ports {
-			c.addPort(&a, d, port)
+			if err := c.addPort(&a, d, port); err != nil {
+				c.report(np, "a port", err)
+			}
 		}
 		p.allowances = append(p.allowances, a)
-	}
-	if d == ingress {
-		for _, rule := range np.Spec.Ingress {
-			allow(rule.From, rule.Ports)
-		}
-	} else {
-		for _, rule := range np.Spec.Egress {
-			allow(rule.To, rule.Ports)
-		}
-	}
-	if leftOut > 0 {
-		klog.Warningf("NetworkPolicy %s: %d %s rules allow nothing, because the policies of this namespace are too large: use fewer peers and ports", p.name, leftOut, d)
 	}
 	return p
 }
 
-func (c compiler) addPort(a *allowance, d direction, port networkingv1.NetworkPolicyPort) {
-	name := ptr.Deref(port.Protocol, corev1.ProtocolTCP)
-	protocol, known := map[corev1.Protocol]uint8{
-		corev1.ProtocolTCP: unix.IPPROTO_TCP, corev1.ProtocolUDP: unix.IPPROTO_UDP, corev1.ProtocolSCTP: unix.IPPROTO_SCTP,
-	}[name]
-	switch {
-	case !known:
-		klog.Warningf("a port of a NetworkPolicy is left out: unknown protocol %q", name)
-	case port.Port == nil:
-		a.ranges = append(a.ranges, portRange{protocol, 0, math.MaxUint16})
-	case port.Port.Type == intstr.Int:
-		a.ranges = append(a.ranges, portRange{protocol, uint16(port.Port.IntVal), uint16(ptr.Deref(port.EndPort, port.Port.IntVal))})
-	default:
-		key := fmt.Sprintf("%s %s %s", d, name, port.Port.StrVal)
-		if _, done := c.named[key]; !done {
-			c.named[key] = namedPort{key, protocol, c.targets(d, name, port.Port.StrVal)}
-		}
-		a.named = append(a.named, c.named[key])
-	}
-}
-
-// targets finds the ports of one name. Only this node's pods matter for ingress.
-func (c compiler) targets(d direction, protocol corev1.Protocol, name string) sets.Set[netip.AddrPort] {
-	out := sets.New[netip.AddrPort]()
-	for _, endpoints := range c.endpoints {
-		for _, e := range endpoints {
-			for _, p := range e.pod.Spec.Containers[0].Ports {
-				if p.Name == name && p.Protocol == protocol && (e.local || d == egress) {
-					out.Insert(netip.AddrPortFrom(e.address, uint16(p.ContainerPort)))
+// rulesOf yields the peers and the ports of each rule of one direction.
+func rulesOf(np *networkingv1.NetworkPolicy, d direction) iter.Seq2[[]networkingv1.NetworkPolicyPeer, []networkingv1.NetworkPolicyPort] {
+	return func(yield func([]networkingv1.NetworkPolicyPeer, []networkingv1.NetworkPolicyPort) bool) {
+		if d == ingress {
+			for _, rule := range np.Spec.Ingress {
+				if !yield(rule.From, rule.Ports) {
+					return
 				}
+			}
+			return
+		}
+		for _, rule := range np.Spec.Egress {
+			if !yield(rule.To, rule.Ports) {
+				return
 			}
 		}
 	}
-	return out
+}
+
+// report records that a part of np is left out. Only the first one is described, so that a namespace cannot flood the log.
+func (c *compiler) report(np *networkingv1.NetworkPolicy, part string, err error) {
+	if c.problems++; c.problems == 1 {
+		c.firstProblem = fmt.Sprintf("the policy %s (%s): %.500v", np.Name, part, err)
+	}
 }

@@ -3,6 +3,7 @@ package policy
 import (
 	"cmp"
 	"net/netip"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -53,7 +54,7 @@ type identity struct {
 
 func identityOf(p *corev1.Pod) identity { return identity{p.Namespace, p.Name, p.UID} }
 
-// trimmed keeps only what policies need of a pod, since every node holds all pods. All named ports are in its one container.
+// trimmed keeps only what policies need of a pod, since every node holds all pods. All named ports are in its one container, sorted.
 func trimmed(p *corev1.Pod) *corev1.Pod {
 	out := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID, Labels: p.Labels, ResourceVersion: p.ResourceVersion},
@@ -77,6 +78,7 @@ func trimmed(p *corev1.Pod) *corev1.Pod {
 			keepPorts(c)
 		}
 	}
+	slices.SortStableFunc(out.Spec.Containers[0].Ports, byName)
 	// The address of a pod that has ended may be another pod's by now.
 	if !p.Spec.HostNetwork && p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed {
 		out.Status.PodIPs = p.Status.PodIPs

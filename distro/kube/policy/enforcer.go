@@ -1,6 +1,7 @@
 // Package policy enforces NetworkPolicies for the pods of one node, with nftables, for IPv4 and IPv6.
 //
-// The API (cluster.go) and the container runtime (attachment.go) say which pods there are. compile.go turns them and the policies into rules.
+// The API (cluster.go) and the container runtime (attachment.go) say which pods there are. compile.go turns them and the policies into rules,
+// within the budget of each namespace (budget.go).
 // filter.go and bridge.go write the rules as nftables tables, and table.go puts what differs into the kernel. connections.go then closes what
 // is no longer allowed. A new pod waits for all of this (admit.go). docs/decisions/0050-network-policies.md says why it is built this way.
 package policy
@@ -38,7 +39,8 @@ type Enforcer struct {
 	mu             sync.Mutex // held during a sync, for all that follows
 	attachments    *attachments
 	filter, bridge kernelTable
-	narrowed       bool // the rules may forbid connections that are still open
+	narrowed       bool              // the rules may forbid connections that are still open
+	warnings       map[string]string // of the last rules
 }
 
 // New returns an Enforcer that does nothing until Run is called.
@@ -115,9 +117,11 @@ func (e *Enforcer) sync(ctx context.Context, arriving ...*attachment) (err error
 		return err
 	}
 	if len(now.policies) == 0 {
+		e.logWarnings(nil)
 		return errors.Join(e.filter.remove(ctx), e.bridge.remove(ctx))
 	}
 	r := compile(now, endpoints(e.options.Node, now.pods, attached))
+	e.logWarnings(r.warnings)
 	filter := filterTable(r, attached)
 	e.narrowed = e.narrowed || !filter.onlyAddsPeersTo(e.filter.has)
 	if err := errors.Join(ignoreLinkLocal(e.options.Bridge), e.bridge.put(ctx, bridgeTable(r, attached)), e.filter.put(ctx, filter)); err != nil {
@@ -130,6 +134,16 @@ func (e *Enforcer) sync(ctx context.Context, arriving ...*attachment) (err error
 		e.narrowed = false
 	}
 	return nil
+}
+
+// logWarnings logs the warnings that differ from those of the last sync.
+func (e *Enforcer) logWarnings(warnings map[string]string) {
+	for namespace, text := range warnings {
+		if text != e.warnings[namespace] {
+			klog.Warningf("the NetworkPolicies of the namespace %s allow less than they say; %s", namespace, text)
+		}
+	}
+	e.warnings = warnings
 }
 
 // Remove takes the rules of an earlier Enforcer out of the kernel, if there are any.

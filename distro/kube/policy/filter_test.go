@@ -36,7 +36,7 @@ func TestPolicies(t *testing.T) {
 		{toWeb + ", ingress: [{from: [{namespaceSelector: {}, podSelector: {matchLabels: {app: db}}}]}]", "node db stranger", "all"},
 		{toWeb + ", ingress: [{ports: [{port: admin}, {port: unknown}, {port: 80, protocol: SCTP}]}]", "node tcp/81", "all"},
 		{toWeb + ", ingress: [{from: [{}, {ipBlock: {cidr: nonsense}}]}]", "node", "all"},
-		{toWeb + ", ingress: [{from: [" + strings.Repeat("{podSelector: {}},", namespaceBudget/setCost) + "]}, {ports: [{port: 81}]}]", "node tcp/81", "all"},
+		{toWeb + ", ingress: [{from: [" + strings.Repeat("{podSelector: {}},", clusterSize{}.maxLoan()[nftRules]) + "]}, {ports: [{port: 81}]}]", "node tcp/81", "all"},
 		{fromWeb + ", egress: [{ports: [{port: admin}]}]", "all", "db:tcp/81 cart:tcp/81 stranger:tcp/81"},
 		{fromWeb + ", egress: [{ports: [{port: 70, endPort: 80}]}]", "all", "tcp/80"},
 		{fromWeb + `, egress: [{to: [{ipBlock: {cidr: 0.0.0.0/0, except: [010.244.0.7/24, 10.244.0.0/25, 10.244.1.3/32, 10.244.1.3/32]}},

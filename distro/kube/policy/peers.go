@@ -10,12 +10,11 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/apimachinery/pkg/util/sets"
 	netutils "k8s.io/utils/net"
 )
 
-// addPeer adds an entry of from or to, of a policy in that namespace.
-func (c compiler) addPeer(a *allowance, namespace string, peer networkingv1.NetworkPolicyPeer) error {
+// addPeer adds an entry of from or to. It adds nothing if it fails.
+func (c *compiler) addPeer(a *allowance, peer networkingv1.NetworkPolicyPeer) error {
 	switch {
 	case peer.IPBlock != nil:
 		b, err := parseBlock(peer.IPBlock)
@@ -26,44 +25,59 @@ func (c compiler) addPeer(a *allowance, namespace string, peer networkingv1.Netw
 	case peer.PodSelector == nil && peer.NamespaceSelector == nil:
 		return errors.New("it is of a kind that this version does not know")
 	}
-	g, err := c.group(namespace, peer)
+	g, err := c.group(peer)
 	if err == nil {
 		a.groups = append(a.groups, g)
 	}
 	return err
 }
 
-func (c compiler) group(own string, peer networkingv1.NetworkPolicyPeer) (group, error) {
-	pods, err := metav1.LabelSelectorAsSelector(cmp.Or(peer.PodSelector, &metav1.LabelSelector{}))
+// group returns the pods that the selectors of peer choose.
+func (c *compiler) group(peer networkingv1.NetworkPolicyPeer) (group, error) {
+	podSelector := cmp.Or(peer.PodSelector, &metav1.LabelSelector{})
+	podSteps, namespaceSteps := matchSteps(podSelector), matchSteps(peer.NamespaceSelector)
+	if err := c.budget.spend(cost{steps: parseSteps * (podSteps + namespaceSteps)}); err != nil {
+		return group{}, err
+	}
+	pods, err := metav1.LabelSelectorAsSelector(podSelector)
 	if err != nil {
 		return group{}, err
 	}
-	namespaces, err := metav1.LabelSelectorAsSelector(peer.NamespaceSelector) // nil matches nothing
-	if err != nil {
-		return group{}, err
-	}
-	key, chosen := fmt.Sprintf("pods {%s} in %s", pods, own), []string{own}
+	key, chosen := fmt.Sprintf("pods {%s} in %s", pods, c.namespace), []string{c.namespace}
 	if peer.NamespaceSelector != nil {
-		key, chosen = fmt.Sprintf("pods {%s} in {%s}", pods, namespaces), nil
-	}
-	if g, done := c.groups[key]; done {
-		return g, nil
-	}
-	for _, n := range c.namespaces {
-		if namespaces.Matches(labels.Set(n.Labels)) {
-			chosen = append(chosen, n.Name)
+		namespaces, err := metav1.LabelSelectorAsSelector(peer.NamespaceSelector)
+		if err != nil {
+			return group{}, err
 		}
-	}
-	g := group{key, sets.New[netip.Addr]()}
-	for _, name := range chosen {
-		for _, e := range c.endpoints[name] {
-			if pods.Matches(labels.Set(e.pod.Labels)) {
-				g.addresses.Insert(e.address)
+		key = fmt.Sprintf("pods {%s} in {%s}", pods, namespaces)
+		if c.paid.Has(key) {
+			return group{key, c.groups[key].members}, nil
+		}
+		if err := c.budget.spend(cost{steps: namespaceSteps * len(c.namespaces)}); err != nil {
+			return group{}, err
+		}
+		chosen = nil
+		for _, n := range c.namespaces {
+			if namespaces.Matches(labels.Set(n.Labels)) {
+				chosen = append(chosen, n.Name)
 			}
 		}
 	}
-	c.groups[key] = g
-	return g, nil
+	candidates := 0
+	for _, name := range chosen {
+		candidates += len(c.endpoints[name])
+	}
+	addresses, err := resolve(c, c.groups, key, podSteps*candidates, func() (found []netip.Addr) {
+		for _, name := range chosen {
+			for _, e := range c.endpoints[name] {
+				if pods.Matches(labels.Set(e.pod.Labels)) {
+					found = append(found, e.address)
+				}
+			}
+		}
+		return found
+	})
+	return group{key, addresses}, err
 }
 
 // parseBlock returns what is left of a block without its exceptions.

@@ -22,6 +22,7 @@ type rules struct {
 	local []netip.Addr // of all pods of this node
 	// isolated has the pods that a policy selects. Such a pod has only the connections that one of its policies allows.
 	isolated map[direction]map[netip.Addr][]*policy
+	warnings map[string]string // by namespace, if a part of its policies is left out
 }
 
 // policy is one direction of a NetworkPolicy.
