@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 )
@@ -89,12 +90,32 @@ func (c *cluster) by(machine string, code int, words, arguments string) string {
 // ticket is what slipway join-command prints, put into files of machines; join is the rest of the command.
 func (c *cluster) ticket(machines ...string) (join string) {
 	c.t.Helper()
-	words := strings.Fields(c.by("cp-1", 0, "--certificate-key", "join-command --control-plane"))
+	printed := c.parseJoin(c.by("cp-1", 0, "--certificate-key", "join-command --control-plane"))
 	for _, m := range machines {
-		c.putFile(m, "token", words[4])
-		c.putFile(m, "key", words[9])
+		c.putFile(m, "token", printed.token)
+		c.putFile(m, "key", printed.key)
 	}
-	return "join " + words[2] + " --bundle /opt/slipway.bundle --token-file /opt/token --ca-hash " + words[6]
+	return printed.withoutHash() + printed.hash
+}
+
+// printedJoin is a join command that slipway has printed. The key is "" for a worker.
+type printedJoin struct{ text, endpoint, hash, token, key string }
+
+var joinCommand = regexp.MustCompile(`(?m)^slipway join (\S+) --ca-hash (\S+) .*<<EOF\n(\S+)\n(?:(\S+)\n)??EOF$`)
+
+// parseJoin returns the first join command in out.
+func (c *cluster) parseJoin(out string) printedJoin {
+	c.t.Helper()
+	m := joinCommand.FindStringSubmatch(out)
+	if m == nil {
+		c.t.Fatalf("no join command in:\n%s", out)
+	}
+	return printedJoin{m[0], m[1], m[2], m[3], m[4]}
+}
+
+// withoutHash returns the arguments of a join that reads /opt/token. The caller appends the hash.
+func (p printedJoin) withoutHash() string {
+	return "join " + p.endpoint + " --bundle /opt/slipway.bundle --token-file /opt/token --ca-hash "
 }
 
 func (c *cluster) putFile(machine, name, text string) {

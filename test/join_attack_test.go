@@ -26,7 +26,7 @@ import (
 // attacked lets somebody with a worker's token, and somebody with root on worker w-1, try to become the API server or another node.
 func (b *byHand) attacked() {
 	b.t.Helper()
-	token := strings.Fields(b.by("cp-1", 0, "--ca-hash", "join-command"))[4]
+	token := b.parseJoin(b.by("cp-1", 0, "--ca-hash", "join-command")).token
 	joiner := b.as(rest.Config{BearerToken: token})
 	for _, name := range []string{"cp-1", "w-2", "kubernetes.default.svc"} {
 		b.denied(joiner, certificatesv1.KubeAPIServerClientKubeletSignerName, certificatesv1.UsageClientAuth, &x509.CertificateRequest{Subject: kubelet(name)})

@@ -97,13 +97,16 @@ func (b *byHand) rejoins() {
 	b.by("cp-3", 0, "as it was found", "reset --yes --purge")
 	b.unchanged("cp-3", "a reset")
 	file := filepath.Join(b.dir, "cluster.hcl")
-	words := strings.Fields(b.must("join-command", "--control-plane", "-f", file))
-	b.putFile("cp-3", "token", words[4])
-	b.putFile("cp-3", "key", words[9])
-	join := "join " + words[2] + " --bundle /opt/slipway.bundle --token-file /opt/token --ca-hash " + words[6] + keyed
+	printed := b.parseJoin(b.must("join-command", "--control-plane", "-f", file))
+	b.putFile("cp-3", "token", printed.token)
+	b.putFile("cp-3", "key", printed.key)
+	join := printed.withoutHash() + printed.hash + keyed
 	b.killedAfter("cp-3", time.Second+rand.N(20*time.Second), join)
 	b.answers("cp-1", 30*time.Second)
-	b.by("cp-3", 0, "is a control plane of the cluster", join)
+	pasted := strings.Replace(printed.text, "<<EOF", "--bundle /opt/slipway.bundle 2>&1 <<EOF", 1)
+	if out := b.exec("cp-3", "sh", "-c", "cd /opt; ./"+pasted); !strings.Contains(out, "is a control plane of the cluster") {
+		b.t.Fatalf("the printed command said:\n%s", out)
+	}
 	if n := b.voters("cp-1"); n != 3 {
 		b.t.Errorf("cp-3 joined again, and there are %d voters, want 3", n)
 	}

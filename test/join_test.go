@@ -63,11 +63,9 @@ func (b *byHand) begins() {
 	b.by("cp-1", 3, "with other settings", "init --endpoint 10.92.0.101:6443 --bundle /opt/slipway.bundle")
 	b.first = b.exec("cp-1", "sha256sum", "/etc/kubernetes/manifests/etcd.yaml")
 
-	_, printed, _ = strings.Cut(printed, "\n  slipway join ")
-	words := strings.Fields(printed)
-	b.join = "join " + words[0] + " --bundle /opt/slipway.bundle --token-file /opt/token --ca-hash "
-	b.hash = words[4]
-	b.put(words[2], 0o600, b.workers...)
+	command := b.parseJoin(printed)
+	b.join, b.hash = command.withoutHash(), command.hash
+	b.put(command.token, 0o600, b.workers...)
 }
 
 func (b *byHand) refusesWorkers() {

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,15 +109,9 @@ func TestGuardClock(t *testing.T) {
 	}
 }
 
-// TestTicketCommand is what people copy.
-func TestTicketCommand(t *testing.T) {
-	ticket := Ticket{Endpoint: "10.0.0.100:6443", Token: "abcdef.0123456789abcdef", CAHash: "sha256:1234"}
-	want := []string{"slipway", "join", "10.0.0.100:6443", "--token", "abcdef.0123456789abcdef", "--ca-hash", "sha256:1234"}
-	if got := strings.Fields(ticket.Command()); !slices.Equal(got[:len(want)], want) {
-		t.Error(got)
-	}
-	ticket.TrustedBundles = []string{"sha256:a", "SHA256:b"}
-	if got := ticket.Worker().Command(); !strings.Contains(got, " --trust-bundle=sha256:a --trust-bundle=SHA256:b") {
+func TestJoinCommandPassesTrustOn(t *testing.T) {
+	ticket := Ticket{TrustedBundles: []string{"sha256:a", "SHA256:b"}}
+	if got := ticket.Worker().Command(); !strings.Contains(got, " --trust-bundle=sha256:a --trust-bundle=SHA256:b <<EOF") {
 		t.Error(got)
 	}
 }

@@ -40,16 +40,18 @@ type Ticket struct {
 	CertificateKey string `json:"certificateKey,omitempty"` // good for two hours
 }
 
-// Command is the slipway join command for this ticket.
+// Command returns the slipway join command for this ticket, as several lines for a POSIX shell. The last line must not be indented.
+// The secrets are in a here-document. A pipe from echo would put them into the arguments of a sudo that is written before the command.
 func (t Ticket) Command() string {
-	text := fmt.Sprintf("slipway join %s --token %s --ca-hash %s", t.Endpoint, t.Token, t.CAHash)
-	for _, name := range t.TrustedBundles {
-		text += " --trust-bundle=" + name
-	}
+	flags, secrets := "--token-file -", t.Token
 	if t.CertificateKey != "" {
-		text += " --control-plane --certificate-key " + t.CertificateKey
+		flags += " --control-plane --certificate-key-file -"
+		secrets += "\n" + t.CertificateKey
 	}
-	return text
+	for _, name := range t.TrustedBundles {
+		flags += " --trust-bundle=" + name
+	}
+	return fmt.Sprintf("slipway join %s --ca-hash %s %s <<EOF\n%s\nEOF", t.Endpoint, t.CAHash, flags, secrets)
 }
 
 // Worker is the ticket without the key that only control planes need.

@@ -152,9 +152,9 @@ func inviteOnce(ctx context.Context, w io.Writer, c *spec.Cluster, timeout time.
 	if err != nil {
 		return fmt.Errorf("the control plane is up, but no token could be made: %w; slipway join-command tries it again", err)
 	}
-	_, err = fmt.Fprintf(w, "\nAnother worker joins, within a day, with this, run as root beside the bundle:\n\n  %s\n", t.Worker().Command())
+	_, err = fmt.Fprintf(w, "\nAnother worker joins, within a day, with this, run as root beside the bundle:\n\n%s\n", t.Worker().Command())
 	if err == nil && several {
-		_, err = fmt.Fprintf(w, "\nAnother control plane, within two hours; the key in it is the cluster's authority, so keep it as secret as that:\n\n  %s\n", t.Command())
+		_, err = fmt.Fprintf(w, "\nAnother control plane, within two hours; the key in it is the cluster's authority, so keep it as secret as that:\n\n%s\n", t.Command())
 	}
 	return err
 }

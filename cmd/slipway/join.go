@@ -38,12 +38,12 @@ several machines join at once, they wait for one another. All control planes mus
 slipway version.
 
 The cluster trusts this machine by the token, and this machine trusts the cluster by the hash.
-Neither is stored. Arguments are visible in the process list; to avoid that, read the token and the
-key from files or, with --token-file -, from standard input.
+Neither is stored. Every user of the machine can see arguments in the process list, so the printed
+command passes the token and the key on standard input. If both come from there, the token is first.
 
 You can interrupt it at any moment; run it again to finish. To remove everything again, run slipway
 reset.`,
-		Example: `  slipway join 10.0.0.100:6443 --token abcdef.0123456789abcdef --ca-hash sha256:1234… --bundle slipway-VERSION-amd64.bundle
+		Example: `  slipway join 10.0.0.100:6443 --token-file token --ca-hash sha256:1234… --bundle slipway-VERSION-amd64.bundle
   slipway join 10.0.0.100:6443 --token-file - --ca-hash sha256:1234… < token
   slipway join 10.0.0.100:6443 --token-file token --ca-hash sha256:1234… --control-plane --certificate-key-file key`,
 		Args: asUsed,
@@ -84,10 +84,10 @@ reset.`,
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&j.Token, "token", "", "the token")
+	flags.StringVar(&j.Token, "token", "", "the token; other users can see it in the process list")
 	flags.StringVar(&tokenFile, "token-file", "", "file with the token; - for standard input")
 	flags.BoolVar(&j.ControlPlane, "control-plane", false, "join as a control plane")
-	flags.StringVar(&j.CertificateKey, "certificate-key", "", "the certificate key from slipway join-command --control-plane")
+	flags.StringVar(&j.CertificateKey, "certificate-key", "", "the certificate key; other users can see it in the process list")
 	flags.StringVar(&keyFile, "certificate-key-file", "", "file with the certificate key; - for standard input")
 	flags.StringSliceVar(&j.CAHashes, "ca-hash", nil, "hash of the cluster's certificate authority, sha256:…")
 	flags.StringVar(&j.Bundle, "bundle", "", "bundle file (default: found beside the program, in . or in ./build)")
@@ -113,7 +113,17 @@ func readSecrets(j *join.Options, tokenFile, keyFile string, stdin io.Reader) (e
 	case keyed && !j.ControlPlane:
 		return errors.New("a certificate key is for control planes: add --control-plane, or leave it out")
 	case tokenFile == "-" && keyFile == "-":
-		return errors.New("the token and the certificate key cannot both come from standard input")
+		text, err := readToken("-", stdin)
+		if err != nil {
+			return err
+		}
+		secrets := strings.Fields(text)
+		if len(secrets) != 2 {
+			return errors.New("standard input must have two lines, the token and then the certificate key: " +
+				"paste all lines that slipway join-command --control-plane prints")
+		}
+		j.Token, j.CertificateKey = secrets[0], secrets[1]
+		return nil
 	}
 	if tokenFile != "" {
 		if j.Token, err = readToken(tokenFile, stdin); err != nil {
