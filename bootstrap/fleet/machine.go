@@ -60,6 +60,7 @@ func (f *Fleet) NewMachine(n spec.Node) *Machine {
 	if f.peers == nil {
 		f.peers = agent.NewPeers()
 	}
+	f.peers.Expect(n.Address)
 	m := &Machine{fleet: f, Node: n}
 	f.made = append(f.made, m)
 	return m

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,11 +23,27 @@ import (
 type Peers struct {
 	program, blobs *relay.Tree
 	keys           func() (relay.Keys, error)
+
+	mu        sync.Mutex
+	addresses []netip.Addr
 }
 
 // NewPeers has none yet: an Agent joins by its Peer.
 func NewPeers() *Peers {
-	return &Peers{relay.NewTree(), relay.NewTree(), sync.OnceValues(relay.NewKeys)}
+	return &Peers{program: relay.NewTree(), blobs: relay.NewTree(), keys: sync.OnceValues(relay.NewKeys)}
+}
+
+// Expect makes the machines that start to serve from now on reserve connections for that address.
+func (p *Peers) Expect(address netip.Addr) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.addresses = append(p.addresses, address)
+}
+
+func (p *Peers) expected() []netip.Addr {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.addresses)
 }
 
 // Peer is an agent's place among the others.
@@ -49,7 +66,7 @@ func (a *Agent) share(ctx context.Context, program bool, m relay.Member, fetch f
 	defer end.Close()
 	m.Name, m.Seed = p.Name, p.Seed
 	m.Serve = sync.OnceValues(func() (netip.AddrPort, error) {
-		return a.serve(ctx, relay.Offer{Keys: keys, Address: p.Address, Program: program}, open)
+		return a.serve(ctx, relay.Offer{Keys: keys, Address: p.Address, Program: program, Peers: p.expected()}, open)
 	})
 	m.Fetch = func(from netip.AddrPort, digests []string) error { return fetch(keys, from, digests) }
 	m.Failed = func(from string, err error) {

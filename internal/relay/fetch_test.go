@@ -25,7 +25,8 @@ func serving(t *testing.T, program bool, blobs blob.Store) (Keys, netip.AddrPort
 	operator, there := net.Pipe()
 	t.Cleanup(func() { operator.Close() })
 	go Serve(there, there, blobs)
-	offer := Offer{keys, netip.MustParseAddr("127.0.0.1"), program}
+	own := netip.MustParseAddr("127.0.0.1")
+	offer := Offer{keys, own, program, []netip.Addr{own, own.Next()}}
 	go json.NewEncoder(operator).Encode(offer)
 	var port uint16
 	if _, err := fmt.Fscanln(operator, &port); err != nil {

@@ -13,8 +13,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/slipway/slipway/internal/blob"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/node"
@@ -25,6 +23,8 @@ type Offer struct {
 	Keys    Keys       `json:"keys"`
 	Address netip.Addr `json:"address"`
 	Program bool       `json:"program"` // its own executable, without TLS; or else its blobs
+	// Peers are the addresses of the cluster's machines. Other hosts cannot use up their connections.
+	Peers []netip.Addr `json:"peers"`
 }
 
 // Serve reads an Offer from in, and writes to out where it listens. It serves until in ends, so it never outlives the operator's connection.
@@ -53,7 +53,7 @@ func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 	}
 	go func() {
 		defer exit.OnPanic()
-		accept(netutil.LimitListener(l, 64), answer)
+		accept(l, newQuotas(o.Peers), answer)
 	}()
 	if _, err := fmt.Fprintln(out, l.Addr().(*net.TCPAddr).Port); err != nil {
 		return err
@@ -62,10 +62,17 @@ func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 	return err
 }
 
-func accept(l net.Listener, answer func(net.Conn) error) {
+// accept answers connections until l is closed. It closes those beyond their quota at once, so that they never fill the listener's queue.
+func accept(l net.Listener, q quotas, answer func(net.Conn) error) {
 	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+		release, ok := q.acquire(conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
+		if !ok {
+			conn.Close()
+			continue
+		}
 		go func(conn net.Conn) {
 			defer exit.OnPanic()
+			defer release()
 			defer conn.Close()
 			if conn.SetReadDeadline(time.Now().Add(silence)) == nil {
 				_ = answer(conn) // the receiver reports what it did not get
