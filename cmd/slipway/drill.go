@@ -1,12 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/userfile"
 )
 
 func newDrill() *cobra.Command {
@@ -146,18 +147,10 @@ func (f *drillFlags) write(r *drill.Report) error {
 }
 
 // writeFile puts a file in place that is whole or not there.
-func writeFile(path string, write func(io.Writer) error) (err error) {
-	abs, err := filepath.Abs(path)
-	if err != nil {
-		return err
-	}
-	t, err := durable.Create(abs, 0o644)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, t.Discard()) }() // nothing where it was put in its place
-	if err := write(t); err != nil {
+func writeFile(path string, write func(io.Writer) error) error {
+	var text bytes.Buffer
+	if err := write(&text); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return t.Commit()
+	return userfile.Write(path, text.Bytes())
 }

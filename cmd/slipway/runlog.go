@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"sync"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/trust"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -46,6 +48,9 @@ func logOf(cmd *cobra.Command) *runLog {
 func (l *runLog) open(cmd *cobra.Command) error {
 	if l.path == "" {
 		return nil
+	}
+	if _, _, err := trust.Destination(l.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // OpenFile names a missing folder better
+		return fmt.Errorf("the log: %w", err)
 	}
 	file, err := os.OpenFile(l.path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
 	if err != nil {

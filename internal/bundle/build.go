@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/trust"
 )
 
 // Options say what to build and where.
@@ -229,7 +230,13 @@ func writeFile(path string, write func(io.Writer) error) (err error) {
 	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	f, err := os.Create(path + ".part")
+	if _, _, err := trust.Destination(path); err != nil {
+		return err
+	}
+	if err := durable.Remove(path + ".part"); err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path+".part", os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // never through another user's link
 	if err != nil {
 		return err
 	}

@@ -147,3 +147,16 @@ func flip(t *testing.T, path string, offset int64) {
 		t.Fatal(err)
 	}
 }
+
+func TestWriteFileFollowsNoPlantedLink(t *testing.T) {
+	path, precious := filepath.Join(t.TempDir(), "a.bundle"), filepath.Join(t.TempDir(), "shadow")
+	if err := errors.Join(os.WriteFile(precious, []byte("kept"), 0o600), os.Symlink(precious, path+".part")); err != nil {
+		t.Fatal(err)
+	}
+	if err := writeFile(path, func(io.Writer) error { return nil }); err != nil {
+		t.Fatal(err)
+	}
+	if text, err := os.ReadFile(precious); err != nil || string(text) != "kept" {
+		t.Errorf("the link's target holds %q, %v", text, err)
+	}
+}

@@ -24,7 +24,7 @@ func Format(path string, write bool) (differs bool, err error) {
 	formatted := hclwrite.Format(text)
 	differs = !bytes.Equal(text, formatted)
 	if differs && write {
-		err = userfile.Write(path, formatted)
+		err = userfile.Edit(path, formatted)
 	}
 	return differs, err
 }

@@ -64,7 +64,7 @@ func remember(file string, keys []HostKey) error {
 	if err := durable.MkdirAll(filepath.Dir(file), 0o700); err != nil { // ~/.ssh, as ssh makes it
 		return fmt.Errorf("write known_hosts: %w", err)
 	}
-	if err := userfile.Write(file, text); err != nil {
+	if err := userfile.Edit(file, text); err != nil {
 		return fmt.Errorf("write known_hosts: %w", err)
 	}
 	return nil

@@ -49,5 +49,5 @@ func (c *Cluster) WriteVersion(to string) error {
 	if v, err := strconv.Unquote(string(was)); err != nil || !kubeversion.Valid(v) {
 		return fmt.Errorf("%s line %d: kubernetes = %s is computed: change what it is made of, so that it becomes %q", c.File, at.Start.Line, was, to)
 	}
-	return userfile.Write(c.File, slices.Concat(text[:at.Start.Byte], []byte(`"`+to+`"`), text[at.End.Byte:]))
+	return userfile.Edit(c.File, slices.Concat(text[:at.Start.Byte], []byte(`"`+to+`"`), text[at.End.Byte:]))
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 )
 
@@ -33,13 +32,9 @@ func Owned(path string, info fs.FileInfo) error {
 }
 
 func (t trusted) open(path string) (*os.File, error) {
-	full := path
-	if !filepath.IsAbs(path) {
-		dir, err := os.Getwd()
-		if err != nil {
-			return nil, err
-		}
-		full = dir + "/" + path // and not by filepath.Abs, for which LINK/.. is where the link is
+	full, err := absolute(path)
+	if err != nil {
+		return nil, err
 	}
 	real, faults, err := t.follow(full)
 	if at := new(fs.PathError); errors.As(err, &at) {

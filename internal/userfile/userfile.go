@@ -2,11 +2,9 @@
 package userfile
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 
 	"github.com/slipway/slipway/internal/durable"
@@ -14,34 +12,28 @@ import (
 )
 
 // Write gives a file that text, whole or not at all. If the file exists, it keeps its permissions and, where root writes, its owner; a link to
-// it stays a link. It refuses devices, and another user's file or link in a folder such as /tmp.
-func Write(path string, text []byte) error { return write(path, text, 0) }
+// it stays a link. It refuses devices, and the paths that [trust.Destination] refuses.
+func Write(path string, text []byte) error { return write(path, text, 0, trust.Destination) }
 
 // WriteSecret is Write for what others must not read: the file gets exactly that mode, whatever it had.
-func WriteSecret(path string, text []byte, mode fs.FileMode) error { return write(path, text, mode) }
+func WriteSecret(path string, text []byte, mode fs.FileMode) error {
+	return write(path, text, mode, trust.Destination)
+}
+
+// Edit is Write for a file that the operator already relies on, such as the cluster file. It may be a colleague's in a group's folder.
+func Edit(path string, text []byte) error { return write(path, text, 0, trust.SharedDestination) }
 
 // write keeps the mode of a file if mode is 0.
-func write(path string, text []byte, mode fs.FileMode) error {
-	entry, err := os.Lstat(path)
-	if errors.Is(err, fs.ErrNotExist) { // what appears there meanwhile is replaced, never followed
-		return replace(path, text, mode, nil)
-	}
+func write(path string, text []byte, mode fs.FileMode, resolve func(string) (string, fs.FileInfo, error)) error {
+	target, was, err := resolve(path)
 	if err != nil {
 		return err
 	}
-	if err := notPlanted(path, entry); err != nil {
-		return err
-	}
-	target, err := filepath.EvalSymlinks(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s is a link to a file that is not there: make the file, or delete the link", path)
-	}
-	if err != nil {
-		return err
-	}
-	was, err := os.Stat(target)
-	if err != nil {
-		return err
+	if was == nil { // what appears there meanwhile is replaced, never followed
+		if _, err := os.Readlink(path); err == nil {
+			return fmt.Errorf("%s is a link to a file that is not there: make the file, or delete the link", path)
+		}
+		return replace(target, text, mode, nil)
 	}
 	if !was.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file, and was not changed: name another file", path)
@@ -50,18 +42,6 @@ func write(path string, text []byte, mode fs.FileMode) error {
 		mode = was.Mode().Perm()
 	}
 	return replace(target, text, mode, was)
-}
-
-// notPlanted refuses another user's file or link in a folder such as /tmp. That user would own the text, or choose which file is replaced.
-func notPlanted(path string, entry fs.FileInfo) error {
-	dir, err := os.Stat(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	if everybodyWrites := dir.Mode().Perm()&0o002 != 0; everybodyWrites && trust.Owned(path, entry) != nil {
-		return fmt.Errorf("%s belongs to another user, and everybody can write to its folder; it was not changed: name a file in a folder of your own", path)
-	}
-	return nil
 }
 
 // replace gives the file exactly mode. For a new file, 0 means 0644 less the umask.
