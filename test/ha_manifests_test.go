@@ -99,6 +99,9 @@ func (c *cluster) manifestsFollow(file, body string) {
 	if got := get("jsonpath={.status.availableReplicas}", "deployment", "shop"); got != "1" {
 		t.Errorf("after an apply that was refused, %q pods are available", got)
 	}
+	c.says(c.run("plan", "-f", file), 2, "is deleted, although another has applied it, too")
+	c.kubectl("label", "namespace", "default", "slipway.dev/hand-over=allowed")
+	defer c.kubectl("label", "namespace", "default", "slipway.dev/hand-over-")
 	c.says(c.run("plan", "-f", file), 2, "it stays: another has applied it, too")
 	c.must("apply", "-f", file)
 	c.want(0, "plan", "-f", file)

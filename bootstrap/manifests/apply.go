@@ -54,22 +54,41 @@ func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
 	return client, nil
 }
 
+// carryOut goes on after an object in a namespace has failed, because a tenant can make it fail. It returns all failures.
 func (m *Manifests) carryOut(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	if err := m.put(ctx, client, sink, lastWave); err != nil {
-		return err
+	failures := m.put(ctx, client, sink, lastWave)
+	if ctx.Err() != nil || failures != nil && !onlyNamespacedFailed(m.failed(), m.applied) {
+		return failures
 	}
-	if err := m.waitAvailable(ctx, client, sink); err != nil {
-		return err
+	failures = errors.Join(failures, m.waitAvailable(ctx, client, sink))
+	if ctx.Err() != nil {
+		return errors.Join(failures, ctx.Err())
 	}
-	m.ranAll()
-	if err := m.deleteLeft(ctx, client, sink); err != nil {
-		return err
-	}
+	m.noteJobs()
+	failures = errors.Join(failures, m.deleteLeft(ctx, client, sink))
 	later := slices.DeleteFunc(m.left, func(l leaver) bool { return !l.late })
 	if len(m.objects)+len(later)+len(m.unlisted) == 0 {
-		return client.DeleteConfigMap(ctx, metav1.NamespaceSystem, inventoryName)
+		return errors.Join(failures, client.DeleteConfigMap(ctx, metav1.NamespaceSystem, inventoryName))
 	}
-	return client.Apply(ctx, []*unstructured.Unstructured{m.inventory(later)})
+	return errors.Join(failures, writeInventory(ctx, client, m.inventory(later)))
+}
+
+// failed returns the changed objects that are not applied, or not available.
+func (m *Manifests) failed() (objects []*unstructured.Unstructured) {
+	for _, o := range m.changed {
+		if !m.applied[manifest.Key(o.Unstructured)] {
+			objects = append(objects, o.Unstructured)
+		}
+	}
+	return objects
+}
+
+// onlyNamespacedFailed reports whether some objects have failed, all were tried, and those without a namespace are applied.
+func onlyNamespacedFailed(failed []*unstructured.Unstructured, applied map[string]bool) bool {
+	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool {
+		_, tried := applied[manifest.Key(o)]
+		return !tried || o.GetNamespace() == ""
+	})
 }
 
 // compareLate compares once this run has started the cluster. What left the manifests was in no plan that anybody has seen, and so is left to
@@ -92,33 +111,54 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 }
 
 // put applies what changes, up to a wave: what others need first, and last what may need running pods. It goes on where it ended before.
-func (m *Manifests) put(ctx context.Context, client *kube.Client, sink event.Sink, until int) error {
-	if err := client.Apply(ctx, []*unstructured.Unstructured{m.inventory(m.left)}); err != nil {
+// If an object without a namespace fails, the later waves are not tried.
+func (m *Manifests) put(ctx context.Context, client *kube.Client, sink event.Sink, until int) (failures error) {
+	if err := writeInventory(ctx, client, m.inventory(m.left)); err != nil {
 		return err
 	}
-	for ; m.nextWave <= until; m.nextWave++ {
-		objects := slices.DeleteFunc(slices.Clone(m.changed), func(o manifest.Object) bool { return wave(o.Unstructured) != m.nextWave })
-		if err := m.putAll(ctx, client, sink, objects); err != nil {
-			return err
+	for w := firstWave; w <= until; w++ {
+		objects := slices.DeleteFunc(slices.Clone(m.changed), func(o manifest.Object) bool {
+			return wave(o.Unstructured) != w || m.applied[manifest.Key(o.Unstructured)]
+		})
+		if len(objects) == 0 {
+			continue
+		}
+		failures = errors.Join(failures, m.putAll(ctx, client, sink, objects))
+		if ctx.Err() != nil {
+			return errors.Join(failures, ctx.Err())
+		}
+		if err := writeInventory(ctx, client, m.inventory(m.left)); err != nil { // with the new UIDs
+			return errors.Join(failures, err)
+		}
+		if slices.ContainsFunc(m.failed(), func(o *unstructured.Unstructured) bool { return wave(o) == w && o.GetNamespace() == "" }) {
+			break
 		}
 	}
-	return nil
+	return failures
 }
 
-// waitAvailable waits for the workloads that change.
+// waitAvailable waits for the workloads that were changed. Those that do not become available count as failed.
 func (m *Manifests) waitAvailable(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	var conditions []check.Condition
-	for _, o := range m.changed {
-		if kube.IsWorkload(o.Unstructured) {
-			conditions = append(conditions, check.Condition{
-				Name: fmt.Sprintf("%s of %s is available", kube.ID(o.Unstructured), o.Place),
-				Test: func(ctx context.Context) error { return client.Available(ctx, o.Unstructured) },
-			})
+	workloads := slices.DeleteFunc(slices.Clone(m.changed), func(o manifest.Object) bool {
+		return !kube.IsWorkload(o.Unstructured) || !m.applied[manifest.Key(o.Unstructured)]
+	})
+	conditions, last := make([]check.Condition, len(workloads)), make([]error, len(workloads))
+	for i, o := range workloads {
+		conditions[i] = check.Condition{
+			Name: fmt.Sprintf("%s of %s is available", kube.ID(o.Unstructured), o.Place),
+			Test: func(ctx context.Context) error {
+				last[i] = client.Available(ctx, o.Unstructured)
+				return last[i]
+			},
 		}
 	}
 	ctx, cancel := m.Within(ctx)
 	defer cancel()
-	return check.Wait(ctx, sink, conditions...)
+	err := check.Wait(ctx, sink, conditions...)
+	for i, o := range workloads {
+		m.applied[manifest.Key(o.Unstructured)] = last[i] == nil
+	}
+	return err
 }
 
 const (

@@ -46,6 +46,9 @@ func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Pl
 	if m.compared = true; !there && len(m.objects) == 0 {
 		return nil
 	}
+	if err := m.owned.readHandOver(ctx, client, m.objects); err != nil {
+		return err
+	}
 	found, warnings := make([]*kube.Change, len(m.objects)), make([]string, len(m.objects))
 	g, inner := errgroup.WithContext(ctx)
 	g.SetLimit(16)
@@ -113,6 +116,9 @@ func (m *Manifests) diff(ctx context.Context, client *kube.Client, o manifest.Ob
 		return nil, "", nil
 	case len(changes) == 0:
 		return nil, "", nil
+	case len(changes[0].HandedOver) > 0 && !m.owned.trusts(o.Unstructured):
+		others := strings.Join(changes[0].HandedOver, " and ")
+		return &changes[0], fmt.Sprintf("is changed back, although %s wants it otherwise. %s", others, handOverRemedy(o.Unstructured)), nil
 	case len(changes[0].HandedOver) > 0:
 		return nil, fmt.Sprintf("is left as it is: %s applies it, too, and wants it otherwise. Remove it from your manifests; it stays in the cluster", strings.Join(changes[0].HandedOver, " and ")), nil
 	}
@@ -162,9 +168,13 @@ func (m *Manifests) tellLeft(ctx context.Context, client *kube.Client, p *plan.P
 		p.Manifests = append(p.Manifests, plan.Object{ID: inventoryTitle, Action: node.Delete, Reason: "there are no manifests any more"})
 		return nil
 	}
-	changes, err := client.Diff(ctx, []*unstructured.Unstructured{m.inventory(nil)})
+	inventory := m.inventory(nil)
+	if len(p.Manifests) > 0 && m.owned.stored != "" { // the plan shows the objects themselves
+		inventory.Object["data"].(map[string]any)[objectsKey] = m.owned.stored
+	}
+	changes, err := client.Diff(ctx, []*unstructured.Unstructured{inventory})
 	for _, c := range changes {
-		tell(p, c, "names the kinds in your manifests")
+		tell(p, c, "names the kinds and objects in your manifests")
 	}
 	return err
 }

@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
+	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
@@ -14,36 +17,75 @@ import (
 
 // deleteLeft deletes what left the manifests. Custom objects come first, then definitions, with the objects that others have made by them. Both are
 // waited for: what cleans up behind them may be about to go, too. Namespaces come last, since much else goes with them.
-func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	waves := make([][]check.Condition, 4)
-	for _, l := range m.left {
-		if l.late {
-			continue
+// What fails, or is held back by a failure, is marked as late.
+func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink event.Sink) (failures error) {
+	failed, stop := m.failed(), false
+	var held []*unstructured.Unstructured
+	for w := range deletionWaves {
+		var conditions []check.Condition
+		var tried []*leaver
+		for i := range m.left {
+			l := &m.left[i]
+			if l.late || deletionWave(*l) != w {
+				continue
+			}
+			l.late = true // until it is gone
+			if stop || slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool { return holdsBack(o, l.Unstructured) }) ||
+				slices.ContainsFunc(held, func(o *unstructured.Unstructured) bool { return needs(o, l.Unstructured) }) {
+				sink.Emit(event.Event{Kind: event.Warning, Message: kube.ID(l.Unstructured) + " stays for now, because another object has failed"})
+				held = append(held, l.Unstructured)
+				continue
+			}
+			verb := "deleted"
+			if l.stays != "" {
+				verb = "released"
+			}
+			tried = append(tried, l)
+			conditions = append(conditions, check.Condition{Name: kube.ID(l.Unstructured) + " is " + verb, Test: func(ctx context.Context) error {
+				err := m.leave(ctx, client, *l)
+				l.late = err != nil
+				return err
+			}})
 		}
-		w, verb := 2, "deleted"
-		switch {
-		case l.stays != "":
-			verb = "released"
-		case isCustom(l.Unstructured):
-			w = 0
-		case isDefinition(l.Unstructured):
-			w = 1
-		case isNamespace(l.Unstructured):
-			w = 3
-		}
-		waves[w] = append(waves[w], check.Condition{Name: kube.ID(l.Unstructured) + " is " + verb, Test: func(ctx context.Context) error {
-			return m.leave(ctx, client, l)
-		}})
-	}
-	for _, conditions := range waves {
 		within, cancel := m.Within(ctx)
-		err := check.Wait(within, sink, conditions...)
+		failures = errors.Join(failures, check.Wait(within, sink, conditions...))
 		cancel()
-		if err != nil {
-			return err
+		for _, l := range tried {
+			if l.late {
+				failed = append(failed, l.Unstructured)
+				// If its definition leaves, so may the controller that has to clean up behind it.
+				stop = stop || l.GetNamespace() == "" || slices.ContainsFunc(m.left, func(d leaver) bool {
+					return d.stays == "" && isDefinition(d.Unstructured) && needs(l.Unstructured, d.Unstructured)
+				})
+			}
 		}
 	}
-	return nil
+	return failures
+}
+
+const deletionWaves = 4
+
+func deletionWave(l leaver) int {
+	switch {
+	case l.stays != "":
+	case isCustom(l.Unstructured):
+		return 0
+	case isDefinition(l.Unstructured):
+		return 1
+	case isNamespace(l.Unstructured):
+		return 3
+	}
+	return 2
+}
+
+// holdsBack reports whether o must stay because of an object that has failed: that object may be its successor, or may still use it.
+// Permissions never stay. Otherwise a tenant could keep them by making an object fail.
+func holdsBack(failed, o *unstructured.Unstructured) bool {
+	if o.GroupVersionKind().Group == rbacv1.GroupName {
+		return false
+	}
+	moved := failed.GetKind() == o.GetKind() && failed.GetName() == o.GetName()
+	return moved || needs(failed, o) || failed.GetNamespace() == o.GetNamespace()
 }
 
 // leave deletes an object that left the manifests, unless somebody has made it his own since it was in the plan. Called again, it goes on.
@@ -61,7 +103,11 @@ func (m *Manifests) leave(ctx context.Context, client *kube.Client, l leaver) er
 	case l.stays != "" || m.stays(live) != "":
 		return client.Unlabel(ctx, live, partOf)
 	}
-	if err := client.DeleteAsRead(ctx, live); err != nil || !cleaned(live) {
+	remove := client.DeleteAsRead
+	if m.owned.enforces(live) { // a tenant could change it between every read and deletion
+		remove = client.DeleteByUID
+	}
+	if err := remove(ctx, live); err != nil || !cleaned(live) {
 		return err
 	}
 	return errors.New("it is being deleted")

@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,17 +14,21 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/manifest"
 )
 
 // Which objects are of the manifests is known as for kubectl's apply sets: each has a label, and a ConfigMap names the kinds among them.
 // https://github.com/kubernetes/enhancements/tree/master/keps/sig-cli/3659-kubectl-apply-prune
+// The ConfigMap also lists the objects themselves: see ownership.
 const (
 	partOf         = "applyset.kubernetes.io/part-of"
 	kindsKey       = "applyset.kubernetes.io/contains-group-kinds"
 	inventoryName  = "slipway-manifests"
-	jobsKey        = "jobs" // in the ConfigMap's data: see passing
+	jobsKey        = "jobs"    // in the ConfigMap's data: see passing
+	objectsKey     = "objects" // in the ConfigMap's data: ownership.uids as JSON
 	inventoryTitle = "ConfigMap " + metav1.NamespaceSystem + "/" + inventoryName
 )
 
@@ -35,6 +41,7 @@ func setID() string {
 // inventory is the ConfigMap for the declared objects and those that left and are not deleted yet.
 func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	kinds, namespaces, jobs := map[string]bool{}, map[string]bool{}, map[string]bool{}
+	uids := map[string]types.UID{}
 	add := func(o *unstructured.Unstructured) {
 		kinds[o.GroupVersionKind().GroupKind().String()] = true
 		if n := o.GetNamespace(); n != "" && n != metav1.NamespaceSystem {
@@ -43,6 +50,7 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	}
 	for _, o := range m.objects {
 		add(o.Unstructured)
+		uids[manifest.Key(o.Unstructured)] = m.owned.uids[manifest.Key(o.Unstructured)]
 		if m.has(o.Unstructured) {
 			jobs[digest(o.Unstructured)] = true
 		}
@@ -50,8 +58,16 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	for _, kind := range m.unlisted {
 		kinds[kind.String()] = true
 	}
+	for key, uid := range m.owned.uids {
+		if kind, _, _ := parseKey(key); slices.Contains(m.unlisted, kind) {
+			uids[key] = uid
+		}
+	}
 	for _, l := range left {
 		add(l.Unstructured)
+		if l.stays == "" {
+			uids[manifest.Key(l.Unstructured)] = l.GetUID()
+		}
 	}
 	annotations := map[string]string{"applyset.kubernetes.io/tooling": "slipway/v1", kindsKey: joined(kinds)}
 	if len(namespaces) > 0 {
@@ -64,15 +80,22 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	o.SetName(inventoryName)
 	o.SetLabels(map[string]string{"applyset.kubernetes.io/id": setID()})
 	o.SetAnnotations(annotations)
+	list, _ := json.MarshalIndent(uids, "", "") // a map of strings always encodes
+	data := map[string]any{objectsKey: string(list)}
 	if len(jobs) > 0 {
-		o.Object["data"] = map[string]any{jobsKey: joined(jobs)}
+		data[jobsKey] = joined(jobs)
 	}
+	o.Object["data"] = data
 	return o
+}
+
+func writeInventory(ctx context.Context, client *kube.Client, inventory *unstructured.Unstructured) error {
+	return client.Apply(ctx, []*unstructured.Unstructured{inventory})
 }
 
 func joined(set map[string]bool) string { return strings.Join(slices.Sorted(maps.Keys(set)), ",") }
 
-// readInventory reads the kinds that the API holds objects of, and which Jobs ran. There is none where no manifests were ever applied.
+// readInventory reads the kinds and UIDs of the applied objects, and which Jobs ran. There is none where no manifests were ever applied.
 func (m *Manifests) readInventory(ctx context.Context, client *kube.Client) (kinds []schema.GroupKind, there bool, err error) {
 	kept, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, inventoryName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -84,6 +107,12 @@ func (m *Manifests) readInventory(ctx context.Context, client *kube.Client) (kin
 	for kind := range strings.SplitSeq(kept.Annotations[kindsKey], ",") {
 		if kind != "" {
 			kinds = append(kinds, schema.ParseGroupKind(kind))
+		}
+	}
+	if m.owned.stored = kept.Data[objectsKey]; m.owned.stored != "" {
+		if err := json.Unmarshal([]byte(m.owned.stored), &m.owned.uids); err != nil {
+			return nil, false, fmt.Errorf("%s is damaged: %w; remove its list of objects: kubectl patch configmap -n %s %s -p '{\"data\":{%q:null}}'",
+				inventoryTitle, err, metav1.NamespaceSystem, inventoryName, objectsKey)
 		}
 	}
 	m.ran = map[string]bool{}

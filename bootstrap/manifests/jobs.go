@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -34,11 +35,12 @@ func digest(o *unstructured.Unstructured) string {
 // has reports whether o is such a Job, and was applied as it is declared.
 func (m *Manifests) has(o *unstructured.Unstructured) bool { return passing(o) && m.ran[digest(o)] }
 
-// ranAll notes that the API has taken all Jobs.
-func (m *Manifests) ranAll() {
+// noteJobs notes which Jobs the API has taken.
+func (m *Manifests) noteJobs() {
 	m.ran = map[string]bool{}
+	failed := m.failed()
 	for _, o := range m.objects {
-		if passing(o.Unstructured) {
+		if passing(o.Unstructured) && !slices.Contains(failed, o.Unstructured) {
 			m.ran[digest(o.Unstructured)] = true
 		}
 	}
@@ -56,12 +58,12 @@ const replacedJob = "is deleted and made again, since the pods of a Job cannot b
 func (m *Manifests) ReplacedJobs() []string { return m.replaced }
 
 // makeWay deletes the Job that the API holds in o's place, so that the next attempt creates o. The error says why o is not there yet.
-func makeWay(ctx context.Context, client *kube.Client, o *unstructured.Unstructured, refused error) error {
+func (w *ownership) makeWay(ctx context.Context, client *kube.Client, o *unstructured.Unstructured, refused error) error {
 	live, err := client.Get(ctx, o)
 	if err != nil {
 		return err
 	}
-	if len(kube.TakenBy(live)) > 0 {
+	if w.trusts(live) && len(kube.TakenBy(live)) > 0 {
 		return refused
 	}
 	if err := client.DeleteAsRead(ctx, live); err != nil {

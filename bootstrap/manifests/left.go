@@ -3,6 +3,7 @@ package manifests
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -20,15 +21,19 @@ import (
 type leaver struct {
 	*unstructured.Unstructured
 	stays string // why it is not deleted; "" if it is
-	late  bool   // it was found when nobody could agree any more: the next apply deletes it
+	late  bool   // the next apply deletes it: it was in no plan that the operator has seen, or a failure holds it back
 }
 
 // findLeft finds what the manifests have declared and declare no longer. The file that an object was in does not matter. A kind whose objects cannot be
 // listed, since a webhook or a server of its own is away, waits for another apply: it must not keep the cluster from being changed.
 func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []schema.GroupKind, p *plan.Plan) error {
 	m.left, m.unlisted = nil, nil
+	declared := map[string]bool{}
+	for _, o := range m.objects {
+		declared[manifest.Key(o.Unstructured)] = true
+	}
 	for _, kind := range kinds {
-		members, err := client.Labelled(ctx, kind, partOf, setID())
+		members, err := m.owned.listMembers(ctx, client, kind, declared)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -37,14 +42,19 @@ func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []s
 			p.Warnings = append(p.Warnings, fmt.Sprintf("objects of kind %s that left your manifests stay for now, since the API cannot list them: %s", kind, err))
 		}
 		for _, o := range members {
-			declared := slices.ContainsFunc(m.objects, func(d manifest.Object) bool { return manifest.Key(d.Unstructured) == manifest.Key(o) })
-			// Controllers copy labels to objects that they make, such as the EndpointSlices of a Service.
-			if declared || !slices.Contains(kube.Appliers(o), kube.UserManager) {
+			if key := manifest.Key(o); declared[key] {
+				m.owned.uids[key] = o.GetUID()
+				continue
+			}
+			if !m.owned.owns(o) {
 				continue
 			}
 			l := leaver{Unstructured: o, stays: m.stays(o)}
 			if o.GetDeletionTimestamp() == nil || l.stays == "" && cleaned(o) { // an apply that was cut off may have begun to delete it
 				m.left = append(m.left, l)
+			}
+			if m.owned.enforces(o) {
+				p.Warnings = append(p.Warnings, deletionWarnings(o)...)
 			}
 		}
 	}
@@ -52,17 +62,64 @@ func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []s
 	return nil
 }
 
-// cleaned reports whether others may have to clean up before o can go. They must run until then, and so its end is waited for.
-func cleaned(o *unstructured.Unstructured) bool { return isCustom(o) || isDefinition(o) }
+// listMembers returns the objects of a kind that have the label of the set, and the undeclared ones that only the inventory names.
+func (w *ownership) listMembers(
+	ctx context.Context, client *kube.Client, kind schema.GroupKind, declared map[string]bool,
+) ([]*unstructured.Unstructured, error) {
+	members, err := client.Labelled(ctx, kind, partOf, setID())
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(w.uids)) {
+		its, namespace, name := parseKey(key)
+		if its != kind || declared[key] || slices.ContainsFunc(members, func(o *unstructured.Unstructured) bool { return manifest.Key(o) == key }) {
+			continue
+		}
+		o, err := client.Named(ctx, kind, namespace, name)
+		if err != nil {
+			return nil, err
+		}
+		if o != nil {
+			members = append(members, o)
+		}
+	}
+	return members, nil
+}
 
-// stays says why an object that left the manifests is not deleted: it has become somebody else's, or others need it. "" if nothing speaks for it.
-func (m *Manifests) stays(o *unstructured.Unstructured) string {
+// deletionWarnings says what others have done to keep o, which is deleted all the same.
+func deletionWarnings(o *unstructured.Unstructured) (warnings []string) {
+	why := claim(o)
+	if o.GetLabels()[partOf] != setID() {
+		why = "its label " + partOf + " was removed"
+	}
+	if why != "" {
+		warnings = append(warnings, fmt.Sprintf("%s is deleted, although %s. %s", kube.ID(o), why, handOverRemedy(o)))
+	}
+	if finalizers := o.GetFinalizers(); len(finalizers) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s stays in effect after its deletion until its finalizers %q are removed", kube.ID(o), finalizers))
+	}
+	return warnings
+}
+
+// claim says who else has o, according to its metadata. It returns "" if nobody has.
+func claim(o *unstructured.Unstructured) string {
 	if owner := metav1.GetControllerOf(o); owner != nil {
 		return owner.Kind + " " + owner.Name + " owns it"
 	}
 	others := slices.DeleteFunc(kube.Appliers(o), func(name string) bool { return name == kube.UserManager })
 	if len(others) > 0 {
 		return strings.Join(others, " and ") + " has applied it, too"
+	}
+	return ""
+}
+
+// cleaned reports whether others may have to clean up before o can go. They must run until then, and so its end is waited for.
+func cleaned(o *unstructured.Unstructured) bool { return isCustom(o) || isDefinition(o) }
+
+// stays says why an object that left the manifests is not deleted: it has become somebody else's, or others need it. "" if nothing speaks for it.
+func (m *Manifests) stays(o *unstructured.Unstructured) string {
+	if why := claim(o); why != "" && !m.owned.enforces(o) {
+		return why
 	}
 	for _, d := range m.objects {
 		if needs(d.Unstructured, o) {

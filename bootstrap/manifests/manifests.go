@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -25,9 +26,10 @@ type Manifests struct {
 	compared bool              // with what the API holds; what follows is known then
 	pending  bool              // there is something to do
 	changed  []manifest.Object // to be applied
-	nextWave int               // of changed; those before it are applied
+	applied  map[string]bool   // those of changed that are applied and have not failed since, by manifest.Key
 	left     []leaver          // no longer declared
 	replaced []string          // IDs of the Jobs among changed that must be deleted first
+	owned    ownership
 
 	unlisted []schema.GroupKind // kinds of the inventory whose objects the API cannot list for now
 	ran      map[string]bool    // digests of the Jobs that were applied, and are deleted once they have ended
@@ -54,10 +56,14 @@ func Read(c *spec.Cluster) ([]manifest.Object, error) {
 // New reads the manifests of f's cluster for an apply.
 func New(f *fleet.Fleet) (*Manifests, error) {
 	objects, err := Read(f.Cluster)
+	return newManifests(f, objects), err
+}
+
+func newManifests(f *fleet.Fleet, objects []manifest.Object) *Manifests {
 	for _, o := range objects {
 		mark(o.Unstructured)
 	}
-	return &Manifests{Fleet: f, objects: objects}, err
+	return &Manifests{Fleet: f, objects: objects, applied: map[string]bool{}, owned: ownership{uids: map[string]types.UID{}}}
 }
 
 // mark gives o the label of the set. Labels of other types, such as numbers, stay for the API to refuse.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
@@ -23,6 +24,7 @@ const refusalPatience = 10 * time.Second
 // attempt is an object on its way into the API.
 type attempt struct {
 	manifest.Object
+	uid  types.UID // "" until the API has taken it
 	done bool
 	err  error // of the last try
 }
@@ -51,7 +53,7 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 						defer exit.OnPanic()
 						turns <- struct{}{}
 						defer func() { <-turns }()
-						if err := m.putOne(ctx, client, a.Unstructured); err == nil || ctx.Err() == nil || a.err == nil { // one cut off says less than the one before
+						if err := m.putOne(ctx, client, a); err == nil || ctx.Err() == nil || a.err == nil { // one cut off says less than the one before
 							a.err = err
 						}
 						a.done = a.err == nil || m.final(a.Object, a.err) && time.Since(began) > refusalPatience
@@ -72,7 +74,11 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 	}
 	var failed []error
 	for _, a := range attempts {
-		if a.err != nil {
+		key := manifest.Key(a.Unstructured)
+		if a.uid != "" {
+			m.owned.uids[key] = a.uid
+		}
+		if m.applied[key] = a.err == nil; a.err != nil {
 			failed = append(failed, placed(a))
 		}
 	}
@@ -81,8 +87,9 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 
 func placed(a attempt) error { return fmt.Errorf("%s: %w", a.Place, a.err) }
 
-// putOne applies o. A definition counts when its kind is served.
-func (m *Manifests) putOne(ctx context.Context, client *kube.Client, o *unstructured.Unstructured) error {
+// putOne applies the object of a, and notes its UID there. A definition counts when its kind is served.
+func (m *Manifests) putOne(ctx context.Context, client *kube.Client, a *attempt) error {
+	o := a.Unstructured
 	served, err := client.Locate(o)
 	if err != nil {
 		return err
@@ -91,9 +98,12 @@ func (m *Manifests) putOne(ctx context.Context, client *kube.Client, o *unstruct
 		return fmt.Errorf("apply %s: %w", kube.ID(o), errUnserved)
 	}
 	live, err := client.Put(ctx, o)
+	if err == nil {
+		a.uid = live.GetUID()
+	}
 	switch {
 	case unchangeable(o, err) && slices.Contains(m.replaced, kube.ID(o)):
-		return makeWay(ctx, client, o, err)
+		return m.owned.makeWay(ctx, client, o, err)
 	case err != nil:
 		return err
 	case live.GetDeletionTimestamp() != nil:

@@ -36,6 +36,26 @@ func (c *Client) Labelled(ctx context.Context, kind schema.GroupKind, label, val
 	return all, nil
 }
 
+// Named reads the object of a kind with that name. The namespace is ignored for a kind that has none. The result is nil if there is no
+// such object.
+func (c *Client) Named(ctx context.Context, kind schema.GroupKind, namespace, name string) (*unstructured.Unstructured, error) {
+	m, err := c.kinds.RESTMapping(kind)
+	if meta.IsNoMatchError(err) {
+		return nil, c.silent(kind.Group)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if m.Scope.Name() == meta.RESTScopeNameRoot {
+		namespace = ""
+	}
+	o, err := c.dynamic.Resource(m.Resource).Namespace(namespace).Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	return o, err
+}
+
 // silent says why the API does not know the kinds of a group for now, such as that the server for them is away. It is nil if there are none.
 func (c *Client) silent(group string) error {
 	_, _, err := c.Typed.Discovery().ServerGroupsAndResources()
@@ -63,9 +83,17 @@ func (c *Client) Unlabel(ctx context.Context, o *unstructured.Unstructured, labe
 
 // DeleteAsRead deletes an object with what it owns, unless somebody has changed it since it was read: then the error is apierrors.IsConflict.
 func (c *Client) DeleteAsRead(ctx context.Context, o *unstructured.Unstructured) error {
+	return c.deleteIf(ctx, o, &metav1.Preconditions{UID: ptr.To(o.GetUID()), ResourceVersion: ptr.To(o.GetResourceVersion())})
+}
+
+// DeleteByUID is like [Client.DeleteAsRead], but only another object in the place of o prevents the deletion.
+func (c *Client) DeleteByUID(ctx context.Context, o *unstructured.Unstructured) error {
+	return c.deleteIf(ctx, o, metav1.NewUIDPreconditions(string(o.GetUID())))
+}
+
+func (c *Client) deleteIf(ctx context.Context, o *unstructured.Unstructured, conditions *metav1.Preconditions) error {
 	err := c.resource(o).Delete(ctx, o.GetName(), metav1.DeleteOptions{
-		PropagationPolicy: ptr.To(metav1.DeletePropagationBackground),
-		Preconditions:     &metav1.Preconditions{UID: ptr.To(o.GetUID()), ResourceVersion: ptr.To(o.GetResourceVersion())},
+		PropagationPolicy: ptr.To(metav1.DeletePropagationBackground), Preconditions: conditions,
 	})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete %s: %w", ID(o), err)
