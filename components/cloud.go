@@ -1,8 +1,6 @@
 package components
 
 import (
-	"crypto/hmac"
-	"crypto/sha256"
 	"encoding/json"
 	"fmt"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/pki"
 )
 
 const (
@@ -42,10 +39,7 @@ func (in *Input) bmcs(n spec.Node) ([]node.Resource, error) {
 	if in.Copy || len(in.Logins.BMCs) == 0 {
 		return out, nil
 	}
-	// Plans show the file's digest. Without a secret in it, passwords could be guessed from that.
-	salt := hmac.New(sha256.New, in.Certs.CA(pki.Kubernetes).Key)
-	salt.Write([]byte(bmcFile))
-	text, err := json.MarshalIndent(map[string]any{"bmcs": in.Logins.BMCs, "salt": salt.Sum(nil)}, "", "  ")
+	text, err := json.MarshalIndent(map[string]any{"bmcs": in.Logins.BMCs}, "", "  ")
 	return append(out, secretFile(bmcFile, text)), err
 }
 

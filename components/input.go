@@ -74,6 +74,10 @@ const (
 // that static pods have no use for come last, while those start.
 func (in *Input) State(n spec.Node) (node.State, error) {
 	s := node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), ClusterName: in.Cluster.Name, Node: n.Name}
+	if len(in.Certs.EncryptionKey) > 0 { // a worker that joined by itself has none
+		// One key for each role: plans can group equal changes, and a worker cannot test guesses about a control plane's files.
+		s.DigestKey = in.Certs.MAC("file digests", fmt.Append(nil, n.Role))
+	}
 	if err := in.refuseFlags(n); err != nil {
 		return s, fmt.Errorf("%s: %w", n.Name, err)
 	}

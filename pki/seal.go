@@ -5,6 +5,7 @@ import (
 	"crypto/cipher"
 	"crypto/hmac"
 	"crypto/sha256"
+	"encoding/hex"
 	"encoding/json"
 	"errors"
 )
@@ -16,6 +17,12 @@ func (s *Set) MAC(purpose string, data []byte) []byte {
 	mac := hmac.New(sha256.New, key.Sum(nil))
 	mac.Write(data)
 	return mac.Sum(nil)
+}
+
+// KeyedDigest turns the plain digest of the operator's files into one that others may see. The files may hold passwords, and a reader
+// could test guesses against the plain one.
+func (s *Set) KeyedDigest(plain string) string {
+	return "hmac-sha256:" + hex.EncodeToString(s.MAC("digest", []byte(plain)))
 }
 
 // SealLeaves encrypts the leaves of the named nodes and the administrator's, so that a saved plan can carry them.

@@ -79,7 +79,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	}
 	p := &plan.Plan{
 		Format: plan.FormatVersion, Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(),
-		Kubernetes: r.Cluster.Kubernetes, Spec: digest,
+		Kubernetes: r.Cluster.Kubernetes, Spec: r.Certs.KeyedDigest(digest),
 	}
 	if err := r.observe(ctx, p); err != nil {
 		return nil, err

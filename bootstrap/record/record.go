@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/quote"
@@ -27,7 +28,7 @@ type Entry struct {
 	Time       time.Time `json:"time"`   // when the command began
 	Command    string    `json:"command"`
 	Operator   string    `json:"operator"`
-	File       string    `json:"file,omitempty"`   // digest of the cluster file and its manifests; "" if none was applied
+	File       string    `json:"file,omitempty"`   // keyed digest of the cluster file and its manifests; "" if none was applied
 	Slipway    string    `json:"slipway"`          // release
 	Bundle     string    `json:"bundle,omitempty"` // digest; "" if none was installed
 	Kubernetes string    `json:"kubernetes"`
@@ -86,5 +87,19 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 		return nil, errors.New("it was not written with the keys of this cluster")
 	}
 	r := new(Record)
-	return r, json.Unmarshal(e.Record, r)
+	if err := json.Unmarshal(e.Record, r); err != nil {
+		return nil, err
+	}
+	r.keyDigest(keys)
+	for i := range r.History {
+		r.History[i].keyDigest(keys)
+	}
+	return r, nil
+}
+
+// keyDigest replaces the plain digest that older releases have recorded.
+func (e *Entry) keyDigest(keys *pki.Set) {
+	if strings.HasPrefix(e.File, "sha256:") {
+		e.File = keys.KeyedDigest(e.File)
+	}
 }

@@ -78,7 +78,7 @@ func (o *operator) plan() (*Log, Inputs) {
 	l, err := Read(o.t.Context(), o.f)
 	o.must(err)
 	o.must(l.UpdateCache())
-	in, err := NewInputs(o.f, node.Hash(fmt.Append(spec.Write(o.f.Cluster), o.objects)), o.objects)
+	in, err := NewInputs(o.f, o.f.Certs.KeyedDigest(node.Hash(fmt.Append(spec.Write(o.f.Cluster), o.objects))), o.objects)
 	o.must(err)
 	return l, in
 }
@@ -302,5 +302,17 @@ func TestOlderReleaseAndBundle(t *testing.T) {
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}
+	}
+}
+
+func TestPlainDigestsOfOlderReleasesAreKeyed(t *testing.T) {
+	keys, plain := fleettest.New(t).Certs, node.Hash([]byte("password: hunter2"))
+	text, err := encode(&Record{Entry: Entry{File: plain}, History: []Entry{{File: plain}}}, keys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := decode(text, keys)
+	if want := keys.KeyedDigest(plain); err != nil || r.File != want || r.History[0].File != want {
+		t.Errorf("%+v, %v", r, err)
 	}
 }

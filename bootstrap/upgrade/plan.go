@@ -81,7 +81,8 @@ func (r *Upgrade) Plan(ctx context.Context, to string) (p *plan.Plan, err error)
 	if err := r.chooseTarget(to); err != nil {
 		return nil, err
 	}
-	p = &plan.Plan{Format: plan.FormatVersion, Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(), Kubernetes: r.Cluster.Kubernetes, Spec: r.Cluster.Digest()}
+	p = &plan.Plan{Format: plan.FormatVersion, Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(), Kubernetes: r.Cluster.Kubernetes}
+	p.Spec = r.Certs.KeyedDigest(r.Cluster.Digest())
 	m := r.Machines[0]
 	p.Nodes = []plan.Node{{Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String()}}
 	if r.Change == nil {

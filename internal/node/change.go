@@ -21,7 +21,7 @@ type Change struct {
 	ID     string `json:"id"` // Resource.ID
 	Action Action `json:"action"`
 	// Before and After are the texts to show a reader: file contents for text, one line for
-	// everything else, and "sha256:…" hashes for secrets and binaries.
+	// everything else, "sha256:…" for binaries, and "hmac-sha256:…" for secrets.
 	Before string `json:"before,omitempty"`
 	After  string `json:"after,omitempty"`
 	Reason string `json:"reason,omitempty"` // such as "inputs changed: file /etc/containerd/config.toml"

@@ -24,7 +24,7 @@ func (r Resource) Fingerprint() string {
 	return Hash(b)
 }
 
-// Hash is how secrets and binaries show.
+// Hash returns the plain digest of b. Never show it for content that may hold a password.
 func Hash(b []byte) string {
 	sum := sha256.Sum256(b)
 	return "sha256:" + hex.EncodeToString(sum[:])

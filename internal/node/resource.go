@@ -25,7 +25,7 @@ type Dir struct {
 	Volumes bool `json:"volumes,omitempty"`
 }
 
-// File is a file with exactly this content, or a link. Content of a Secret shows as a hash everywhere.
+// File is a file with exactly this content, or a link. Content of a Secret shows as a keyed digest everywhere.
 type File struct {
 	Path    string `json:"path"`
 	Mode    uint32 `json:"mode"`

@@ -20,6 +20,8 @@ type State struct {
 	// Spared are images, by resource ID, that are no longer wanted and stay all the same until Settle: the cluster's own pods run
 	// from them until all of its machines have the next ones.
 	Spared []string `json:"spared,omitempty"`
+	// DigestKey is the secret key of the digests by which changes show secret files. Without it, they show no digest.
+	DigestKey []byte `json:"digestKey,omitempty"`
 }
 
 // Owner returns the cluster and the node that s is for.

@@ -17,7 +17,7 @@ type Plan struct {
 	Cluster    string    `json:"cluster"`             // declared name
 	ID         string    `json:"id"`                  // cluster id; "" before there is a CA
 	Kubernetes string    `json:"kubernetes"`          // version aimed at
-	Spec       string    `json:"spec"`                // sha256 of the spec and its inputs, so that a stored plan knows its file
+	Spec       string    `json:"spec"`                // keyed digest of the spec and its inputs, so that a stored plan knows its file
 	Serial     int64     `json:"serial"`              // of the cluster's record when the plan was made; 0 for none
 	Reverts    []string  `json:"reverts,omitempty"`   // what the plan undoes of other operators' work, as sentences
 	Nodes      []Node    `json:"nodes"`               // in the file's order, removed ones last

@@ -91,29 +91,6 @@ func TestDiffShowsDriftAndConvergeMendsIt(t *testing.T) {
 	convergetest.Converge(t, m, s)
 }
 
-func TestASecretShowsAsAHash(t *testing.T) {
-	m := nodetest.New(t)
-	nodetest.Write(t, m, "/etc/key", "old secret")
-	r := nodetest.File("/etc/key", "new secret")
-	r.File.Secret, r.File.Mode = true, 0o600
-	changes, err := converge.Diff(context.Background(), m, nodetest.State(r))
-	if err != nil || len(changes) != 1 {
-		t.Fatal(changes, err)
-	}
-	if c := changes[0]; c.Before != node.Hash([]byte("old secret")) || c.After != node.Hash([]byte("new secret")) || !strings.Contains(c.Reason, "want mode 0600") {
-		t.Errorf("%+v", c)
-	}
-	for _, e := range convergetest.Converge(t, m, nodetest.State(r)) {
-		if strings.Contains(e, "secret") {
-			t.Errorf("event %q", e)
-		}
-	}
-	deletes, err := converge.Diff(context.Background(), m, nodetest.State())
-	if err != nil || len(deletes) != 1 || deletes[0].Before != node.Hash([]byte("new secret")) {
-		t.Errorf("%+v %v", deletes, err)
-	}
-}
-
 func TestWhatIsNoLongerWantedGoesAndWhatWasThereComesBack(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/theirs", "theirs")

@@ -41,6 +41,9 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 func diff(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) ([]node.Change, error) {
 	p := resource.NewPass(m, inv, s)
 	defer p.ForgetImages()
+	if applied, err := last(m); err == nil { // without it, the changes only hide more
+		p.Applied = applied.Resources
+	}
 	deletes, err := orphanChanges(p, s)
 	if err != nil {
 		return nil, err
@@ -67,7 +70,7 @@ func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 		case "file":
 			b, err := os.ReadFile(p.Path(name))
 			if err == nil {
-				c.Before = resource.Show(b, e.Secret)
+				c.Before = p.ShowFound(&node.File{Path: name, Secret: e.Secret}, b)
 			}
 		}
 		changes = append(changes, c)

@@ -78,5 +78,7 @@ func Drift(ctx context.Context, m machine.Machine) ([]node.Change, error) {
 		return nil, err
 	}
 	s.Resources = slices.DeleteFunc(s.Resources, func(r node.Resource) bool { return r.Unit != nil || r.Image != nil })
-	return resource.NewPass(m, inv, s).Diff(ctx, s)
+	p := resource.NewPass(m, inv, s)
+	p.Applied = s.Resources
+	return p.Diff(ctx, s)
 }

@@ -26,7 +26,7 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	info, err := os.Lstat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		c := &node.Change{Action: node.Create, After: Show(f.Content, f.Secret)}
+		c := &node.Change{Action: node.Create, After: p.showWanted(f.File)}
 		if p.wasMade(f.File) {
 			c.Reason = f.Once
 		}
@@ -36,7 +36,7 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	case info.IsDir():
 		return nil, errors.New("is a directory: move it away")
 	case !info.Mode().IsRegular():
-		return &node.Change{Action: node.Update, Before: "a " + info.Mode().Type().String() + " file", After: Show(f.Content, f.Secret)}, nil
+		return &node.Change{Action: node.Update, Before: "a " + info.Mode().Type().String() + " file", After: p.showWanted(f.File)}, nil
 	}
 	got, err := os.ReadFile(path)
 	if err != nil {
@@ -44,7 +44,7 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	}
 	c := node.Change{Action: node.Update}
 	if !bytes.Equal(got, f.Content) {
-		c.Before, c.After = Show(got, f.Secret), Show(f.Content, f.Secret)
+		c.Before, c.After = p.ShowFound(f.File, got), p.showWanted(f.File)
 	}
 	if is, want := files.AttributesOf(info), files.Attributes(fs.FileMode(f.Mode), f.User, f.Group); is != want {
 		c.Reason = is + ", want " + want

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"unicode/utf8"
 
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -54,6 +53,8 @@ func kindOf(r node.Resource) kind {
 type Pass struct {
 	machine.Machine
 	Inventory *inventory.Inventory
+	Applied   []node.Resource // what the machine last converged to, if it is known; changes show its text
+	digestKey []byte
 	resources map[string]node.Resource // by ID
 	unitNames []string
 	differs   map[string]bool       // IDs found to differ
@@ -67,6 +68,7 @@ type Pass struct {
 // NewPass begins a walk over s on m, of which inv is what is remembered.
 func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 	p := &Pass{Machine: m, Inventory: inv, resources: map[string]node.Resource{}, differs: map[string]bool{}, taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster))}
+	p.digestKey = s.DigestKey
 	for _, r := range s.Resources {
 		p.resources[r.ID()] = r
 		if r.Unit != nil {
@@ -107,12 +109,4 @@ func (p *Pass) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 		}
 	}
 	return changes, nil
-}
-
-// Show is content as a reader may see it.
-func Show(content []byte, secret bool) string {
-	if secret || !utf8.Valid(content) {
-		return node.Hash(content)
-	}
-	return string(content)
 }
