@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/netip"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
+	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
@@ -54,9 +56,15 @@ func (in *Input) approver() []runtime.Object {
 		),
 		bind("slipway:kubelet-approver", "slipway:kubelet-approver", account(approverName)),
 		// The approver keeps there which address was approved for which node. Its content is not ours.
-		configMap(approverName, nil),
+		configMap(issued.AddressMap, nil),
+		// The same holds for the record of certificates.
+		configMap(issued.ConfigMap, nil),
 	}
-	configs := []rbacv1.PolicyRule{ruleOn("configmaps", DeclarationName, "get"), ruleOn("configmaps", approverName, "get", "update")}
+	configs := []rbacv1.PolicyRule{
+		ruleOn("configmaps", DeclarationName, "get"),
+		ruleOn("configmaps", issued.AddressMap, "get", "update"),
+		ruleOn("configmaps", issued.ConfigMap, "get", "update"),
+	}
 	return append(append(out, grant(metav1.NamespaceSystem, "slipway:kubelet-approver", configs, account(approverName))...), daemon)
 }
 
@@ -68,9 +76,11 @@ func approverFacts(c *spec.Cluster) (string, error) {
 		APINames      []string              `json:"apiNames"`
 		Ranges        []netip.Prefix        `json:"ranges"`
 		Domain        string                `json:"domain"`
+
+		SigningDuration time.Duration `json:"signingDuration"`
 	}{
 		Addresses: map[string]netip.Addr{}, APINames: pki.APIServerNames(c), Domain: c.Network.DNS,
-		Ranges: c.Network.Ranges(),
+		Ranges: c.Network.Ranges(), SigningDuration: SigningDuration(c),
 	}
 	for _, n := range c.Nodes {
 		facts.Addresses[n.Name] = n.Address.Unmap()
@@ -80,6 +90,15 @@ func approverFacts(c *spec.Cluster) (string, error) {
 	}
 	text, err := json.MarshalIndent(facts, "", "  ")
 	return string(text), err
+}
+
+// SigningDuration returns the longest lifetime of the certificates that the controller manager of c signs.
+func SigningDuration(c *spec.Cluster) time.Duration {
+	d, err := time.ParseDuration(c.Flags["kube-controller-manager"]["cluster-signing-duration"])
+	if err != nil { // not set: the controller manager does not start with an invalid value
+		return issued.DefaultLifetime
+	}
+	return d
 }
 
 // Retired are objects that the API must not hold: Weakening, and those of parts that the file turns off.

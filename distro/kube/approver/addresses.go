@@ -8,11 +8,13 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
+
+	"github.com/slipway/slipway/distro/kube/issued"
 )
 
 // addressMap is the ConfigMap in kube-system that remembers, by node name, the address for which a certificate was approved first. Nodes
 // cannot write it. An entry outlives its Node: a node could delete its Node and register with another address.
-const addressMap = "kubelet-approver"
+const addressMap = issued.AddressMap
 
 // rememberAddress keeps the address as the node's if it has none yet and judge agrees. A node that has another is refused.
 func (a *approver) rememberAddress(ctx context.Context, node string, address netip.Addr, judge func(approved map[string]string) error) error {

@@ -56,6 +56,7 @@ type approver struct {
 }
 
 func run(ctx context.Context, config *rest.Config) error {
+	config.QPS, config.Burst = 15, 30 // a node that joins takes about thirty requests
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return err
@@ -72,6 +73,9 @@ func run(ctx context.Context, config *rest.Config) error {
 	})
 	if err != nil {
 		return err
+	}
+	if a.beginRecord(ctx) != nil {
+		return nil // told to stop
 	}
 	watched.Start(ctx.Done())
 	watched.WaitForCacheSync(ctx.Done())
@@ -99,14 +103,17 @@ func withoutManagedFields(o any) (any, error) {
 	return o, nil
 }
 
-// look decides about one request if nobody has yet. An error means: look again later.
+// look decides about one request if nobody has yet, and records its certificate once it is signed. An error means: look again later.
 func (a *approver) look(ctx context.Context, name string) error {
 	object, there, err := a.requests.GetByKey(name)
 	if err != nil || !there {
 		return err
 	}
 	csr := object.(*certificatesv1.CertificateSigningRequest)
-	if len(csr.Status.Conditions) > 0 || len(csr.Status.Certificate) > 0 {
+	if len(csr.Status.Certificate) > 0 {
+		return a.recordSigned(ctx, csr)
+	}
+	if len(csr.Status.Conditions) > 0 {
 		return nil
 	}
 	verdict, err := a.judge(ctx, csr)

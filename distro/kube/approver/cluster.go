@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -27,6 +28,8 @@ type cluster struct {
 	APINames      []string              `json:"apiNames"`  // names and addresses in the API servers' certificates
 	Ranges        []netip.Prefix        `json:"ranges"`    // of pods and Services
 	Domain        string                `json:"domain"`    // of Services
+
+	SigningDuration time.Duration `json:"signingDuration"` // of the controller manager; 0 for its default
 }
 
 func (a *approver) cluster(ctx context.Context) (*cluster, error) {

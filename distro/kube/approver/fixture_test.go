@@ -18,6 +18,8 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/distro/kube/issued"
 )
 
 type (
@@ -85,6 +87,7 @@ func deciding(t *testing.T, nodes ...*corev1.Node) *approver {
 	client := fake.NewClientset(
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: clusterMap}, Data: map[string]string{clusterKey: string(facts)}},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: addressMap}},
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: issued.ConfigMap}},
 	)
 	a := &approver{client: client, requests: cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)}
 	listed := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)

@@ -12,8 +12,7 @@ import (
 	"k8s.io/kubernetes/pkg/apis/certificates"
 )
 
-// firstLifetime is how long the certificate lasts, in seconds, that a token gives. Who collects certificates for names of nodes that do not
-// exist yet cannot keep them: only a node that is registered can renew.
+// firstLifetime is how long the certificate lasts, in seconds, that a token gives. Only a node that is registered can renew it.
 const firstLifetime = 3600
 
 // judgeJoining decides about the first client certificate of a machine that joins with a bootstrap token. Upstream would
@@ -47,6 +46,9 @@ func (a *approver) judgeJoining(ctx context.Context, csr *certificatesv1.Certifi
 	}
 	if _, declared := cluster.Addresses[name]; declared { // its Node is not there yet, or was deleted
 		return "", refuse("%s is in the cluster's file: slipway apply makes it, without a token", name)
+	}
+	if err := a.recordRequest(ctx, cluster, csr, request); err != nil {
+		return "", err
 	}
 	if err := a.forgetAddress(ctx, name); err != nil {
 		return "", err

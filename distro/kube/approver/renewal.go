@@ -28,8 +28,10 @@ func (a *approver) judgeRenewal(ctx context.Context, csr *certificatesv1.Certifi
 	if err != nil {
 		return "", err
 	}
-	_, err = a.worker(csr, request, cluster)
-	return "The node renews its own certificate.", err
+	if _, err := a.worker(csr, request, cluster); err != nil {
+		return "", err
+	}
+	return "The node renews its own certificate.", a.recordRequest(ctx, cluster, csr, request)
 }
 
 // worker is the Node of the kubelet that asks for a certificate of its own. Control planes are refused: theirs are not issued on request.

@@ -54,9 +54,12 @@ func (a *approver) judgeServing(ctx context.Context, csr *certificatesv1.Certifi
 		return "", err
 	}
 	if !address.IsValid() {
-		return "It holds the node's own name only.", nil
+		return "It holds the node's own name only.", a.recordRequest(ctx, cluster, csr, request)
 	}
-	return "It holds the node's own name and address only.", a.judgeAddress(ctx, cluster, node, address)
+	if err := a.judgeAddress(ctx, cluster, node, address); err != nil {
+		return "", err
+	}
+	return "It holds the node's own name and address only.", a.recordRequest(ctx, cluster, csr, request)
 }
 
 // judgeAddress wants the address to be the one that the cluster's file declares for the node, or else the one that was approved first.
