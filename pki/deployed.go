@@ -77,3 +77,22 @@ func DeployedExpiries(n spec.Node, deployed map[string][]byte) (out []Expiry) {
 	}
 	return out
 }
+
+// DeployedAPIServerNames returns the names and addresses in the API server's certificate on a machine. It returns nothing unless the
+// cluster's CA has signed that certificate for an API server. deployed is as for [Set.Differs].
+func (s *Set) DeployedAPIServerNames(deployed map[string][]byte) []string {
+	table := Table()
+	l := table[slices.IndexFunc(table, func(l Leaf) bool { return l.Name == APIServer })]
+	cert, err := x509.ParseCertificate(deployed[l.certificatePath()])
+	if err != nil || cert.Subject.CommonName != l.CN {
+		return nil
+	}
+	if ca, err := s.authorities[l.CA].certificate(); err != nil || cert.CheckSignatureFrom(ca) != nil {
+		return nil
+	}
+	names := cert.DNSNames
+	for _, ip := range cert.IPAddresses {
+		names = append(names, ip.String())
+	}
+	return names
+}

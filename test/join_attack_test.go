@@ -12,6 +12,8 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -51,6 +53,37 @@ func (b *byHand) attacked() {
 	}
 }
 
+// stealsName lets a token get a certificate for the name of a future control plane. The machine cp-2 must then not join by that name.
+// join is the command for a control plane.
+func (b *byHand) stealsName(join string) {
+	b.t.Helper()
+	token := strings.Fields(b.by("cp-1", 0, "--ca-hash", "join-command"))[4]
+	wanted := &x509.CertificateRequest{Subject: kubelet("cp-4")}
+	c := b.decided(b.as(rest.Config{BearerToken: token}), certificatesv1.KubeAPIServerClientKubeletSignerName, certificatesv1.UsageClientAuth, wanted)
+	if c.Type != certificatesv1.CertificateApproved {
+		b.t.Fatalf("a worker cp-4: %s: %s", c.Type, c.Message)
+	}
+	b.by("cp-2", 4, "--allow-reuse cp-4", join+" --node-name cp-4")
+}
+
+// refusesStolenName wants plan to refuse the name that stealsName took as a name of the API, unless the flag allows it.
+func (b *byHand) refusesStolenName() {
+	b.t.Helper()
+	text, err := os.ReadFile(filepath.Join(b.dir, "cluster.hcl"))
+	if err != nil {
+		b.t.Fatal(err)
+	}
+	file := filepath.Join(b.dir, "stolen.hcl")
+	text = append(text, "\npki {\n  extra_sans = [\"cp-4\"]\n}\n"...)
+	if err := os.WriteFile(file, text, 0o600); err != nil {
+		b.t.Fatal(err)
+	}
+	if r := b.run("plan", "-f", file); r.code != 4 || !strings.Contains(r.stderr, "client certificate for cp-4") {
+		b.t.Errorf("plan ended with %d:\n%s", r.code, r.stderr)
+	}
+	b.want(2, "plan", "-f", file, "--allow-reuse", "cp-4")
+}
+
 func kubelet(name string) pkix.Name {
 	return pkix.Name{CommonName: "system:node:" + name, Organization: []string{"system:nodes"}}
 }
@@ -86,6 +119,14 @@ func (b *byHand) claims(worker *kubernetes.Clientset, node string, addresses ...
 // denied asks for a certificate and wants the request to be denied.
 func (b *byHand) denied(who *kubernetes.Clientset, signer string, usage certificatesv1.KeyUsage, wanted *x509.CertificateRequest) {
 	b.t.Helper()
+	if c := b.decided(who, signer, usage, wanted); c.Type != certificatesv1.CertificateDenied {
+		b.t.Errorf("%s with %v %v: %s: %s", wanted.Subject.CommonName, wanted.DNSNames, wanted.IPAddresses, c.Type, c.Message)
+	}
+}
+
+// decided asks for a certificate of one hour, and returns the decision.
+func (b *byHand) decided(who *kubernetes.Clientset, signer string, usage certificatesv1.KeyUsage, wanted *x509.CertificateRequest) (decision certificatesv1.CertificateSigningRequestCondition) {
+	b.t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		b.t.Fatal(err)
@@ -100,7 +141,7 @@ func (b *byHand) denied(who *kubernetes.Clientset, signer string, usage certific
 		ObjectMeta: metav1.ObjectMeta{GenerateName: "attack-"},
 		Spec: certificatesv1.CertificateSigningRequestSpec{
 			SignerName: signer, Usages: []certificatesv1.KeyUsage{certificatesv1.UsageDigitalSignature, usage},
-			Request: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}),
+			Request: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}), ExpirationSeconds: new(int32(3600)),
 		},
 	}, metav1.CreateOptions{})
 	if err != nil {
@@ -114,9 +155,8 @@ func (b *byHand) denied(who *kubernetes.Clientset, signer string, usage certific
 		if len(now.Status.Conditions) == 0 {
 			return errors.New("none yet")
 		}
-		if c := now.Status.Conditions[0]; c.Type != certificatesv1.CertificateDenied {
-			b.t.Errorf("%s: %s: %s", what, c.Type, c.Message)
-		}
+		decision = now.Status.Conditions[0]
 		return nil
 	})
+	return decision
 }

@@ -18,6 +18,7 @@ func (b *byHand) refusesControlPlanes() {
 	b.by("cp-2", 3, "needs --certificate-key", join+" --control-plane")
 	join = b.ticket(b.planes...)
 	b.by("cp-2", 4, "of this name already", join+keyed+" --node-name cp-1")
+	b.stealsName(join + keyed)
 	expire := `{"stringData":{"expiration":"2020-01-01T00:00:00Z"}}`
 	owner := b.kubectl("-n", "kube-system", "get", "secret", "slipway-certs", "-o", "jsonpath={.metadata.ownerReferences[0].name}")
 	b.kubectl("-n", "kube-system", "patch", "secret", owner, "-p", expire)

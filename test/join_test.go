@@ -41,6 +41,7 @@ func TestByHand(t *testing.T) {
 	b.controlPlanesJoin()
 	b.joinsAgain()
 	b.adopted(b.all())
+	b.refusesStolenName()
 	b.rejoins()
 	b.losesHolder()
 	b.leaves()

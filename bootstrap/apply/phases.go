@@ -74,8 +74,12 @@ func (r *Apply) findStaying(ctx context.Context) error {
 	return fleet.CompareAll(ctx, r.Fleet)
 }
 
+// announceNodes reserves the names and addresses of the file. A worker may have got a certificate for one since the plan.
 func (r *Apply) announceNodes(ctx context.Context) error {
-	return declaration.AnnounceNodes(ctx, r.Fleet)
+	if err := declaration.AnnounceNodes(ctx, r.Fleet); err != nil {
+		return err
+	}
+	return r.reuse.Recheck(ctx, r.Fleet)
 }
 
 // changeMachines makes the machines what the file says, and applies the cluster's objects. Only a cluster that has

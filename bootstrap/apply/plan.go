@@ -26,6 +26,7 @@ type Apply struct {
 	manifests  *manifests.Manifests // nil if they are left alone
 	history    history
 	policyRisk string // which NetworkPolicies gain or lose their effect; "" if none
+	reuse      keys.ReuseGuard
 }
 
 // Options are what people say of an apply, beside the file.
@@ -34,6 +35,8 @@ type Options struct {
 	TakeBack bool     // the last change of version is to be undone, whatever version the file says
 	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
 	DataLost []string // control planes whose etcd data is missing and will not come back
+	// AllowReuse are names and addresses that control planes may get although a worker's certificate for them may be valid.
+	AllowReuse []string
 	// Overrule is the serial number of the cluster's record, if the operator agrees to [plan.Plan.Reverts].
 	Overrule string
 	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
@@ -117,7 +120,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 }
 
 // observe fills in every machine's facts, wanted state and differences.
-func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
+func (r *Apply) observe(ctx context.Context, p *plan.Plan) (err error) {
 	if err := r.EachStage("facts", r.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Observe(ctx) }); err != nil {
 		return err
 	}
@@ -153,6 +156,9 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	if err := r.CompareMembers(ctx); err != nil {
+		return err
+	}
+	if r.reuse, err = keys.GuardReuse(ctx, r.Fleet, r.AllowReuse); err != nil {
 		return err
 	}
 	if err := fleet.Preflight(r.Fleet, p); err != nil {

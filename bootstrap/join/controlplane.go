@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/bootstrap/lock"
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/event"
@@ -58,6 +59,13 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}
+	peers, err := lock.PeerAPIs(ctx, f, lock.Peers(f, n.Name))
+	if err != nil {
+		return err
+	}
+	if err := j.reuseGuard(c, n).Check(ctx, peers[0].Typed, f.Sink); err != nil {
+		return err
+	}
 	err = f.EachStage("payload", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		if err := claim(ctx, m, sink); err != nil {
 			return err
@@ -67,11 +75,12 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err != nil {
 		return err
 	}
-	peers, err := lock.PeerAPIs(ctx, f, lock.Peers(f, n.Name))
-	if err != nil {
-		return err
-	}
 	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error { return enterInTurn(ctx, f, peers[0], m, j) })
+}
+
+// reuseGuard returns the guard for the name and the address of n, which joins c as a control plane.
+func (j Options) reuseGuard(c *spec.Cluster, n spec.Node) keys.ReuseGuard {
+	return keys.NewReuseGuard(c, c.ControlPlanes(), keys.NodeNames(n), j.AllowReuse)
 }
 
 // withControlPlane returns c with n as one more control plane. If n is in c already, this is another attempt to join.

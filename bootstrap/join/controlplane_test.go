@@ -3,9 +3,13 @@ package join
 import (
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/distro/kube/issued"
+	"github.com/slipway/slipway/internal/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 )
@@ -70,4 +74,25 @@ func TestBalancer(t *testing.T) {
 	if _, _, err := Balancer(spec.Write(c), "cp-1", seen); err == nil {
 		t.Error("an image that the machine has not was taken")
 	}
+}
+
+func TestControlPlaneRefusesNameOfWorker(t *testing.T) {
+	client := fleettest.Declaring(t, kubeversion.Default()).Typed
+	stolen := issued.Certificate{Kind: issued.Client, Name: "cp-4", NotAfter: time.Now().Add(time.Hour)}
+	if err := (issued.Record{Client: client}).Add(t.Context(), stolen); err != nil {
+		t.Fatal(err)
+	}
+	wantDeclared := func(want int) {
+		t.Helper()
+		if c, err := declaration.Read(t.Context(), client, ""); err != nil || len(c.ControlPlanes()) != want {
+			t.Errorf("declared: %v, %v; want %d control planes", c, err, want)
+		}
+	}
+	n := fleettest.Declare("cp-4", spec.ControlPlane, "10.0.0.14")
+	fleettest.Says(t, declareControlPlane(t.Context(), client, n, Options{}), "client certificate for cp-4")
+	wantDeclared(1)
+	if err := declareControlPlane(t.Context(), client, n, Options{AllowReuse: []string{"cp-4"}}); err != nil {
+		t.Error(err)
+	}
+	wantDeclared(2)
 }

@@ -2,9 +2,11 @@ package join
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -42,14 +44,7 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 	if err := snapshotPeers(ctx, f, m); err != nil {
 		return err
 	}
-	err = declaration.Change(ctx, api.Typed, func(c *spec.Cluster) error {
-		grown, err := withControlPlane(c, m.Node)
-		if err == nil {
-			*c = *grown
-		}
-		return err
-	})
-	if err != nil {
+	if err := declareControlPlane(ctx, api.Typed, m.Node, j); err != nil {
 		return err
 	}
 	if err := record.Amend(ctx, f, api, "join", record.Amendment{Joined: &m.Node}); err != nil {
@@ -76,6 +71,29 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 		}
 		return check.Wait(ctx, sink, all...)
 	})
+}
+
+// declareControlPlane adds n to the declaration, which reserves its name and address. If a worker has got a certificate for one of
+// them until then, it takes n out again.
+func declareControlPlane(ctx context.Context, client kubernetes.Interface, n spec.Node, j Options) error {
+	var before spec.Cluster
+	err := declaration.Change(ctx, client, func(c *spec.Cluster) error {
+		grown, err := withControlPlane(c, n)
+		if err == nil {
+			before, *c = *c, *grown
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err = j.reuseGuard(&before, n).Check(ctx, client, event.Discard); err == nil {
+		return nil
+	}
+	return errors.Join(err, declaration.Change(ctx, client, func(c *spec.Cluster) error {
+		c.Nodes = before.Nodes
+		return nil
+	}))
 }
 
 // startMember adds this machine's etcd member as a learner, starts the machine, and promotes the member when it has caught up. The API server is ready

@@ -43,6 +43,8 @@ type Options struct {
 
 	ControlPlane   bool
 	CertificateKey string // decrypts the certificates that the cluster offers to control planes
+	// AllowReuse may hold the name and the address of this control plane, although a worker's certificate for them may be valid.
+	AllowReuse []string
 }
 
 // Join makes this machine a worker or a control plane of a cluster that is open for joining. The token proves the machine to the cluster, and the

@@ -7,10 +7,12 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/install"
+	"github.com/slipway/slipway/bootstrap/keys"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/pki"
 )
 
 // settle makes the restored data and the real machines agree. It deletes Nodes whose machines are gone, and registers machines whose Node is not in
@@ -20,6 +22,7 @@ func (r *Restore) settle(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	warnOfReuse(ctx, r.Fleet, client)
 	if err := dropStale(ctx, r.Fleet, client, r.Gone); err != nil {
 		return err
 	}
@@ -44,6 +47,15 @@ func (r *Restore) settle(ctx context.Context) error {
 		return err
 	}
 	return waitRelisted(ctx, r.Fleet, r.journal.Base)
+}
+
+// warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It refuses nothing:
+// the record is in the restored data, so it cannot be read before they run.
+func warnOfReuse(ctx context.Context, f *fleet.Fleet, client *kube.Client) {
+	guard := keys.NewReuseGuard(f.Cluster, f.Cluster.ControlPlanes(), pki.APIServerNames(f.Cluster), nil)
+	if err := guard.Check(ctx, client.Typed, event.Discard); err != nil {
+		fleet.Warn(f.Sink, err.Error()+". After the restore, replace a control plane whose name or address a worker had")
+	}
 }
 
 // dropStale deletes the Nodes of control planes that are not declared, with their pods. It leaves undeclared workers alone: they may have joined

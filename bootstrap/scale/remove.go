@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/keys"
+	"github.com/slipway/slipway/distro/kube/issued"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
@@ -29,6 +31,9 @@ func (r *Removal) RemoveGone(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := recordLeaving(ctx, r.Fleet, client, now); err != nil {
+		return err
+	}
 	remove := func(m *fleet.Machine, sink event.Sink) error { return r.remove(ctx, client, m, sink) }
 	others, planes := removalOrder(now)
 	err = r.EachStage(StepLeave.Stage(), others, remove)
@@ -39,6 +44,22 @@ func (r *Removal) RemoveGone(ctx context.Context) error {
 	}
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool { return m.Cleaned })
 	return errors.Join(err, r.rememberNodes())
+}
+
+// recordLeaving records the certificates of the workers that leave now. A full record does not keep a node in the cluster.
+func recordLeaving(ctx context.Context, f *fleet.Fleet, client *kube.Client, gone []*fleet.Machine) error {
+	var leaving []spec.Node
+	for _, m := range gone {
+		if m.Left == "" {
+			leaving = append(leaving, m.Node)
+		}
+	}
+	err := keys.RecordWorkers(ctx, client.Typed, f.Cluster, leaving)
+	if errors.Is(err, issued.ErrFull) {
+		fleet.Warn(f.Sink, "do not give the names and addresses of "+fleet.NodeNames(leaving)+" to control planes: "+err.Error())
+		return nil
+	}
+	return err
 }
 
 func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {

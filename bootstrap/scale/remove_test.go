@@ -3,8 +3,13 @@ package scale
 import (
 	"testing"
 
+	"k8s.io/client-go/kubernetes/fake"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/keys"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/kube"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -16,4 +21,18 @@ func TestRemovalOrder(t *testing.T) {
 	if len(others) != 2 || others[0] != worker || others[1] != left || len(planes) != 2 || planes[0] != dead || planes[1] != alive {
 		t.Errorf("%v, %v", others, planes)
 	}
+}
+
+func TestRemovedWorkerIsRecorded(t *testing.T) {
+	f := fleettest.New(t)
+	client := fake.NewClientset()
+	f.KubeletAPI = &kube.Client{Typed: client}
+	worker := f.NewMachine(fleettest.Declare("w-9", spec.Worker, "10.0.0.29"))
+	worker.Host, worker.Apart = fleettest.Dialled{}, true
+	r := &Removal{MemberChanges: &MemberChanges{Fleet: f}, Gone: []*fleet.Machine{worker}}
+	if err := r.RemoveGone(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	err := keys.NewReuseGuard(f.Cluster, nil, keys.NodeNames(worker.Node), nil).Check(t.Context(), client, event.Discard)
+	fleettest.Says(t, err, "client certificate for w-9", "serving certificate for w-9 and 10.0.0.29")
 }

@@ -22,7 +22,7 @@ import (
 
 func newApply() *cobra.Command {
 	var flags clusterFlags
-	var forget, dataLost []string
+	var forget, dataLost, allowReuse []string
 	var overrule string
 	var takeOver, breakLock, replaces, yes, full bool
 	cmd := &cobra.Command{
@@ -68,7 +68,10 @@ or a machine has changed since, or if somebody has applied since.`,
 			if err != nil {
 				return err
 			}
-			options := apply.Options{Forget: forget, TakeOver: takeOver, DataLost: dataLost, Overrule: overrule, Manifests: true, SkipSilent: true}
+			options := apply.Options{
+				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Overrule: overrule,
+				Manifests: true, SkipSilent: true,
+			}
 			var stored *plan.Plan
 			if len(args) == 1 {
 				s, err := readPlan(args[0])
@@ -77,6 +80,7 @@ or a machine has changed since, or if somebody has applied since.`,
 				}
 				flags.file, flags.vars, flags.varFiles, stored = s.File, s.Vars, s.VarFiles, s.Plan
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
+				options.AllowReuse = append(allowReuse, s.AllowReuse...)
 				options.Overrule, options.Leaves = strconv.FormatInt(stored.Serial, 10), s.Leaves
 			} else if replaces {
 				if err := replaceOriginal(cmd, o, &flags, yes, breakLock); err != nil {
@@ -126,6 +130,7 @@ or a machine has changed since, or if somebody has applied since.`,
 	}
 	flags.add(cmd)
 	takeOverFlag(cmd, &takeOver)
+	allowReuseFlag(cmd, &allowReuse)
 	dataLostFlag(cmd, &dataLost)
 	flags.completeNames(cmd, "data-lost", controlPlanes)
 	breakLockFlag(cmd, &breakLock)

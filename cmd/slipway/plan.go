@@ -20,7 +20,7 @@ func newPlan() *cobra.Command {
 	var flags clusterFlags
 	var out string
 	var full, takeOver bool
-	var dataLost []string
+	var dataLost, allowReuse []string
 	cmd := &cobra.Command{
 		Use:   "plan",
 		Short: "Show what apply would change, per node and file",
@@ -41,7 +41,7 @@ this state directory last did, plan says who and when, and what the file would u
 			var skipped error
 			var leaves []byte
 			_, err = follow(o, &flags, "plan", true, flags.open, func(r *fleet.Fleet) (err error) {
-				a := apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, Manifests: true, Looks: true, SkipSilent: true})
+				a := apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, Looks: true, SkipSilent: true})
 				if p, err = a.Plan(cmd.Context()); err != nil {
 					return err
 				}
@@ -53,7 +53,7 @@ this state directory last did, plan says who and when, and what the file would u
 				return err
 			}
 			if out != "" {
-				if err := writePlan(out, storedPlan{flags.file, flags.vars, flags.varFiles, takeOver, dataLost, leaves, p}); err != nil {
+				if err := writePlan(out, storedPlan{flags.file, flags.vars, flags.varFiles, takeOver, dataLost, allowReuse, leaves, p}); err != nil {
 					return err
 				}
 			}
@@ -67,6 +67,7 @@ this state directory last did, plan says who and when, and what the file would u
 	cmd.Flags().StringVar(&out, "out", "", "also save the plan to a file, for apply FILE")
 	takeOverFlag(cmd, &takeOver)
 	flags.addKeysInMemory(cmd)
+	allowReuseFlag(cmd, &allowReuse)
 	dataLostFlag(cmd, &dataLost)
 	flags.completeNames(cmd, "data-lost", controlPlanes)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change, also on fresh machines")
@@ -88,15 +89,22 @@ func dataLostFlag(cmd *cobra.Command, into *[]string) {
 	cmd.Flags().StringArrayVar(into, "data-lost", nil, "name of a control plane whose etcd data is lost for good: replace its etcd member")
 }
 
+// allowReuseFlag is how an operator confirms that nobody else has the key of a worker's certificate.
+func allowReuseFlag(cmd *cobra.Command, into *[]string) {
+	cmd.Flags().StringArrayVar(into, "allow-reuse", nil,
+		"name or address that a control plane may get although a worker's certificate for it may still be valid")
+}
+
 // storedPlan is a plan with what is needed to make it again and compare.
 type storedPlan struct {
-	File     string            `json:"file"`
-	Vars     map[string]string `json:"vars,omitempty"`
-	VarFiles []string          `json:"varFiles,omitempty"`
-	TakeOver bool              `json:"takeOver,omitempty"`
-	DataLost []string          `json:"dataLost,omitempty"`
-	Leaves   []byte            `json:"certificates,omitempty"` // encrypted with the cluster's keys
-	Plan     *plan.Plan        `json:"plan"`
+	File       string            `json:"file"`
+	Vars       map[string]string `json:"vars,omitempty"`
+	VarFiles   []string          `json:"varFiles,omitempty"`
+	TakeOver   bool              `json:"takeOver,omitempty"`
+	DataLost   []string          `json:"dataLost,omitempty"`
+	AllowReuse []string          `json:"allowReuse,omitempty"`
+	Leaves     []byte            `json:"certificates,omitempty"` // encrypted with the cluster's keys
+	Plan       *plan.Plan        `json:"plan"`
 }
 
 func writePlan(path string, s storedPlan) error {
