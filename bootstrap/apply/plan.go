@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/rollout"
 	"github.com/slipway/slipway/bootstrap/scale"
 	"github.com/slipway/slipway/bootstrap/takeover"
+	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/plan"
 )
@@ -83,6 +84,10 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	p := &plan.Plan{
 		Format: plan.FormatVersion, Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(),
 		Kubernetes: r.Cluster.Kubernetes, Spec: r.Certs.KeyedDigest(digest),
+	}
+	if r.Bundle.Manifest().Format < bundle.HardenedFormat {
+		p.Warnings = append(p.Warnings, "the bundle is older than some protections against workers and tenants: "+
+			"use a bundle of this release, or make one with slipway bundle build")
 	}
 	if err := r.observe(ctx, p); err != nil {
 		return nil, err

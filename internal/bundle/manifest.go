@@ -12,7 +12,10 @@ const (
 	// FormatVersion is the format of new bundles. A Slipway uses every bundle of a format and a minor version of Kubernetes
 	// that it knows, also one that was made later. Raise the format, and set formatSince, if an older Slipway could not
 	// use the new bundles: if the manifest gets a field, or if a program needs other flags, files or permissions.
-	FormatVersion = 3
+	FormatVersion = 4
+	// HardenedFormat is the first format whose flannel checks what other nodes announce, and whose approver records
+	// the names that it grants.
+	HardenedFormat = 4
 	// formatSince is the date of the first Slipway that reads FormatVersion.
 	formatSince = "2026-12-26"
 	// oldestFormat is the oldest format that this Slipway reads. Clusters still run such bundles, and roll back to them.
