@@ -19,7 +19,10 @@ import (
 const resyncSeconds = 5
 
 // previous is what the rules on this machine were made for, if an earlier run left any.
-type previous struct{ network, subnet ip.IP4Net }
+type previous struct {
+	network, subnet ip.IP4Net
+	unchecked       bool // the earlier run was an older flannel, which accepted every lease
+}
 
 // raiseFirewall masquerades what pods send out of the cluster and lets their traffic be forwarded, with the tool that the configuration chooses.
 // Rules stay when this process ends: pods go on. Where an earlier run left none, there is no other tool to clean up after.

@@ -1,8 +1,10 @@
 // Package flannel gives a node its pod network: it claims the node's pod range, connects it with the
 // other nodes' ranges over VXLAN or by plain routes, masquerades what leaves the cluster, and writes
-// the CNI configuration that lets pods start. Most of that is flannel's own packages. This main is ours,
-// for upstream's needs the module of a cloud backend that no module proxy serves, and leaves the CNI
-// configuration to a plugin that is not served either. The nftables rules are upstream's, put up faster. IPv4 only.
+// the CNI configuration that lets pods start. It supports only IPv4.
+//
+// Upstream's packages keep the VXLAN device and the iptables rules. The nftables rules are upstream's,
+// written faster. The routes to other nodes are ours, because upstream believes every Node. The main is
+// ours too: upstream's needs a cloud backend and a CNI plugin that no module proxy serves.
 package flannel
 
 import (

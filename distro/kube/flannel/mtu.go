@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
-	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/klog/v2"
+
+	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
 const (
@@ -23,9 +24,9 @@ const (
 
 // links keeps the node's interfaces fit for the paths to the other nodes: their MTU, and whether there is a tunnel.
 type links struct {
-	peers     *peerWatch
-	address   netip.Addr
-	backend   string
+	client    kubernetes.Interface
+	own       subnetlease.Lease
+	router    *router
 	fixed     int                 // the pods' MTU; 0: it is detected
 	configure func(mtu int) error // for new pods
 
@@ -35,9 +36,6 @@ type links struct {
 
 // start lets pods start.
 func (l *links) start(ctx context.Context) error {
-	if !cache.WaitForCacheSync(ctx.Done(), l.peers.synced) {
-		return ctx.Err()
-	}
 	err := l.look(ctx)
 	if err != nil && l.mtu != 0 {
 		klog.Error(err) // new pods are served, and keep tries the rest again
@@ -52,7 +50,7 @@ func (l *links) keep(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-l.peers.changed:
+		case <-l.router.changed:
 			rest = lookAgain
 		case <-time.After(rest):
 			rest = lookRest
@@ -68,14 +66,14 @@ func (l *links) keep(ctx context.Context) {
 }
 
 func (l *links) look(ctx context.Context) error {
-	iface, err := externalInterface(l.address.String())
+	iface, err := externalInterface(l.own.Address.String())
 	if err != nil {
 		return err
 	}
 	link := iface.Iface.MTU
-	own, others := l.peers.list()
-	tunnel := l.backend == vxlanBackend || slices.ContainsFunc(others, func(p peer) bool { return p.backend == vxlanBackend })
-	found := podMTU(l.fixed, link, tunnel, others, func() []int { return pathMTUs(l.address, others) })
+	announced, others := l.router.peers()
+	tunnel := l.own.Backend == subnetlease.VXLAN || slices.ContainsFunc(others, func(p peer) bool { return p.Backend == subnetlease.VXLAN })
+	found := podMTU(l.fixed, link, tunnel, others, func() []int { return pathMTUs(l.own.Address, others) })
 	if mtu := l.settle(found, time.Now()); mtu != l.mtu {
 		if err := l.configure(mtu); err != nil {
 			return fmt.Errorf("configure new pods: %w", err)
@@ -86,11 +84,11 @@ func (l *links) look(ctx context.Context) error {
 	if tunnel {
 		err = resizeLink(tunnelName, l.mtu)
 	} else {
-		err = removeTunnel(others)
+		err = removeTunnel()
 	}
 	err = errors.Join(err, resizePods(podNamespaces, l.mtu))
-	if own.linkMTU != link || own.podMTU != l.mtu {
-		err = errors.Join(err, l.peers.announce(ctx, link, l.mtu))
+	if now := (mtus{linkMTU: link, podMTU: l.mtu}); now != announced {
+		err = errors.Join(err, announceMTUs(ctx, l.client, l.own.Node, now))
 	}
 	return err
 }

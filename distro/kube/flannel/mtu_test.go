@@ -22,7 +22,9 @@ func TestPodMTU(t *testing.T) {
 		"a peer's smaller link":   {link: 9000, peer: 1500, path: 9000, tunnel: true, want: 1450},
 		"a VPN on the way":        {link: 1500, peer: 1500, path: 1420, tunnel: true, want: 1370},
 		"nothing known of a peer": {link: 1500, want: 1500},
-		"a forged tiny path":      {link: 1500, path: 68, want: 576},
+		"a forged tiny path":      {link: 1500, path: 68, want: 1280},
+		"a forged tiny link":      {link: 1500, peer: 576, tunnel: true, want: 1230},
+		"an own tiny link":        {link: 1000, peer: 1500, path: 1000, want: 1000},
 		"fixed":                   {fixed: 1400, link: 1500, peer: 1300, tunnel: true, want: 1400},
 		"fixed beyond the link":   {fixed: 1500, link: 1500, tunnel: true, want: 1450},
 	} {

@@ -1,6 +1,7 @@
 package flannel
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 
@@ -32,6 +33,13 @@ func checkNetConf(config *subnet.Config) error {
 		return fmt.Errorf("EnableIPv4 is false, but only IPv4 is supported: leave it out")
 	case config.Network.Empty():
 		return fmt.Errorf(`no Network, the range of all pods: "Network": "10.244.0.0/16"`)
+	}
+	backend := struct {
+		VNI           int
+		DirectRouting bool
+	}{VNI: 1}
+	if len(config.Backend) > 0 && (json.Unmarshal(config.Backend, &backend) != nil || backend.VNI != 1 || backend.DirectRouting) {
+		return fmt.Errorf("Backend is %s: leave VNI and DirectRouting out", config.Backend)
 	}
 	switch config.BackendType {
 	case "vxlan", "host-gw":

@@ -13,6 +13,7 @@ func TestLoadNetConf(t *testing.T) {
 		"host-gw":        {`{"Network": "10.244.0.0/16", "Backend": {"Type": "host-gw"}}`, ""},
 		"no backend":     {`{"Network": "10.244.0.0/16"}`, `Backend Type is "udp"`},
 		"cloud backend":  {`{"Network": "10.244.0.0/16", "Backend": {"Type": "tencent-vpc"}}`, `choose "vxlan" or "host-gw"`},
+		"another VNI":    {`{"Network": "10.244.0.0/16", "Backend": {"Type": "vxlan", "VNI": 2}}`, "leave VNI"},
 		"no network":     {`{"Backend": {"Type": "vxlan"}}`, "no Network"},
 		"dual stack":     {`{"Network": "10.244.0.0/16", "EnableIPv6": true, "IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}`, "IPv6 is not supported yet"},
 		"IPv6 network":   {`{"Network": "10.244.0.0/16", "IPv6Network": "fd00::/48", "Backend": {"Type": "vxlan"}}`, "IPv6 is not supported yet"},

@@ -20,6 +20,9 @@ const (
 	vxlanPort     = 8472
 	udpHeaders    = 28 // with that of IP
 
+	// leastPeerMTU bounds how far another node can lower the MTU of all pods, by its annotation or by forged ICMP. VPNs go no lower.
+	leastPeerMTU = 1280
+
 	routerPatience = 250 * time.Millisecond
 )
 
@@ -37,7 +40,7 @@ func podMTU(fixed, link int, tunnel bool, peers []peer, paths func() []int) int 
 	for i, path := range paths() {
 		for _, limit := range []int{peers[i].linkMTU, path} {
 			if limit > 0 {
-				least = min(least, limit)
+				least = min(least, max(limit, leastPeerMTU))
 			}
 		}
 	}
@@ -51,8 +54,8 @@ func pathMTUs(from netip.Addr, peers []peer) []int {
 	for i, p := range peers {
 		all.Go(func() {
 			var err error
-			if found[i], err = pathMTU(from, p.address); err != nil {
-				klog.Warningf("path MTU to %s: %v", p.address, err)
+			if found[i], err = pathMTU(from, p.Address); err != nil {
+				klog.Warningf("path MTU to %s: %v", p.Address, err)
 			}
 		})
 	}

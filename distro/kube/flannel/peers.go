@@ -3,7 +3,6 @@ package flannel
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
 // Annotations of a Node.
@@ -20,56 +21,53 @@ const (
 	podMTUAnnotation  = "slipway.dev/pod-mtu"  // for slipway status
 )
 
-// peer is what a node has announced. What it has not, or what makes no sense, is zero.
-type peer struct {
-	address         netip.Addr
-	pods, backend   string
-	linkMTU, podMTU int
+// announcement is what a Node says about its network. Only [router] may read the claim, which is unchecked.
+type announcement struct {
+	claim subnetlease.Claim
+	mtus
 }
 
-func peerOf(n *corev1.Node) peer {
+// mtus are a node's MTUs. A missing or invalid one is zero.
+type mtus struct{ linkMTU, podMTU int }
+
+// peer is another node with an accepted lease.
+type peer struct {
+	subnetlease.Lease
+	linkMTU int
+}
+
+func announcementOf(n *corev1.Node) announcement {
 	size := func(annotation string) int {
 		if mtu, err := strconv.Atoi(n.Annotations[annotation]); err == nil && mtu >= leastMTU {
 			return mtu
 		}
 		return 0
 	}
-	p := peer{pods: n.Spec.PodCIDR, backend: n.Annotations[annotationPrefix+"/backend-type"], linkMTU: size(linkMTUAnnotation), podMTU: size(podMTUAnnotation)}
-	if address, err := netip.ParseAddr(n.Annotations[annotationPrefix+"/public-ip"]); err == nil && address.Is4() {
-		p.address = address
-	}
-	return p
+	return announcement{subnetlease.ClaimOf(n), mtus{linkMTU: size(linkMTUAnnotation), podMTU: size(podMTUAnnotation)}}
 }
 
-// peerWatch knows what all nodes have announced.
-type peerWatch struct {
-	client  kubernetes.Interface
-	own     string // this node's name
+// nodeWatch follows the announcements of all nodes.
+type nodeWatch struct {
 	store   cache.Store
 	synced  cache.InformerSynced
-	changed chan struct{}
+	changed chan struct{} // signals a changed announcement, but no heartbeat
 }
 
-// watchPeers follows the nodes until ctx ends. It does not wait for the first list.
-func watchPeers(ctx context.Context, client kubernetes.Interface, own string) *peerWatch {
-	w := &peerWatch{client: client, own: own, changed: make(chan struct{}, 1)}
-	tell := func(any) {
-		select {
-		case w.changed <- struct{}{}:
-		default:
-		}
-	}
+// watchNodes follows the nodes until ctx ends. It does not wait for the first list.
+func watchNodes(ctx context.Context, client kubernetes.Interface) *nodeWatch {
+	w := &nodeWatch{changed: make(chan struct{}, 1)}
+	tell := func(any) { notify(w.changed) }
 	store, informer := cache.NewInformerWithOptions(cache.InformerOptions{
 		ListerWatcher: cache.NewListWatchFromClient(client.CoreV1().RESTClient(), "nodes", "", fields.Everything()),
 		ObjectType:    &corev1.Node{},
 		Transform: func(o any) (any, error) {
 			if n, ok := o.(*corev1.Node); ok {
-				n.Status, n.ManagedFields = corev1.NodeStatus{}, nil // most of its size
+				n.Status, n.ManagedFields = corev1.NodeStatus{Addresses: n.Status.Addresses}, nil // most of its size
 			}
 			return o, nil
 		},
 		Handler: cache.ResourceEventHandlerFuncs{AddFunc: tell, DeleteFunc: tell, UpdateFunc: func(was, is any) {
-			if peerOf(was.(*corev1.Node)) != peerOf(is.(*corev1.Node)) {
+			if announcementOf(was.(*corev1.Node)) != announcementOf(is.(*corev1.Node)) {
 				tell(is)
 			}
 		}},
@@ -79,24 +77,29 @@ func watchPeers(ctx context.Context, client kubernetes.Interface, own string) *p
 	return w
 }
 
-// list returns this node, and the others that have joined the network.
-func (w *peerWatch) list() (own peer, others []peer) {
+// list returns the announcements of all nodes by name.
+func (w *nodeWatch) list() map[string]announcement {
+	all := map[string]announcement{}
 	for _, o := range w.store.List() {
 		n := o.(*corev1.Node)
-		if p := peerOf(n); n.Name == w.own {
-			own = p
-		} else if p.address.IsValid() {
-			others = append(others, p)
-		}
+		all[n.Name] = announcementOf(n)
 	}
-	return own, others
+	return all
 }
 
-// announce writes this node's MTUs into its Node.
-func (w *peerWatch) announce(ctx context.Context, link, pods int) error {
-	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%d",%q:"%d"}}}`, linkMTUAnnotation, link, podMTUAnnotation, pods)
-	if _, err := w.client.CoreV1().Nodes().Patch(ctx, w.own, types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
-		return fmt.Errorf("announce the MTU of node %s: %w", w.own, err)
+// notify signals on c, unless a signal is pending.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// announceMTUs writes a node's MTUs into its Node.
+func announceMTUs(ctx context.Context, client kubernetes.Interface, node string, m mtus) error {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"%d",%q:"%d"}}}`, linkMTUAnnotation, m.linkMTU, podMTUAnnotation, m.podMTU)
+	if _, err := client.CoreV1().Nodes().Patch(ctx, node, types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
+		return fmt.Errorf("announce the MTU of node %s: %w", node, err)
 	}
 	return nil
 }

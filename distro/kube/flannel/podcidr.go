@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/klog/v2"
@@ -13,10 +14,10 @@ import (
 // costs the API server little.
 const podCIDRPoll = 250 * time.Millisecond
 
-// awaitPodCIDR blocks until the controller manager has given the node its pod range. There is no
+// awaitPodCIDR blocks until the controller manager has given the node its pod range, and returns the Node. There is no
 // time limit: the API server, the Node object and the controller manager may each come up later than
 // this pod, and starting over would not hurry them. Each new reason for waiting is logged once.
-func awaitPodCIDR(ctx context.Context, client kubernetes.Interface, node string) error {
+func awaitPodCIDR(ctx context.Context, client kubernetes.Interface, node string) (*corev1.Node, error) {
 	ticker := time.NewTicker(podCIDRPoll)
 	defer ticker.Stop()
 	logged := ""
@@ -27,7 +28,7 @@ func awaitPodCIDR(ctx context.Context, client kubernetes.Interface, node string)
 		case err != nil:
 			reason = err.Error()
 		case n.Spec.PodCIDR != "":
-			return nil
+			return n, nil
 		default:
 			reason = "the controller manager has not assigned one yet"
 		}
@@ -37,7 +38,7 @@ func awaitPodCIDR(ctx context.Context, client kubernetes.Interface, node string)
 		}
 		select {
 		case <-ctx.Done():
-			return ctx.Err()
+			return nil, ctx.Err()
 		case <-ticker.C:
 		}
 	}

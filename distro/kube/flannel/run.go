@@ -5,22 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
-	"os"
 	"sync"
 
 	"github.com/flannel-io/flannel/pkg/backend"
 	_ "github.com/flannel-io/flannel/pkg/backend/hostgw"
 	_ "github.com/flannel-io/flannel/pkg/backend/vxlan"
 	"github.com/flannel-io/flannel/pkg/subnet"
-	"github.com/flannel-io/flannel/pkg/subnet/kube"
 	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"
 )
-
-// annotations on Node objects are upstream's, so that its tools and runbooks find them.
-const annotationPrefix = "flannel.alpha.coreos.com"
 
 // run brings the network up and keeps it until ctx ends, which is no error. The order is that of
 // upstream's main: https://github.com/flannel-io/flannel/blob/v0.28.10/main.go
@@ -61,29 +57,36 @@ func run(ctx context.Context, o options) error {
 
 // connect joins this node to the network and follows the other nodes until ctx ends.
 func connect(ctx context.Context, o options, client kubernetes.Interface, config *subnet.Config, iface *backend.ExternalInterface, state *health) error {
-	leases, peers, err := newLeases(ctx, o, client)
+	node, err := awaitPodCIDR(ctx, client, o.nodeName)
 	if err != nil {
 		return err
 	}
-	leases = mixedLeases{Manager: leases, backend: config.BackendType, address: o.nodeIP, link: iface.Iface.Index}
-	driver, err := backend.NewManager(ctx, leases, iface).GetBackend(config.BackendType)
-	if err != nil {
-		return fmt.Errorf("backend %s: %w", config.BackendType, err)
+	// A node that changes its backend must be able to change its routes as soon as it has announced that.
+	nodes := watchNodes(ctx, client)
+	if !cache.WaitForCacheSync(ctx.Done(), nodes.synced) {
+		return ctx.Err()
 	}
-	var running sync.WaitGroup // the backend's own goroutines
-	defer running.Wait()
-	network, err := driver.RegisterNetwork(ctx, &running, config)
+	leases, err := newOwnLease(client, config, node, netip.AddrFrom4([4]byte(iface.IfaceAddr)))
 	if err != nil {
-		return fmt.Errorf("join the network as node %s over %s: %w", o.nodeName, iface.IfaceName, err)
+		return err
 	}
+	network, err := register(ctx, leases, iface)
+	if err != nil {
+		return err
+	}
+	routes := newRouter(prefixOf(config.Network.ToIPNet()), leases.Lease, iface.IfaceName, readPrevious(o.subnetFile))
+	routes.syncAndLog(nodes.list()) // the route to one node may fail, and pods must start all the same
+	relinked := make(chan struct{}, 1)
+	go watchLinks(ctx, relinked, tunnelName, iface.IfaceName)
+	go routes.keep(ctx, nodes, relinked)
 	own := network.Lease()
 	raise := func() error { return raiseFirewall(ctx, config, readPrevious(o.subnetFile), own) }
 	if err := raise(); err != nil {
 		return err
 	}
 	hostPorts := hostPortsUseNFTables(o.cniConfDir, readPrevious(o.subnetFile), config.EnableNFTables)
-	sized := links{peers: peers, address: netip.AddrFrom4([4]byte(iface.IfaceAddr)), backend: config.BackendType, fixed: o.mtu, configure: func(mtu int) error {
-		if err := leases.HandleSubnetFile(o.subnetFile, config, true, own.Subnet, own.IPv6Subnet, mtu); err != nil {
+	sized := links{client: client, own: leases.Lease, router: routes, fixed: o.mtu, configure: func(mtu int) error {
+		if err := writeSubnetFile(o.subnetFile, config, own.Subnet, mtu); err != nil {
 			return fmt.Errorf("write %s: %w", o.subnetFile, err)
 		}
 		return writeConflist(o.cniConfDir, newConflist(own.Subnet.String(), mtu, hostPorts).withPolicies(o.policies))
@@ -97,7 +100,20 @@ func connect(ctx context.Context, o options, client kubernetes.Interface, config
 	return follow(ctx, leases, network, config.EnableNFTables, raise)
 }
 
-// follow handles the comings and goings of other nodes, and keeps the firewall up, until ctx ends.
+// register starts upstream's backend, which creates the VXLAN device if there is to be one, and announces the lease.
+func register(ctx context.Context, own *ownLease, iface *backend.ExternalInterface) (backend.Network, error) {
+	driver, err := backend.NewManager(ctx, own, iface).GetBackend(own.Backend)
+	if err != nil {
+		return nil, fmt.Errorf("backend %s: %w", own.Backend, err)
+	}
+	network, err := driver.RegisterNetwork(ctx, new(sync.WaitGroup), own.config) // neither backend uses the group
+	if err != nil {
+		return nil, fmt.Errorf("join the network as node %s over %s: %w", own.Node, iface.IfaceName, err)
+	}
+	return network, nil
+}
+
+// follow keeps the VXLAN device and the firewall up until ctx ends.
 func follow(ctx context.Context, leases subnet.Manager, network backend.Network, keep bool, raise func() error) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var none sync.WaitGroup
@@ -119,24 +135,6 @@ func follow(ctx context.Context, leases subnet.Manager, network backend.Network,
 		return nil
 	})
 	return group.Wait()
-}
-
-// newLeases waits for this node's range, and returns flannel's view of
-// all nodes' ranges.
-func newLeases(ctx context.Context, o options, client kubernetes.Interface) (subnet.Manager, *peerWatch, error) {
-	if err := awaitPodCIDR(ctx, client, o.nodeName); err != nil {
-		return nil, nil, err
-	}
-	peers := watchPeers(ctx, client, o.nodeName)
-	// flannel's constructor takes the node's name from the environment only.
-	if err := os.Setenv("NODE_NAME", o.nodeName); err != nil {
-		return nil, nil, err
-	}
-	leases, err := kube.NewSubnetManager(ctx, "", o.kubeconfig, annotationPrefix, o.netConf, true)
-	if err != nil {
-		return nil, nil, fmt.Errorf("watch the nodes: %w", err)
-	}
-	return leases, peers, nil
 }
 
 func newClient(o options) (kubernetes.Interface, error) {

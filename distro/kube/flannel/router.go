@@ -1,0 +1,206 @@
+package flannel
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/vishvananda/netlink"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/klog/v2"
+
+	"github.com/slipway/slipway/distro/kube/subnetlease"
+)
+
+const (
+	// syncPause follows each sync. It bounds the work that a node can cause by changing its annotations.
+	syncPause = 50 * time.Millisecond
+	// syncRetry is the time until the next sync after a failure.
+	syncRetry = 2 * time.Second
+	// hostGWResync is how often host-gw restores routes. Network managers delete routes that they do not know from their interface.
+	hostGWResync = 10 * time.Second
+)
+
+// router keeps the kernel's entries for other nodes equal to the accepted leases. It compares the whole state each time. So a claim that is
+// withdrawn cannot take another node's entries with it, and no entry of an earlier run stays.
+type router struct {
+	network   netip.Prefix // of all pods
+	own       subnetlease.Lease
+	iface     string        // has own.Address
+	unchecked bool          // an older flannel's routes may still be there
+	changed   chan struct{} // signals that peers has a new result
+
+	rejected map[subnetlease.Rejection]bool // already logged
+	failure  string                         // already logged
+
+	mu        sync.Mutex // guards the rest
+	announced mtus
+	accepted  []peer
+}
+
+func newRouter(network netip.Prefix, own subnetlease.Lease, iface string, was previous) *router {
+	return &router{network: network, own: own, iface: iface, unchecked: was.unchecked, changed: make(chan struct{}, 1)}
+}
+
+// peers returns, as of the last sync, the MTUs that this node has announced and the other nodes with accepted leases.
+func (r *router) peers() (mtus, []peer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.announced, r.accepted
+}
+
+// keep syncs whenever an announcement changes or relinked signals, until ctx ends.
+func (r *router) keep(ctx context.Context, nodes *nodeWatch, relinked <-chan struct{}) {
+	for {
+		var again <-chan time.Time
+		if r.failure != "" {
+			again = time.After(syncRetry)
+		} else if r.own.Backend == subnetlease.HostGW {
+			again = time.After(hostGWResync)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-nodes.changed:
+		case <-relinked:
+		case <-again:
+		}
+		r.syncAndLog(nodes.list())
+		time.Sleep(syncPause)
+	}
+}
+
+// syncAndLog syncs, and logs a failure unless it is the same as the last.
+func (r *router) syncAndLog(nodes map[string]announcement) {
+	failure := ""
+	if err := r.sync(nodes); err != nil {
+		if failure = err.Error(); failure != r.failure {
+			klog.Error(failure)
+		}
+	}
+	r.failure = failure
+}
+
+// sync makes the kernel's entries those of the accepted leases among nodes. A failure with one node does not affect the others.
+func (r *router) sync(nodes map[string]announcement) error {
+	tunnel, tunnelErr := readTunnel()
+	claims := make([]subnetlease.Claim, 0, len(nodes))
+	for _, n := range nodes {
+		claims = append(claims, n.claim)
+	}
+	leases, rejected := subnetlease.Resolve(r.network, claims, tunnel.fdb)
+	var peers []peer
+	for _, l := range leases {
+		// Whatever the Nodes say, the pods of this node stay here, and no other node is here.
+		if l.Node != r.own.Node && !l.Subnet.Overlaps(r.own.Subnet) && l.Address != r.own.Address {
+			peers = append(peers, peer{Lease: l, linkMTU: nodes[l.Node].linkMTU})
+		}
+	}
+	defer r.publish(nodes[r.own.Node].mtus, peers)
+	if tunnelErr != nil {
+		return tunnelErr
+	}
+	r.report(rejected)
+	return r.program(tunnel, peers, claims)
+}
+
+// program writes the entries for peers, and then deletes all others. So no packet for a peer finds a gap.
+func (r *router) program(t tunnel, peers []peer, claims []subnetlease.Claim) error {
+	iface, err := netlink.LinkByName(r.iface)
+	if err != nil {
+		return fmt.Errorf("interface %s: %w", r.iface, err)
+	}
+	var tunneled []peer
+	var routes []route
+	for _, p := range peers {
+		// Two nodes use plain routes if either has host-gw. Both learn that from the same lease, so both directions change together.
+		if r.own.Backend == subnetlease.HostGW || p.Backend == subnetlease.HostGW {
+			routes = append(routes, route{to: p.Subnet, via: p.Address, link: iface.Attrs().Index})
+		} else if t.link != nil { // or else upstream is about to create it again
+			tunneled = append(tunneled, p)
+			routes = append(routes, route{to: p.Subnet, via: p.Subnet.Addr(), link: t.link.Attrs().Index, onLink: true})
+		}
+	}
+	var failures []error
+	if t.link != nil && r.own.Backend == subnetlease.VXLAN {
+		failures = append(failures, t.setMAC(r.own.MAC))
+	}
+	failures = append(failures, t.add(tunneled))
+	present, err := listRoutes()
+	if err != nil {
+		return errors.Join(append(failures, err)...)
+	}
+	present = slices.DeleteFunc(present, func(rt route) bool { return !r.owns(rt, t, iface, claims) })
+	r.unchecked = false
+	return errors.Join(append(failures, syncRoutes(present, routes), t.prune(tunneled))...)
+}
+
+// owns reports whether a flannel has made the route.
+func (r *router) owns(rt route, t tunnel, iface netlink.Link, claims []subnetlease.Claim) bool {
+	switch {
+	case t.link != nil && rt.link == t.link.Attrs().Index:
+		return rt.via == rt.to.Addr()
+	case rt.link != iface.Attrs().Index:
+		return false
+	case rt.to.Bits() > r.network.Bits() && r.network.Contains(rt.to.Addr()):
+		return true
+	}
+	// An older flannel made a route for any claim. Without that condition, a node could name a route of the machine's owner to have it deleted.
+	return r.unchecked && slices.ContainsFunc(claims, func(c subnetlease.Claim) bool {
+		return c.Address == rt.via.String() && slices.ContainsFunc(strings.Split(c.PodCIDRs, ","), func(cidr string) bool {
+			to, err := netip.ParsePrefix(cidr)
+			return err == nil && to.Masked() == rt.to
+		})
+	})
+}
+
+// report logs the rejections that are new, and those that have ended.
+func (r *router) report(rejected []subnetlease.Rejection) {
+	now, nodes := map[subnetlease.Rejection]bool{}, map[string]bool{}
+	for _, rejection := range rejected {
+		now[rejection], nodes[rejection.Node] = true, true
+		if !r.rejected[rejection] {
+			klog.Warningf("%s; remedy: %s", rejection, rejection.Remedy)
+		}
+	}
+	for rejection := range r.rejected {
+		if !nodes[rejection.Node] {
+			klog.Infof("node %s no longer has a lease that flannel ignores", rejection.Node)
+		}
+	}
+	r.rejected = now
+}
+
+func (r *router) publish(announced mtus, peers []peer) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if announced != r.announced || !slices.Equal(peers, r.accepted) {
+		r.announced, r.accepted = announced, peers
+		notify(r.changed)
+	}
+}
+
+// watchLinks signals on changed whenever one of the named interfaces may have changed, until ctx ends. The kernel drops the routes of an
+// interface that goes down or is deleted.
+func watchLinks(ctx context.Context, changed chan<- struct{}, names ...string) {
+	wait.UntilWithContext(ctx, func(ctx context.Context) {
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		updates := make(chan netlink.LinkUpdate)
+		if err := netlink.LinkSubscribe(updates, ctx.Done()); err != nil {
+			klog.Errorf("follow changes of interfaces: %v", err)
+			return
+		}
+		notify(changed)               // for the time before the subscription
+		for update := range updates { // ends if the kernel had to drop updates
+			if slices.Contains(names, update.Attrs().Name) {
+				notify(changed)
+			}
+		}
+	}, syncRetry)
+}

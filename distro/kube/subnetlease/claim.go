@@ -1,0 +1,61 @@
+// Package subnetlease decides which of flannel's subnet leases are accepted. A lease is what a Node says about its part of the pod network, and
+// root on that machine can forge all of it. flannel routes by the result, and slipway computes the same result to report it.
+package subnetlease
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// The annotations of a Node that hold its lease. They are upstream's, so that its tools and older nodes find them.
+const (
+	ManagedAnnotation = "flannel.alpha.coreos.com/kube-subnet-manager"
+	BackendAnnotation = "flannel.alpha.coreos.com/backend-type"
+	DataAnnotation    = "flannel.alpha.coreos.com/backend-data"
+	AddressAnnotation = "flannel.alpha.coreos.com/public-ip"
+)
+
+// The supported backends.
+const (
+	VXLAN  = "vxlan"
+	HostGW = "host-gw"
+)
+
+// Claim is all that [Resolve] needs of a Node. Nothing in it is checked. A heartbeat does not change it.
+type Claim struct {
+	Node       string
+	Created    int64  // Unix time, set by the API server
+	PodCIDRs   string // joined with commas
+	Announced  bool   // flannel has written the annotations
+	Backend    string
+	Data       string
+	Address    string
+	OwnAddress bool // the Node's status lists Address
+}
+
+// ClaimOf returns the claim of n.
+func ClaimOf(n *corev1.Node) Claim {
+	c := Claim{
+		Node: n.Name, Created: n.CreationTimestamp.Unix(), PodCIDRs: n.Spec.PodCIDR, Announced: n.Annotations[ManagedAnnotation] == "true",
+		Backend: n.Annotations[BackendAnnotation], Data: n.Annotations[DataAnnotation], Address: n.Annotations[AddressAnnotation],
+	}
+	if len(n.Spec.PodCIDRs) > 0 {
+		c.PodCIDRs = strings.Join(n.Spec.PodCIDRs, ",")
+	}
+	// flannel announces its pod's hostIP. That is an ExternalIP only if the Node has no InternalIP.
+	kind := corev1.NodeInternalIP
+	if !slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Type == kind }) {
+		kind = corev1.NodeExternalIP
+	}
+	c.OwnAddress = slices.Contains(n.Status.Addresses, corev1.NodeAddress{Type: kind, Address: c.Address})
+	return c
+}
+
+// Subnet returns the node's pod range. It returns false unless the claim is one IPv4 range inside network.
+func (c Claim) Subnet(network netip.Prefix) (netip.Prefix, bool) {
+	subnet, err := netip.ParsePrefix(c.PodCIDRs)
+	return subnet.Masked(), err == nil && subnet.Addr().Is4() && subnet.Bits() >= network.Bits() && network.Contains(subnet.Addr())
+}

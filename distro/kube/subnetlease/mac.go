@@ -1,0 +1,50 @@
+package subnetlease
+
+import (
+	"encoding/json"
+	"fmt"
+	"net"
+	"net/netip"
+)
+
+// vni is the VXLAN network identifier of all nodes.
+const vni = 1
+
+// MAC is the hardware address of a node's VXLAN device.
+type MAC [6]byte
+
+func (m MAC) String() string { return net.HardwareAddr(m[:]).String() }
+
+// DeriveMAC returns the MAC of the node that has the IPv4 range subnet: a locally administered prefix, and the range's first address.
+func DeriveMAC(subnet netip.Prefix) MAC {
+	a := subnet.Addr().As4()
+	return MAC{0x0e, 0x53, a[0], a[1], a[2], a[3]}
+}
+
+// isDerived reports whether m belongs to a range in network. The prefix alone would match one in 16,384 random MACs of older nodes.
+func (m MAC) isDerived(network netip.Prefix) bool {
+	address := netip.AddrFrom4([4]byte(m[2:]))
+	return network.Contains(address) && m == DeriveMAC(netip.PrefixFrom(address, 32))
+}
+
+// BackendData returns the value of [DataAnnotation] that announces m. An older flannel needs exactly this form.
+func (m MAC) BackendData() string { return fmt.Sprintf(`{"VNI":%d,"VtepMAC":"%s"}`, vni, m) }
+
+// parseBackendData returns the unicast MAC that a value of [DataAnnotation] announces.
+func parseBackendData(text string) (MAC, error) {
+	var data struct {
+		VNI     uint32
+		VtepMAC string
+	}
+	if json.Unmarshal([]byte(text), &data) != nil {
+		return MAC{}, fmt.Errorf("its backend-data %.60q is malformed", text)
+	}
+	if data.VNI != vni {
+		return MAC{}, fmt.Errorf("its VNI is %d, not %d", data.VNI, vni)
+	}
+	mac, err := net.ParseMAC(data.VtepMAC)
+	if err != nil || len(mac) != len(MAC{}) || MAC(mac) == (MAC{}) || mac[0]&1 != 0 {
+		return MAC{}, fmt.Errorf("its tunnel MAC %.60q is not a unicast address", data.VtepMAC)
+	}
+	return MAC(mac), nil
+}
