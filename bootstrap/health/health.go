@@ -157,6 +157,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	if err := statusMachineLoss(ctx, f, client, s); err != nil {
 		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
 	}
+	statusSubnetLeases(ctx, client, s)
 	statusMTU(ctx, f, client, s)
 	if err := client.SystemReady(ctx); err != nil {
 		s.Problems = append(s.Problems, status.Problem{About: status.AboutPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})

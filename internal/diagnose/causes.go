@@ -30,7 +30,7 @@ func check(e *Evidence) (all []*finding) {
 	}
 	for _, more := range []func(*Evidence) []*finding{
 		checkControlPlane, checkObjectDrift, checkNodes, checkDaemons, checkWebhooks, checkAPIServices, checkGuardedDNS, checkEgress, checkControllers,
-		checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade, checkPodSecurity, checkStatus,
+		checkSubnetLeases, checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade, checkPodSecurity, checkStatus,
 	} {
 		all = append(all, more(e)...)
 	}

@@ -10,12 +10,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/slipway/slipway/distro/kube/subnetlease"
 	"github.com/slipway/slipway/internal/layout"
 	"github.com/slipway/slipway/internal/spec"
 )
-
-// flannelBackend is on each Node whose network flannel has set up.
-const flannelBackend = "flannel.alpha.coreos.com/backend-type"
 
 func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	n := m.Network
@@ -63,7 +61,10 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 	for i := range e.Nodes.Items {
 		other := &e.Nodes.Items[i]
 		to, err := netip.ParsePrefix(other.Spec.PodCIDR)
-		if err != nil || other == own || other.Annotations[flannelBackend] == "" || !to.Addr().Is4() {
+		if err != nil || other == own || other.Annotations[subnetlease.BackendAnnotation] == "" || !to.Addr().Is4() {
+			continue
+		}
+		if slices.ContainsFunc(e.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == other.Name }) {
 			continue
 		}
 		f := failure.about(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
@@ -80,6 +81,16 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 		}
 	}
 	return nil
+}
+
+// checkSubnetLeases reports the nodes whose leases flannel ignores. No other finding may hide one as its effect.
+func checkSubnetLeases(e *Evidence) (out []*finding) {
+	for _, r := range e.IgnoredLeases {
+		f := failure.about(symptom.of(""), "flannel ignores the lease of %s", r.Node).seen(r.Reason).fix("%s", r.Remedy)
+		f.node = r.Node
+		out = append(out, f)
+	}
+	return out
 }
 
 func interfaces(m *Machine) string {

@@ -17,6 +17,9 @@ func checkStatus(e *Evidence) (out []*finding) {
 		if p.About == status.AboutMachine || p.About == status.AboutAPI || p.About == status.AboutPods && len(e.Pods.Items) > 0 {
 			continue
 		}
+		if p.About == status.AboutSubnetLease && len(e.IgnoredLeases) > 0 {
+			continue
+		}
 		f := failure.about(symptom.of(""), "%s", p.What).fix("%s", p.Remedy)
 		if what, why, ok := strings.Cut(p.What, ": "); ok && strings.Count(what, " ") > 2 {
 			f.what, f.evidence = what, []string{why}

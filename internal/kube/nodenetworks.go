@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
 // NodeNetwork is a node's part of the pod network, as flannel has announced it. What it has not, or what makes no sense, is zero.
@@ -21,15 +23,19 @@ type NodeNetwork struct {
 	MTU     int  // of its pods
 }
 
-// NodeNetworks lists the nodes that are Ready, by name.
+// NodeNetworks lists the nodes that are Ready, by name. It leaves out those whose leases flannel ignores.
 func (c *Client) NodeNetworks(ctx context.Context) ([]NodeNetwork, error) {
 	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return nil, fmt.Errorf("list nodes: %w", err)
 	}
+	ignored, err := c.ignoredLeases(ctx, nodes.Items)
+	if err != nil {
+		return nil, err
+	}
 	var out []NodeNetwork
 	for _, n := range nodes.Items {
-		if NotReady(&n) == "" {
+		if NotReady(&n) == "" && !slices.ContainsFunc(ignored, func(r subnetlease.Rejection) bool { return r.Node == n.Name }) {
 			out = append(out, nodeNetwork(&n))
 		}
 	}
@@ -38,8 +44,8 @@ func (c *Client) NodeNetworks(ctx context.Context) ([]NodeNetwork, error) {
 }
 
 func nodeNetwork(n *corev1.Node) NodeNetwork {
-	out := NodeNetwork{Name: n.Name, Tunnel: n.Annotations["flannel.alpha.coreos.com/backend-type"] == "vxlan"}
-	if address, err := netip.ParseAddr(n.Annotations["flannel.alpha.coreos.com/public-ip"]); err == nil {
+	out := NodeNetwork{Name: n.Name, Tunnel: n.Annotations[subnetlease.BackendAnnotation] == subnetlease.VXLAN}
+	if address, err := netip.ParseAddr(n.Annotations[subnetlease.AddressAnnotation]); err == nil {
 		out.Address = address
 	}
 	if pods, err := netip.ParsePrefix(n.Spec.PodCIDR); err == nil {

@@ -19,6 +19,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/slipway/slipway/distro/kube/subnetlease"
 	"github.com/slipway/slipway/internal/exit"
 )
 
@@ -34,6 +35,8 @@ type Snapshot struct {
 	Workloads
 	Traffic
 	Extensions
+
+	IgnoredLeases []subnetlease.Rejection // of Nodes, by flannel
 }
 
 // Workloads are pods, and what makes and keeps them.
@@ -72,7 +75,7 @@ type APIService struct {
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	const admission = "apis/admissionregistration.k8s.io/v1/"
 	s := new(Snapshot)
-	all, ctx := errgroup.WithContext(ctx)
+	all, listCtx := errgroup.WithContext(ctx)
 	for at, into := range map[string]any{
 		"api/v1/nodes": &s.Nodes, "api/v1/namespaces": &s.Namespaces, "api/v1/events": &s.Warnings, "api/v1/pods": &s.Pods,
 		"api/v1/services": &s.Services, "api/v1/persistentvolumeclaims": &s.Claims, "apis/storage.k8s.io/v1/storageclasses": &s.Classes,
@@ -90,7 +93,7 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 			} else {
 				request.Param("resourceVersion", "0")
 			}
-			text, err := request.DoRaw(ctx)
+			text, err := request.DoRaw(listCtx)
 			if err != nil {
 				return fmt.Errorf("list %s: %w", at, err)
 			}
@@ -98,6 +101,10 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 		})
 	}
 	if err := all.Wait(); err != nil {
+		return nil, err
+	}
+	var err error
+	if s.IgnoredLeases, err = c.ignoredLeases(ctx, s.Nodes.Items); err != nil {
 		return nil, err
 	}
 	return s, nil

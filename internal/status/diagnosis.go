@@ -47,4 +47,6 @@ const (
 	AboutNames     Topic = "names"
 	AboutPolicies  Topic = "policies"
 	AboutOperation Topic = "operation"
+
+	AboutSubnetLease Topic = "subnet lease"
 )
