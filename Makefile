@@ -94,7 +94,7 @@ lint: $(LINT)
 	$(LINT) run ./...
 
 DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." \
-                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./lost ./flannel ./metrics ./policy ./subnetlease"
+                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./issued ./lost ./flannel ./metrics ./policy ./subnetlease"
 
 # Many tests mostly wait, so more packages run at once than there are processors. Without GORACE, each process would sleep for a second at its end.
 unit: deps $(GOVULNCHECK)
