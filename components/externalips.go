@@ -10,8 +10,12 @@ import (
 	"github.com/slipway/slipway/internal/spec"
 )
 
-// DenyExternalIPsPlugin is the API server's admission plugin that refuses new externalIPs in Services.
-const DenyExternalIPsPlugin = "DenyServiceExternalIPs"
+const (
+	// DenyExternalIPsPlugin is the API server's admission plugin that refuses all new externalIPs in Services.
+	DenyExternalIPsPlugin = "DenyServiceExternalIPs"
+	// ExternalIPsPolicy is the admission policy that refuses the cluster's own addresses there.
+	ExternalIPsPolicy = "slipway-external-ips"
+)
 
 // ReservedRanges returns the ranges that no Service may use in externalIPs, apart from the addresses that Nodes report:
 // the ranges of pods and Services, the endpoint, the API's other addresses, load-balancer nodes, and SSH addresses.
@@ -41,7 +45,7 @@ func (in *Input) confineExternalIPs() ([]runtime.Object, error) {
 		reserved = append(reserved, r.String())
 	}
 	return admissionPolicy{
-		name: "slipway-external-ips", resources: []string{"services"}, operations: []admission.OperationType{admission.Create, admission.Update},
+		name: ExternalIPsPolicy, resources: []string{"services"}, operations: []admission.OperationType{admission.Create, admission.Update},
 		appliesIf: `has(object.spec.externalIPs)`, forEachNode: &metav1.LabelSelector{},
 		variables: []admission.Variable{
 			{Name: "reserved", Expression: celList(reserved)},

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/journal"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/quote"
 	"github.com/slipway/slipway/internal/spec"
@@ -25,14 +26,21 @@ func defaultExternalIPs(f *fleet.Fleet) error {
 	return err
 }
 
-// warnOfExternalIPs adds to p the Services with externalIPs that the cluster would refuse if they were new.
-func warnOfExternalIPs(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
-	client, err := f.AnyAPI(ctx)
+// compareExternalIPs adds to p the Services with externalIPs that the cluster would refuse if they were new. The apply
+// that brings the admission policy asks about them first.
+func (r *Apply) compareExternalIPs(ctx context.Context, p *plan.Plan) error {
+	client, err := r.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
 	used, err := client.ExternalIPs(ctx)
-	p.Warnings = append(p.Warnings, externalIPWarnings(f.Cluster, used)...)
+	warnings := externalIPWarnings(r.Cluster, used)
+	p.Warnings = append(p.Warnings, warnings...)
+	if slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
+		return o.ID == "ValidatingAdmissionPolicy "+components.ExternalIPsPolicy && o.Action == node.Create
+	}) {
+		r.policyRisks = append(r.policyRisks, warnings...)
+	}
 	return err
 }
 
@@ -48,11 +56,11 @@ func externalIPWarnings(c *spec.Cluster, used []kube.ExternalIP) (warnings []str
 		}
 	}
 	if len(own) > 0 {
-		warnings = append(warnings, "these Services take the traffic to addresses of the cluster itself. They keep working, "+
+		warnings = append(warnings, "These Services take the traffic to addresses of the cluster itself. They keep working, "+
 			"but cannot get more ports or be created again: "+strings.Join(quote.Lines(own, len(own)), "; "))
 	}
 	if len(others) > 0 {
-		warnings = append(warnings, "these Services have externalIPs. They keep working, but cannot get more addresses or be created again "+
+		warnings = append(warnings, "These Services have externalIPs. They keep working, but cannot get more addresses or be created again "+
 			"without external_ips = true in the network block: "+strings.Join(quote.Lines(others, len(others)), "; "))
 	}
 	return warnings

@@ -23,7 +23,7 @@ func compareAPI(ctx context.Context, r *Apply, p *plan.Plan) (err error) {
 	if !fleet.HasServed(r.Fleet) {
 		return nil
 	}
-	if err := warnOfExternalIPs(ctx, r.Fleet, p); err != nil {
+	if err := r.compareExternalIPs(ctx, p); err != nil {
 		return err
 	}
 	if err := scale.FindLosses(ctx, r.Fleet, p); err != nil || r.TakingOver {

@@ -22,12 +22,12 @@ import (
 type Apply struct {
 	*rollout.Rollout
 	*Options
-	skip       skipping
-	removal    *scale.Removal
-	manifests  *manifests.Manifests // nil if they are left alone
-	history    history
-	policyRisk string // which NetworkPolicies gain or lose their effect; "" if none
-	reuse      keys.ReuseGuard
+	skip        skipping
+	removal     *scale.Removal
+	manifests   *manifests.Manifests // nil if they are left alone
+	history     history
+	policyRisks []string // which NetworkPolicies gain or lose their effect, and which Services an admission policy limits
+	reuse       keys.ReuseGuard
 }
 
 // Options are what people say of an apply, beside the file.

@@ -11,7 +11,7 @@ import (
 
 // comparePolicies finds the NetworkPolicies that this apply starts or stops to enforce. Helm charts often bring some that nobody has ever tried.
 func (r *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
-	r.policyRisk = ""
+	r.policyRisks = nil
 	if len(p.Objects) == 0 || !fleet.HasServed(r.Fleet) {
 		return nil
 	}
@@ -31,7 +31,7 @@ func (r *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
 	if enforced {
 		effect = "are no longer enforced, so their pods are open to all"
 	}
-	r.policyRisk = "These NetworkPolicies " + effect + ": " + strings.Join(names, ", ")
-	p.Warnings = append(p.Warnings, r.policyRisk)
+	r.policyRisks = []string{"These NetworkPolicies " + effect + ": " + strings.Join(names, ", ")}
+	p.Warnings = append(p.Warnings, r.policyRisks...)
 	return nil
 }

@@ -79,10 +79,7 @@ func apiRisks(r *Apply, p *plan.Plan) (risks []string) {
 	}
 	risks = slices.Concat(risks, r.Network.Risks(), risk("The cluster file no longer asks for these objects. "+
 		"They are deleted, with everything that is in them or belongs to them", retired))
-	if r.policyRisk != "" {
-		risks = append(risks, r.policyRisk)
-	}
-	return risks
+	return append(risks, r.policyRisks...)
 }
 
 // risk returns one sentence that ends with names, or none if there are no names.
