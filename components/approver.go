@@ -63,8 +63,10 @@ func (in *Input) approver() []runtime.Object {
 	configs := []rbacv1.PolicyRule{
 		ruleOn("configmaps", DeclarationName, "get"),
 		ruleOn("configmaps", issued.AddressMap, "get", "update"),
-		ruleOn("configmaps", issued.ConfigMap, "get", "update"),
 	}
+	// The record has a Role of its own: an older Slipway that creates a token applies the other Role without this rule.
+	record := []rbacv1.PolicyRule{ruleOn("configmaps", issued.ConfigMap, "get", "update")}
+	out = append(out, grant(metav1.NamespaceSystem, "slipway:issued-certificates", record, account(approverName))...)
 	return append(append(out, grant(metav1.NamespaceSystem, "slipway:kubelet-approver", configs, account(approverName))...), daemon)
 }
 

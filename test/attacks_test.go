@@ -3,6 +3,7 @@
 package test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -251,8 +252,17 @@ func (c *cluster) dropTaints() bool {
 	if !soon(func() bool { return !strings.Contains(c.kubectl("get", "nodes"), "w-1") }) {
 		return false
 	}
-	c.lab("kill", "w-1") // it registers again when it starts
-	c.lab("start", "w-1")
-	c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
+	// It registers again when it starts. It then has another pod range, which its pods get after a second start.
+	for range 2 {
+		c.lab("kill", "w-1")
+		c.lab("start", "w-1")
+		eventually(c.t, 2*time.Minute, "flannel on w-1", func() error {
+			if c.exec("w-1", "sh", "-c", "cat /run/flannel/subnet.env 2>/dev/null; true") == "" {
+				return errors.New("it has no range yet")
+			}
+			return nil
+		})
+		c.becomesReady("cp-1", "cp-2", "cp-3", "w-1", "w-2")
+	}
 	return !strings.Contains(c.kubectl("get", "node", "w-1", "-o", "jsonpath={.spec.taints}"), "suspect")
 }

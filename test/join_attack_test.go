@@ -57,7 +57,7 @@ func (b *byHand) attacked() {
 // join is the command for a control plane.
 func (b *byHand) stealsName(join string) {
 	b.t.Helper()
-	token := strings.Fields(b.by("cp-1", 0, "--ca-hash", "join-command"))[4]
+	token := b.parseJoin(b.by("cp-1", 0, "--ca-hash", "join-command")).token
 	wanted := &x509.CertificateRequest{Subject: kubelet("cp-4")}
 	c := b.decided(b.as(rest.Config{BearerToken: token}), certificatesv1.KubeAPIServerClientKubeletSignerName, certificatesv1.UsageClientAuth, wanted)
 	if c.Type != certificatesv1.CertificateApproved {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/trust"
 )
 
 // PathError is a path to which nothing can be written.
@@ -39,6 +40,9 @@ func KeptPath(f *Fleet, path, folder, name string, force bool) (string, error) {
 	}
 	if is, err := os.Stat(filepath.Dir(path)); err != nil || !is.IsDir() {
 		return "", &PathError{filepath.Dir(path), "is no folder"}
+	}
+	if _, _, err := trust.SharedDestination(path); err != nil { // another user's link must not choose the place
+		return "", err
 	}
 	return path, nil
 }

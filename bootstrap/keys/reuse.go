@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"k8s.io/client-go/kubernetes"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -19,11 +20,13 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// ReuseGuard refuses names and addresses for control planes while a worker's certificate for them may be valid.
+// ReuseGuard refuses names and addresses for control planes while a worker's certificate for them may be valid. It also
+// refuses a new worker whose name a token has taken before: both would be the same node.
 // The zero value refuses nothing.
 type ReuseGuard struct {
 	cluster       *spec.Cluster
 	names         []string             // names and addresses to check
+	newWorkers    []string             // names to check against the certificates that tokens have asked for
 	controlPlanes []string             // those that the cluster has already
 	workers       []issued.Certificate // of applied workers, which are recorded only when they leave
 }
@@ -62,7 +65,13 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	}
 	planes = append(planes, slices.DeleteFunc(slices.Clone(applied), func(n spec.Node) bool { return n.Role != spec.ControlPlane })...)
 	g := NewReuseGuard(f.Cluster, planes, without(names, deployed), allowed)
-	if len(g.names) == 0 {
+	for _, m := range f.WithRole(spec.Worker) {
+		isNew := !slices.ContainsFunc(applied, func(n spec.Node) bool { return n.Name == m.Node.Name })
+		if isNew && m.Facts.Cluster != f.Certs.ClusterID() && !m.Taken && !slices.Contains(allowed, m.Node.Name) {
+			g.newWorkers = append(g.newWorkers, m.Node.Name)
+		}
+	}
+	if g.isEmpty() {
 		return ReuseGuard{}, nil
 	}
 	client, err := f.AnyAPI(ctx)
@@ -79,9 +88,11 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 		"take that change out of the file and apply, which starts the cluster; then put it back. To skip the check, add "+allowFlags(names))
 }
 
+func (g ReuseGuard) isEmpty() bool { return len(g.names)+len(g.newWorkers) == 0 }
+
 // Recheck is [ReuseGuard.Check] through any API server of f, without warnings.
 func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
-	if len(g.names) == 0 {
+	if g.isEmpty() {
 		return nil
 	}
 	client, err := f.AnyAPI(ctx)
@@ -94,7 +105,7 @@ func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 // Check reads the cluster's record of certificates, and changes nothing. The error is a [fleet.UnfitError] that names the
 // certificates in the way. Check warns if the record may lack some.
 func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink event.Sink) error {
-	if len(g.names) == 0 {
+	if g.isEmpty() {
 		return nil
 	}
 	record := issued.Record{Client: client, Lifetime: components.SigningDuration(g.cluster), ControlPlanes: g.controlPlanes}
@@ -105,17 +116,20 @@ func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink
 	var taken, found []string
 	for _, c := range slices.Concat(list, g.workers) {
 		held := slices.DeleteFunc(slices.Clone(g.names), func(name string) bool { return !holds(c, name) })
+		if slices.Contains(g.newWorkers, c.Name) && strings.HasPrefix(c.Requester, bootstrapapi.BootstrapUserPrefix) {
+			held = append(held, c.Name)
+		}
 		if len(held) > 0 {
 			taken, found = append(taken, without(held, taken)...), append(found, c.String())
 		}
 	}
 	if len(taken) > 0 {
 		return fleet.Unfit("",
-			fmt.Sprintf("a worker's certificate could pose as the control plane under %s: %s",
+			fmt.Sprintf("a worker's certificate could pose as %s: %s",
 				strings.Join(taken, ", "), strings.Join(found[:min(len(found), 10)], "; ")),
 			"choose another name or address, or wait until then. If you are sure that nobody else has the key, add "+allowFlags(taken))
 	}
-	if !complete {
+	if !complete && len(g.names) > 0 {
 		fleet.Warn(sink, "an earlier kubelet-approver kept no record of certificates: whether a token got one for "+
 			strings.Join(g.names, ", ")+" is not fully known")
 	}

@@ -70,6 +70,13 @@ func TestGuardReuse(t *testing.T) {
 			`a client certificate for cp-4, requested by "system:bootstrap:abcdef", may be valid until 2126-03-04 05:00 UTC`},
 		"address": {func(f *fleet.Fleet) { addControlPlane(f, "cp-5", "10.0.0.15") }, "10.0.0.15",
 			`a serving certificate for api.example.com and 10.0.0.15, requested by "system:node:api.example.com"`},
+		"a new worker": {func(f *fleet.Fleet) {
+			f.Machines = append(f.Machines, f.NewMachine(fleettest.Declare("cp-4", spec.Worker, "10.0.0.24")))
+		}, "cp-4", "system:bootstrap:abcdef"},
+		"a worker that has joined by hand is declared": {change: func(f *fleet.Fleet) {
+			m := f.NewMachine(fleettest.Declare("cp-4", spec.Worker, "10.0.0.24"))
+			m.Facts.Cluster, f.Machines = f.Certs.ClusterID(), append(f.Machines, m)
+		}},
 		"endpoint":           {func(f *fleet.Fleet) { f.Cluster.Endpoint = netip.MustParseAddrPort("10.0.0.15:6443") }, "10.0.0.15", "serving"},
 		"endpoint name":      {func(f *fleet.Fleet) { f.Cluster.EndpointName = "API.example.com" }, "API.example.com", "serving"},
 		"wildcard":           {san("*.example.com"), "*.example.com", "serving"},

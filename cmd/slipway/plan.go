@@ -92,7 +92,7 @@ func dataLostFlag(cmd *cobra.Command, into *[]string) {
 // allowReuseFlag is how an operator confirms that nobody else has the key of a worker's certificate.
 func allowReuseFlag(cmd *cobra.Command, into *[]string) {
 	cmd.Flags().StringArrayVar(into, "allow-reuse", nil,
-		"name or address that a control plane may get although a worker's certificate for it may still be valid")
+		"name or address that a new node may get although a worker's certificate for it may still be valid")
 }
 
 // storedPlan is a plan with what is needed to make it again and compare.

@@ -49,14 +49,22 @@ func (l *runLog) open(cmd *cobra.Command) error {
 	if l.path == "" {
 		return nil
 	}
-	if _, _, err := trust.Destination(l.path); err != nil && !errors.Is(err, fs.ErrNotExist) { // OpenFile names a missing folder better
+	_, existing, err := trust.Destination(l.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) { // OpenFile names a missing folder better
 		return fmt.Errorf("the log: %w", err)
 	}
-	file, err := os.OpenFile(l.path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
+	mode := os.O_APPEND | os.O_RDWR
+	if err == nil && existing == nil {
+		mode |= os.O_CREATE | os.O_EXCL // follows no link that was planted after the check
+	}
+	file, err := os.OpenFile(l.path, mode, 0o600)
 	if err != nil {
 		return fmt.Errorf("the log: %w", err)
 	}
 	info, err := file.Stat()
+	if err == nil && existing != nil && info.Mode().IsRegular() && !os.SameFile(info, existing) {
+		err = fmt.Errorf("the log %s was replaced while it was opened: name a file in a folder of your own", l.path)
+	}
 	if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
 		err = fmt.Errorf("the log would go to %s, which others than you may read, so it is no log of Slipway's: name another file, or chmod 600 %s", l.path, l.path)
 	}

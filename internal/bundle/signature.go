@@ -66,6 +66,13 @@ func CheckTrust(b *Bundle, trusted []string, sink event.Sink) error {
 		return err
 	}
 	if added := b.manifest.AddedImages(); b.signer != "" && len(added) > 0 && !slices.Contains(trusted, b.manifest.Digest) {
+		for _, i := range b.manifest.Images {
+			// containerd finds an image by its name, even if the name has a digest. So this one could replace a pinned image.
+			if _, pinned, ok := strings.Cut(i.Ref, "@"); ok && i.Added && pinned != i.Manifest.Digest {
+				return fmt.Errorf("the added image %s has another digest than its name says, so the bundle counts as unsigned: %w",
+					i.Ref, &release.UntrustedError{Origin: release.Origin{Path: b.path, Digest: b.manifest.Digest}})
+			}
+		}
 		sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf(
 			"the signature of bundle %s does not cover its added images: %s. If you added them, name the bundle's digest in trusted_bundles or with --trust-bundle: %s",
 			b.path, strings.Join(added, ", "), b.manifest.Digest)})

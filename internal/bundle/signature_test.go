@@ -95,6 +95,7 @@ func TestAddedImagesCannotReplaceSignedOnes(t *testing.T) {
 		"the reference of a signed image": add(own.Ref, own.Ref),
 		"the image of the next version":   add(Reference(own.Name, "9.9.9"), Reference(own.Name, "9.9.9")),
 		"the ID of a signed image":        add(own.Blobs[0].Digest, own.Blobs[0].Digest),
+		"a workload's pinned image":       add("docker.io/team/app@"+own.Manifest.Digest, "docker.io/team/app@"+own.Manifest.Digest),
 		"control characters":              add(app+"\x1b[2J", app+"\x1b[2J"),
 		"a signed image marked as added":  func(m *Manifest) { m.Images[0].Name, m.Images[0].Ref, m.Images[0].Added = app, app, true },
 		"an image not marked as added":    func(m *Manifest) { add(app, app)(m); m.Images[2].Added = false },

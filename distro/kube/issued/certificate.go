@@ -83,6 +83,9 @@ func encode(list []Certificate) string {
 
 func decode(text string) (list []Certificate, err error) {
 	for line := range strings.Lines(text) {
+		if strings.TrimSpace(line) == "" { // left by an edit
+			continue
+		}
 		var c Certificate
 		var address, end string
 		_, err = fmt.Sscanf(line, lineFormat, &c.Kind, &c.Name, &address, &end, &c.Requester)

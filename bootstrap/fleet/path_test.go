@@ -1,0 +1,30 @@
+package fleet
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+func TestKeptPathFollowsNoPlantedLink(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can create the link of another user")
+	}
+	shared := t.TempDir()
+	link := filepath.Join(shared, "backups")
+	if err := os.Symlink(t.TempDir(), link); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := KeptPath(nil, link, "backups", "a.tar", false); err != nil {
+		t.Errorf("the user's own link: %v", err)
+	}
+	if err := os.Lchown(link, 4242, 4242); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Chmod(shared, 0o777); err != nil {
+		t.Fatal(err)
+	}
+	if path, err := KeptPath(nil, link, "backups", "a.tar", false); err == nil {
+		t.Errorf("another user's link leads to %s", path)
+	}
+}
