@@ -16,7 +16,8 @@ import (
 
 // Risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
 // with another image or other flags, changes of the network, and every deletion of an object, an add-on or an image
-// of the user's. Renewing certificates or repairing a machine is no risk, so that a regular apply never has to ask.
+// of the user's, and changes to objects that another tool has applied. Renewing certificates or repairing a machine is
+// no risk, so that a regular apply never has to ask.
 func (r *Apply) Risks(p *plan.Plan) []string {
 	var leaving, replaced, dead, changing, images []string
 	for _, m := range r.removal.Gone {
@@ -56,7 +57,7 @@ func (r *Apply) Risks(p *plan.Plan) []string {
 	if r.manifests == nil {
 		return risks
 	}
-	return slices.Concat(risks,
+	return slices.Concat(risks, r.manifests.Disputes.Risks(),
 		risk("These objects left your manifests. They are deleted for good, with everything that is in them "+
 			"or belongs to them", r.manifests.Deletions()),
 		risk("These Jobs are deleted with their pods, and run again", r.manifests.ReplacedJobs()),

@@ -100,10 +100,14 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 		m.left[i].late = true
 		p.Warnings = append(p.Warnings, kube.ID(l.Unstructured)+" is in the cluster, but no longer in your manifests: the next apply deletes it")
 	}
-	for _, id := range m.replaced {
-		m.changed = slices.DeleteFunc(m.changed, func(o manifest.Object) bool { return kube.ID(o.Unstructured) == id })
-		p.Warnings = append(p.Warnings, id+" was in no plan, so the next apply replaces it")
-	}
+	m.changed = slices.DeleteFunc(m.changed, func(o manifest.Object) bool {
+		id := kube.ID(o.Unstructured)
+		risky := slices.Contains(m.replaced, id) || slices.ContainsFunc(m.Disputes, func(d dispute) bool { return d.object == o.Unstructured })
+		if risky {
+			p.Warnings = append(p.Warnings, id+" was in no plan, so the next apply replaces it")
+		}
+		return risky
+	})
 	for _, text := range p.Warnings {
 		m.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
 	}

@@ -50,25 +50,32 @@ func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Pl
 		return err
 	}
 	found, warnings := make([]*kube.Change, len(m.objects)), make([]string, len(m.objects))
+	tools := make([][]string, len(m.objects))
 	g, inner := errgroup.WithContext(ctx)
 	g.SetLimit(16)
 	for i, o := range m.objects {
 		g.Go(func() (err error) {
 			defer exit.OnPanic()
 			found[i], warnings[i], err = m.diff(inner, client, o)
+			if err == nil && found[i] != nil {
+				tools[i], err = m.owned.overwrittenTools(inner, client, o.Unstructured, *found[i])
+			}
 			return err
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	m.changed, m.replaced = nil, nil
+	m.changed, m.replaced, m.Disputes = nil, nil, nil
 	for i, o := range m.objects {
 		if warnings[i] != "" {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %s %s", o.Place, kube.ID(o.Unstructured), warnings[i]))
 		}
 		if warnings[i] == replacedJob {
 			m.replaced = append(m.replaced, kube.ID(o.Unstructured))
+		}
+		if len(tools[i]) > 0 {
+			m.Disputes = append(m.Disputes, dispute{o.Unstructured, "overwritten, although " + strings.Join(tools[i], " and ") + " has applied it"})
 		}
 		if found[i] != nil {
 			m.changed = append(m.changed, o)

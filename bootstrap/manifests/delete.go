@@ -19,7 +19,7 @@ import (
 // waited for: what cleans up behind them may be about to go, too. Namespaces come last, since much else goes with them.
 // What fails, or is held back by a failure, is marked as late.
 func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink event.Sink) (failures error) {
-	failed, stop := m.failed(), false
+	failed, stuck := m.failed(), false
 	var held []*unstructured.Unstructured
 	for w := range deletionWaves {
 		var conditions []check.Condition
@@ -30,8 +30,10 @@ func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink ev
 				continue
 			}
 			l.late = true // until it is gone
-			if stop || slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool { return holdsBack(o, l.Unstructured) }) ||
-				slices.ContainsFunc(held, func(o *unstructured.Unstructured) bool { return needs(o, l.Unstructured) }) {
+			waits := stuck && controllerMayNeed(l.Unstructured, m.left, m.objects) ||
+				slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool { return holdsBack(o, l.Unstructured) }) ||
+				slices.ContainsFunc(held, func(o *unstructured.Unstructured) bool { return needs(o, l.Unstructured) })
+			if waits && l.stays == "" {
 				sink.Emit(event.Event{Kind: event.Warning, Message: kube.ID(l.Unstructured) + " stays for now, because another object has failed"})
 				held = append(held, l.Unstructured)
 				continue
@@ -54,7 +56,7 @@ func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink ev
 			if l.late {
 				failed = append(failed, l.Unstructured)
 				// If its definition leaves, so may the controller that has to clean up behind it.
-				stop = stop || l.GetNamespace() == "" || slices.ContainsFunc(m.left, func(d leaver) bool {
+				stuck = stuck || cleaned(l.Unstructured) && l.GetNamespace() == "" || slices.ContainsFunc(m.left, func(d leaver) bool {
 					return d.stays == "" && isDefinition(d.Unstructured) && needs(l.Unstructured, d.Unstructured)
 				})
 			}
@@ -79,13 +81,13 @@ func deletionWave(l leaver) int {
 }
 
 // holdsBack reports whether o must stay because of an object that has failed: that object may be its successor, or may still use it.
-// Permissions never stay. Otherwise a tenant could keep them by making an object fail.
+// Permissions do not stay for that reason. Otherwise a tenant could keep them by making an object fail.
 func holdsBack(failed, o *unstructured.Unstructured) bool {
 	if o.GroupVersionKind().Group == rbacv1.GroupName {
 		return false
 	}
 	moved := failed.GetKind() == o.GetKind() && failed.GetName() == o.GetName()
-	return moved || needs(failed, o) || failed.GetNamespace() == o.GetNamespace()
+	return moved || needs(failed, o) || o.GetNamespace() != "" && failed.GetNamespace() == o.GetNamespace()
 }
 
 // leave deletes an object that left the manifests, unless somebody has made it his own since it was in the plan. Called again, it goes on.

@@ -57,7 +57,9 @@ func newFakeAPI(t *testing.T) *fakeAPI {
 func (api *fakeAPI) answer(r *http.Request) any {
 	served := map[string][]metav1.APIResource{
 		"v1":                           {{Name: "configmaps", Kind: "ConfigMap", Namespaced: true}, {Name: "namespaces", Kind: "Namespace"}},
-		"rbac.authorization.k8s.io/v1": {{Name: "rolebindings", Kind: "RoleBinding", Namespaced: true}},
+		"rbac.authorization.k8s.io/v1": {{Name: "rolebindings", Kind: "RoleBinding", Namespaced: true}, {Name: "clusterroles", Kind: "ClusterRole"}},
+		"apiextensions.k8s.io/v1":      {{Name: "customresourcedefinitions", Kind: "CustomResourceDefinition"}},
+		"apps/v1":                      {{Name: "deployments", Kind: "Deployment", Namespaced: true}},
 		"example.com/v1":               {{Name: "orders", Kind: "Order", Namespaced: true}},
 	}
 	groups := metav1.APIGroupList{}

@@ -65,6 +65,7 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	}
 	for _, l := range left {
 		add(l.Unstructured)
+		uids[manifest.Key(l.Unstructured)] = "" // the next apply must find it, or it would delete its namespace
 		if l.stays == "" {
 			uids[manifest.Key(l.Unstructured)] = l.GetUID()
 		}

@@ -42,9 +42,17 @@ func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []s
 			p.Warnings = append(p.Warnings, fmt.Sprintf("objects of kind %s that left your manifests stay for now, since the API cannot list them: %s", kind, err))
 		}
 		for _, o := range members {
-			if key := manifest.Key(o); declared[key] {
-				m.owned.uids[key] = o.GetUID()
+			key := manifest.Key(o)
+			uid, listed := m.owned.uids[key]
+			if declared[key] {
+				if uid != "" || claim(o) == "" { // otherwise it was handed over before the inventory had UIDs
+					m.owned.uids[key] = o.GetUID()
+				}
 				continue
+			}
+			if listed && uid != o.GetUID() && o.GetDeletionTimestamp() == nil && (!m.owned.owns(o) || claim(o) != "") {
+				p.Warnings = append(p.Warnings, kube.ID(o)+" left your manifests, but somebody has created it again or taken it over. "+
+					"Slipway does not delete it, and forgets it. To delete it: "+deleteCommand(o))
 			}
 			if !m.owned.owns(o) {
 				continue
@@ -55,6 +63,9 @@ func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []s
 			}
 			if m.owned.enforces(o) {
 				p.Warnings = append(p.Warnings, deletionWarnings(o)...)
+				if why := claim(o); why != "" && o.GetDeletionTimestamp() == nil {
+					m.Disputes = append(m.Disputes, dispute{o, "deleted, although " + why})
+				}
 			}
 		}
 	}
@@ -84,6 +95,15 @@ func (w *ownership) listMembers(
 		}
 	}
 	return members, nil
+}
+
+// deleteCommand returns the kubectl command that deletes o.
+func deleteCommand(o *unstructured.Unstructured) string {
+	command := "kubectl delete " + strings.ToLower(o.GroupVersionKind().GroupKind().String()) + " " + o.GetName()
+	if o.GetNamespace() != "" {
+		command += " -n " + o.GetNamespace()
+	}
+	return command
 }
 
 // deletionWarnings says what others have done to keep o, which is deleted all the same.

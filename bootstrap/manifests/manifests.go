@@ -29,6 +29,7 @@ type Manifests struct {
 	applied  map[string]bool   // those of changed that are applied and have not failed since, by manifest.Key
 	left     []leaver          // no longer declared
 	replaced []string          // IDs of the Jobs among changed that must be deleted first
+	Disputes Disputes
 	owned    ownership
 
 	unlisted []schema.GroupKind // kinds of the inventory whose objects the API cannot list for now

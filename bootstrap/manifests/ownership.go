@@ -22,7 +22,7 @@ const handOverLabel, handOverAllowed = "slipway.dev/hand-over", "allowed"
 // ownership is what tells the objects of the manifests from others. The labels, owners and field managers of an object are not enough,
 // because a tenant can write them.
 type ownership struct {
-	uids     map[string]types.UID // of the applied objects, by manifest.Key; "" until the API has answered
+	uids     map[string]types.UID // of the applied objects, by manifest.Key; "" until the API has answered, or if handed over
 	stored   string               // uids as the inventory has them; "" if it is older than this list
 	handOver map[string]bool      // namespaces with handOverLabel
 }
@@ -59,10 +59,10 @@ func (w *ownership) enforces(o *unstructured.Unstructured) bool {
 
 // owns reports whether the live object o belongs to the manifests.
 func (w *ownership) owns(o *unstructured.Unstructured) bool {
-	uid, listed := w.uids[manifest.Key(o)]
+	_, listed := w.uids[manifest.Key(o)]
 	// Controllers copy labels to objects that they make, such as the EndpointSlices of a Service.
 	marked := o.GetLabels()[partOf] == setID() && slices.Contains(kube.Appliers(o), kube.UserManager)
-	return w.enforces(o) || marked && (w.trusts(o) || w.stored == "" || listed && uid == "")
+	return w.enforces(o) || marked && (w.trusts(o) || w.stored == "" || listed)
 }
 
 // parseKey is the inverse of [manifest.Key].

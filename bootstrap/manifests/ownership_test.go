@@ -18,7 +18,8 @@ import (
 func declare(keys ...string) (objects []manifest.Object) {
 	kinds := map[string][2]string{
 		"configmaps": {"v1", "ConfigMap"}, "namespaces": {"v1", "Namespace"}, "orders": {"example.com/v1", "Order"},
-		"rolebindings": {"rbac.authorization.k8s.io/v1", "RoleBinding"},
+		"rolebindings": {"rbac.authorization.k8s.io/v1", "RoleBinding"}, "clusterroles": {"rbac.authorization.k8s.io/v1", "ClusterRole"},
+		"customresourcedefinitions": {"apiextensions.k8s.io/v1", "CustomResourceDefinition"}, "deployments": {"apps/v1", "Deployment"},
 	}
 	for _, key := range keys {
 		parts := strings.Split(key, "/")
@@ -123,11 +124,24 @@ func TestObjectsOfOthersAreNotDeleted(t *testing.T) {
 		api.objects[copied] = o.DeepCopy() // with the label and the field manager
 		api.objects[copied].SetName("copy")
 		api.objects[copied].SetUID("copied")
-		o.SetUID("created again")
 	})
 	api.mustRun(t, other)
-	if api.get(shop) == nil || api.get(copied) == nil {
+	if api.get(copied) == nil {
 		t.Error("an object that Slipway has never applied was deleted")
+	}
+}
+
+func TestObjectThatWasCreatedAgain(t *testing.T) {
+	edits := tenantEdits()
+	edits["keeps the marks"] = func(*unstructured.Unstructured) {}
+	for name, edit := range edits {
+		api := newFakeAPI(t)
+		api.mustRun(t, shop, other)
+		api.change(shop, func(o *unstructured.Unstructured) { o.SetUID("created again"); edit(o) })
+		warned := strings.Contains(api.mustRun(t, other), "kubectl delete configmap shop -n web")
+		if stays, want := api.get(shop) != nil, name != "keeps the marks"; stays != want || warned != want {
+			t.Errorf("the tenant %s: stays %t, warned %t, want %t", name, stays, warned, want)
+		}
 	}
 }
 
@@ -144,6 +158,109 @@ func TestInventoryWithoutObjectList(t *testing.T) {
 	api.change(kept, takeFields)
 	if api.mustRun(t); api.get(kept) != nil {
 		t.Error("the first apply has not listed the object that did not change")
+	}
+}
+
+func TestHandedOverWithEarlierRelease(t *testing.T) {
+	const web = "namespaces//web"
+	for name, first := range map[string]func(*fakeAPI){
+		"keeps the object": func(api *fakeAPI) { api.mustRun(t, web, shop) },
+		"is interrupted": func(api *fakeAPI) {
+			if err := api.compared(t).put(t.Context(), api.client.ForUsers(), event.Discard, lastWave); err != nil {
+				t.Fatal(err)
+			}
+		},
+	} {
+		api := newFakeAPI(t)
+		api.mustRun(t, web, shop)
+		api.change("configmaps/kube-system/"+inventoryName, func(o *unstructured.Unstructured) { delete(o.Object, "data") })
+		api.change(shop, func(o *unstructured.Unstructured) { addApplier(o, "argocd-controller") })
+		first(api)
+		if api.mustRun(t); api.get(shop) == nil || api.get(web) == nil {
+			t.Errorf("the first apply %s, and the second deletes it or its namespace", name)
+		}
+	}
+}
+
+// compared returns manifests with those objects, after they were compared with the API.
+func (api *fakeAPI) compared(t *testing.T, keys ...string) *Manifests {
+	t.Helper()
+	m := newManifests(new(fleet.Fleet), declare(keys...))
+	if err := m.compare(t.Context(), api.client.ForUsers(), new(plan.Plan)); err != nil {
+		t.Fatal(err)
+	}
+	return m
+}
+
+func TestTakingAnObjectBackIsARisk(t *testing.T) {
+	for name, c := range map[string]struct {
+		edit     func(*unstructured.Unstructured)
+		declared []string
+		want     string
+	}{
+		"a conflict":      {takeFields, []string{shop}, "overwritten"},
+		"a replacement":   {func(o *unstructured.Unstructured) { o.SetManagedFields(nil); takeFields(o) }, []string{shop}, "overwritten"},
+		"a deletion":      {takeFields, nil, "deleted"},
+		"an edit by hand": {func(o *unstructured.Unstructured) { o.Object["data"] = nil }, []string{shop}, ""},
+	} {
+		api := newFakeAPI(t)
+		api.mustRun(t, shop)
+		api.change(shop, c.edit)
+		got := strings.Join(api.compared(t, c.declared...).Disputes.Risks(), "\n")
+		asks := strings.HasPrefix(got, "ConfigMap web/shop is "+c.want+", although argocd-controller") &&
+			strings.HasSuffix(got, "kubectl label namespace web slipway.dev/hand-over=allowed")
+		if c.want != "" && !asks || c.want == "" && got != "" {
+			t.Errorf("%s: the risk is %q", name, got)
+		}
+	}
+}
+
+func TestNothingIsTakenBackWithoutAPlan(t *testing.T) {
+	api := newFakeAPI(t)
+	api.mustRun(t, shop)
+	api.change(shop, takeFields)
+	f := new(fleet.Fleet)
+	f.Sink = event.Discard
+	m := newManifests(f, declare(shop, other))
+	if err := m.compareLate(t.Context(), api.client.ForUsers()); err != nil || len(m.changed) != 1 || m.changed[0].GetName() != "other" {
+		t.Errorf("%v; changed: %v", err, m.changed)
+	}
+}
+
+func TestStuckDefinitionKeepsOnlyItsController(t *testing.T) {
+	t.Parallel()
+	const definition = "customresourcedefinitions//orders.example.com"
+	stays := map[string]bool{
+		definition: true, "deployments/op/op": true, "configmaps/op/op": true, "namespaces//op": true,
+		"rolebindings/web/op": true, "clusterroles//op": true,
+		"rolebindings/op/user": false, "rolebindings/op/mixed": false, "clusterroles//user": false, "rolebindings/web/ci": false,
+		shop: false, "namespaces//db": false,
+	}
+	api, f := newFakeAPI(t), new(fleet.Fleet)
+	f.Timeout = 2 * time.Second
+	m := newManifests(f, nil)
+	for key := range stays {
+		api.objects[key] = declare(key)[0].Unstructured
+	}
+	api.objects[definition].SetFinalizers([]string{"customresourcecleanup.apiextensions.k8s.io"})
+	controller := map[string]any{"kind": "ServiceAccount", "namespace": "op"}
+	for key, subjects := range map[string][]any{
+		"rolebindings/web/op": {controller}, "rolebindings/web/ci": {map[string]any{"kind": "ServiceAccount"}},
+		"rolebindings/op/user": {map[string]any{"kind": "User"}}, "rolebindings/op/mixed": {controller, map[string]any{"kind": "Group"}},
+	} {
+		o := api.objects[key]
+		o.Object["subjects"], o.Object["roleRef"] = subjects, map[string]any{"kind": "ClusterRole", "name": o.GetName()}
+	}
+	for key := range stays {
+		m.left = append(m.left, leaver{Unstructured: api.get(key)})
+	}
+	if err := m.deleteLeft(t.Context(), api.client.ForUsers(), event.Discard); err == nil || !strings.Contains(err.Error(), "orders.example.com") {
+		t.Errorf("the definition is not reported: %v", err)
+	}
+	for key, want := range stays {
+		if got := api.get(key) != nil; got != want {
+			t.Errorf("%s exists: %t, want %t", key, got, want)
+		}
 	}
 }
 

@@ -77,13 +77,17 @@ func Appliers(o *unstructured.Unstructured) (names []string) {
 	return names
 }
 
-// TakenBy names the other tools that declare an object which Slipway has applied, too. kubectl is none: it does not come back by itself.
+// TakenBy returns the [OtherTools] of an object that Slipway has applied, too.
 func TakenBy(o *unstructured.Unstructured) []string {
-	names := Appliers(o)
-	if !slices.Contains(names, UserManager) {
+	if !slices.Contains(Appliers(o), UserManager) {
 		return nil
 	}
-	return slices.DeleteFunc(names, func(name string) bool { return name == UserManager || name == kubectlManager || name == "kubectl" })
+	return OtherTools(o)
+}
+
+// OtherTools names the other tools that declare an object. kubectl is none: it does not come back by itself.
+func OtherTools(o *unstructured.Unstructured) []string {
+	return slices.DeleteFunc(Appliers(o), func(name string) bool { return name == UserManager || name == kubectlManager || name == "kubectl" })
 }
 
 // opposed are those of the managers who want fields otherwise than o: without force, the API refuses to change them. Many tools apply only a field or
