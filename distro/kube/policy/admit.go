@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -85,7 +86,27 @@ func (e *Enforcer) admit(ctx context.Context, asked request) error {
 		return cmp.Or(last, err)
 	}
 	e.intact() // if not, the sync writes all rules again
-	return e.sync(ctx, a)
+	if err := e.sync(ctx, a); err != nil {
+		return err
+	}
+	return e.forgetConnections(a)
+}
+
+// forgetConnections closes all connections of a new pod's addresses. They are those of an earlier pod, and would bypass the rules.
+// It compares them with no policy, so large policies do not slow it down.
+func (e *Enforcer) forgetConnections(a *attachment) error {
+	if len(e.fast.rules.Load().from.local) == 0 { // the cluster has no policy
+		return nil
+	}
+	e.forgetting.Lock()
+	defer e.forgetting.Unlock()
+	err := closeConnections(a.addresses, func(c connection) bool {
+		return slices.Contains(a.addresses, c.from) || slices.Contains(a.addresses, c.to.Addr())
+	})
+	if err != nil {
+		return fmt.Errorf("close the old connections of %v: %w", a.addresses, err)
+	}
+	return nil
 }
 
 // lookUp asks the API itself for the pod of a, since the copy may not have it yet.

@@ -51,7 +51,7 @@ func peersChain(t *table, name string, d direction, a allowance) string {
 			t.add(name, knftables.Concat(f.match, peer, "@", f.set(set), verdict))
 		}
 	}
-	for _, b := range a.blocks {
+	for _, b := range a.blocks.Ranges() {
 		addresses := b.From().String()
 		if b.To() != b.From() {
 			addresses = b.String()

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"math/bits"
 	"net/netip"
 	"slices"
 
+	"go4.org/netipx"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -152,10 +154,16 @@ func (c *compiler) policy(np *networkingv1.NetworkPolicy, d direction, selected 
 			continue
 		}
 		a := allowance{anyPeer: len(peers) == 0, anyPort: len(ports) == 0}
+		var blocks netipx.IPSetBuilder
 		for _, peer := range peers {
-			if err := c.addPeer(&a, peer); err != nil {
+			if err := c.addPeer(&a, &blocks, peer); err != nil {
 				c.report(np, "a peer", err)
 			}
+		}
+		if set, err := blocks.IPSet(); err != nil {
+			c.report(np, "the ipBlocks of a rule", err)
+		} else {
+			a.blocks = *set
 		}
 		for _, port := range ports {
 			if err := c.addPort(&a, d, port); err != nil {
@@ -163,6 +171,7 @@ func (c *compiler) policy(np *networkingv1.NetworkPolicy, d direction, selected 
 			}
 		}
 		p.allowances = append(p.allowances, a)
+		p.comparisons += 1 + len(a.groups) + bits.Len(uint(len(a.blocks.Ranges()))) + len(a.ranges) + len(a.named)
 	}
 	return p
 }

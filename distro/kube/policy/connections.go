@@ -10,17 +10,17 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// closeForbidden makes the kernel forget the connections that r does not allow. Their next packet then meets the rules, which must be r's already.
-func closeForbidden(r rules) error {
+// closeConnections makes the kernel forget the connections that match, in the address families of local. Their next packet then meets the rules.
+func closeConnections(local []netip.Addr, match func(connection) bool) error {
 	families := sets.New[netlink.InetFamily]()
-	for _, address := range r.local {
+	for _, address := range local {
 		families.Insert(netlink.InetFamily(nl.GetIPFamily(address.AsSlice())))
 	}
 	own, err := wholeDump(func() ([]netlink.Addr, error) { return netlink.AddrList(nil, netlink.FAMILY_ALL) })
 	if err != nil {
 		return err
 	}
-	filter := forbidden{r, sets.New[netip.Addr]()}
+	filter := flowFilter{match, sets.New[netip.Addr]()}
 	for _, a := range own {
 		filter.node.Insert(addressOf(a.IP))
 	}
@@ -36,16 +36,16 @@ func closeForbidden(r rules) error {
 	return nil
 }
 
-// forbidden chooses among the kernel's connections.
-type forbidden struct {
-	rules rules
+// flowFilter chooses among the kernel's connections.
+type flowFilter struct {
+	match func(connection) bool
 	node  sets.Set[netip.Addr]
 }
 
 // MatchConntrackFlow looks at who answers: the first packet may have gone to the address of a Service.
-func (f forbidden) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
+func (f flowFilter) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	from := addressOf(flow.Forward.SrcIP)
-	return !f.rules.allow(connection{
+	return f.match(connection{
 		protocol: flow.Forward.Protocol, from: from, fromNode: f.node.Has(from),
 		to: netip.AddrPortFrom(addressOf(flow.Reverse.SrcIP), flow.Reverse.SrcPort),
 	})

@@ -2,14 +2,13 @@
 //
 // The API (cluster.go) and the container runtime (attachment.go) say which pods there are. compile.go turns them and the policies into rules,
 // within the budget of each namespace (budget.go).
-// filter.go and bridge.go write the rules as nftables tables, and table.go puts what differs into the kernel. connections.go then closes what
-// is no longer allowed. A new pod waits for all of this (admit.go). docs/decisions/0050-network-policies.md says why it is built this way.
+// filter.go and bridge.go write the rules as nftables tables, and table.go puts what differs into the kernel. A new pod waits for this (admit.go).
+// closer.go then closes the connections that are no longer allowed. docs/decisions/0050-network-policies.md says why it is built this way.
 package policy
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,10 +35,14 @@ type Enforcer struct {
 	cluster *cluster
 	failure atomic.Pointer[error] // of the last sync
 
+	// fast closes the connections that pods with small policies forbid, and slow all others. So large policies do not delay fast.
+	fast, slow *closer
+	forgetting sync.Mutex // held during forgetConnections, which reads all connections into memory
+
 	mu             sync.Mutex // held during a sync, for all that follows
 	attachments    *attachments
 	filter, bridge kernelTable
-	narrowed       bool              // the rules may forbid connections that are still open
+	narrowed       bool              // the rules may forbid open connections, and the closers do not know yet
 	warnings       map[string]string // of the last rules
 }
 
@@ -48,14 +51,17 @@ func New(client kubernetes.Interface, o Options) *Enforcer {
 	e := &Enforcer{
 		options: o, cluster: newCluster(client), attachments: &attachments{bridge: o.Bridge, results: o.Results, byPort: map[string]*attachment{}},
 		filter: kernelTable{family: knftables.InetFamily}, bridge: kernelTable{family: knftables.BridgeFamily},
+		fast: newCloser(), slow: newCloser(),
 	}
 	starting := errors.New("the NetworkPolicies have not been read from the API yet")
 	e.failure.Store(&starting)
 	return e
 }
 
-// Ready is nil while the kernel has the rules for all that the API has told.
-func (e *Enforcer) Ready() error { return *e.failure.Load() }
+// Ready is nil while the kernel has the rules for all that the API has told, and closing connections does not fail.
+func (e *Enforcer) Ready() error {
+	return errors.Join(*e.failure.Load(), *e.fast.failure.Load(), *e.slow.failure.Load())
+}
 
 // Run enforces until ctx ends. The rules stay in the kernel afterwards.
 func (e *Enforcer) Run(ctx context.Context) error {
@@ -67,6 +73,10 @@ func (e *Enforcer) Run(ctx context.Context) error {
 		return err
 	}
 	defer listener.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go e.fast.run(ctx)
+	go e.slow.run(ctx)
 	served := make(chan error, 1)
 	go func() { served <- e.serve(ctx, listener) }()
 	check := time.NewTicker(checkPeriod)
@@ -79,7 +89,7 @@ func (e *Enforcer) Run(ctx context.Context) error {
 			return err
 		case <-e.cluster.changed:
 		case <-check.C:
-			if e.intact() && e.Ready() == nil {
+			if e.intact() && *e.failure.Load() == nil {
 				continue
 			}
 		}
@@ -103,7 +113,7 @@ func (e *Enforcer) intact() bool {
 	return err == nil
 }
 
-// sync brings the kernel up to date, also for the pods that are arriving.
+// sync brings the kernel up to date, also for the pods that are arriving. It does not wait until forbidden connections are closed.
 func (e *Enforcer) sync(ctx context.Context, arriving ...*attachment) (err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -118,21 +128,25 @@ func (e *Enforcer) sync(ctx context.Context, arriving ...*attachment) (err error
 	}
 	if len(now.policies) == 0 {
 		e.logWarnings(nil)
+		for _, c := range []*closer{e.fast, e.slow} {
+			c.prepare(rules{})
+			c.commit(false)
+		}
 		return errors.Join(e.filter.remove(ctx), e.bridge.remove(ctx))
 	}
 	r := compile(now, endpoints(e.options.Node, now.pods, attached))
 	e.logWarnings(r.warnings)
 	filter := filterTable(r, attached)
 	e.narrowed = e.narrowed || !filter.onlyAddsPeersTo(e.filter.has)
+	small, complete := r.withoutLargePods()
+	e.fast.prepare(small)
+	e.slow.prepare(r)
 	if err := errors.Join(ignoreLinkLocal(e.options.Bridge), e.bridge.put(ctx, bridgeTable(r, attached)), e.filter.put(ctx, filter)); err != nil {
 		return err
 	}
-	if e.narrowed {
-		if err := closeForbidden(r); err != nil {
-			return fmt.Errorf("close forbidden connections: %w", err)
-		}
-		e.narrowed = false
-	}
+	e.fast.commit(e.narrowed)
+	e.slow.commit(e.narrowed && !complete)
+	e.narrowed = false
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// midstream is a packet of a TCP connection that closeForbidden has closed. Judged as a new connection, a packet of the server's would
+	// midstream is a packet of a TCP connection that closeConnections has closed. Judged as a new connection, a packet of the server's would
 	// open it again from the other side.
 	midstream = "ct state new tcp flags & (syn | ack) != syn"
 	// neighbours is IPv6's counterpart of ARP.

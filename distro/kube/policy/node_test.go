@@ -58,8 +58,12 @@ func newNode(t testing.TB) *testNode {
 }
 
 func (n *testNode) start() {
-	ctx, cancel := context.WithCancel(context.Background())
 	n.enforcer = New(n.api, n.options)
+	n.run()
+}
+
+func (n *testNode) run() {
+	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)
 	go func() { ended <- n.enforcer.Run(ctx) }()
 	n.stop = sync.OnceFunc(func() { cancel(); must(n.t, <-ended) })
@@ -129,13 +133,28 @@ func (n *testNode) put(name, spec string) {
 	}
 }
 
-// enforce is put, and returns when the kernel has the rules.
+// enforce is put, and returns when the kernel has the rules and forbidden connections are closed.
 func (n *testNode) enforce(name, spec string) {
 	n.put(name, spec)
 	n.settle()
 }
 
 func (n *testNode) settle() {
+	n.sync()
+	n.awaitPasses(n.enforcer.fast)
+	n.awaitPasses(n.enforcer.slow)
+}
+
+func (n *testNode) awaitPasses(c *closer) {
+	n.eventually(func() error {
+		if left := c.pending.Load(); left != 0 {
+			return fmt.Errorf("%d requests to close connections are left", left)
+		}
+		return nil
+	})
+}
+
+func (n *testNode) sync() {
 	n.eventually(func() error { return n.enforcer.cluster.current(n.t.Context(), "shop") })
 	must(n.t, n.enforcer.sync(n.t.Context()))
 }

@@ -13,13 +13,13 @@ import (
 	netutils "k8s.io/utils/net"
 )
 
-// addPeer adds an entry of from or to. It adds nothing if it fails.
-func (c *compiler) addPeer(a *allowance, peer networkingv1.NetworkPolicyPeer) error {
+// addPeer adds an entry of from or to: an ipBlock to blocks, and selectors to a. It adds nothing if it fails.
+func (c *compiler) addPeer(a *allowance, blocks *netipx.IPSetBuilder, peer networkingv1.NetworkPolicyPeer) error {
 	switch {
 	case peer.IPBlock != nil:
 		b, err := parseBlock(peer.IPBlock)
 		if err == nil {
-			a.blocks = append(a.blocks, b...)
+			blocks.AddSet(b)
 		}
 		return err
 	case peer.PodSelector == nil && peer.NamespaceSelector == nil:
@@ -81,7 +81,7 @@ func (c *compiler) group(peer networkingv1.NetworkPolicyPeer) (group, error) {
 }
 
 // parseBlock returns what is left of a block without its exceptions.
-func parseBlock(block *networkingv1.IPBlock) ([]netipx.IPRange, error) {
+func parseBlock(block *networkingv1.IPBlock) (*netipx.IPSet, error) {
 	var left netipx.IPSetBuilder
 	cidr, err := parsePrefix(block.CIDR)
 	if err != nil {
@@ -95,8 +95,7 @@ func parseBlock(block *networkingv1.IPBlock) ([]netipx.IPRange, error) {
 		}
 		left.RemovePrefix(except)
 	}
-	set, err := left.IPSet()
-	return set.Ranges(), err
+	return left.IPSet()
 }
 
 // parsePrefix reads all that the API ever accepted, such as 010.0.0.1/8.

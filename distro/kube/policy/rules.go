@@ -27,15 +27,16 @@ type rules struct {
 
 // policy is one direction of a NetworkPolicy.
 type policy struct {
-	name       string // namespace/name
-	allowances []allowance
+	name        string // namespace/name
+	allowances  []allowance
+	comparisons int // at most, to judge one connection
 }
 
 // allowance is one entry of a policy. It allows a connection if one of its peers and one of its ports match.
 type allowance struct {
 	anyPeer bool
 	groups  []group
-	blocks  []netipx.IPRange
+	blocks  netipx.IPSet // Contains is a binary search
 
 	anyPort bool // and any protocol
 	ranges  []portRange
@@ -82,10 +83,33 @@ func (r rules) allow(c connection) bool {
 	return c.fromNode || c.from == c.to.Addr() || passes(egress, c.from, c.to.Addr()) && passes(ingress, c.to.Addr(), c.from)
 }
 
+// maxFastComparisons is the most that one direction of a pod may cost the fast closer for each connection. docs/manual/policies.md names it.
+const maxFastComparisons = 1000
+
+// withoutLargePods returns r without the directions of pods that take more than maxFastComparisons. The result allows all that r does.
+// complete reports whether nothing was left out.
+func (r rules) withoutLargePods() (small rules, complete bool) {
+	small, complete = rules{local: r.local, isolated: map[direction]map[netip.Addr][]*policy{ingress: {}, egress: {}}}, true
+	for d, pods := range r.isolated {
+		for pod, policies := range pods {
+			comparisons := 0
+			for _, p := range policies {
+				comparisons += p.comparisons
+			}
+			if comparisons <= maxFastComparisons {
+				small.isolated[d][pod] = policies
+			} else {
+				complete = false
+			}
+		}
+	}
+	return small, complete
+}
+
 func (a allowance) hasPeer(peer netip.Addr) bool {
 	return a.anyPeer ||
 		slices.ContainsFunc(a.groups, func(g group) bool { return g.addresses.Has(peer) }) ||
-		slices.ContainsFunc(a.blocks, func(b netipx.IPRange) bool { return b.Contains(peer) })
+		a.blocks.Contains(peer)
 }
 
 func (a allowance) hasPort(c connection) bool {
