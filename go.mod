@@ -32,6 +32,7 @@ require (
 	github.com/go-openapi/swag/typeutils v0.28.0 // indirect
 	github.com/go-openapi/swag/yamlutils v0.28.0 // indirect
 	go.opentelemetry.io/otel/log v1.47.0 // indirect
+	go4.org/netipx v0.0.0-20231129151722-fdeea329fbba
 )
 
 require (

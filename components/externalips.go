@@ -2,7 +2,9 @@ package components
 
 import (
 	"net/netip"
+	"net/url"
 
+	"go4.org/netipx"
 	admission "k8s.io/api/admissionregistration/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -18,7 +20,8 @@ const (
 )
 
 // ReservedRanges returns the ranges that no Service may use in externalIPs, apart from the addresses that Nodes report:
-// the ranges of pods and Services, the endpoint, the API's other addresses, load-balancer nodes, and SSH addresses.
+// the ranges of pods and Services, the address pools, the endpoint, the API's other addresses, load-balancer nodes, SSH
+// addresses and BMCs.
 func ReservedRanges(c *spec.Cluster) []netip.Prefix {
 	names := append([]string{c.Endpoint.Addr().String()}, c.PKI.ExtraSANs...)
 	for _, n := range c.Nodes {
@@ -26,8 +29,16 @@ func ReservedRanges(c *spec.Cluster) []netip.Prefix {
 		if n.Role == spec.LoadBalancer {
 			names = append(names, n.Address.String())
 		}
+		if n.BMC != nil {
+			names = append(names, (&url.URL{Host: n.BMC.Address}).Hostname())
+		}
 	}
 	ranges := c.Network.Ranges()
+	for _, pool := range c.AddressPools {
+		for _, r := range pool.Ranges {
+			ranges = netipx.IPRangeFrom(r.First, r.Last).AppendPrefixes(ranges)
+		}
+	}
 	for _, name := range names {
 		if a, err := netip.ParseAddr(name); err == nil { // the others are host names, or not set
 			ranges = append(ranges, netip.PrefixFrom(a.Unmap(), a.Unmap().BitLen()))

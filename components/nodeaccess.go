@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	admission "k8s.io/api/admissionregistration/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -18,6 +19,8 @@ const (
 	staticPodsLabel = "slipway.dev/static-pods"
 
 	fromKubelet = `"system:nodes" in request.userInfo.?groups.orValue([])`
+	// restrictionLabel is true for a label key k that only administrators set, to isolate workloads.
+	restrictionLabel = `k.matches("^(.*[.])?node-restriction[.]kubernetes[.]io/")`
 )
 
 // confineNodes limits what root on a node can do with the kubelet's certificate and with the tokens of the node's pods.
@@ -32,7 +35,8 @@ func confineNodeWrites() admissionPolicy {
 	unchanged := func(field, empty string) string {
 		return fmt.Sprintf("object.%[1]s.orValue(%[2]s) == (oldObject == null ? %[2]s : oldObject.%[1]s.orValue(%[2]s))", field, empty)
 	}
-	const trusted = `k in ["` + controlPlaneRole + `", "node-role.kubernetes.io/master"] || k.matches("^(.*[.])?node-restriction[.]kubernetes[.]io/")`
+	const trusted = `k in ["` + controlPlaneRole + `", "node-role.kubernetes.io/master"] || ` + restrictionLabel
+	const hostname = `metadata.?labels[?"` + corev1.LabelHostname + `"]`
 	return admissionPolicy{
 		name: "slipway-nodes", resources: []string{"nodes", "nodes/status"}, operations: []admission.OperationType{admission.Create, admission.Update},
 		appliesIf: fromKubelet + ` || request.userInfo.username.startsWith("system:serviceaccount:") &&` +
@@ -49,17 +53,24 @@ func confineNodeWrites() admissionPolicy {
 			require("kubelets and pods may not change a Node's control-plane or node-restriction labels",
 				`variables.labels.all(k, !(`+trusted+`) || variables.oldLabels[?k] == variables.labels[?k])`,
 				`variables.oldLabels.all(k, !(`+trusted+`) || k in variables.labels)`),
+			// Local volumes and pinned pods find their node by this label.
+			require("a Node's hostname label must be its name",
+				`object.`+hostname+`.orValue(object.metadata.name) == object.metadata.name || `+unchanged(hostname, `""`)),
+			// apply removes the labels and taints that this annotation lists.
+			require("only Slipway writes the annotation slipway.dev/owned", unchanged(`metadata.?annotations[?"slipway.dev/owned"]`, `""`)),
 		},
 	}
 }
 
-// confineNodeDeletion keeps a kubelet from dropping its taints by deleting its Node and registering again.
+// confineNodeDeletion keeps a kubelet from dropping its taints and labels by deleting its Node and registering again.
 // Kubelets of a cluster that is open for joining may delete their own Node, so that slipway reset can leave.
 func confineNodeDeletion() admissionPolicy {
 	return admissionPolicy{
 		name: NodeDeletionPolicy, resources: []string{"nodes"}, operations: []admission.OperationType{admission.Delete}, appliesIf: fromKubelet,
-		rules: []admission.Validation{require("only an administrator may delete a Node with taints",
-			`oldObject.spec.?taints.orValue([]).all(t, t.effect == "PreferNoSchedule" || t.key.matches("^node[.](cloudprovider[.])?kubernetes[.]io/"))`)},
+		rules: []admission.Validation{require("only an administrator may delete a Node with taints or node-restriction labels",
+			`oldObject.spec.?taints.orValue([]).all(t, t.effect == "PreferNoSchedule" ||`+
+				` t.key.matches("^node[.](cloudprovider[.])?kubernetes[.]io/") && t.key != "`+corev1.TaintNodeOutOfService+`")`,
+			`!oldObject.metadata.?labels.orValue({}).exists(k, `+restrictionLabel+`)`)},
 	}
 }
 

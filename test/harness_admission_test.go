@@ -90,7 +90,8 @@ func (c *cluster) nodesAreConfined() {
 	kubelet, newKubelet, agent := c.asKubelet("w-1"), c.asKubelet("w-9"), c.as("system:serviceaccount:default:agent")
 	const owner = `ownerReferences: [{apiVersion: v1, kind: Namespace, name: gone, uid: "1"}]`
 	for _, as := range []*kubernetes.Clientset{newKubelet, agent} {
-		c.try(as, "POST", "nodes", `{metadata: {name: w-9}}`, "")
+		c.try(as, "POST", "nodes", `{metadata: {name: w-9, labels: {kubernetes.io/hostname: w-9}}}`, "")
+		c.try(as, "POST", "nodes", `{metadata: {name: w-9, labels: {kubernetes.io/hostname: w-1}}}`, "hostname label")
 		c.try(as, "POST", "nodes", `{metadata: {name: w-9}, spec: {podCIDR: `+c.at("cp-1")+`/32}}`, "pod range")
 		c.try(as, "POST", "nodes", `{metadata: {name: w-9}, spec: {podCIDRs: [10.244.200.0/24]}}`, "pod range")
 		c.try(as, "POST", "nodes", `{metadata: {name: w-9, `+owner+`}}`, "ownerReferences")
@@ -103,6 +104,8 @@ func (c *cluster) nodesAreConfined() {
 			c.try(as, "PATCH", path, `{metadata: {finalizers: [example.com/stay]}}`, "finalizers")
 			c.try(as, "PATCH", path, `{metadata: {labels: {node-role.kubernetes.io/control-plane: ""}}}`, "labels")
 			c.try(as, "PATCH", path, `{metadata: {labels: {team.node-restriction.kubernetes.io/pci: "true"}}}`, "labels")
+			c.try(as, "PATCH", path, `{metadata: {labels: {kubernetes.io/hostname: cp-1}}}`, "hostname label")
+			c.try(as, "PATCH", path, `{metadata: {annotations: {slipway.dev/owned: '{"taints":["suspect:NoSchedule"]}'}}}`, "only Slipway")
 		}
 	}
 	c.try(agent, "PATCH", "nodes/cp-1/status", `{metadata: {labels: {node-role.kubernetes.io/control-plane: null}}}`, "labels")
@@ -111,6 +114,9 @@ func (c *cluster) nodesAreConfined() {
 	c.kubectl("taint", "node", "w-1", "suspect:NoSchedule")
 	c.try(kubelet, "DELETE", "nodes/w-1", "", "Node with taints")
 	c.kubectl("taint", "node", "w-1", "suspect-")
+	c.kubectl("label", "node", "w-1", "node-restriction.kubernetes.io/suspect=true")
+	c.try(kubelet, "DELETE", "nodes/w-1", "", "node-restriction labels")
+	c.kubectl("label", "node", "w-1", "node-restriction.kubernetes.io/suspect-")
 
 	uid := c.kubectl("get", "node", "w-1", "-o", "jsonpath={.metadata.uid}")
 	c.try(kubelet, "POST", "namespaces/kube-system/pods", mirrorPod(uid, "component: own, tier: control-plane"), "")

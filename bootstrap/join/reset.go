@@ -177,7 +177,7 @@ func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink ev
 		}
 		err = client.DeleteNode(ctx, m.Node.Name)
 		if apierrors.IsForbidden(err) && strings.Contains(err.Error(), components.NodeDeletionPolicy) {
-			fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete one with taints: kubectl delete node "+m.Node.Name)
+			fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete one with taints or node-restriction labels: kubectl delete node "+m.Node.Name)
 			return nil
 		}
 		return err
