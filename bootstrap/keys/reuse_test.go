@@ -1,6 +1,7 @@
 package keys
 
 import (
+	"errors"
 	"net/netip"
 	"strings"
 	"testing"
@@ -99,7 +100,7 @@ func TestGuardReuse(t *testing.T) {
 			_, err := GuardReuse(t.Context(), f, []string{"another"})
 			if c.taken != "" {
 				fleettest.Says(t, err, c.says)
-				unfit, ok := err.(*fleet.UnfitError)
+				unfit, ok := errors.AsType[*fleet.UnfitError](err)
 				if !ok || !strings.Contains(strings.ReplaceAll(unfit.Remedy(), "'", ""), "--allow-reuse "+c.taken) {
 					t.Fatalf("%#v does not name the flag for %s", err, c.taken)
 				}
