@@ -3,6 +3,7 @@
 package test
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -74,7 +75,7 @@ func (b *byHand) refusesStolenName() {
 		b.t.Fatal(err)
 	}
 	file := filepath.Join(b.dir, "stolen.hcl")
-	text = append(text, "\npki {\n  extra_sans = [\"cp-4\"]\n}\n"...)
+	text = bytes.Replace(text, []byte("pki {\n"), []byte("pki {\n  extra_sans = [\"cp-4\"]\n"), 1)
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		b.t.Fatal(err)
 	}

@@ -56,14 +56,14 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
-	if err := inspect(ctx, f, m, client); err != nil {
-		return err
-	}
 	peers, err := lock.PeerAPIs(ctx, f, lock.Peers(f, n.Name))
 	if err != nil {
 		return err
 	}
 	if err := j.reuseGuard(c, n).Check(ctx, peers[0].Typed, f.Sink); err != nil {
+		return err
+	}
+	if err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}
 	err = f.EachStage("payload", f.Machines, func(m *fleet.Machine, sink event.Sink) error {

@@ -2,6 +2,7 @@ package join
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"io/fs"
 	"net/netip"
@@ -91,9 +92,7 @@ func (b InitOptions) keep(home string) (*spec.Cluster, error) {
 		protections = kept
 	}
 	c.Network.DefaultDenyExternalIPs(protections.Network.DenyExternalIPs)
-	if b.File == "" {
-		c.PodSecurity = protections.PodSecurity
-	}
+	c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, protections.PodSecurity.Enforce)
 	text := spec.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case changed && begun && !same && grown(before, c) != nil:

@@ -42,6 +42,9 @@ for control planes for two hours. For new ones, run slipway join-command.
 If you want more than one control plane, give an endpoint from the start: a free address that no
 machine has (--endpoint 10.0.0.100:6443). The control planes share it.
 
+The cluster enforces the Pod Security level baseline and refuses externalIPs in Services. A cluster
+file (-f) can change both.
+
 You can interrupt it at any moment; run it again with the same flags to finish. The settings are
 stored as a cluster file in /var/lib/slipway/cluster, without secrets. To remove everything again,
 run slipway reset.`,
