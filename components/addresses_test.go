@@ -27,7 +27,9 @@ func withPool(t *testing.T, name string) (*Input, []*unstructured.Unstructured) 
 		t.Fatal(err)
 	}
 	return in, slices.DeleteFunc(after, func(o *unstructured.Unstructured) bool {
-		return slices.ContainsFunc(before, func(b *unstructured.Unstructured) bool { return cmp.Equal(b.Object, o.Object) })
+		return slices.ContainsFunc(before, func(b *unstructured.Unstructured) bool {
+			return b.GetKind() == o.GetKind() && b.GetNamespace() == o.GetNamespace() && b.GetName() == o.GetName()
+		})
 	})
 }
 
