@@ -40,7 +40,7 @@ func (c *changingNetwork) detectsMTU(t *testing.T) {
 func (c *changingNetwork) findsBlackHole(*testing.T) {
 	file := c.set("mtu", nil)
 	mend := c.drop("ip protocol icmp")
-	c.statusSays(file, 0, "no answer to pings on 2")
+	c.statusSays(file, 1, "no answer to pings on 2", "pods do not reach other nodes")
 	mend()
 	// Not TCP: the lab's cables carry its segments in larger pieces.
 	mend = c.drop("iif eth0 ip protocol udp ip length > 1400")
