@@ -34,12 +34,12 @@ func (c *Client) ExternalIPs(ctx context.Context) (all []ExternalIP, err error) 
 	if len(services.Items) == 0 {
 		return nil, nil
 	}
-	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	nodes, err := c.nodes(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list nodes: %w", err)
+		return nil, err
 	}
 	ofNode := map[string]bool{}
-	for _, n := range nodes.Items {
+	for _, n := range nodes {
 		for _, a := range n.Status.Addresses {
 			ofNode[a.Address] = true
 		}
