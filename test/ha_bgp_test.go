@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	routedAddress  = "203.0.113.8" // outside of the machines' network
+	routedAddress  = "10.81.1.8" // outside of the machines' network, but in the range of the labs: this computer gets a route to it
 	routerPassword = "a-password-of-the-router"
 )
 
@@ -30,7 +30,7 @@ func (c *cluster) startRouter(nodes []string) (pool string) {
 router id %[1]s.1;
 protocol device {}
 # While no node announces the address, requests for it must not leave this machine.
-protocol static { ipv4; route 203.0.113.0/24 unreachable; }
+protocol static { ipv4; route %[3]s/31 unreachable; }
 protocol kernel {
   merge paths yes;
   ipv4 { import none; export all; };
@@ -41,7 +41,7 @@ template bgp nodes {
   password "%[2]s";
   ipv4 { import all; export none; };
 }
-`, c.net, routerPassword)
+`, c.net, routerPassword, routedAddress)
 	for i, n := range nodes {
 		config += fmt.Sprintf("protocol bgp node%d from nodes { neighbor %s as 64512; }\n", i, c.at(n))
 	}
