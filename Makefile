@@ -146,9 +146,9 @@ flags flags-check:
 	(cd distro/etcd && go test -vet=off -run TestTable . -args $(UPDATE))
 	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . -args $(UPDATE)) || exit 1; done
 
-# All of them take hours. RUN=TestKilledApplies makes one.
-torture: bundles flags-check deps
-	go test -vet=off -tags torture -count=1 -timeout 6h -v -run '$(RUN)' ./test/...
+# All of them take hours. Those that passed longest ago run first. RUN=TestKilledApplies runs one, and FOR=90m as many as fit into that time.
+torture: bundles flags-check lab-deps
+	go run ./cmd/torture --run '$(RUN)' --for $(or $(FOR),0)
 
 # An upgrade goes from one of these versions to the other.
 bench: SUPPORTED := $(sort $(KUBERNETES) $(shell echo $(SUPPORTED) | xargs -n1 | tail -2))

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"text/template"
 	"time"
+
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 // reportText is docs/results/bench.md. Numbers are the measured ones; words hold whatever they are.
@@ -125,7 +127,7 @@ func (b *bench) report(shared, own []pair) (string, error) {
 	}
 	slices.Sort(again)
 	p := middle(shared)
-	commit, err := sourceCommit(b.root)
+	commit, err := labtest.Commit(b.root)
 	if err != nil {
 		return "", err
 	}

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 var onlyMachine = benchMachines[:1]
@@ -89,7 +90,7 @@ func (b *bench) reportSingle(t *testing.T, pairs [][2]singleCourse) {
 	}
 	slices.SortFunc(pairs, func(x, y [2]singleCourse) int { return int(1e6 * (ratio(x) - ratio(y))) })
 	p := pairs[len(pairs)/2]
-	commit, err := sourceCommit(b.root)
+	commit, err := labtest.Commit(b.root)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"runtime"
 	"text/template"
 	"time"
+
+	"github.com/slipway/slipway/internal/lab/labtest"
 )
 
 const upgradeReport = `# Benchmark: an upgrade of {{.Shape}}, {{.From}} to {{.To}}
@@ -59,7 +61,7 @@ is waited for between machines but the node, where slipway also waits for kube-s
 
 // report is docs/results/bench-upgrade.md. Numbers are the measured ones; words hold whatever they are.
 func (u *upgradeBench) report(slipway, kubeadm upgradeRun) (string, error) {
-	commit, err := sourceCommit(u.to.root)
+	commit, err := labtest.Commit(u.to.root)
 	if err != nil {
 		return "", err
 	}

@@ -5,29 +5,13 @@ package test
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
 	"testing"
-)
 
-// sourceCommit names the source that was measured.
-func sourceCommit(root string) (string, error) {
-	out, err := exec.Command("git", "-C", root, "rev-parse", "--short", "HEAD").Output()
-	if err != nil {
-		return "", fmt.Errorf("git rev-parse: %w", err)
-	}
-	changed, err := exec.Command("git", "-C", root, "status", "--porcelain", "--", "*.go", "distro", "templates").Output()
-	if err != nil {
-		return "", fmt.Errorf("git status: %w", err)
-	}
-	commit := strings.TrimSpace(string(out))
-	if len(changed) > 0 {
-		commit += " with uncommitted changes"
-	}
-	return commit, nil
-}
+	"github.com/slipway/slipway/internal/lab/labtest"
+)
 
 // thisMachine describes where all of it ran.
 func thisMachine() (string, error) {
@@ -46,10 +30,10 @@ func thisMachine() (string, error) {
 	return fmt.Sprintf("one machine of %d cores and %d GiB, Linux %s", runtime.NumCPU(), (kib+1<<19)>>20, strings.TrimSpace(string(release))), nil
 }
 
-// measuredCommit is sourceCommit of the tree that the test is in.
+// measuredCommit names the source tree that the test is in.
 func measuredCommit(t *testing.T) string {
 	t.Helper()
-	commit, err := sourceCommit(sourceTree(t))
+	commit, err := labtest.Commit(sourceTree(t))
 	if err != nil {
 		t.Fatal(err)
 	}
