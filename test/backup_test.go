@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"filippo.io/age"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -75,6 +74,7 @@ func TestBackup(t *testing.T) {
 
 	// With its only control plane off there is no backup, and nothing in the folder that looks like one.
 	c.lab("kill", "cp-1")
+	time.Sleep(time.Second) // else the name is taken
 	c.want(4, "etcd", "backup", "-f", file, "--recipient", recipient, out)
 	if left, err := os.ReadDir(out); err != nil || len(left) != 1 {
 		t.Errorf("%v, %v", left, err)
@@ -108,20 +108,6 @@ func (c *cluster) fill(n int) {
 			c.t.Fatal(err)
 		}
 	}
-}
-
-// key writes an age identity to a file, and returns its path and its recipient.
-func (c *cluster) key(name string) (path, recipient string) {
-	c.t.Helper()
-	key, err := age.GenerateX25519Identity()
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	path = filepath.Join(c.dir, name)
-	if err := os.WriteFile(path, []byte(key.String()+"\n"), 0o600); err != nil {
-		c.t.Fatal(err)
-	}
-	return path, key.Recipient().String()
 }
 
 // refuses tries the archive without a key, with the wrong one, damaged, and cut off.

@@ -1,4 +1,4 @@
-//go:build lab || torture
+//go:build torture
 
 package test
 
@@ -75,7 +75,6 @@ func (c *cluster) silent(machine string) {
 
 // TestMissingDataDisk takes power and data disks away from control planes. An empty cluster never serves, and nothing acknowledged is lost.
 func TestMissingDataDisk(t *testing.T) {
-	t.Parallel()
 	planes := []string{"cp-1", "cp-2", "cp-3"}
 	c := newCluster(t, "disk", "10.61.0", "cp-1=11", "cp-2=12", "cp-3=13")
 	file := c.write("load_balancer \"vip\" {}\n" + nodeBlock("cp-1", "control-plane", "11") + nodeBlock("cp-2", "control-plane", "12") + nodeBlock("cp-3", "control-plane", "13"))

@@ -1,4 +1,4 @@
-//go:build lab
+//go:build torture
 
 package test
 
@@ -16,7 +16,6 @@ import (
 
 // TestDeadMachines takes machines out of a cluster that will not answer, and takes down a cluster that has one.
 func TestDeadMachines(t *testing.T) {
-	t.Parallel()
 	c := newCluster(t, "dead", "10.87.0", "cp-1=11", "w-1=21", "w-2=22")
 	node := func(names ...string) (body string) {
 		for _, n := range names {

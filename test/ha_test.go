@@ -17,8 +17,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestHighlyAvailableCluster lives one life of a cluster: born, used, disturbed, changed, taken away.
-// A part that fails does not end it: the others say more.
+// TestHighlyAvailableCluster installs five machines, uses the cluster, breaks machines in it, and destroys it.
+// A part that fails does not end the test.
 func TestHighlyAvailableCluster(t *testing.T) {
 	c := newCluster(t, "ha", "10.81.0", highlyAvailableMachines()...)
 	file := c.write(highlyAvailable())
@@ -55,26 +55,12 @@ func TestHighlyAvailableCluster(t *testing.T) {
 		c.policiesAreEnforced("cp-2", "cp-3")
 		c.inShop("delete", "pods", "--all") // the policies stay, so the other parts run with the rules in place
 	})
-	c.part("volumes keep their data", func(t *testing.T) { c.volumesKeepData(all) })
 	c.part("crictl shows each machine's pods", func(t *testing.T) { c.crictlAnswers(all) })
 	c.part("the CIS benchmark finds nothing", func(t *testing.T) {
 		c.benchmarked("control-plane", "cp-1", "cp-2", "cp-3")
 		c.benchmarked("worker", "w-1", "w-2")
 	})
 	c.part("drift is shown and mended", func(t *testing.T) { c.driftIsMended(file) })
-	c.part("a stored plan is done, or refused", func(t *testing.T) { c.storedPlan(file) })
-	c.part("images come from a registry with a login", func(t *testing.T) { c.imagesAreFetched(file) })
-	c.part("images come from files", func(t *testing.T) { c.imagesWithoutRegistry(file, all) })
-	c.part("the user's manifests are followed", func(t *testing.T) { c.manifestsFollow(file, highlyAvailable()) })
-	c.part("optional parts come", func(*testing.T) { c.optionalPartsCome(file, c.companyServer(t)) })
-	c.part("a company's names are forwarded", func(t *testing.T) { c.namesAreForwarded() })
-	c.part("pods choose other runtimes", func(t *testing.T) { c.runtimesAreChosen() })
-	c.part("metrics are for who may read them", func(t *testing.T) { c.metricsAreGuarded() })
-	c.part("optional parts go", func(t *testing.T) { c.optionalPartsGo(file) })
-	people := newProvider(t, c.dir, c.net+".1")
-	c.part("a setting goes round node by node", func(t *testing.T) { c.settingGoesRound(file, people) })
-	c.part("people log in by a provider", func(t *testing.T) { c.peopleLogIn(people) })
-	c.part("a setting that cannot work is put back", func(t *testing.T) { c.settingIsPutBack(file, people) })
 	c.part("secrets are sealed and strangers kept out", func(t *testing.T) { c.hardened() })
 	c.part("admission refuses attacks", func(t *testing.T) {
 		c.admissionRefusesAttacks()
@@ -113,18 +99,6 @@ func (c *cluster) driftIsMended(file string) {
 	c.want(0, "plan", "-f", file)
 	if now := c.exec("cp-1", "systemctl", "show", "-p", "ActiveEnterTimestamp", "kubelet", "containerd"); now != started {
 		t.Errorf("units of a machine without drift were restarted")
-	}
-}
-
-// storedPlan plans a change, applies just that, and has it refused the second time.
-func (c *cluster) storedPlan(file string) {
-	t := c.t
-	stored := filepath.Join(c.dir, "stored.plan")
-	c.exec("w-2", "rm", "/usr/local/bin/kubectl")
-	c.want(2, "plan", "-f", file, "--out", stored)
-	c.must("apply", stored)
-	if out := c.want(1, "apply", stored); !strings.Contains(out, "w-2 has changed since the plan was made") {
-		t.Errorf("a stale plan is refused without saying why:\n%s", out)
 	}
 }
 

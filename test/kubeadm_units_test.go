@@ -1,4 +1,4 @@
-//go:build lab || torture || bench
+//go:build torture || bench
 
 package test
 

@@ -17,15 +17,6 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// archive makes an archive and the identity that opens it.
-func (c *cluster) archive(file string) (path, identity string) {
-	c.t.Helper()
-	identity, recipient := c.key("identity")
-	path = filepath.Join(c.dir, "res.slipway")
-	c.must("etcd", "backup", "-f", file, "--recipient", recipient, path)
-	return path, identity
-}
-
 // ofVersions is the archive as if other versions had made it, sealed to the same identity.
 func (c *cluster) ofVersions(path, identity, kubernetes, etcd string) string {
 	c.t.Helper()

@@ -11,9 +11,6 @@ import (
 	"time"
 )
 
-// restored is the namespace of what is archived, changed, and wanted back.
-const restored = "restored"
-
 // TestRestore brings a cluster back on its machines, then with the restore killed again and again, then with another operator in the way, and
 // then on new machines, the three control planes being dead and the state directory lost. RESTORE_KILLS says how often it is killed (4).
 func TestRestore(t *testing.T) {

@@ -3,19 +3,12 @@
 package test
 
 import (
-	"context"
 	"fmt"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
-
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/internal/drill"
 	"github.com/slipway/slipway/internal/kubeversion"
@@ -74,39 +67,4 @@ func (c *cluster) upgradeUnderLoad(version string) *drill.Report {
 	c.runs(version)
 	c.want(0, "plan", "-f", c.to(version, ""))
 	return r
-}
-
-// keepWriting creates ConfigMaps through the endpoint, up to 20 a second, until stop is called. stop fails the
-// test if an acknowledged one is lost, and returns the errors of the requests that failed.
-func (c *cluster) keepWriting() (stop func() (failed []error)) {
-	config := c.config()
-	config.QPS = -1
-	configMaps := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default")
-	stopped, cancel := context.WithCancel(c.t.Context())
-	var acknowledged []string
-	var failed []error
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for ; stopped.Err() == nil; time.Sleep(50 * time.Millisecond) {
-			o, err := configMaps.Create(c.t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "write-"}}, metav1.CreateOptions{})
-			if err != nil {
-				failed = append(failed, err)
-			} else {
-				acknowledged = append(acknowledged, o.Name)
-			}
-		}
-	}()
-	return func() []error {
-		c.t.Helper()
-		cancel()
-		<-done
-		have := c.asAdmin("cp-1", "get", "configmaps", "-o", "name")
-		lost := slices.DeleteFunc(slices.Clone(acknowledged), func(name string) bool { return strings.Contains(have, "/"+name+"\n") })
-		c.t.Logf("%d writes acknowledged, %d lost, %d failed", len(acknowledged), len(lost), len(failed))
-		if len(acknowledged) == 0 || len(lost) > 0 {
-			c.t.Errorf("lost: %v", lost)
-		}
-		return failed
-	}
 }

@@ -33,6 +33,9 @@ type Options struct {
 	Output     string // the bundle's file
 	// Like is a bundle of the same version of Kubernetes, or nil. Its recorded modfiles take the place of those in Distro.
 	Like *Bundle
+	// Relabel is another patch release of the same minor version, or "". The bundle and its programs then claim to be that one.
+	// Only the linker runs again, so tests get a bundle to upgrade to in seconds.
+	Relabel string
 }
 
 // Report is what a build took.
@@ -71,6 +74,7 @@ func Build(ctx context.Context, o Options, sink event.Sink) (Report, error) {
 	if err != nil {
 		return Report{}, err
 	}
+	o.Kubernetes = cmp.Or(o.Relabel, o.Kubernetes)
 	d := debian.Unpacker{Lists: filepath.Join(o.Distro, "debian"), Cache: filepath.Join(o.Cache, "debian"), Arch: runtime.GOARCH}
 	// Without a stage: parts, packages and blobs are what there is to follow.
 	return build(ctx, o, recipeOf(parts), d.Unpack, sink)

@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -38,6 +39,7 @@ func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, err
 	if v["kube"] != o.Kubernetes {
 		return nil, fmt.Errorf("%s pins Kubernetes %s, expected %s", modules["kube"].Modfile, v["kube"], o.Kubernetes)
 	}
+	v["kube"] = cmp.Or(o.Relabel, o.Kubernetes)
 	etcd := compile.Part{Name: "etcd", Version: v["etcd"], Dir: "etcd", Package: ".", Output: "etcd", Links: []string{"etcdctl", "etcdutl"},
 		Mains: []string{"go.etcd.io/etcd/etcdutl/v3"}, Upstream: "./upstream"}
 	parts := slices.Concat([]compile.Part{kubePart(v, released), etcd}, containerdParts(v), []compile.Part{runcPart(v)}, cniParts(v), addonParts(v))

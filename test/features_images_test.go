@@ -66,7 +66,7 @@ func (c *cluster) imagesWithoutRegistry(file string, nodes []string) {
 	if who := holders(); len(who) != len(nodes) {
 		t.Errorf("added to the bundle, it is on %v", who)
 	}
-	c.write(highlyAvailable())
+	c.write(oneControlPlane())
 	c.must("apply", "-f", file)
 	if who := holders(); len(who) > 0 {
 		t.Errorf("no longer in the bundle, it is on %v", who)

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// metricsAreGuarded asks each control plane from another machine, as a Prometheus in the cluster would: with the token of a ServiceAccount, and
+// metricsAreGuarded asks the control plane from another machine, as a Prometheus in the cluster would: with the token of a ServiceAccount, and
 // trusting the cluster's authority alone.
 func (c *cluster) metricsAreGuarded() {
 	t := c.t
@@ -17,11 +17,9 @@ func (c *cluster) metricsAreGuarded() {
 	ask := func(url, token string) string {
 		return c.exec("w-1", "curl", "-sS", "--max-time", "20", "--cacert", "/etc/kubernetes/pki/ca.crt", "-H", "Authorization: "+token, "-w", "\nstatus %{http_code}", url)
 	}
-	for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
-		for port, metric := range map[string]string{"10257": "workqueue_depth", "10259": "scheduler_pending_pods", "2381": "etcd_server_has_leader 1"} {
-			if said := ask("https://"+c.at(m)+":"+port+"/metrics", "Bearer "+reader); !strings.Contains(said, "\n"+metric) || !strings.HasSuffix(said, "status 200") {
-				t.Errorf("port %s of %s answers %d bytes that end in %q", port, m, len(said), said[max(0, len(said)-300):])
-			}
+	for port, metric := range map[string]string{"10257": "workqueue_depth", "10259": "scheduler_pending_pods", "2381": "etcd_server_has_leader 1"} {
+		if said := ask("https://"+c.at("cp-1")+":"+port+"/metrics", "Bearer "+reader); !strings.Contains(said, "\n"+metric) || !strings.HasSuffix(said, "status 200") {
+			t.Errorf("port %s answers %d bytes that end in %q", port, len(said), said[max(0, len(said)-300):])
 		}
 	}
 	url := "https://" + c.at("cp-1") + ":2381"

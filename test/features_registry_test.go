@@ -75,7 +75,7 @@ func (c *cluster) imagesAreFetched(file string) {
 	}
 	started := c.exec("w-2", "systemctl", "show", "-p", "ActiveEnterTimestamp", "kubelet", "containerd")
 
-	c.write(highlyAvailable() + blocks)
+	c.write(oneControlPlane() + blocks)
 	log := filepath.Join(c.dir, "registry.log")
 	said := c.want(2, "plan", "-f", file, "--full") + c.must("apply", "-f", file, "--log", log)
 	events, err := os.ReadFile(log)
@@ -100,7 +100,7 @@ func (c *cluster) imagesAreFetched(file string) {
 		t.Errorf("units were restarted for a registry:\n%s%s", started, now)
 	}
 
-	c.write(highlyAvailable())
+	c.write(oneControlPlane())
 	c.must("apply", "-f", file)
 	if left := c.exec("w-2", "find", "/etc/containerd/certs.d", "-mindepth", "1"); left != "" {
 		t.Errorf("left of the registry: %s", left)

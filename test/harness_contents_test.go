@@ -1,4 +1,4 @@
-//go:build torture
+//go:build lab || torture
 
 package test
 
@@ -21,6 +21,9 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 )
+
+// restored is the namespace of what is archived, changed, and wanted back.
+const restored = "restored"
 
 // inhabit puts a workload on the worker, and objects that will be looked for.
 func (c *cluster) inhabit() {

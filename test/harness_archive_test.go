@@ -1,0 +1,33 @@
+//go:build lab || torture
+
+package test
+
+import (
+	"os"
+	"path/filepath"
+
+	"filippo.io/age"
+)
+
+// archive makes an archive and the identity that opens it.
+func (c *cluster) archive(file string) (path, identity string) {
+	c.t.Helper()
+	identity, recipient := c.key("identity")
+	path = filepath.Join(c.dir, "res.slipway")
+	c.must("etcd", "backup", "-f", file, "--recipient", recipient, path)
+	return path, identity
+}
+
+// key writes an age identity to a file, and returns its path and its recipient.
+func (c *cluster) key(name string) (path, recipient string) {
+	c.t.Helper()
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	path = filepath.Join(c.dir, name)
+	if err := os.WriteFile(path, []byte(key.String()+"\n"), 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+	return path, key.Recipient().String()
+}

@@ -1,0 +1,129 @@
+//go:build lab || torture
+
+package test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+)
+
+// writer creates ConfigMaps through the endpoint, one after the other, and remembers which were acknowledged.
+type writer struct {
+	c    *cluster
+	stop func() // returns when the last request has ended
+
+	mu           sync.Mutex
+	acknowledged []write
+	failed       []error
+}
+
+// write is a ConfigMap that the API server has acknowledged, with etcd's revision of that moment.
+type write struct {
+	name     string
+	revision int64
+}
+
+// startWriter starts a writer that pauses between two requests. It ends with the test.
+func (c *cluster) startWriter(pause time.Duration) *writer {
+	config := c.config()
+	config.QPS = -1
+	configMaps := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default")
+	stopped, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	w := &writer{c: c, stop: func() { cancel(); <-done }}
+	c.t.Cleanup(w.stop)
+	go func() {
+		defer close(done)
+		for ; stopped.Err() == nil; time.Sleep(pause) {
+			w.record(configMaps.Create(context.Background(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{GenerateName: "write-"}}, metav1.CreateOptions{}))
+		}
+	}()
+	return w
+}
+
+func (w *writer) record(created *corev1.ConfigMap, err error) {
+	var revision int64
+	if err == nil {
+		revision, err = strconv.ParseInt(created.ResourceVersion, 10, 64)
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err != nil {
+		w.failed = append(w.failed, err)
+		return
+	}
+	w.acknowledged = append(w.acknowledged, write{created.Name, revision})
+}
+
+// soFar returns the acknowledged writes, oldest first, and the errors of the others.
+func (w *writer) soFar() ([]write, []error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.acknowledged), slices.Clone(w.failed)
+}
+
+// await waits until one more write is acknowledged, and returns its revision.
+func (w *writer) await() (revision int64) {
+	w.c.t.Helper()
+	before, _ := w.soFar()
+	eventually(w.c.t, 2*time.Minute, "an acknowledged write", func() error {
+		now, failed := w.soFar()
+		if len(now) == len(before) {
+			return fmt.Errorf("none yet; the last errors: %v", failed[max(0, len(failed)-3):])
+		}
+		revision = now[len(now)-1].revision
+		return nil
+	})
+	return revision
+}
+
+// window is a range of revisions that a restore or a recovery has discarded: those above after, and below before.
+type window struct{ after, before int64 }
+
+// check fails the test if an acknowledged write is missing outside of the windows, or still exists inside of one.
+func (w *writer) check(discarded ...window) {
+	t := w.c.t
+	t.Helper()
+	acknowledged, failed := w.soFar()
+	have := strings.Fields(w.c.kubectl("get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"))
+	var lost, kept []write
+	inside := 0
+	for _, a := range acknowledged {
+		discard := slices.ContainsFunc(discarded, func(d window) bool { return d.after < a.revision && a.revision < d.before })
+		exists := slices.Contains(have, a.name)
+		switch {
+		case discard && exists:
+			kept = append(kept, a)
+		case discard:
+			inside++
+		case !exists:
+			lost = append(lost, a)
+		}
+	}
+	t.Logf("%d writes acknowledged, %d discarded as announced, %d lost; %d requests failed", len(acknowledged), inside, len(lost), len(failed))
+	if len(acknowledged) == 0 || len(lost)+len(kept) > 0 {
+		t.Errorf("lost: %v\nnot discarded: %v", lost, kept)
+	}
+}
+
+// keepWriting writes up to 20 times a second until stop is called. stop fails the test if an acknowledged write is lost, and
+// returns the errors of the requests that failed.
+func (c *cluster) keepWriting() (stop func() (failed []error)) {
+	w := c.startWriter(50 * time.Millisecond)
+	return func() []error {
+		c.t.Helper()
+		w.stop()
+		w.check()
+		_, failed := w.soFar()
+		return failed
+	}
+}

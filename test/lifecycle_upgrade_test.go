@@ -1,0 +1,150 @@
+//go:build lab
+
+package test
+
+import (
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/kubeversion"
+)
+
+// linkNextBundle builds the bundle of the source tree again, as the next patch release. It stays in the test's folder.
+func (l *lifecycle) linkNextBundle(t *testing.T) {
+	minor := kubeversion.MinorOf(kubernetesVersion())
+	patch, err := strconv.Atoi(strings.TrimPrefix(kubernetesVersion(), minor+"."))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.nextVersion, l.nextBundle = fmt.Sprintf("%s.%d", minor, patch+1), filepath.Join(l.dir, "next.bundle")
+	_, err = bundle.Build(t.Context(), bundle.Options{
+		Kubernetes: kubernetesVersion(), Relabel: l.nextVersion, Output: l.nextBundle,
+		Distro: filepath.Join(l.root, "distro"), Cache: filepath.Join(l.root, "build", "cache"),
+	}, event.Discard)
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// writeNext writes the cluster file with the next version, and with more blocks.
+func (l *lifecycle) writeNext(blocks string) {
+	l.write(planes(1, 2, 3) + blocks)
+	l.replaceIn(l.file, l.bundle(), l.nextBundle)
+	l.replaceIn(l.file, strconv.Quote(kubernetesVersion()), strconv.Quote(l.nextVersion))
+}
+
+// settings returns blocks that let the provider's people log in, and that set flags of the API servers: two, and this one.
+func (l *lifecycle) settings(flag string) string {
+	return l.people.block() + `component "kube-apiserver" {
+  flags = {
+    audit-log-maxage         = "31"
+    enable-admission-plugins = "DenyServiceExternalIPs"
+    ` + flag + `
+  }
+}
+`
+}
+
+func (l *lifecycle) unknownFlagIsRefused(t *testing.T) {
+	before := l.manifests("cp-1", "cp-2", "cp-3")
+	l.writeNext(l.settings(`no-such-flag = "1"`))
+	l.says(l.run("apply", "-f", l.file), 3, "Unknown flag", "no flag --no-such-flag")
+	if after := l.manifests("cp-1", "cp-2", "cp-3"); after != before {
+		t.Errorf("manifests after a refusal:\n%s", diff(before, after))
+	}
+}
+
+// failedNodeIsReverted upgrades with a flag whose value only the API server can judge. The first control plane fails and is reverted.
+// The others are not touched.
+func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
+	before, written := l.manifests("cp-1", "cp-2", "cp-3"), l.writer.await()
+	l.writeNext(l.settings(`audit-log-format = "sideways"`))
+	l.says(l.run("apply", "-f", l.file), 6, "put back to what it ran before", "invalid audit log format sideways")
+	if after := l.manifests("cp-1", "cp-2", "cp-3"); after != before {
+		t.Errorf("manifests:\n%s", diff(before, after))
+	}
+	l.allRun(kubernetesVersion())
+
+	snapshots, err := filepath.Glob(filepath.Join(l.dir, ".slipway", l.name, "snapshots", "*"+l.nextVersion+"*.db"))
+	if err != nil || len(snapshots) != 1 {
+		t.Fatalf("snapshots before the upgrade: %q, %v", snapshots, err)
+	}
+	if held, err := etcd.Inspect(snapshots[0]); err != nil || held.Revision < written {
+		t.Errorf("the snapshot has revision %d (%v), and %d was written before the upgrade", held.Revision, err, written)
+	}
+}
+
+// upgrade continues with a correct file. It changes the version and the settings at once.
+func (l *lifecycle) upgrade(t *testing.T) {
+	l.writeNext(l.settings(""))
+	plan := l.want(2, "plan", "-f", l.file)
+	if !strings.Contains(plan, "In this order") || !strings.Contains(plan, "/etc/kubernetes/authentication.yaml") || strings.Count(plan, "kube-apiserver") < 3 {
+		t.Errorf("the plan does not tell the order:\n%s", plan)
+	}
+	t.Log(plan)
+	l.mustLog("apply", "-f", l.file)
+	l.want(0, "plan", "-f", l.file)
+	l.allRun(l.nextVersion)
+	for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
+		l.says(result{stdout: l.serverFlags(m)}, 0, "--audit-log-maxage=31", "--enable-admission-plugins=NodeRestriction,DenyServiceExternalIPs")
+	}
+	// A thief of a worker's certificate wants the pods of other machines.
+	stolen := l.exec("w-1", "sh", "-c", "KUBECACHEDIR=/tmp/kube kubectl --kubeconfig /etc/kubernetes/kubelet.conf label node w-1 node-restriction.kubernetes.io/vault=yes 2>&1 || true")
+	if !strings.Contains(stolen, "is not allowed to modify labels") {
+		t.Errorf("a kubelet labels its node: %s", stolen)
+	}
+}
+
+// rollback returns to the old version. The settings leave the file at the same time.
+func (l *lifecycle) rollback(t *testing.T) {
+	l.writeNext("")
+	l.mustLog("rollback", "-f", l.file, "--yes")
+	l.allRun(kubernetesVersion())
+	if flags := l.serverFlags("cp-1"); strings.Contains(flags, "--audit-log-maxage=31") {
+		t.Errorf("the API server runs as %s", flags)
+	}
+	l.want(0, "plan", "-f", l.write(planes(1, 2, 3)))
+	l.want(3, "rollback", "-f", l.file, "--yes")
+	l.becomesHealthy(l.file)
+}
+
+// allRun checks that every kubelet and API server runs this version, and that no node is cordoned.
+func (l *lifecycle) allRun(version string) {
+	l.t.Helper()
+	l.becomesReady(lifecycleNodes...)
+	nodes := l.kubectl("get", "nodes", "--no-headers")
+	if strings.Count(nodes, " v"+version+"\n") != len(lifecycleNodes) || strings.Contains(nodes, "SchedulingDisabled") {
+		l.t.Errorf("not all nodes run %s and take pods:\n%s", version, nodes)
+	}
+	for _, m := range []string{"cp-1", "cp-2", "cp-3"} {
+		l.says(result{stdout: l.kubectl("--server", "https://"+l.at(m)+":6443", "get", "--raw", "/version")}, 0, `"v`+version+`"`)
+	}
+}
+
+// serverFlags returns the command line of the machine's running API server.
+func (l *lifecycle) serverFlags(machine string) string {
+	return l.exec(machine, "sh", "-c", `tr '\0' ' ' </proc/$(pgrep -f ^kube-apiserver)/cmdline`)
+}
+
+// mustLog is must, and logs the events of the run.
+func (l *lifecycle) mustLog(args ...string) result {
+	l.t.Helper()
+	r := l.run(args...)
+	l.says(r, 0)
+	l.t.Log(r.stderr)
+	return r
+}
+
+// manifests returns the sums of the machines' static pods.
+func (c *cluster) manifests(machines ...string) (all string) {
+	for _, m := range machines {
+		all += m + "\n" + c.exec(m, "sh", "-c", "sha256sum /etc/kubernetes/manifests/*")
+	}
+	return all
+}
