@@ -31,6 +31,7 @@ nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
 `
 
 // TestDoctor injects faults one at a time, and notes what doctor names first. DOCTOR_FAULTS chooses some by a regular expression.
+// DOCTOR_RECORD names a directory that gets the evidence, for the tests of internal/diagnose.
 func TestDoctor(t *testing.T) {
 	c := newCluster(t, "doctor", "10.72.0", highlyAvailableMachines()...)
 	c.resolveOnBridge()
@@ -47,6 +48,9 @@ func TestDoctor(t *testing.T) {
 		took = append(took, r.took.Round(100*time.Millisecond))
 	}
 	t.Log("healthy:", took)
+	if found := c.recordedFindings("healthy"); len(found) > 0 {
+		t.Errorf("the healthy cluster has findings: %+v", found)
+	}
 	var rows []string
 	right := 0
 	for _, file := range []string{"known", "blind-again", "blind"} {
@@ -76,6 +80,7 @@ func TestDoctor(t *testing.T) {
 		r := c.run("doctor")
 		t.Log(r.took, r.stdout)
 		c.says(r, 5, "✗ cp-1, cp-2: the machine does not answer", "effects cp-3: etcd has no leader")
+		c.recordedFindings("two of three control planes are off")
 	})
 }
 
@@ -94,7 +99,7 @@ func (c *cluster) firstFinding(f injected) (first, after string, hit bool) {
 	defer func() { c.t.Logf("%s: %+v", f.Name, found) }()
 	for began := time.Now(); hit || time.Since(began) < time.Minute; {
 		text := ""
-		if first, found = "nothing", c.findings(); len(found) > 0 {
+		if first, found = "nothing", c.recordedFindings(f.Name); len(found) > 0 {
 			first = strings.TrimPrefix(strings.Join(found[0].Nodes, ", ")+": "+found[0].What, ": ")
 			text = first + " " + strings.Join(found[0].Evidence, " ")
 		}
