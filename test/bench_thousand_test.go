@@ -16,7 +16,7 @@ import (
 )
 
 // TestBenchThousand measures the operator's side of a second apply. One control plane and one worker are real, and so are the Node objects.
-// All other workers are simulated. docs/results/scale.md has its figures.
+// All other workers are simulated. It logs the figures.
 func TestBenchThousand(t *testing.T) {
 	c := newCluster(t, "many", "10.76.0", "cp-1=11", "w-1=21")
 	file := "network { pods = \"10.128.0.0/12\" }\ncomponent \"kube-controller-manager\" { flags = { node-monitor-grace-period = \"1h\" } }\n" +

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// TestBenchUpload makes a cluster over a fast and a slow line. docs/results/scale.md has its figures.
+// TestBenchUpload makes a cluster over a fast and a slow line, and logs the bytes and the times.
 func TestBenchUpload(t *testing.T) {
 	for _, rate := range []string{"1gbit", "20mbit"} {
 		t.Run(rate, func(t *testing.T) {

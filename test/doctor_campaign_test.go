@@ -68,7 +68,10 @@ func TestDoctor(t *testing.T) {
 			})
 		}
 	}
-	writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor`, commit %s, %s. [doctor.md](doctor.md) explains it.\n\n"+
+	writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor`, commit %s, %s.\n\n"+
+		"The test injects [faults](../../test/faults) into a cluster of five machines, one at a time. A fault counts as found if the first finding\n"+
+		"names its root cause twice in a row, beginning within a minute. The checks have learnt from these faults:\n"+
+		"[the first attempts](by-hand.md#doctor-and-faults-that-it-had-never-seen) found fewer.\n\n"+
 		"The root cause came first for %d of %d faults (goal: 90 %%). Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after |\n|---|---|---|---|\n%s\n",
 		measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), slices.Min(took), slices.Max(took), strings.Join(rows, "\n")), "DOCTOR_FAULTS")
 	if right*10 < len(rows)*9 {
