@@ -35,22 +35,24 @@ nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
 func TestDoctor(t *testing.T) {
 	c := newCluster(t, "doctor", "10.72.0", highlyAvailableMachines()...)
 	c.resolveOnBridge()
-	c.must("apply", "-f", c.write(highlyAvailable()))
+	c.must("apply", "-f", c.write(highlyAvailable()+baseline)) // doctor warns without a Pod Security level
 	tools := faultTools + "PAUSE=" + c.imageRef("pause") + " COREDNS=" + c.imageRef("coredns") + "\n"
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop(c.webShop(2))
 	c.inShop("rollout", "status", "deployment/web", "--timeout=3m")
 	c.doctorFindsNothing()
 	var took []time.Duration
-	for range 5 {
-		r := c.run("doctor")
-		c.says(r, 0, "0 findings")
-		took = append(took, r.took.Round(100*time.Millisecond))
-	}
-	t.Log("healthy:", took)
 	if found := c.recordedFindings("healthy"); len(found) > 0 {
 		t.Errorf("the healthy cluster has findings: %+v", found)
 	}
+	c.part("healthy", func(t *testing.T) {
+		for range 5 {
+			r := c.run("doctor")
+			took = append(took, r.took.Round(100*time.Millisecond))
+			c.says(r, 0, "0 findings")
+		}
+		t.Log(took)
+	})
 	var rows []string
 	right := 0
 	for _, file := range []string{"known", "blind-again", "blind"} {
