@@ -31,22 +31,28 @@ nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
 `
 
 // TestDoctor injects faults one at a time, and notes what doctor names first. DOCTOR_FAULTS chooses some by a regular expression.
+// DOCTOR_RECORD names a directory that gets the evidence, for the tests of internal/diagnose.
 func TestDoctor(t *testing.T) {
 	c := newCluster(t, "doctor", "10.72.0", highlyAvailableMachines()...)
 	c.resolveOnBridge()
-	c.must("apply", "-f", c.write(highlyAvailable()))
+	c.must("apply", "-f", c.write(highlyAvailable()+baseline)) // doctor warns without a Pod Security level
 	tools := faultTools + "PAUSE=" + c.imageRef("pause") + " COREDNS=" + c.imageRef("coredns") + "\n"
 	c.kubectl("create", "namespace", "shop")
 	c.createInShop(c.webShop(2))
 	c.inShop("rollout", "status", "deployment/web", "--timeout=3m")
 	c.doctorFindsNothing()
 	var took []time.Duration
-	for range 5 {
-		r := c.run("doctor")
-		c.says(r, 0, "0 findings")
-		took = append(took, r.took.Round(100*time.Millisecond))
+	if found := c.recordedFindings("healthy"); len(found) > 0 {
+		t.Errorf("the healthy cluster has findings: %+v", found)
 	}
-	t.Log("healthy:", took)
+	c.part("healthy", func(t *testing.T) {
+		for range 5 {
+			r := c.run("doctor")
+			took = append(took, r.took.Round(100*time.Millisecond))
+			c.says(r, 0, "0 findings")
+		}
+		t.Log(took)
+	})
 	var rows []string
 	right := 0
 	for _, file := range []string{"known", "blind-again", "blind"} {
@@ -64,7 +70,10 @@ func TestDoctor(t *testing.T) {
 			})
 		}
 	}
-	writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor`, commit %s, %s. [doctor.md](doctor.md) explains it.\n\n"+
+	writeResult(t, "doctor-campaign", fmt.Sprintf("# Doctor: the campaign\n\nWritten by `make torture RUN=TestDoctor`, commit %s, %s.\n\n"+
+		"The test injects [faults](../../test/faults) into a cluster of five machines, one at a time. A fault counts as found if the first finding\n"+
+		"names its root cause twice in a row, beginning within a minute. The checks have learnt from these faults:\n"+
+		"[the first attempts](by-hand.md#doctor-and-faults-that-it-had-never-seen) found fewer.\n\n"+
 		"The root cause came first for %d of %d faults (goal: 90 %%). Five healthy nodes took %s to %s (goal: 5s).\n\n| fault | chosen | first finding | after |\n|---|---|---|---|\n%s\n",
 		measuredCommit(t), time.Now().Format(time.DateOnly), right, len(rows), slices.Min(took), slices.Max(took), strings.Join(rows, "\n")), "DOCTOR_FAULTS")
 	if right*10 < len(rows)*9 {
@@ -76,6 +85,7 @@ func TestDoctor(t *testing.T) {
 		r := c.run("doctor")
 		t.Log(r.took, r.stdout)
 		c.says(r, 5, "✗ cp-1, cp-2: the machine does not answer", "effects cp-3: etcd has no leader")
+		c.recordedFindings("two of three control planes are off")
 	})
 }
 
@@ -94,7 +104,7 @@ func (c *cluster) firstFinding(f injected) (first, after string, hit bool) {
 	defer func() { c.t.Logf("%s: %+v", f.Name, found) }()
 	for began := time.Now(); hit || time.Since(began) < time.Minute; {
 		text := ""
-		if first, found = "nothing", c.findings(); len(found) > 0 {
+		if first, found = "nothing", c.recordedFindings(f.Name); len(found) > 0 {
 			first = strings.TrimPrefix(strings.Join(found[0].Nodes, ", ")+": "+found[0].What, ": ")
 			text = first + " " + strings.Join(found[0].Evidence, " ")
 		}
