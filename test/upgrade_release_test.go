@@ -3,7 +3,9 @@
 package test
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -16,37 +18,81 @@ import (
 	"github.com/slipway/slipway/internal/kubeversion"
 )
 
-// earlierCommit is the last one whose clusters have no record, and whose cluster IDs come from the CA.
-const earlierCommit = "276d713e"
+// lastRelease is the commit that TestEarlierRelease starts from, unless EARLIER_COMMIT names another commit or a tag.
+const lastRelease = "f7a86e8c"
 
-// earlierVersion is the oldest version of Kubernetes that earlierCommit installs.
-const earlierVersion = "1.34.4"
-
-// TestEarlierRelease lets this program take on a cluster that earlierCommit has made, while a client writes. Then it upgrades
-// the cluster under load through every minor version to the default one.
+// TestEarlierRelease lets an earlier Slipway make a cluster and an archive. This program then takes the cluster on, restores the
+// archive, upgrades to its own bundles, and destroys the cluster. KUBERNETES chooses the version to start with.
 func TestEarlierRelease(t *testing.T) {
-	tree := earlierTree(t, earlierCommit, earlierVersion)
-	t.Setenv("KUBERNETES", earlierVersion)
-	planes := []string{"cp-1", "cp-2", "cp-3"}
-	c := newCluster(t, "earlier", "10.55.0", highlyAvailableMachines()...)
-	worker := nodeBlock("w-1", "worker", "21", `labels = { zone = "a" }`)
-	body := strings.Replace(highlyAvailable(), worker, "", 1)
-	old := *c
-	old.root, old.binary = tree, filepath.Join(tree, "bin", "slipway")
-	old.must("apply", "-f", old.write(body))
-	root := c.root
-	c.root = tree // this program starts with the earlier one's bundle
-	c.write(body)
-	colleague := c.checkout("colleague", true)
-	old.must("apply", "-f", old.write(body+worker))
+	tree := earlierTree(t, cmp.Or(os.Getenv("EARLIER_COMMIT"), lastRelease), os.Getenv("KUBERNETES"))
+	version := cmp.Or(os.Getenv("KUBERNETES"), builtVersion(t, tree))
+	t.Setenv("KUBERNETES", version)
+	c := newCluster(t, "earlier", "10.55.0", "cp-1=11", "cp-2=12", "cp-3=13", "w-1=21")
+	nodes := []string{"cp-1", "cp-2", "cp-3", "w-1"}
+	pristine := map[string]string{}
+	for _, m := range nodes {
+		pristine[m] = c.inventory(m)
+	}
+	binary, root := c.binary, c.root
+	c.binary, c.root = filepath.Join(tree, "bin", "slipway"), tree
+	file := c.write(planes(1, 2, 3))
+	c.must("apply", "-f", file)
+	c.inhabit()
+	c.copyImage("slipway.local/loadbalancer:"+c.imageTag("loadbalancer"), "cp-1", "w-1")
+	c.takeNotes()
+	archive, _ := c.archive(file)
+	archived := c.contents()
 	var before, after struct{ ID string }
-	old.decode(&before, "plan", "-o", "json")
-	earlierFile := c.checkout("earlier", true)
+	c.decode(&before, "plan", "-o", "json")
+	unchanged := func() {
+		c.t.Helper()
+		c.isOf(file, 1, 2, 3)
+		if now := c.contents(); !maps.Equal(archived, now) {
+			c.t.Errorf("objects have changed: %v", same(archived, now))
+		}
+		c.keepsNotes(1)
+	}
 
-	c.strangerCannotDestroy()
-	c.says(c.run("apply", "-f", colleague, "--yes"), 3, "no record yet of who added these", "node w-1")
+	c.binary = binary
+	c.step("this program with the earlier bundle", func(t *testing.T) {
+		c.becomesHealthy(file)
+		c.applyKeepsQuorum(file)
+		unchanged()
+		c.decode(&after, "plan", "-f", c.checkout("ci", false), "-o", "json")
+		if before.ID == "" || after.ID != before.ID {
+			t.Errorf("the ID was %q and is %q", before.ID, after.ID)
+		}
+	})
+	c.step("the earlier archive is restored", func(*testing.T) {
+		c.spoil()
+		c.must("restore", "-f", file, archive, "--yes")
+		unchanged()
+	})
+	c.root = root
+	for minor, ok := kubeversion.Known().Find(version); ok; minor, ok = kubeversion.Known().Next(minor.Newest) {
+		if minor.EndOfLife {
+			continue // make torture builds no bundle of it
+		}
+		c.step("the bundle of "+minor.Newest, func(t *testing.T) {
+			t.Setenv("KUBERNETES", minor.Newest)
+			c.applyKeepsQuorum(c.write(planes(1, 2, 3)))
+			unchanged()
+		})
+	}
+	c.step("destroy", func(t *testing.T) {
+		c.must("destroy", "-f", file, "--yes", "--purge")
+		c.exec("w-1", "sh", "-ec", "cat /var/lib/volumes/*notes-0/starts; rm -r /var/lib/volumes")
+		for _, m := range nodes {
+			if now := c.inventory(m); now != pristine[m] {
+				t.Errorf("%s differs:\n%s", m, diff(pristine[m], now))
+			}
+		}
+	})
+}
 
-	file := c.write(body + worker)
+// applyKeepsQuorum applies the file while a client writes. No write may be lost, and at most one etcd member may be down at a time.
+func (c *cluster) applyKeepsQuorum(file string) {
+	t := c.t
 	ctx, stop := context.WithCancel(t.Context())
 	stopWriting := c.keepWriting()
 	var mostDown int
@@ -55,7 +101,7 @@ func TestEarlierRelease(t *testing.T) {
 	watchers.Go(func() {
 		for ; ctx.Err() == nil; time.Sleep(50 * time.Millisecond) {
 			down := 0
-			for _, m := range planes {
+			for _, m := range planeNames(1, 2, 3) {
 				conn, err := net.DialTimeout("tcp", c.at(m)+":2379", 5*time.Second)
 				if err != nil {
 					down, wasDown[m] = down+1, true
@@ -69,42 +115,33 @@ func TestEarlierRelease(t *testing.T) {
 	r := c.run("apply", "-f", file)
 	stop()
 	watchers.Wait()
-	c.says(r, 0, "The cluster is up")
+	c.says(r, 0)
 	stopWriting()
 	t.Logf("%.0f s; %d etcd members restarted, at most %d at a time", r.took.Seconds(), len(wasDown), mostDown)
 	if mostDown > 1 {
 		t.Error("the quorum was at risk")
 	}
-	c.decode(&after, "plan", "-f", c.checkout("ci", false), "-o", "json")
-	if before.ID == "" || after.ID != before.ID {
-		t.Errorf("the ID was %q and is %q", before.ID, after.ID)
-	}
-	c.becomesHealthy(file)
-	for _, command := range []string{"apply", "destroy"} {
-		old.says(old.run(command, "-f", earlierFile, "--yes"), 1, "use the newer slipway that wrote it")
-	}
-	c.becomesHealthy(file)
-
-	c.says(c.run("status", "-f", file), 0, "Kubernetes "+kubeversion.MinorOf(earlierVersion)+" has reached its end of life")
-	c.root = root
-	for next, ok := kubeversion.Known().Next(earlierVersion); ok; next, ok = kubeversion.Known().Next(next.Newest) {
-		c.upgradeUnderLoad(next.Newest)
-	}
-	if out := c.want(0, "status", "-f", file); strings.Contains(out, "end of life") {
-		t.Errorf("status of the default version:\n%s", out)
-	}
 }
 
-// earlierTree returns a source tree of that commit, with its program and the bundle of that version. It builds one,
-// unless EARLIER_TREE names it.
+// earlierTree returns a source tree of that commit, with its program and a bundle: of that version, or of its default for "".
+// It builds the tree, unless EARLIER_TREE names one.
 func earlierTree(t *testing.T, commit, version string) string {
 	if tree := os.Getenv("EARLIER_TREE"); tree != "" {
 		return tree
 	}
 	tree := t.TempDir()
-	build := exec.Command("sh", "-c", `git -C .. archive "$1" | tar -x -C "$2" && make -C "$2" bundle KUBERNETES="$3"`, "build", commit, tree, version)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
+	const script = `git -C .. archive "$1" | tar -x -C "$2" && MAKEFLAGS= make -C "$2" bundle ${3:+KUBERNETES=$3}`
+	if out, err := exec.Command("sh", "-c", script, "build", commit, tree, version).CombinedOutput(); err != nil {
+		t.Fatalf("build commit %s: %v\n%s", commit, err, out)
 	}
 	return tree
+}
+
+// builtVersion returns the version of Kubernetes of a bundle in the source tree.
+func builtVersion(t *testing.T, tree string) string {
+	bundles, err := filepath.Glob(bundlePath(tree, "*"))
+	if err != nil || len(bundles) == 0 {
+		t.Fatalf("%s has no bundle (%v): run make bundle there", tree, err)
+	}
+	return strings.Split(filepath.Base(bundles[len(bundles)-1]), "-")[1]
 }
