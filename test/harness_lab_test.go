@@ -33,8 +33,17 @@ func newClusterWith(t *testing.T, flags []string, name, net string, nodes ...str
 		t.Fatalf("%v: run it through make, which builds the program and its bundle", err)
 	}
 	t.Cleanup(func() { c.must("lab", "down", "--name", name, "--dir", c.labDir()) })
+	t.Cleanup(c.explainFailure)
 	c.labUp(nodes...)
 	return c
+}
+
+// explainFailure logs what doctor finds in the cluster of a failed test, before its machines are removed.
+func (c *cluster) explainFailure() {
+	if _, err := os.Stat(filepath.Join(c.dir, "cluster.hcl")); err == nil && c.t.Failed() {
+		r := c.run("doctor", "--quiet")
+		c.t.Logf("slipway doctor:\n%s%s", r.stdout, r.stderr)
+	}
 }
 
 func (c *cluster) labDir() string { return filepath.Join(c.dir, "lab") }

@@ -73,7 +73,7 @@ func podsRun(ctx context.Context, client kubernetes.Interface) error {
 		}
 		for _, s := range p.Status.ContainerStatuses {
 			if !s.Ready {
-				return fmt.Errorf("container %s of pod %s is not ready", s.Name, p.Name)
+				return fmt.Errorf("container %s of pod %s is not ready on %s, after %d restarts: %v", s.Name, p.Name, p.Spec.NodeName, s.RestartCount, &s.State)
 			}
 		}
 	}

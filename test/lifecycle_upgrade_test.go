@@ -83,11 +83,11 @@ func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
 // upgrade continues with a correct file. It changes the version and the settings at once.
 func (l *lifecycle) upgrade(t *testing.T) {
 	l.writeNext(l.settings(""))
-	plan := l.want(2, "plan", "-f", l.file)
-	if !strings.Contains(plan, "In this order") || !strings.Contains(plan, "/etc/kubernetes/authentication.yaml") || strings.Count(plan, "kube-apiserver") < 3 {
-		t.Errorf("the plan does not tell the order:\n%s", plan)
+	plan := l.run("plan", "-f", l.file)
+	l.says(plan, 2, "to "+l.nextVersion+", in this order", "/etc/kubernetes/authentication.yaml")
+	if n := strings.Count(plan.stdout, "restarts kube-apiserver"); n != 3 {
+		t.Errorf("the plan restarts %d API servers:\n%s", n, plan.stdout)
 	}
-	t.Log(plan)
 	l.mustLog("apply", "-f", l.file)
 	l.want(0, "plan", "-f", l.file)
 	l.allRun(l.nextVersion)

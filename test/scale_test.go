@@ -86,7 +86,7 @@ func TestMembership(t *testing.T) {
 			t.Errorf("members are %q", got)
 		}
 		if err := allReady(c.client(), "cp-1", "cp-2", "cp-4", "w-1"); err != nil {
-			t.Errorf("the others: %v", err)
+			t.Errorf("the others: %v\n%s", err, r.stderr)
 		}
 		c.unlost(before)
 		c.lab("mend", "cp-3")
