@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/exit"
 )
 
@@ -44,9 +45,13 @@ func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
 	return nil
 }
 
-// bundleOf is the bundle of a version beside that of another; "" to look for it where bundles lie.
+// bundleOf returns the bundle for a rollback, given the one at path. If that is of the version was, the result is the bundle beside it
+// that is named after the version wanted, or "" for the usual places.
 func bundleOf(path, was, wanted string) string {
 	if !strings.Contains(filepath.Base(path), was) {
+		if isBundleOf(path, was) {
+			return ""
+		}
 		return path
 	}
 	beside := filepath.Join(filepath.Dir(path), strings.ReplaceAll(filepath.Base(path), was, wanted))
@@ -54,4 +59,14 @@ func bundleOf(path, was, wanted string) string {
 		return ""
 	}
 	return beside
+}
+
+// isBundleOf reports whether path is a bundle of that version. The run reports a file that cannot be opened when it needs it.
+func isBundleOf(path, version string) bool {
+	b, err := bundle.Open(path)
+	if err != nil {
+		return false
+	}
+	defer b.Close()
+	return b.Manifest().Kubernetes == version
 }
