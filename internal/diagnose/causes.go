@@ -116,7 +116,7 @@ func merge(shown []status.Finding, f *finding, consequences []*finding) []status
 			evidence = slices.Concat(evidence, consequences[j].evidence) // it shows whether f is really to blame
 		}
 		i, shown = len(shown), append(shown, status.Finding{
-			Warning: f.weight != failure && len(consequences) == 0, What: what, Remedy: remedy, Evidence: quote.Lines(evidence, mostEvidence),
+			Warning: f.weight != failure && len(consequences) == 0, What: what, Remedy: remedy, Evidence: quote.Lines(unique(evidence), mostEvidence),
 		})
 	}
 	s := &shown[i]
@@ -132,4 +132,15 @@ func merge(shown []status.Finding, f *finding, consequences []*finding) []status
 		}
 	}
 	return shown
+}
+
+// unique returns the lines without repetitions, in their order.
+func unique(lines []string) (out []string) {
+	seen := map[string]bool{}
+	for _, line := range lines {
+		if !seen[line] {
+			seen[line], out = true, append(out, line)
+		}
+	}
+	return out
 }

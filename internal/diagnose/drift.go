@@ -1,7 +1,12 @@
 package diagnose
 
 import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -66,19 +71,43 @@ func configOf(o metav1.Object) []part {
 	return []part{config.of(addonOf(o.GetName()))}
 }
 
-// changedLines are the first few that only one of two texts has.
+// changedLines returns the first few lines that only one of two texts has. Indentation counts only if nothing else differs.
 func changedLines(is, expected string) []string {
-	only := func(label, text, other string) (out []string) {
+	is, expected = describeCertificate(is), describeCertificate(expected)
+	only := func(label, text, other string, key func(string) string) (out []string) {
 		others := map[string]bool{}
 		for line := range strings.SplitSeq(other, "\n") {
-			others[line] = true
+			others[key(line)] = true
 		}
 		for line := range strings.SplitSeq(text, "\n") {
-			if !others[line] && len(out) < 3 {
-				out = append(out, labelled(label, strings.TrimSpace(line)))
+			if trimmed := strings.TrimSpace(line); trimmed != "" && !others[key(line)] && len(out) < 3 {
+				out = append(out, labelled(label, trimmed))
 			}
 		}
 		return out
 	}
-	return append(only("found", is, expected), only("expected", expected, is)...)
+	both := func(key func(string) string) []string {
+		return append(only("found", is, expected, key), only("expected", expected, is, key)...)
+	}
+	if lines := both(strings.TrimSpace); len(lines) > 0 {
+		return lines
+	}
+	return both(func(line string) string { return line })
+}
+
+// describeCertificate returns a readable line for each certificate of a PEM file. It returns any other text unchanged.
+func describeCertificate(text string) string {
+	if !strings.HasPrefix(text, "-----BEGIN CERTIFICATE-----") {
+		return text
+	}
+	var lines []string
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return text
+		}
+		lines = append(lines, fmt.Sprintf("a certificate for %s from %s, valid until %s, serial number %x",
+			c.Subject, c.Issuer, c.NotAfter.UTC().Format(time.DateTime), c.SerialNumber))
+	}
+	return cmp.Or(strings.Join(lines, "\n"), text)
 }

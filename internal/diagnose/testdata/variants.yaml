@@ -113,6 +113,18 @@
     Machines: {w-1: {drift: [{id: file /etc/motd, action: update, before: a, after: b}]}}
   first: 'warning w-1: file /etc/motd was changed'
 
+- name: only the indentation of a file was changed
+  patch:
+    Machines: {w-1: {drift: [{id: file /etc/motd, action: update, before: "a:\nb: 1", after: "a:\n  b: 1"}]}}
+  first: 'warning w-1: file /etc/motd was changed'
+
+- name: a certificate file is damaged
+  patch:
+    Machines:
+      w-1:
+        drift: [{id: file /a.crt, action: update, before: "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----"}]
+  first: 'warning w-1: file /a.crt was changed'
+
 - name: an add-on is gone
   patch:
     Drift: [{ID: DaemonSet kube-system/flannel, Create: true}]
