@@ -12,6 +12,7 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/spec"
 )
 
@@ -22,15 +23,17 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 			out = append(out, f)
 		}
 	}
-	widest := slices.MaxFunc(e.Machines, func(a, b Machine) int { return a.MTU - b.MTU })
+	widest := widestMachine(e)
 	add(m.MTU > 0 && m.MTU < widest.MTU, suspect.about(firewall.of(m.Name), "its MTU is smaller than that of other nodes, so large packets may be lost").
-		seen(interfaces(m), fmt.Sprintf("%s has MTU %d", widest.Name, widest.MTU)).fix("give all machines on one link the same MTU"))
+		seen(interfaces(m), fmt.Sprintf("%s has MTU %d", widest.Name, widest.MTU)).
+		fix("give all machines on one link the same MTU, or lower mtu in the network block and apply"))
 	add(len(n.Firewall) > 0, suspect.about(firewall.of(m.Name), "its firewall drops packets, probably those of the cluster").seen(n.Firewall...).
 		fix("nft list ruleset on the machine; nodes need TCP 6443, 10250 and 2379-2380, UDP 8472, VRRP, and forwarding"))
 	if m.Role == spec.LoadBalancer {
 		return out
 	}
-	add(n.API != "", failure.about(wayToAPI.of(m.Name), "the kubelet cannot use the API").seen(n.API).maybeFrom(ofControlPlanes(e, haproxy)...).
+	add(n.API != "", failure.about(wayToAPI.of(m.Name), "the kubelet cannot use the API").seen(n.API).
+		maybeFrom(expiredAPIServers(e, n.API)...).maybeFrom(ofControlPlanes(e, haproxy)...).
 		fix("check the server in %s, the load balancer, and the route to it", layout.KubeletConf))
 	add(n.CNI != "", failure.about(cni.of(m.Name), "new pods get no network").seen(n.CNI).
 		fix("remove the files of other networks from %s, and restart the pod network's pod on this node", layout.PodNetworks))
@@ -46,6 +49,32 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("flannel", m.Name)))
 	}
 	return append(out, checkRoutes(e, m)...)
+}
+
+// expiredAPIServers returns the API servers with an expired certificate, if a client's error is about one.
+// The endpoint may lead the client to any of them.
+func expiredAPIServers(e *Evidence, clientError string) (out []part) {
+	if !strings.Contains(clientError, "certificate has expired") {
+		return nil
+	}
+	for _, m := range e.Machines {
+		if end, ok := m.Certificates[layout.PKI+"/apiserver.crt"]; ok && end.Before(m.Time) {
+			out = append(out, apiServer.of(m.Name))
+		}
+	}
+	return out
+}
+
+// widestMachine returns a machine with the largest MTU. The evidence must have a machine.
+func widestMachine(e *Evidence) Machine {
+	return slices.MaxFunc(e.Machines, func(a, b Machine) int { return a.MTU - b.MTU })
+}
+
+// tooNarrow reports whether a machine's MTU is smaller than that of others, and too small for the packets of its overlay.
+func tooNarrow(e *Evidence, m *Machine) bool {
+	const vxlanHeaders = 50
+	return m.MTU > 0 && m.MTU < widestMachine(e).MTU &&
+		slices.ContainsFunc(m.Network.Links, func(l node.Link) bool { return l.Name == "flannel.1" && l.MTU+vxlanHeaders > m.MTU })
 }
 
 func restartOn(app, nodeName string) string {

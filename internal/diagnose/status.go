@@ -64,6 +64,9 @@ func place(e *Evidence, f *finding, p status.Problem) {
 		for _, m := range e.Machines {
 			if slices.Contains(p.Nodes, m.Name) {
 				f.seen(interfaces(&m))
+				if tooNarrow(e, &m) {
+					f.maybeFrom(firewall.of(m.Name))
+				}
 			}
 		}
 	case status.AboutServices:

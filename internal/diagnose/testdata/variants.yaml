@@ -237,6 +237,33 @@
     Nodes: {items: {w-1: {spec: {unschedulable: true}}}}
     Status: {operation: upgrade}
 
+- name: an expired certificate explains the errors of other nodes
+  from: an api server's serving certificate has expired
+  patch:
+    Machines: {w-1: {network: {api: "x509: certificate has expired or is not yet valid"}}}
+  first: 'failure cp-2: a certificate has expired'
+  effect: 'w-1: the kubelet cannot use the API'
+
+- name: it does not explain a refused connection
+  patch:
+    Machines:
+      cp-2: {certificates: {/etc/kubernetes/pki/apiserver.crt: NOW-1h}}
+      w-1: {network: {api: connection refused}}
+  first: 'failure cp-2: a certificate has expired'
+
+- name: an MTU that is too small for the overlay explains lost packets
+  patch:
+    Machines: {w-2: {MTU: 1499}}
+    Problems: [{About: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
+  first: 'failure w-2: its MTU is smaller'
+  effect: large packets are lost
+
+- name: a smaller MTU that fits the overlay does not
+  patch:
+    Machines: {w-1: {MTU: 9000}}
+    Problems: [{About: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
+  first: 'failure w-1: large packets are lost'
+
 - name: the overlay interface is down
   patch:
     Machines: {w-1: {network: {links: {flannel.1: {down: true}}}}}
