@@ -120,6 +120,8 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	for _, p := range m.StaticPods {
 		logs := "on the machine: tail /var/log/pods/*_" + word(p.Name) + "-*/*/*.log, and look at its file in " + layout.Manifests
 		switch {
+		case p.Trouble == node.TwoManifests:
+			out = append(out, broken(m, p).fix("on the machine: move the copy out of %s", layout.Manifests))
 		case p.Trouble != "" && p.Name == "etcd":
 			out = append(out, brokenEtcd(e, broken(m, p).fix("%s", logs), p))
 		case p.Trouble != "":
@@ -127,7 +129,8 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 		case p.Name == "kube-scheduler" && strings.Contains(p.Said, "forbidden"):
 			out = append(out, suspect.about(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.Said).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
-		case p.Restarts >= mostRestarts:
+		}
+		if p.Trouble == "" && p.Restarts >= mostRestarts {
 			out = append(out, warning.about(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))
 		}
 	}

@@ -111,6 +111,11 @@ func (p podCase) crash() *finding {
 			return f.fix("raise the memory limit of its container %s", word(c.Name))
 		case strings.Contains(probe, "Liveness") || strings.Contains(probe, "Startup"):
 			f.seen(probe)
+			// A container that the kubelet stops exits cleanly, or dies of SIGKILL or SIGTERM.
+			if strings.Contains(probe, "Liveness") && slices.Contains([]int32{0, 137, 143}, last.ExitCode) {
+				f.what = "pod " + id(p) + " is restarted because its liveness probe fails"
+				f.fix("check the probe's port, path and delays, and the log: %s", f.remedy)
+			}
 		}
 		return p.needsCluster(f)
 	}

@@ -69,6 +69,8 @@ func (s serviceCase) selects() *finding {
 			if ptr.Deref(d.Spec.Replicas, 1) == 0 {
 				f.weight, f.what = suspect, fmt.Sprintf("Deployment %s is scaled to 0 replicas, so Service %s has no pods", id(&d), s.Name)
 				f.fix("kubectl -n %s scale deployment %s --replicas=2", d.Namespace, d.Name)
+			} else {
+				f.seen("it matches Deployment "+d.Name+", which has no pods").fix("kubectl -n %s describe deployment %s", d.Namespace, d.Name)
 			}
 			return f.maybeFrom(workload.of(id(&d)), controllers.of(""))
 		}

@@ -30,6 +30,9 @@ type Program struct {
 	Restarts int    `json:"restarts,omitempty"` // 0 unless the last was a few minutes ago
 }
 
+// TwoManifests is the [Program.Trouble] of a static pod that two files declare.
+const TwoManifests = "has two manifests"
+
 // Gauge is how much is used of something that can run out.
 type Gauge struct {
 	Kind     GaugeKind `json:"kind"`

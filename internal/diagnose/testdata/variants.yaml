@@ -78,6 +78,11 @@
     Machines: {cp-1: {staticPods: {haproxy: {restarts: 3}}}}
   first: 'warning cp-1: haproxy has restarted'
 
+- name: an old error in the scheduler's log does not hide its restarts
+  patch:
+    Machines: {cp-1: {staticPods: {kube-scheduler: {restarts: 3, said: pods is forbidden}}}}
+  first: 'warning cp-1: kube-scheduler has restarted'
+
 - name: only SSH is down
   patch:
     Machines: {w-1: {Unreached: refused}}
@@ -512,6 +517,10 @@
           reason: Unhealthy
           message: Liveness probe failed
   first: failure pod shop/job crashes
+
+- name: a liveness probe stops a container
+  from: a liveness probe on the wrong port keeps killing a healthy container
+  first: failure pod shop/cart-.* is restarted because its liveness probe fails
 
 - name: a broken pod network explains a crash
   patch:

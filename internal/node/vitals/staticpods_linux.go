@@ -49,7 +49,7 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) 
 			name, _, _ := strings.Cut(entry.Name(), ".")
 			out[i] = node.Program{Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error()}
 		case declared[pod.Name] != "":
-			out[i] = node.Program{Name: pod.Name, Trouble: "has two manifests", Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file}
+			out[i] = node.Program{Name: pod.Name, Trouble: node.TwoManifests, Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file}
 		default:
 			declared[pod.Name] = file
 			all.Go(func() {
