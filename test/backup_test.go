@@ -18,7 +18,6 @@ import (
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/archive/archivetest"
 	"github.com/slipway/slipway/internal/proof"
-	"github.com/slipway/slipway/pki"
 )
 
 // TestBackup makes archives of a cluster, over SSH and on the machine itself, and proves them; damaged and foreign ones, and the
@@ -83,16 +82,6 @@ func TestBackup(t *testing.T) {
 	if !report.Proven {
 		t.Errorf("%+v", report.Open)
 	}
-}
-
-// caHash is the hash of the cluster's authority, as people can have it from any of its machines.
-func (c *cluster) caHash(machine string) string {
-	c.t.Helper()
-	set, err := pki.Trusted([]byte(c.exec(machine, "cat", "/etc/kubernetes/pki/ca.crt")))
-	if err != nil {
-		c.t.Fatal(err)
-	}
-	return set.CAHash()
 }
 
 // fill makes that many ConfigMaps and as many Secrets.

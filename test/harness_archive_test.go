@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 
 	"filippo.io/age"
+
+	"github.com/slipway/slipway/pki"
 )
 
 // archive makes an archive and the identity that opens it.
@@ -30,4 +32,14 @@ func (c *cluster) key(name string) (path, recipient string) {
 		c.t.Fatal(err)
 	}
 	return path, key.Recipient().String()
+}
+
+// caHash is the hash of the cluster's authority, as people can have it from any of its machines.
+func (c *cluster) caHash(machine string) string {
+	c.t.Helper()
+	set, err := pki.Trusted([]byte(c.exec(machine, "cat", "/etc/kubernetes/pki/ca.crt")))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return set.CAHash()
 }

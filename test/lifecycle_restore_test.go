@@ -25,7 +25,7 @@ func (l *lifecycle) backupAndRestore(t *testing.T) {
 	written := l.writer.await()
 	path, identity := l.archive(l.file)
 	archived, pods := l.contents(), l.running()
-	l.must("etcd", "verify", "--bundle", l.bundle(), "--identity", identity, path)
+	l.must("etcd", "verify", "--bundle", l.bundle(), "--identity", identity, "--ca-hash", l.caHash("w-1"), path)
 	opened, err := archive.Open(path)
 	if err != nil {
 		t.Fatal(err)

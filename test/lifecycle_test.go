@@ -53,5 +53,5 @@ func TestLifecycle(t *testing.T) {
 			l.writer.check(l.discarded...)
 		})
 	}
-	l.keepsNotes(3) // the upgrade and the rollback have drained the worker
+	l.keepsNotes(1)
 }

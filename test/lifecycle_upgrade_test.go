@@ -112,6 +112,7 @@ func (l *lifecycle) rollback(t *testing.T) {
 	l.want(0, "plan", "-f", l.write(planes(1, 2, 3)))
 	l.want(3, "rollback", "-f", l.file, "--yes")
 	l.becomesHealthy(l.file)
+	l.keepsNotes(2) // the pods have started again after a drain
 }
 
 // allRun checks that every kubelet and API server runs this version, and that no node is cordoned.
