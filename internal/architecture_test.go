@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -73,6 +74,14 @@ func write(t *testing.T, rows []row, packages map[string][]string) []row {
 // found are this module's packages with their imports, as built for each system that Slipway runs on.
 func found(t *testing.T) map[string][]string {
 	t.Helper()
+	packages, err := readPackages()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return maps.Clone(packages)
+}
+
+var readPackages = sync.OnceValues(func() (map[string][]string, error) {
 	out := map[string][]string{}
 	err := filepath.WalkDir("..", func(dir string, d fs.DirEntry, err error) error {
 		if err != nil || !d.IsDir() {
@@ -103,11 +112,8 @@ func found(t *testing.T) map[string][]string {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return out
-}
+	return out, err
+})
 
 func TestImportsGoOneWay(t *testing.T) {
 	above, packages, rows := map[string]bool{}, found(t), table(t)
@@ -175,7 +181,7 @@ func TestOnePackageKnows(t *testing.T) {
 		"github.com/minio/minio-go":        {"internal/store", "internal/store/storetest"},
 		"github.com/containerd/containerd": {"internal/node/containerd"},
 		"github.com/spf13/cobra":           {"cmd/release", "cmd/slipway", "cmd/conformance"},
-		"testing":                          {"internal/archive/archivetest", "internal/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/store/storetest", "bootstrap/fleet/fleettest", "internal/node/nodetest", "internal/node/converge/convergetest"},
+		"testing":                          {"internal/needtest", "internal/archive/archivetest", "internal/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/store/storetest", "bootstrap/fleet/fleettest", "internal/node/nodetest", "internal/node/converge/convergetest"},
 	} {
 		users := map[string]bool{}
 		for name, imports := range found(t) {

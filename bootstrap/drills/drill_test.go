@@ -60,7 +60,7 @@ func TestDrillTarget(t *testing.T) {
 
 // TestConnectionIsMadeAnew: a connection that breaks fails those who use it, and is another soon.
 func TestConnectionIsMadeAnew(t *testing.T) {
-	server := hosttest.Serve(t, hosttest.Setup{})
+	server := hosttest.ServeInProcess(t, "")
 	made := 0
 	r := &connection{m: &fleet.Machine{}, connect: func(ctx context.Context, _ spec.Node) (host.Host, error) {
 		made++

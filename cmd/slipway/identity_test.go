@@ -68,11 +68,10 @@ func TestEveryCommandIsClassified(t *testing.T) {
 	walk(newRoot())
 }
 
-// readOnlyMachine is the forced command of an SSH server. It serves the files below its folder, and logs every other request.
-const readOnlyMachine = `#!/bin/sh
-root=$(dirname "$0")
+// readOnlyMachine is the forced command of an SSH server. It serves the files below a folder, and logs every other request.
+const readOnlyMachine = `root=%q
 case "$SSH_ORIGINAL_COMMAND" in
-*slipway-fetch*) eval "$(printf %s "$SSH_ORIGINAL_COMMAND" | sed "s#/etc/kubernetes#$root&#g; s#/var/lib/slipway#$root&#g")" ;;
+*slipway-fetch*) eval "$(printf %%s "$SSH_ORIGINAL_COMMAND" | sed "s#/etc/kubernetes#$root&#g; s#/var/lib/slipway#$root&#g")" ;;
 *) echo "$SSH_ORIGINAL_COMMAND" >>"$root/refused"; exit 1 ;;
 esac
 `
@@ -117,8 +116,7 @@ func TestWrongIdentity(t *testing.T) {
 	machines, servers := map[string]fleettest.Files{}, map[string]*hosttest.Server{}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
 		m := fleettest.Files{Root: t.TempDir()}
-		m.Write(t, map[string]string{"/login": readOnlyMachine})
-		s := hosttest.Serve(t, hosttest.Setup{Config: "ForceCommand sh " + m.Root + "/login\nAllowTcpForwarding no"})
+		s := hosttest.ServeInProcess(t, fmt.Sprintf(readOnlyMachine, m.Root))
 		role := map[byte]spec.Role{'c': spec.ControlPlane, 'w': spec.Worker}[name[0]]
 		text += fmt.Sprintf(identityNode, name, role, i+1, s.Key, hosttest.KnownHosts(t, s), s.Port)
 		machines[name], servers[name] = m, s

@@ -38,11 +38,11 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"slipway": main})
 }
 
-// TestScripts runs testdata/script. Scripts find a real SSH server, whose keys they may know or not, and a
+// TestScripts runs testdata/script. Scripts find an SSH server, whose keys they may know or not, and a
 // small bundle. Nothing in them gets as far as to change this machine. Scripts and their files name versions of
 // Kubernetes by the variables of package versiontest, such as ${DEFAULT_VERSION}.
 func TestScripts(t *testing.T) {
-	server := hosttest.Serve(t, hosttest.Setup{})
+	server := hosttest.ServeInProcess(t, "")
 	stranger, _ := hosttest.NewKey(t, t.TempDir(), "stranger", "ed25519")
 	otherKey, other := hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
 	signing, public := hosttest.NewKey(t, t.TempDir(), "release", "ed25519")

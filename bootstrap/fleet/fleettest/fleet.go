@@ -101,10 +101,10 @@ func (u Unprivileged) Run(ctx context.Context, c host.Command) error {
 	return u.Local.Run(ctx, c)
 }
 
-// Reachable is how a real SSH server on this machine is reached; silent is a port where none is.
+// Reachable is how an SSH server on this machine is reached; silent is a port where none is.
 func Reachable(t *testing.T) (reachable, silent spec.SSH) {
 	t.Helper()
-	server := hosttest.Serve(t, hosttest.Setup{})
+	server := hosttest.ServeInProcess(t, "")
 	reachable = spec.SSH{User: "root", Port: server.Port, PrivateKey: server.Key, KnownHosts: hosttest.KnownHosts(t, server), Timeout: 5 * time.Second}
 	silent = reachable
 	silent.Port = 1

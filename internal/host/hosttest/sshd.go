@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // Setup is what a test may ask of its server.
@@ -27,7 +28,7 @@ type Setup struct {
 	User     string   // that Options logs in as, root by default
 }
 
-// Server is a real OpenSSH server on loopback, with host keys and configuration of its own. Every
+// Server is an SSH server on loopback, with host keys and configuration of its own. Every
 // user of the machine may log in with its client key.
 type Server struct {
 	Address  string
@@ -43,15 +44,11 @@ type Server struct {
 
 const sshd = "/usr/sbin/sshd"
 
-// Serve starts a server and stops it when the test ends. It needs root and openssh-server.
+// Serve starts a real OpenSSH server and stops it when the test ends. It needs root and openssh-server: see [needtest].
 func Serve(t testing.TB, setup Setup) *Server {
 	t.Helper()
-	if _, err := os.Stat(sshd); err != nil {
-		t.Fatalf("%v: this test runs a real SSH server: apt-get install openssh-server", err)
-	}
-	if os.Geteuid() != 0 {
-		t.Fatal("this test runs an SSH server that logs users in: run it as root")
-	}
+	needtest.Root(t, "run an SSH server that logs users in")
+	needtest.Program(t, sshd, "openssh-server")
 	if err := os.MkdirAll("/run/sshd", 0o755); err != nil { // sshd refuses to start without
 		t.Fatal(err)
 	}
@@ -121,9 +118,7 @@ func (s *Server) launch(t testing.TB, config string) bool {
 	go func() {
 		lines := bufio.NewScanner(stderr) // children hold it open until the last session ends
 		for lines.Scan() {
-			s.mu.Lock()
-			s.log.WriteString(lines.Text() + "\n")
-			s.mu.Unlock()
+			s.logLine(lines.Text())
 			if strings.HasPrefix(lines.Text(), "Server listening on") {
 				ready <- true
 			}
@@ -140,6 +135,12 @@ func (s *Server) launch(t testing.TB, config string) bool {
 	case <-time.After(30 * time.Second):
 		return false
 	}
+}
+
+func (s *Server) logLine(line string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.log.WriteString(line + "\n")
 }
 
 // Log is what the server has logged so far, at VERBOSE (at DEBUG it would write to commands' stderr).

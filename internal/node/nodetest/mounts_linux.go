@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -22,9 +23,7 @@ func RanWithOwnMounts(t *testing.T) bool {
 	if os.Getenv(ownMounts) != "" {
 		return false
 	}
-	if os.Getuid() != 0 {
-		t.Skip("needs root, for a mount namespace")
-	}
+	needtest.Root(t, "make a mount namespace")
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^"+t.Name()+"$")
 	cmd.Env = append(os.Environ(), ownMounts+"=1")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: unix.CLONE_NEWNS} // Go makes all its mounts private

@@ -16,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/store"
 )
 
@@ -37,6 +38,7 @@ func Serve(t testing.TB) *Server {
 // ServeRclone starts rclone's server instead.
 func ServeRclone(t testing.TB) *Server {
 	t.Helper()
+	needtest.Tool(t, "rclone")
 	return serve(t, rclone, loopback, nil)
 }
 
