@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/archive"
 	"github.com/slipway/slipway/internal/backup"
 	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/scratch"
 	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/status"
@@ -38,7 +39,7 @@ func maker(l *fleettest.EtcdLab, n spec.Node, server *storetest.Server) *backup.
 			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket, Spec: string(spec.Write(l.Cluster)),
 		},
 		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test", Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
-		Due: backup.Due, Free: scratch.Free,
+		Due: backup.Due, Free: scratch.Free, LeaderDelay: 100 * time.Millisecond,
 	}
 }
 
@@ -121,6 +122,16 @@ func TestBackupsInTurn(t *testing.T) {
 	fails(l, makers, server)
 }
 
+// withoutTimers is a machine on which no unit of systemd is active.
+type withoutTimers struct{ fleettest.Files }
+
+func (m withoutTimers) Run(ctx context.Context, c host.Command) error {
+	if c.Args[0] == "systemctl" {
+		c.Args = append([]string{"sh", "-c", "for unit; do echo inactive; done; exit 3"}, c.Args[1:]...)
+	}
+	return m.Files.Run(ctx, c)
+}
+
 // toldOfBackups is what status tells of them.
 func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
 	r, s := l.On(), &status.Status{}
@@ -128,11 +139,7 @@ func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
 	for _, n := range l.Cluster.Nodes {
 		r.Machines = append(r.Machines, r.NewMachine(n))
 	}
-	for _, m := range r.Machines[:1] {
-		if err := m.Reach(context.Background()); err != nil {
-			l.T.Fatal(err)
-		}
-	}
+	r.Machines[0].Host = withoutTimers{fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()}}
 	statusBackups(context.Background(), r, s)
 	stopped := func(p status.Problem) bool { return strings.HasPrefix(p.What, "its timer slipway-") }
 	if told := slices.DeleteFunc(slices.Clone(s.Problems), func(p status.Problem) bool { return !stopped(p) }); len(told) != 2 {

@@ -29,7 +29,9 @@ func TestEtcdVerbs(t *testing.T) {
 	if _, err := l.Api().Put(ctx, "/registry/events/x", "x", clientv3.WithLease(events.ID)); err != nil {
 		t.Fatal(err)
 	}
+	stop := l.ServeMetrics()
 	s, err := Status(ctx, l.On(), StatusOptions{Disks: true, Data: true})
+	stop()
 	if err != nil {
 		t.Fatal(err)
 	}

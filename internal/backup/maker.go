@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -17,6 +18,8 @@ type Maker struct {
 	Slipway     string            // version of this program
 	Credentials string            // path; for an object store only
 	History     string            // path of the machine's own History; archives are made in a folder beside it
+	// LeaderDelay is how long the machine of etcd's leader lets the others go first. Zero means five seconds.
+	LeaderDelay time.Duration
 	// Due reports whether a schedule has come round since a time.
 	Due func(ctx context.Context, schedule string, since time.Time) (bool, error)
 	// Free is how many bytes can be written to the file system that a path is on.
@@ -96,7 +99,7 @@ func (m *Maker) yield(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return context.Cause(ctx)
-	case <-time.After(courtesy):
+	case <-time.After(cmp.Or(m.LeaderDelay, courtesy)):
 		return nil
 	}
 }

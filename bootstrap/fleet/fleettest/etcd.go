@@ -6,6 +6,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
+	"net/http"
+	"net/http/httputil"
 	"net/netip"
 	"net/url"
 	"os"
@@ -14,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gofrs/flock"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
@@ -36,17 +38,16 @@ type EtcdLab struct {
 	quota   int64
 }
 
-// NewEtcdLab starts the members and waits until they are ready. All labs use the same addresses, so a lab of another package must end first.
+// NewEtcdLab starts the members and waits until they are ready. Each lab has addresses of its own, so labs can run at the same time.
 func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	t.Helper()
-	alone := flock.New(filepath.Join(os.TempDir(), "slipway-etcd-lab.lock"))
-	if err := alone.Lock(); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = alone.Unlock() })
 	base := New(t)
 	c := *base.Cluster
-	c.Nodes = []spec.Node{Declare("cp-1", spec.ControlPlane, "127.61.0.11"), Declare("cp-2", spec.ControlPlane, "127.61.0.12"), Declare("cp-3", spec.ControlPlane, "127.61.0.13")}
+	subnet := reserveSubnet(t)
+	c.Nodes = nil
+	for i := 1; i <= 3; i++ {
+		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), spec.ControlPlane, fmt.Sprintf("%s.%d", subnet, 10+i)))
+	}
 	c.StateDir = filepath.Join(t.TempDir(), "state")
 	l := &EtcdLab{T: t, Cluster: &c, Running: map[string]*embed.Etcd{}, quota: quota}
 	var err error
@@ -79,6 +80,35 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	return l
 }
 
+// reserveSubnet returns the first three numbers of loopback addresses that no other test uses. They spell a port that this test holds.
+func reserveSubnet(t *testing.T) string {
+	t.Helper()
+	held, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = held.Close() })
+	port := held.Addr().(*net.TCPAddr).Port
+	return fmt.Sprintf("127.%d.%d", port>>8, port&0xff)
+}
+
+// ServeMetrics serves the metrics of cp-1 where a control plane has them, at 127.0.0.1:2381, until stop is called.
+// It waits for another test that has the port.
+func (l *EtcdLab) ServeMetrics() (stop func()) {
+	l.T.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		listener, err := net.Listen("tcp", "127.0.0.1:2381")
+		if err == nil {
+			server := &http.Server{Handler: httputil.NewSingleHostReverseProxy(&l.Running["cp-1"].Config().ListenMetricsUrls[0])}
+			go func() { _ = server.Serve(listener) }() // it ends with ErrServerClosed
+			return func() { _ = server.Close() }
+		}
+		if time.Now().After(deadline) {
+			l.T.Fatal(err)
+		}
+	}
+}
+
 func at(t *testing.T, a netip.Addr, port uint16) []url.URL {
 	t.Helper()
 	u, err := url.Parse("https://" + netip.AddrPortFrom(a, port).String())
@@ -103,9 +133,7 @@ func (l *EtcdLab) start(n spec.Node) *embed.Etcd {
 	config.Name, config.Dir = n.Name, filepath.Join(dir, "data")
 	config.ListenClientUrls, config.AdvertiseClientUrls = at(l.T, n.Address, 2379), at(l.T, n.Address, 2379)
 	config.ListenPeerUrls, config.AdvertisePeerUrls = at(l.T, n.Address, 2380), at(l.T, n.Address, 2380)
-	if n.Name == "cp-1" {
-		config.ListenMetricsUrls = []url.URL{{Scheme: "http", Host: "127.0.0.1:2381"}}
-	}
+	config.ListenMetricsUrls = []url.URL{{Scheme: "http", Host: netip.AddrPortFrom(n.Address, 2381).String()}}
 	config.InitialCluster = (&components.Input{Cluster: l.Cluster}).EtcdEntry(n).Initial
 	config.ClientTLSInfo.ClientCertAuth, config.PeerTLSInfo.ClientCertAuth = true, true
 	config.ClientTLSInfo.TrustedCAFile, config.PeerTLSInfo.TrustedCAFile = ca, ca
@@ -126,7 +154,11 @@ func (l *EtcdLab) Stop(name string) {
 }
 
 // On is a run on cp-1 itself: the others are reached by their addresses.
+// The run stays the user of the test where it would become root.
 func (l *EtcdLab) On() *fleet.Fleet {
+	if os.Geteuid() != 0 {
+		withoutSudo(l.T)
+	}
 	dir, err := statedir.View(l.Cluster.StateDir)
 	if err != nil {
 		l.T.Fatal(err)
@@ -134,6 +166,16 @@ func (l *EtcdLab) On() *fleet.Fleet {
 	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.Known(strings.Repeat("0", 64)), Here: "cp-1", Timeout: 20 * time.Second}
 	l.T.Cleanup(r.Close)
 	return r
+}
+
+// withoutSudo makes "sudo -n -- COMMAND" run the command as the user of the test.
+func withoutSudo(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	if err := os.WriteFile(filepath.Join(dir, "sudo"), []byte("#!/bin/sh\nshift 2\nexec \"$@\"\n"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
 // Api is a plain client of cp-1's member.
