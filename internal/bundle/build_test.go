@@ -17,7 +17,7 @@ import (
 
 func TestTheSameInputsGiveTheSameBytes(t *testing.T) {
 	d := newTiny(t)
-	first, _ := d.build(t.TempDir())
+	first, _ := d.build(sharedCache)
 	second, report := d.build(t.TempDir())
 	if !bytes.Equal(contentOf(t, first), contentOf(t, second)) {
 		t.Error("two builds with caches of their own differ")
@@ -51,7 +51,7 @@ func TestUnchangedPartsAreNotCompiledAgain(t *testing.T) {
 }
 
 func TestBinariesRunAsTheyWereCompiled(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	blob, err := b.Blob(b.Manifest().Binaries[0].Blob.Digest)
 	if err != nil {

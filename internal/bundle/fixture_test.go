@@ -13,6 +13,18 @@ import (
 	"github.com/slipway/slipway/internal/event"
 )
 
+// sharedCache is the build cache of all tests that are not about the cache. The tiny program is compiled and compressed once.
+var sharedCache string
+
+func TestMain(m *testing.M) {
+	var err error
+	if sharedCache, err = os.MkdirTemp("", "bundle-cache"); err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(sharedCache)
+	m.Run()
+}
+
 // tiny is a small distribution that is truly compiled: one program, one root filesystem, two images
 // that share their first layer.
 type tiny struct {

@@ -18,7 +18,7 @@ func TestBuildWarnsOfAFlawedGo(t *testing.T) {
 		}
 	})
 	d, out := newTiny(t), filepath.Join(t.TempDir(), "tiny.bundle")
-	if _, err := build(t.Context(), Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: t.TempDir(), Output: out}, d.recipe(), d.unpack, sink); err != nil {
+	if _, err := build(t.Context(), Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: sharedCache, Output: out}, d.recipe(), d.unpack, sink); err != nil {
 		t.Fatal(err)
 	}
 	compiler := open(t, out).Manifest().Go

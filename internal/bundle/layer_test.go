@@ -18,7 +18,7 @@ import (
 var update = flag.Bool("update", false, "rewrite the golden files")
 
 func TestLayersHoldWhatIsNeededAndNothingOfTheMachine(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	images := b.Manifest().Images
 	if images[0].Blobs[1] != images[1].Blobs[1] {

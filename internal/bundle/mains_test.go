@@ -37,16 +37,16 @@ replace example.org/foreign/host => ./host
 	return d, r
 }
 
-func (d tiny) buildRecipe(r recipe) (Report, error) {
-	o := Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: d.t.TempDir(), Output: filepath.Join(d.t.TempDir(), "tiny.bundle")}
+func (d tiny) buildRecipe(r recipe, cache string) (Report, error) {
+	o := Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: cache, Output: filepath.Join(d.t.TempDir(), "tiny.bundle")}
 	return build(d.t.Context(), o, r, d.unpack, event.Discard)
 }
 
 func TestForeignMainRunsAndIsReproducible(t *testing.T) {
 	var digests []string
-	for range 2 { // in other directories
+	for _, cache := range []string{sharedCache, t.TempDir()} { // in other directories
 		d, r := withForeignModule(t)
-		report, err := d.buildRecipe(r)
+		report, err := d.buildRecipe(r, cache)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,14 +67,14 @@ func TestForeignMainWithEmbeddedFilesIsRefused(t *testing.T) {
 	d, r := withForeignModule(t)
 	d.write("foreign/cmd/tool/page.go", "package main\nimport _ \"embed\"\n//go:embed page.html\nvar page string\n")
 	d.write("foreign/cmd/tool/page.html", "")
-	if _, err := d.buildRecipe(r); err == nil || !strings.Contains(err.Error(), "expected only Go files") {
+	if _, err := d.buildRecipe(r, t.TempDir()); err == nil || !strings.Contains(err.Error(), "expected only Go files") {
 		t.Error(err)
 	}
 }
 
 func TestCRDsTravelInTheBundle(t *testing.T) {
 	d, r := withForeignModule(t)
-	report, err := d.buildRecipe(r)
+	report, err := d.buildRecipe(r, sharedCache)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,7 +98,7 @@ func TestCRDsTravelInTheBundle(t *testing.T) {
 	}
 
 	r.crds.files = "moved/*.yaml"
-	if _, err := d.buildRecipe(r); err == nil || !strings.Contains(err.Error(), "has no CRDs at moved/*.yaml") {
+	if _, err := d.buildRecipe(r, sharedCache); err == nil || !strings.Contains(err.Error(), "has no CRDs at moved/*.yaml") {
 		t.Errorf("a module without CRDs: %v", err)
 	}
 }

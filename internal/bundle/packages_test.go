@@ -16,15 +16,14 @@ import (
 
 	"github.com/slipway/slipway/internal/bundle/debian"
 	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // TestProgramsOfPackagesRun runs, in a root made of an image's Debian layer alone, what pods call
 // there: a library or link too few shows here and not in a cluster.
 func TestProgramsOfPackagesRun(t *testing.T) {
-	needMmdebstrap(t)
-	if os.Geteuid() != 0 {
-		t.Skip("needs root for chroot")
-	}
+	needtest.Root(t, "chroot")
+	needtest.Program(t, "mmdebstrap", "mmdebstrap")
 	programs := map[string][]string{
 		"kube-proxy": {"nft --version", "iptables --version", "iptables-save --version", "iptables-restore --version",
 			"ip6tables --version", "ip6tables-restore --version", "conntrack --version", "ipset --version", "modprobe --version"},
@@ -33,7 +32,8 @@ func TestProgramsOfPackagesRun(t *testing.T) {
 		"test-tools":   {"bash -c true", "curl --version", "dig -v", "getent passwd root", "ip -V", "iperf -v", "nc -h"},
 		"nginx":        {"nginx -v"},
 	}
-	d := debian.Unpacker{Lists: "../../distro/debian", Cache: t.TempDir(), Arch: runtime.GOARCH}
+	// The cache outlives the test. Unpack uses it only while Debian has the same versions.
+	d := debian.Unpacker{Lists: "../../distro/debian", Cache: "../../build/test/debian", Arch: runtime.GOARCH}
 	var seen []string
 	for _, image := range append(images(), testSuiteOf(t).images...) {
 		for _, l := range image.layers {
@@ -81,6 +81,9 @@ func extract(t *testing.T, d debian.Unpacker, l layer) (root string) {
 	made, err := d.Unpack(t.Context(), l.debian, event.Discard)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if made.Stale {
+		t.Fatal("Debian's archive does not answer")
 	}
 	f, err := os.Open(made.Path)
 	if err != nil {
@@ -137,17 +140,9 @@ func runIn(root, program string) (string, error) {
 	return "", fs.ErrNotExist
 }
 
-// needMmdebstrap skips on machines that cannot unpack packages; the project's own checks run on one
-// that can.
-func needMmdebstrap(t *testing.T) {
-	t.Helper()
-	if _, err := exec.LookPath("mmdebstrap"); err != nil || testing.Short() {
-		t.Skip("needs mmdebstrap and Debian's archive")
-	}
-}
-
 func TestPackagesAreUnpackedOnceAndAlike(t *testing.T) {
-	needMmdebstrap(t)
+	needtest.Root(t, "unpack packages")
+	needtest.Program(t, "mmdebstrap", "mmdebstrap")
 	lists := t.TempDir()
 	if err := os.WriteFile(filepath.Join(lists, "list.txt"), []byte("netbase\n"), 0o644); err != nil {
 		t.Fatal(err)

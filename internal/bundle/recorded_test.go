@@ -14,9 +14,9 @@ import (
 // A bundle is built again from its recorded modfiles, although those of the source tree have changed.
 func TestRecordedModulesGiveTheSameBytes(t *testing.T) {
 	d := newTiny(t)
-	first, _ := d.build(t.TempDir())
+	first, _ := d.build(sharedCache)
 	d.write("hello/go.mod", "module example.org/hello\n\ngo 1.21.0\n")
-	changed, _ := d.build(t.TempDir())
+	changed, _ := d.build(sharedCache)
 	if said := open(t, first).manifest.differences(open(t, changed).manifest); !strings.Contains(said, "binary hello") {
 		t.Fatalf("with another modfile: %s", said)
 	}
@@ -41,7 +41,7 @@ func TestRecordedModulesGiveTheSameBytes(t *testing.T) {
 }
 
 func TestDamagedListOfModules(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	damaged := bytes.Replace(contentOf(t, path), []byte(`{"mod":"module example.org`), []byte(`{"mod":"module exampel.org`), 1)
 	if err := os.WriteFile(path, damaged, 0o644); err != nil {
 		t.Fatal(err)

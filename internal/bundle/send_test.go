@@ -12,7 +12,7 @@ import (
 )
 
 func TestSelectGivesEachRoleItsOwn(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	for role, want := range map[string]string{
 		controlPlane: "hello bonjour; hello tools", worker: "hello; tools", loadBalancer: "; ",
@@ -32,7 +32,7 @@ func TestSelectGivesEachRoleItsOwn(t *testing.T) {
 }
 
 func TestWhatIsSentIsReceived(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	var digests []string
 	var size int64
@@ -74,7 +74,7 @@ func TestWhatIsSentIsReceived(t *testing.T) {
 }
 
 func TestSendingAnUnknownBlobIsAnError(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	unknown := "sha256:" + strings.Repeat("0", 64)
 	if err := open(t, path).WriteTar(io.Discard, []string{unknown}, nil); err == nil || !strings.Contains(err.Error(), unknown) {
 		t.Error(err)

@@ -27,7 +27,7 @@ func newSigner(t *testing.T) *release.Signer {
 // signed is a bundle that signer has signed.
 func signed(t *testing.T, signer *release.Signer) string {
 	t.Helper()
-	plain, _ := newTiny(t).build(t.TempDir())
+	plain, _ := newTiny(t).build(sharedCache)
 	path := filepath.Join(t.TempDir(), "signed.bundle")
 	if err := open(t, plain).Sign(path, signer); err != nil {
 		t.Fatal(err)

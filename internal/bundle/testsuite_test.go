@@ -64,7 +64,7 @@ func TestLayersSayHowContainersRun(t *testing.T) {
 	r.images = append(r.images, imageRecipe{"suid", "hello", nil, []layer{
 		{parts: []string{"hello"}, setuid: true, command: []string{"hello"}, files: map[string]string{"data/file": "text"}}, {user: "1234"}}, nil})
 	path := filepath.Join(t.TempDir(), "tiny.bundle")
-	if _, err := build(t.Context(), Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: t.TempDir(), Output: path}, r, d.unpack, event.Discard); err != nil {
+	if _, err := build(t.Context(), Options{Kubernetes: "1.2.3", Distro: d.distro, Cache: sharedCache, Output: path}, r, d.unpack, event.Discard); err != nil {
 		t.Fatal(err)
 	}
 	b := open(t, path)

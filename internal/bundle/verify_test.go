@@ -26,14 +26,14 @@ func openAndVerify(t *testing.T, path string) error {
 }
 
 func TestVerifyAcceptsWhatWasBuilt(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	if err := openAndVerify(t, path); err != nil {
 		t.Error(err)
 	}
 }
 
 func TestAChangedByteInABlobIsNamed(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	for _, o := range b.manifest.owners() {
 		at := b.index[o.blob.Digest]
@@ -61,7 +61,7 @@ func TestAChangedByteInABlobIsNamed(t *testing.T) {
 }
 
 func TestAChangedByteAnywhereElseIsRefused(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	inBlob := func(offset int64) bool {
 		for _, s := range b.index {
@@ -84,7 +84,7 @@ func TestAChangedByteAnywhereElseIsRefused(t *testing.T) {
 }
 
 func TestATruncatedFileIsRefused(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	whole := contentOf(t, path)
 	last := open(t, path).lastBlob()
 	for _, n := range []int{0, 100, 512, 600, 5000, len(whole) / 2, int(last.offset), int(last.offset + last.size - 1),
@@ -109,7 +109,7 @@ func (b *Bundle) lastBlob() (last section) {
 }
 
 func TestAMissingBlobIsNamed(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	last := b.lastBlob()
 	if err := os.Truncate(path, last.offset+1); err != nil {
@@ -126,7 +126,7 @@ func TestAMissingBlobIsNamed(t *testing.T) {
 }
 
 func TestABlobThatBelongsToNothingIsNamed(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	blobs := b.sources()
 	blobs.addBytes([]byte("stowaway"))
@@ -144,7 +144,7 @@ func TestABlobThatBelongsToNothingIsNamed(t *testing.T) {
 }
 
 func TestAnExecutableOtherThanPromisedIsNamed(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	m := b.manifest
 	m.Binaries = append([]Binary{}, m.Binaries...)
@@ -157,7 +157,7 @@ func TestAnExecutableOtherThanPromisedIsNamed(t *testing.T) {
 }
 
 func TestAnExecutableInAnImageIsChecked(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	with := func(change func(*Binary)) string {
 		m := b.manifest
@@ -189,7 +189,7 @@ func TestAnExecutableInAnImageIsChecked(t *testing.T) {
 }
 
 func TestOtherFormatsAreRefused(t *testing.T) {
-	path, _ := newTiny(t).build(t.TempDir())
+	path, _ := newTiny(t).build(sharedCache)
 	b := open(t, path)
 	m := b.manifest
 	m.Format, m.Needs = FormatVersion+1, "2031-02-03"

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -26,9 +27,12 @@ func Blob(t testing.TB, content string) node.Blob {
 	return node.Blob{Digest: digest.FromBytes(b).String(), Size: int64(len(b))}
 }
 
+// encoder is shared, because its tables cost more than all else in a small bundle.
+var encoder = sync.OnceValues(func() (*zstd.Encoder, error) { return zstd.NewWriter(nil) })
+
 func pack(t testing.TB, content string) []byte {
 	t.Helper()
-	enc, err := zstd.NewWriter(nil)
+	enc, err := encoder()
 	if err != nil {
 		t.Fatal(err)
 	}

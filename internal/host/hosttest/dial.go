@@ -47,7 +47,7 @@ func testDial(t *testing.T, h host.Host) {
 	if got := conn.RemoteAddr().String(); got != addr {
 		t.Errorf("remote address %s, expected %s", got, addr)
 	}
-	in := random(4 << 20)
+	in := random()[:4<<20]
 	go func() {
 		if _, err := conn.Write(in); err != nil {
 			t.Errorf("write: %v", err)

@@ -167,7 +167,7 @@ func testRootStdin(t *testing.T, h host.Host) {
 			t.Errorf("cat read %q", got)
 		}
 	}
-	in := random(8 << 20)
+	in := random()[:8<<20]
 	if got := output(t, h, host.Command{Args: []string{"cat"}, Root: true, Stdin: bytes.NewReader(in)}); got != string(in) {
 		t.Error("8 MiB through a root command came back changed")
 	}

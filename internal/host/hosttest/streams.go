@@ -16,15 +16,15 @@ import (
 	"github.com/slipway/slipway/internal/host"
 )
 
-// random returns n bytes without pattern, the same each time.
-func random(n int) []byte {
-	b := make([]byte, n)
+// random returns 64 MiB without pattern, which the caller must not change.
+var random = sync.OnceValue(func() []byte {
+	b := make([]byte, 64<<20)
 	_, _ = rand.NewChaCha8([32]byte{1}).Read(b) // never fails
 	return b
-}
+})
 
 func testBinaryStreams(t *testing.T, h host.Host) {
-	in := random(64 << 20)
+	in := random()
 	want := sha256.Sum256(in)
 	sum := output(t, h, host.Command{Args: []string{"sha256sum"}, Stdin: bytes.NewReader(in)})
 	if !strings.HasPrefix(sum, fmt.Sprintf("%x ", want)) {
@@ -41,7 +41,7 @@ func testBinaryStreams(t *testing.T, h host.Host) {
 
 // A command that ends without reading its stdin is judged by its status alone.
 func testUnreadStdin(t *testing.T, h host.Host) {
-	in := random(8 << 20)
+	in := random()[:8<<20]
 	if err := h.Run(t.Context(), host.Command{Args: []string{"true"}, Stdin: bytes.NewReader(in)}); err != nil {
 		t.Errorf("true: %v", err)
 	}
