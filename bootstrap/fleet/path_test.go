@@ -4,12 +4,12 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func TestKeptPathFollowsNoPlantedLink(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can create the link of another user")
-	}
+	needtest.Root(t, "create a link of another user")
 	shared := t.TempDir()
 	link := filepath.Join(shared, "backups")
 	if err := os.Symlink(t.TempDir(), link); err != nil {

@@ -16,6 +16,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // authorities are keys of each kind that a cluster's authority can have.
@@ -49,18 +51,21 @@ func TestSigned(t *testing.T) {
 		if name == "ed25519" {
 			continue // openssl takes another command for it
 		}
-		dir := t.TempDir()
-		public := filepath.Join(dir, "ca.pub")
-		if err := os.WriteFile(public, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		for _, command := range [][]string{
-			{"tar", "-C", dir, "-xf", path}, {"openssl", "dgst", "-sha256", "-verify", public, "-signature", filepath.Join(dir, "signature"), filepath.Join(dir, "manifest.json")},
-		} {
-			if said, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
-				t.Errorf("%s: %v: %s", name, err, said)
+		t.Run("openssl "+name, func(t *testing.T) {
+			needtest.Program(t, "openssl", "openssl")
+			dir := t.TempDir()
+			public := filepath.Join(dir, "ca.pub")
+			if err := os.WriteFile(public, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o600); err != nil {
+				t.Fatal(err)
 			}
-		}
+			for _, command := range [][]string{
+				{"tar", "-C", dir, "-xf", path}, {"openssl", "dgst", "-sha256", "-verify", public, "-signature", filepath.Join(dir, "signature"), filepath.Join(dir, "manifest.json")},
+			} {
+				if said, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+					t.Errorf("%s: %v: %s", name, err, said)
+				}
+			}
+		})
 	}
 }
 

@@ -3,9 +3,12 @@ package backup
 import (
 	"testing"
 	"time"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func TestDue(t *testing.T) {
+	needtest.Program(t, "systemd-analyze", "systemd")
 	now := time.Now()
 	for _, zone := range []string{"UTC", "Asia/Tokyo"} {
 		t.Setenv("TZ", zone)

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/durable"
 	"github.com/slipway/slipway/internal/lab/loopdisk"
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/files"
@@ -99,9 +100,7 @@ const diskSize = 64 << 20
 
 func mountDisk(t *testing.T) loopdisk.Disk {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("mounts a file system, which needs root")
-	}
+	needtest.Root(t, "mount a file system")
 	disk := loopdisk.Disk{Image: filepath.Join(t.TempDir(), "disk.img"), Dir: t.TempDir()}
 	if err := disk.Mount(diskSize); err != nil {
 		t.Fatal(err)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // refused connects and expects the host key to be refused before any authentication.
@@ -133,6 +134,7 @@ func TestRevokedHostKey(t *testing.T) {
 }
 
 func TestHostCertificate(t *testing.T) {
+	needtest.Program(t, "ssh-keygen", "openssh-client")
 	dir := t.TempDir()
 	ca, caKey := hosttest.NewKey(t, dir, "ca", "ed25519")
 	host1, _ := hosttest.NewKey(t, dir, "host", "ed25519")

@@ -83,14 +83,16 @@ func TestConnectTimeout(t *testing.T) {
 
 // A listener that accepts and never says a word, and one that hangs up.
 func TestSilentListener(t *testing.T) {
+	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer l.Close()
 	o := optionsFor(t, l.Addr())
+	o.Timeout = 2 * time.Second // TCP must connect within it, also on a busy machine
 	_, err = host.Connect(t.Context(), o)
-	unreachable(t, err, host.PhaseHandshake, "no answer within 300ms")
+	unreachable(t, err, host.PhaseHandshake, "no answer within 2s")
 
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
@@ -114,7 +116,6 @@ func TestSilentListener(t *testing.T) {
 			_ = c.Close()
 		}
 	}()
-	o.Timeout = 300 * time.Millisecond
 	_, err = host.Connect(t.Context(), o)
 	unreachable(t, err, host.PhaseHandshake)
 }
@@ -209,6 +210,7 @@ func TestDeadPeer(t *testing.T) {
 
 // Giving up on a machine that does not answer takes no longer than on one that does not obey.
 func TestCancelDeadPeer(t *testing.T) {
+	t.Parallel()
 	o := hosttest.Serve(t, hosttest.Setup{}).Options(t, "cp-1")
 	o.KeepAlive = time.Hour
 	h := connect(t, o)

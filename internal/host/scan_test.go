@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func scan(t *testing.T, o host.Options) []host.HostKey {
@@ -128,6 +129,7 @@ func TestScanBehindBastions(t *testing.T) {
 }
 
 func TestScanKnowsCertificates(t *testing.T) {
+	needtest.Program(t, "ssh-keygen", "openssh-client")
 	dir := t.TempDir()
 	ca, caKey := hosttest.NewKey(t, dir, "ca", "ed25519")
 	signed, _ := hosttest.NewKey(t, dir, "host", "ed25519")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/internal/host"
 	"github.com/slipway/slipway/internal/host/hosttest"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 const password = `pass'wo"rd $x \1`
@@ -21,9 +22,8 @@ const password = `pass'wo"rd $x \1`
 // newUser adds a user to this machine for the test, with rule as its sudo rule ("" for none).
 func newUser(t *testing.T, rule string) (name string, uid int) {
 	t.Helper()
-	if _, err := exec.LookPath("sudo"); err != nil {
-		t.Fatalf("%v: this test becomes root by sudo: apt-get install sudo", err)
-	}
+	needtest.Root(t, "add a user")
+	needtest.Program(t, "sudo", "sudo")
 	name = fmt.Sprintf("slipway-test-%d", time.Now().UnixNano()%1e9)
 	home := hosttest.PublicDir(t)
 	for try := 0; ; try++ {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/lab/labtest"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // The test binary stands in for slipway where a test needs a second process.
@@ -62,9 +63,7 @@ func testConfig(name, dir, subnet string) Config {
 // upTest makes a lab of two machines, a and b, that the test's end takes down.
 func upTest(t *testing.T, name, subnet string) *Lab {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("makes machines, which needs root")
-	}
+	needtest.Root(t, "make machines")
 	dir := labtest.Dir(t, Remove)
 	if left := traces(t, name, dir); len(left) > 0 {
 		t.Fatalf("before the lab: %q", left)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/lab/labtest"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func testPowerLoss(t *testing.T, l *Lab) {
@@ -114,9 +115,7 @@ func testUpAgain(t *testing.T, l *Lab) {
 
 // An Up that is killed at any moment leaves what Remove can remove.
 func TestRemoveAfterKilledUp(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("makes machines, which needs root")
-	}
+	needtest.Root(t, "make machines")
 	for _, after := range []time.Duration{5, 20, 60, 120, 200, 300, 450, 700, 1200} {
 		dir := labtest.Dir(t, Remove)
 		cmd := exec.Command(os.Args[0], "lab-up", "killed", dir, "10.79.2.0/28")

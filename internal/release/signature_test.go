@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // keyFile is a new private key, in a file.
@@ -96,10 +98,7 @@ func TestSignedBy(t *testing.T) {
 
 // TestUsersCanVerify does what the manual tells them to do.
 func TestUsersCanVerify(t *testing.T) {
-	program, err := exec.LookPath("ssh-keygen")
-	if err != nil {
-		t.Skip(err)
-	}
+	program := needtest.Program(t, "ssh-keygen", "openssh-client")
 	signer := newSigner(t)
 	signature, err := signer.Sign("file", []byte("hello"))
 	if err != nil {

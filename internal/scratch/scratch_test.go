@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func TestOnlyWhatNobodyHoldsIsSwept(t *testing.T) {
@@ -46,9 +48,7 @@ func TestOnlyWhatNobodyHoldsIsSwept(t *testing.T) {
 
 // TestOthersFoldersAreLeftAlone: in /tmp anybody may make a folder of the same prefix, with a link to another's file as its lock.
 func TestOthersFoldersAreLeftAlone(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root could open another user's lock")
-	}
+	needtest.Root(t, "open another user's lock")
 	parent := t.TempDir()
 	theirs := filepath.Join(parent, ".x-1")
 	if err := os.Mkdir(theirs, 0o700); err != nil {

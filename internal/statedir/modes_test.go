@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func TestModes(t *testing.T) {
@@ -45,9 +47,7 @@ func TestModes(t *testing.T) {
 
 // TestAnothersDirectory: whoever may write beside the cluster's file could put a directory there with keys that he knows.
 func TestAnothersDirectory(t *testing.T) {
-	if os.Geteuid() != 0 {
-		t.Skip("only root can give a directory to another user")
-	}
+	needtest.Root(t, "give a directory away")
 	path := filepath.Join(t.TempDir(), "state")
 	if err := os.Mkdir(path, 0o700); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // Users and groups of a machine: alice has a group of her own, and so has bob, whom the web server's user has joined.
@@ -41,9 +43,7 @@ func link(path string, user int, to string) entry { return entry{path: path, use
 // build makes the entries in a folder that only root can write to. ROOT in the target of a link stands for that folder.
 func build(t *testing.T, entries []entry) string {
 	t.Helper()
-	if os.Geteuid() != 0 {
-		t.Skip("only root can make other users' files")
-	}
+	needtest.Root(t, "give files away")
 	root := t.TempDir()
 	for _, e := range entries {
 		path := filepath.Join(root, e.path)

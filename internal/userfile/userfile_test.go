@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func TestWriteKeepsWhatAFileIs(t *testing.T) {
@@ -50,9 +52,7 @@ func TestWriteKeepsWhatAFileIs(t *testing.T) {
 }
 
 func TestWhatAnotherUserPlantedIsRefused(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("makes files of another user, which needs root")
-	}
+	needtest.Root(t, "give files away")
 	shared, precious := t.TempDir(), filepath.Join(t.TempDir(), "shadow")
 	file, link := filepath.Join(shared, "file"), filepath.Join(shared, "link")
 	if err := errors.Join(os.Chmod(shared, 0o777|os.ModeSticky), os.WriteFile(precious, nil, 0o600), os.WriteFile(file, nil, 0o600),
@@ -91,9 +91,7 @@ const stranger = 54321
 
 // groupFolder returns a folder that another user's group can write to, and a private folder with the empty file "shadow".
 func groupFolder(t *testing.T) (shared, private string) {
-	if os.Getuid() != 0 {
-		t.Skip("makes files of another user, which needs root")
-	}
+	needtest.Root(t, "give files away")
 	shared, private = t.TempDir(), t.TempDir()
 	if err := errors.Join(os.Chown(shared, 0, stranger), os.Chmod(shared, 0o770), os.WriteFile(private+"/shadow", nil, 0o600)); err != nil {
 		t.Fatal(err)

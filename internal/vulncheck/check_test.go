@@ -10,9 +10,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 func TestCheck(t *testing.T) {
+	needtest.Tool(t, "govulncheck")
 	tiny := must(ReadProgram("tiny", compileTiny(t, "-s -w")))(t)
 	const semver = library + "/semver"
 	var (
@@ -78,6 +81,7 @@ func TestCheck(t *testing.T) {
 }
 
 func TestUnusableDatabases(t *testing.T) {
+	needtest.Tool(t, "govulncheck")
 	for database, says := range map[string]string{
 		writeDatabase(t): "is empty", "file:///does/not/exist": "no such file", "http://127.0.0.1:1": "cannot be read", "latest": "expected a URL",
 	} {
@@ -116,6 +120,7 @@ func TestAcceptances(t *testing.T) {
 }
 
 func TestOnlineDatabase(t *testing.T) {
+	needtest.Tool(t, "govulncheck")
 	dir := strings.TrimPrefix(writeDatabase(t, flaw{"GO-2000-0001", stdlib, "0", "1.999.0", "runtime", "main"}), "file://")
 	files := map[string]string{
 		"/index/db.json.gz":        `{"modified": "2026-04-05T06:07:08Z"}`,

@@ -22,10 +22,12 @@ import (
 
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/needtest"
 )
 
 // TestStrippedProgramsLoseNothing compares our list for a stripped program with govulncheck's for the unstripped one.
 func TestStrippedProgramsLoseNothing(t *testing.T) {
+	needtest.Tool(t, "govulncheck")
 	ours := must(ReadProgram("tiny", compileTiny(t, "-s -w")))(t).contents.Symbols
 	unstripped := compileTiny(t, "-w")
 	out := must(exec.CommandContext(t.Context(), govulncheck, "-mode=extract", unstripped).Output())(t)

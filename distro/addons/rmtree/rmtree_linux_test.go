@@ -24,8 +24,8 @@ func must(t *testing.T, err error) {
 func eachKernel(t *testing.T, files []string, test func(t *testing.T, root string, open opener)) {
 	for name, open := range map[string]opener{"openat2": openInMount, "before Linux 5.6": openAndCompare} {
 		t.Run(name, func(t *testing.T) {
-			if os.Getuid() != 0 {
-				t.Skip("needs root, for a mount namespace")
+			if testing.Short() || os.Getuid() != 0 {
+				t.Skip("needs root to make a mount namespace: run it as root, without -short")
 			}
 			runtime.LockOSThread() // the thread ends with the test, and the namespace with it
 			must(t, unix.Unshare(unix.CLONE_NEWNS))

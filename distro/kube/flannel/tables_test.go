@@ -21,8 +21,8 @@ import (
 // ownNetwork gives the test's thread, and the programs that it starts, a network of their own.
 func ownNetwork(t *testing.T) {
 	t.Helper()
-	if os.Getuid() != 0 {
-		t.Skip("only root can have a network of its own")
+	if testing.Short() || os.Getuid() != 0 {
+		t.Skip("needs root to make a network namespace: run it as root, without -short")
 	}
 	runtime.LockOSThread() // the thread ends with the test, and its network with it
 	if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {

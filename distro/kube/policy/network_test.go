@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -20,7 +21,8 @@ const inOwnNetwork = "POLICY_TEST_NETWORK"
 
 // TestMain runs the tests again in a network namespace of their own, which plays the node.
 func TestMain(m *testing.M) {
-	if os.Getuid() != 0 || os.Getenv(inOwnNetwork) != "" {
+	flag.Parse()
+	if testing.Short() || os.Getuid() != 0 || os.Getenv(inOwnNetwork) != "" {
 		os.Exit(m.Run())
 	}
 	cmd := exec.Command(os.Args[0], os.Args[1:]...)

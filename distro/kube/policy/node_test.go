@@ -34,7 +34,7 @@ type testNode struct {
 
 func newNode(t testing.TB) *testNode {
 	if os.Getenv(inOwnNetwork) == "" {
-		t.Skip("only root can have a network of its own")
+		t.Skip("needs root to make a network namespace: run it as root, without -short")
 	}
 	shell(t, `[ -d /proc/sys/net/bridge ] || modprobe br_netfilter; ip link set lo up
 		sysctl -q net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1 net.ipv6.conf.default.accept_dad=0

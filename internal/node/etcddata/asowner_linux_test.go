@@ -9,14 +9,13 @@ import (
 
 	"github.com/slipway/slipway/internal/host/hosttest"
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
 // TestAsOwner: a link that the data's owner has made leads no further than that user may go, and afterwards root is root again.
 func TestAsOwner(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can be another user")
-	}
+	needtest.Root(t, "become another user")
 	m := machine.Machine{Root: hosttest.PublicDir(t)}
 	secret, link := filepath.Join(m.Root, "secret"), m.Path(layout.EtcdMember, "log")
 	if err := errors.Join(os.WriteFile(secret, []byte("x"), 0o600), os.MkdirAll(filepath.Dir(link), 0o755), os.Symlink(secret, link), os.Chown(filepath.Dir(link), etcdUser, etcdGroup)); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/internal/etcd"
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/nodetest"
@@ -22,9 +23,7 @@ import (
 // it did not yet know to be decided; it becomes a cluster with the same identity, which stops the lost when they come back; whoever followed
 // the one before has to read anew, and whoever joins gets the same data.
 func TestRevive(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("a network of its own is root's to make")
-	}
+	needtest.Root(t, "make a network namespace")
 	dir, err := os.MkdirTemp("", "recover") // a socket's path must be short
 	if err != nil {
 		t.Fatal(err)
@@ -122,9 +121,7 @@ func TestRevive(t *testing.T) {
 
 // TestSurveyOfDamage: data that etcd cannot start from is told from data that it can.
 func TestSurveyOfDamage(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("a network of its own is root's to make")
-	}
+	needtest.Root(t, "make a network namespace")
 	e := newMember(t, t.TempDir(), "a")
 	if s, err := Check(t.Context(), e.Machine); err != nil || s != (node.EtcdCheck{}) {
 		t.Errorf("without data: %+v, %v", s, err)

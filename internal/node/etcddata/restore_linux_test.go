@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/nodetest"
@@ -108,9 +109,7 @@ func TestSeed(t *testing.T) {
 
 // TestSeedKeepsEtcdOut: whoever owns the directory could exchange what root makes in it.
 func TestSeedKeepsEtcdOut(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
-	}
+	needtest.Root(t, "give files away")
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/var/lib/etcd/member/snap/db", "old")
 	if err := os.Chown(m.Path(layout.Etcd), 379, 379); err != nil {

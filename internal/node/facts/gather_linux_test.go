@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/nodetest"
@@ -24,7 +25,7 @@ func TestFactsOfThisMachine(t *testing.T) {
 	}
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
-	f, err := Gather(context.Background(), machine.Machine{}, node.Ask{Ports: []int{port, 1}, Routes: []string{"127.0.0.1", "nowhere"}, Programs: []string{"none", "facts.test"}, Schedules: []string{"*-*-* 02:00:00 UTC", "02:00 Nowhere/City"}})
+	f, err := Gather(context.Background(), machine.Machine{}, node.Ask{Ports: []int{port, 1}, Routes: []string{"127.0.0.1", "nowhere"}, Programs: []string{"none", "facts.test"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,14 +44,22 @@ func TestFactsOfThisMachine(t *testing.T) {
 	if d := cmp.Diff(map[string]string{"nowhere": "not an address"}, f.Unreachable); d != "" {
 		t.Error(d)
 	}
-	if why, refused := f.Schedules["02:00 Nowhere/City"]; !refused || len(f.Schedules) != 1 || !strings.Contains(why, "systemd-analyze calendar") {
-		t.Errorf("%q", f.Schedules)
-	}
 	if d := cmp.Diff([]string{"facts.test"}, f.Running); d != "" {
 		t.Error(d)
 	}
 	if len(f.Ports) != 1 || !strings.Contains(f.Ports[port], "facts.test") {
 		t.Errorf("ports: %v", f.Ports)
+	}
+}
+
+func TestSchedulesOfThisMachine(t *testing.T) {
+	needtest.Program(t, "systemd-analyze", "systemd")
+	f, err := Gather(t.Context(), machine.Machine{}, node.Ask{Schedules: []string{"*-*-* 02:00:00 UTC", "02:00 Nowhere/City"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if why, refused := f.Schedules["02:00 Nowhere/City"]; !refused || len(f.Schedules) != 1 || !strings.Contains(why, "systemd-analyze calendar") {
+		t.Errorf("%q", f.Schedules)
 	}
 }
 

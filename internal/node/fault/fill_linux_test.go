@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/nodetest"
@@ -18,9 +19,7 @@ import (
 
 // TestFill fills a small file system to the last byte, and gives all of it back.
 func TestFill(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("needs root, for a file system")
-	}
+	needtest.Root(t, "mount a file system")
 	m := nodetest.New(t)
 	place := m.Path(layout.Etcd)
 	if err := os.MkdirAll(place, 0o700); err != nil {
@@ -30,7 +29,7 @@ func TestFill(t *testing.T) {
 		t.Fatalf("a folder is no file system of its own: %+v, %v", d, err)
 	}
 	if err := unix.Mount("tmpfs", place, "tmpfs", 0, "size=16m"); err != nil {
-		t.Skipf("no file system can be mounted here: %v", err)
+		t.Fatalf("mount a tmpfs: %v", err)
 	}
 	t.Cleanup(func() { _ = unix.Unmount(place, unix.MNT_DETACH) })
 	before, err := etcddata.Disk(m)
@@ -60,10 +59,8 @@ func TestFill(t *testing.T) {
 
 // TestFillOverReboot: a restart takes the timer, so the boot itself empties the disk, once, and only the boot.
 func TestFillOverReboot(t *testing.T) {
-	tmpfiles, err := exec.LookPath("systemd-tmpfiles")
-	if err != nil || os.Getuid() != 0 {
-		t.Skip("needs systemd-tmpfiles, and root for it")
-	}
+	needtest.Root(t, "run systemd-tmpfiles")
+	tmpfiles := needtest.Program(t, "systemd-tmpfiles", "systemd")
 	nodetest.Systemd(t)
 	m := nodetest.New(t)
 	boot := func(args ...string) {

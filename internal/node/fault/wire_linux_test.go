@@ -42,7 +42,7 @@ func cabled(t *testing.T) beyond {
 	}
 	t.Cleanup(func() { close(b.do); _ = place.Close() })
 	if err := netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "cable0"}, PeerName: "cable1"}); err != nil {
-		t.Skipf("no cable can be laid here: %v", err)
+		t.Fatalf("add a veth pair: %v", err)
 	}
 	far, err := netlink.LinkByName("cable1")
 	if err != nil {

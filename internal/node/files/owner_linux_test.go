@@ -7,15 +7,14 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/nodetest"
 )
 
 // TestDataStaysInPlace: the data's user can rename what is in its directory, and put links there. Root gives nothing away through them.
 func TestDataStaysInPlace(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
-	}
+	needtest.Root(t, "give files away")
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/precious/snap/db", "root's")
 	nodetest.Write(t, m, layout.EtcdMember+"/snap/db", "data")

@@ -2,21 +2,19 @@ package network
 
 import (
 	"net/netip"
-	"os"
 	"os/exec"
 	"runtime"
 	"testing"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
 func TestPing(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can have a network of its own")
-	}
+	needtest.Root(t, "make a network namespace")
 	drop := func(hook, match string) string {
 		return "nft 'add table t; add chain t c { type filter hook " + hook + " priority 0; }; add rule t c icmp type echo-request " + match + " drop'"
 	}

@@ -1,13 +1,12 @@
 package resource_test
 
 import (
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -48,9 +47,8 @@ func TestWhichNumbersAnAccountHas(t *testing.T) {
 
 // TestAnAccountComesAndGoes with the programs that machines have.
 func TestAnAccountComesAndGoes(t *testing.T) {
-	if _, err := exec.LookPath("useradd"); err != nil || os.Getuid() != 0 {
-		t.Skip("useradd is needed, and root")
-	}
+	needtest.Root(t, "add users")
+	needtest.Program(t, "useradd", "passwd")
 	for name, test := range map[string]struct{ passwd, group string }{
 		"all of it ours":    {somePasswd, someGroup},
 		"a group of theirs": {somePasswd, someGroup + "etcd:x:996:\n"},

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -16,9 +17,7 @@ import (
 
 // TestFileStaysInPlace: the same for a file that root writes there.
 func TestFileStaysInPlace(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
-	}
+	needtest.Root(t, "give files away")
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/precious/file", "root's")
 	path := m.Path(layout.EtcdMember, "mark")

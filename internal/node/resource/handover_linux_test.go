@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/files"
@@ -15,9 +16,7 @@ import (
 
 // TestDataChangesHands: what root has made becomes the pod's user's before its manifest is there, and again when root makes more.
 func TestDataChangesHands(t *testing.T) {
-	if os.Getuid() != 0 {
-		t.Skip("only root can give files away")
-	}
+	needtest.Root(t, "give files away")
 	m := nodetest.New(t)
 	manifest := nodetest.File(layout.Manifests+"/some-program.yaml", "a pod")
 	manifest.File.Data = &node.Data{Path: layout.EtcdMember, User: 379, Group: 378}
