@@ -126,6 +126,14 @@ func serveSession(ctx context.Context, c ssh.NewChannel, forceCommand string) er
 	if err := cmd.Run(); err != nil && !errors.As(err, new(*exec.ExitError)) {
 		return err
 	}
+	if !cmd.ProcessState.Exited() {
+		_, err = channel.SendRequest("exit-signal", false, ssh.Marshal(struct {
+			Signal            string
+			CoreDumped        bool
+			Message, Language string
+		}{Signal: string(ssh.SIGKILL)})) // package host does not tell signals apart
+		return err
+	}
 	_, err = channel.SendRequest("exit-status", false, ssh.Marshal(struct{ Status uint32 }{uint32(cmd.ProcessState.ExitCode())}))
 	return err
 }
