@@ -1,6 +1,7 @@
 # make up     a five-machine cluster with an application on this machine, from source
 # make down   takes it away again
-# make test   the linter, the unit tests and the tests on a lab
+# make check  the linter and the unit tests that need no root: run it before each commit
+# make test   the linter, all unit tests and the tests on a lab
 # make test-vm  a cluster in emulated VMs that Vagrant makes; not part of make test, since it takes 20 minutes
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
@@ -18,7 +19,7 @@ GOVULNCHECK_VERSION := v1.10.0
 # The program tells its version and commit, where git knows them.
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
 PACKAGES   := curl gcc libc6-dev libseccomp-dev mmdebstrap systemd-container openssh-server openssh-client \
-              e2fsprogs iproute2 mount nftables procps sudo zstd
+              e2fsprogs iproute2 mount nftables openssl procps sudo zstd
 LAB_PACKAGES := bird2
 VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iptables \
                mmdebstrap syslinux mtools dosfstools fdisk e2fsprogs
@@ -29,7 +30,7 @@ export CGO_ENABLED = 0
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps lint unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
+.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps lint check unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
 
@@ -96,15 +97,29 @@ lint: $(LINT)
 DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." \
                 "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./issued ./lost ./flannel ./metrics ./policy ./subnetlease"
 
-# Many tests mostly wait, so more packages run at once than there are processors. Without GORACE, each process would sleep for a second at its end.
+# Many tests mostly wait, so more packages run at once than there are processors.
+GO_TEST := $(ROOMY) go test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m
+
+# Go runs only the tests whose inputs have changed.
+check: lint
+	$(GO_TEST) -short ./...
+	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests -vet=off -short || exit 1; done
+
+# The race detector would only slow these down: the packages start no goroutines, and the scripts of cmd/slipway start hundreds of processes.
+NO_RACE := ./components ./internal ./internal/spec
+SCRIPTS := '^(TestScripts|TestMistakes)$$'
+RACE     = $$(go list ./... | grep -vxF "$$(go list $(NO_RACE))")
+
+# Without GORACE, each process would sleep for a second at its end.
 unit: deps $(GOVULNCHECK)
-	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(ROOMY) go test -vet=off -race -count=1 -p $$(($$(nproc) + 1)) -timeout 20m ./...
-	go test -vet=off -run TestErrorsAboutStoredText ./internal/spec
+	CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 $(GO_TEST) -count=1 -race -skip $(SCRIPTS) $(RACE)
+	$(GO_TEST) -count=1 ./cmd/slipway $(NO_RACE)
 	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests || exit 1; done
 
 # Compiles what the unit tests need, and runs none.
 unit-build: deps $(GOVULNCHECK)
-	CGO_ENABLED=1 $(ROOMY) go list -race -buildvcs=false -export -test ./... >/dev/null
+	CGO_ENABLED=1 $(ROOMY) go list -race -buildvcs=false -export -test $(RACE) >/dev/null
+	$(ROOMY) go list -buildvcs=false -export -test ./cmd/slipway $(NO_RACE) >/dev/null
 	for tests in $(DISTRO_TESTS); do $(ROOMY) go test -C distro/$$tests -exec true >/dev/null || exit 1; done
 	$(ROOMY) go list -C test/s3 -buildvcs=false -export github.com/versity/versitygw/cmd/versitygw >/dev/null
 	$(ROOMY) go list -C test/rclone -buildvcs=false -export . >/dev/null
@@ -115,7 +130,7 @@ lab-test: bundle lab-deps $(NFPM)
 	go test -vet=off -tags lab -count=1 -parallel 2 -timeout 60m $(VERBOSE) -run '$(RUN)' ./test/...
 	go test -vet=off -tags lab -count=1 -timeout 20m $(VERBOSE) -run '$(or $(RUN),^TestLab)' ./internal/node
 
-# Lab tests often wait for their clusters. The linter and the compiler use that time. For a quick answer, run make lint unit.
+# Lab tests often wait for their clusters. The linter and the compiler use that time. For a quick answer, run make check.
 test: bundle lab-deps
 	$(MAKE) -j2 -o bundle lab-test meanwhile
 	$(MAKE) unit
@@ -147,7 +162,7 @@ flags flags-check:
 	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . -args $(UPDATE)) || exit 1; done
 
 # All of them take hours. Those that passed longest ago run first. RUN=TestKilledApplies runs one, and FOR=90m as many as fit into that time.
-torture: bundles flags-check lab-deps
+torture: bundles flags-check
 	go run ./cmd/torture --run '$(RUN)' --for $(or $(FOR),0)
 
 # An upgrade goes from one of these versions to the other.
