@@ -4,6 +4,7 @@ package test
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -199,14 +200,23 @@ func (c *cluster) expired(before int64) {
 	if now := c.revision(); now < before+1e9 {
 		c.t.Errorf("the revision was %d and is %d", before, now)
 	}
-	w, err := c.client().CoreV1().ConfigMaps(restored).Watch(context.Background(), metav1.ListOptions{ResourceVersion: fmt.Sprint(before)})
+	c.toldToReadAnew(before)
+}
+
+// toldToReadAnew wants a watch from that revision to end with 410 Gone, and not to wait for what comes after it.
+func (c *cluster) toldToReadAnew(revision int64) {
+	c.t.Helper()
+	seconds := int64(10)
+	w, err := c.client().CoreV1().ConfigMaps("default").Watch(c.t.Context(), metav1.ListOptions{ResourceVersion: strconv.FormatInt(revision, 10), TimeoutSeconds: &seconds})
 	if err == nil {
 		defer w.Stop()
-		e := <-w.ResultChan()
-		err = apierrors.FromObject(e.Object)
+		err = errors.New("it ended without a word")
+		if told, more := <-w.ResultChan(); more {
+			err = apierrors.FromObject(told.Object)
+		}
 	}
 	if !apierrors.IsResourceExpired(err) && !apierrors.IsGone(err) {
-		c.t.Errorf("a watch from before goes on: %v", err)
+		c.t.Errorf("a watch from revision %d: %v; expected 410 Gone", revision, err)
 	}
 }
 

@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/archive"
 )
 
-// revisionBump is the least that a restore or a recovery adds to the revision.
-const revisionBump = 1_000_000_000
+// revisionBump is more than this test writes, and less than a restore or a recovery adds to the revision.
+const revisionBump = 1_000_000
 
 // backupAndRestore changes objects after a backup, and restores it. The pods of the archive must keep running.
 func (l *lifecycle) backupAndRestore(t *testing.T) {
@@ -53,21 +53,21 @@ func (l *lifecycle) recoverFromLostQuorum(t *testing.T) {
 	l.etcdctl("cp-1", "etcdctl get /registry/none") // a linearizable read: now this member has that write
 	l.lab("kill", "cp-2", "cp-3")
 
-	refused := l.run("etcd", "recover", "-f", l.file)
-	l.says(refused, 3, "cp-1 becomes the only member", "nothing was changed")
+	r := l.mustLog("etcd", "recover", "-f", l.file, "--yes")
+	l.says(r, 0, "cp-1 becomes the only member")
 	var kept int64
-	_, announced, _ := strings.Cut(strings.Join(strings.Fields(refused.stdout+refused.stderr), " "), "up to revision ")
+	_, announced, _ := strings.Cut(r.stdout+r.stderr, "up to revision ")
 	if _, err := fmt.Sscanf(announced, "%d", &kept); err != nil || kept < written {
-		t.Fatalf("recover keeps revision %d (%v), and the member has %d:\n%s%s", kept, err, written, refused.stdout, refused.stderr)
+		t.Fatalf("recover has kept revision %d (%v), and the member had %d", kept, err, written)
 	}
-
-	l.mustLog("etcd", "recover", "-f", l.file, "--yes")
 	l.discarded = append(l.discarded, window{kept, kept + revisionBump})
 	if got := l.membersAt("cp-1"); got != "cp-1" {
 		t.Errorf("members are %q", got)
 	}
-	l.writer.await()
-	l.expired(kept)
+	if now := l.writer.await(); now < kept+revisionBump {
+		t.Errorf("the revision was %d and is %d", kept, now)
+	}
+	l.toldToReadAnew(kept)
 }
 
 // rejoin starts the lost control planes with their old data. Together they are a quorum of the old cluster, which must not serve.

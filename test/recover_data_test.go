@@ -8,15 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/internal/etcd"
 )
@@ -86,23 +83,6 @@ func (c *cluster) writes(machine, address string, revisions int) (last int64) {
 	}
 	c.t.Logf("%d writes took %.0f s", revisions, time.Since(began).Seconds())
 	return end.Header.Revision
-}
-
-// toldToReadAnew wants a watch from that revision to end with 410 Gone, and not to wait for what comes after it.
-func (c *cluster) toldToReadAnew(revision int64) {
-	c.t.Helper()
-	patience := int64(10)
-	w, err := c.client().CoreV1().ConfigMaps("load").Watch(c.t.Context(), metav1.ListOptions{ResourceVersion: strconv.FormatInt(revision, 10), TimeoutSeconds: &patience})
-	if err == nil {
-		defer w.Stop()
-		err = errors.New("it ended without a word")
-		if told, more := <-w.ResultChan(); more {
-			err = apierrors.FromObject(told.Object)
-		}
-	}
-	if !apierrors.IsResourceExpired(err) && !apierrors.IsGone(err) {
-		c.t.Errorf("a watch from revision %d: %v; expected 410 Gone", revision, err)
-	}
 }
 
 // recoversDamaged ruins the logs of two members, which still have their folders: etcd ends as often as it starts there.
