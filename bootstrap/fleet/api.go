@@ -38,7 +38,7 @@ func (m *Machine) API() (*kube.Client, error) {
 	}
 	a := adminAccess(m.fleet, m.Node.Address)
 	a.Dial = m.dialer()
-	client, err := kube.Connect(a)
+	client, err := m.fleet.connector().API(a)
 	if m.Host != nil { // otherwise a later connection needs a new client
 		m.Kube = client
 	}
@@ -59,7 +59,7 @@ func (f *Fleet) APIAt(ctx context.Context, address netip.Addr) (*kube.Client, er
 
 // ClientAt is a client of the API server at address, whether or not that answers.
 func ClientAt(f *Fleet, address netip.Addr) (*kube.Client, error) {
-	return kube.Connect(adminAccess(f, address))
+	return f.connector().API(adminAccess(f, address))
 }
 
 func adminAccess(f *Fleet, address netip.Addr) kube.Access {

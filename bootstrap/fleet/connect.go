@@ -144,12 +144,7 @@ func (f *Fleet) Dial(ctx context.Context, n spec.Node) (host.Host, error) {
 	if f.Here == n.Name {
 		return reported{host.NewLocal(), n.Name, f.Sink}, nil
 	}
-	options, err := sshOptions(n)
-	if err != nil {
-		return nil, err
-	}
-	options.Shared = &f.ssh
-	h, err := host.Connect(ctx, options)
+	h, err := f.connector().Host(ctx, n)
 	if err != nil {
 		return nil, err
 	}

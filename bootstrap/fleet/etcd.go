@@ -12,12 +12,12 @@ func (m *Machine) Etcd() (*etcd.Client, error) {
 	if m.Elsewhere() {
 		return m.fleet.EtcdAt(m.fleet.Here, ClientURL(m.Node.Address))
 	}
-	return etcd.Connect(m.MemberAccess())
+	return m.fleet.ConnectEtcd(m.MemberAccess())
 }
 
 // EtcdAt is a client of the etcd member at url, with self's certificate.
 func (f *Fleet) EtcdAt(self, url string) (*etcd.Client, error) {
-	return etcd.Connect(f.EtcdAccess(url, self))
+	return f.ConnectEtcd(f.EtcdAccess(url, self))
 }
 
 // MemberAccess is the way to m's own etcd member, through the connection to m.

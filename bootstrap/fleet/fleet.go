@@ -60,6 +60,8 @@ type Work struct {
 
 // connections are those that Close ends.
 type connections struct {
+	Connector Connector // nil for SSH and TLS; set it before the first connection
+
 	KubeletAPI *kube.Client // a worker's only way to the cluster, with the rights of its own kubelet
 
 	WorkerPatience time.Duration // of the workers' agents that are made from now on
@@ -144,7 +146,10 @@ func (f *Fleet) OpenBundle() (err error) {
 // Beside is another run on the same cluster, under this one's lock, which tells sink what it does. It must be disconnected before this one
 // is closed.
 func (f *Fleet) Beside(sink event.Sink) *Fleet {
-	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Here: f.Here, Timeout: f.Timeout, Binary: f.Binary, Dir: f.Dir}
+	return &Fleet{
+		Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Here: f.Here, Timeout: f.Timeout, Binary: f.Binary, Dir: f.Dir,
+		connections: connections{Connector: f.Connector},
+	}
 }
 
 // Close ends connections and gives the state directory free.

@@ -150,7 +150,7 @@ func memberOn(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error
 	if m != nil {
 		a.Dial = dialQuickly(m.Host.Dial)
 	}
-	client, err := etcd.Connect(a)
+	client, err := f.ConnectEtcd(a)
 	if err == nil {
 		f.OnClose(client.Close)
 	}

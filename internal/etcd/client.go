@@ -58,8 +58,8 @@ type Client struct {
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Connect prepares a client for one member. It does not wait for an answer.
-func Connect(a Access) (*Client, error) {
+// Connect prepares a client for one member. It does not wait for an answer. Tests intercept requests with options.
+func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
 	config, err := a.tls()
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func Connect(a Access) (*Client, error) {
 		return a.Dial(ctx, "tcp", host(addr))
 	})
 	api, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{a.Endpoint}, DialOptions: []grpc.DialOption{dialer}, Logger: zap.NewNop(),
+		Endpoints: []string{a.Endpoint}, DialOptions: append([]grpc.DialOption{dialer}, options...), Logger: zap.NewNop(),
 		TLS: config,
 		// Reconnect soon: members are waited for while they start.
 		BackoffWaitBetween: 100 * time.Millisecond,

@@ -1,0 +1,44 @@
+package fleet
+
+import (
+	"context"
+
+	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// Connector opens a fleet's connections to other machines, API servers and etcd members.
+// Tests use one that leads to a simulated cluster. Its methods may be called concurrently.
+type Connector interface {
+	Host(context.Context, spec.Node) (host.Host, error)
+	API(kube.Access) (*kube.Client, error)
+	Etcd(etcd.Access) (*etcd.Client, error)
+}
+
+// ConnectEtcd returns a client of the member that a describes. The caller closes it.
+func (f *Fleet) ConnectEtcd(a etcd.Access) (*etcd.Client, error) { return f.connector().Etcd(a) }
+
+func (c *connections) connector() Connector {
+	if c.Connector != nil {
+		return c.Connector
+	}
+	return network{&c.ssh}
+}
+
+// network is the Connector for real machines.
+type network struct{ ssh *host.Shared }
+
+func (n network) Host(ctx context.Context, node spec.Node) (host.Host, error) {
+	options, err := sshOptions(node)
+	if err != nil {
+		return nil, err
+	}
+	options.Shared = n.ssh
+	return host.Connect(ctx, options)
+}
+
+func (network) API(a kube.Access) (*kube.Client, error) { return kube.Connect(a) }
+
+func (network) Etcd(a etcd.Access) (*etcd.Client, error) { return etcd.Connect(a) }
