@@ -171,11 +171,11 @@ func TestOnePackageKnows(t *testing.T) {
 		"github.com/cloudflare/cfssl":      {"pki"},
 		"filippo.io/age":                   {"internal/archive", "internal/spec", "bootstrap/fleet/fleettest"},
 		"golang.org/x/crypto/ssh":          {"internal/archive", "internal/host", "internal/host/hosttest", "internal/lab", "internal/release", "internal/spec"},
-		"go.etcd.io/etcd":                  {"internal/etcd", "bootstrap/fleet/fleettest"},
+		"go.etcd.io/etcd":                  {"internal/etcd", "bootstrap/fleet/fleettest", "bootstrap/clustertest"},
 		"github.com/minio/minio-go":        {"internal/store", "internal/store/storetest"},
 		"github.com/containerd/containerd": {"internal/node/containerd"},
 		"github.com/spf13/cobra":           {"cmd/release", "cmd/slipway", "cmd/conformance"},
-		"testing":                          {"internal/archive/archivetest", "internal/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/store/storetest", "bootstrap/fleet/fleettest", "internal/node/nodetest", "internal/node/converge/convergetest"},
+		"testing":                          {"internal/archive/archivetest", "internal/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/store/storetest", "bootstrap/fleet/fleettest", "bootstrap/clustertest", "internal/node/nodetest", "internal/node/converge/convergetest"},
 	} {
 		users := map[string]bool{}
 		for name, imports := range found(t) {

@@ -1,0 +1,293 @@
+package clustertest
+
+import (
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/lock"
+)
+
+// session is a process's connection to a machine. It serves the commands that internal/agent and fleet send.
+type session struct {
+	*Process
+	m *machine
+}
+
+func (s *session) String() string { return s.m.name + " (" + s.m.address + ":22)" }
+
+func (s *session) Close() error { return nil }
+
+// request fails as SSH does if the connection is lost.
+func (s *session) request(ctx context.Context, serve func() error) error {
+	err := s.Process.request(ctx, func() error {
+		if s.m.off {
+			return errOff
+		}
+		return serve()
+	})
+	if errors.Is(err, errOff) || errors.Is(err, errInjected) {
+		return &host.UnreachableError{Host: s.String(), Phase: host.PhaseLost, Err: err}
+	}
+	return err
+}
+
+var errOff = errors.New("the machine is off")
+
+func (s *session) Run(ctx context.Context, c host.Command) (err error) {
+	var in, out []byte
+	if c.Stdin != nil {
+		if in, err = io.ReadAll(c.Stdin); err != nil {
+			return err
+		}
+	}
+	if c.Args[len(c.Args)-1] == "await" {
+		time.Sleep(startTime / 2)
+	}
+	err = s.request(ctx, func() (err error) {
+		if out, err = s.run(ctx, c.Args, in); err != nil && !errors.Is(err, errInjected) {
+			return &host.RunError{Host: s.String(), Args: c.Args[len(c.Args)-1:], Status: 1, Stderr: err.Error()}
+		}
+		return err
+	})
+	if err == nil && len(out) > 0 && c.Stdout != nil {
+		_, err = c.Stdout.Write(out)
+	}
+	return err
+}
+
+func (s *session) run(ctx context.Context, args []string, in []byte) (out []byte, err error) {
+	switch m := s.m; {
+	case args[0] == "env":
+		return s.runAgent(ctx, args, in)
+	case args[0] == "test": // every machine has the program
+	case args[0] == "touch":
+		m.touchOperation()
+	case slices.Contains(args, "slipway-fetch"):
+		for i, name := range args[4:] {
+			if content := m.file(name); content != nil {
+				out = fmt.Appendf(out, "%d %s\n", i, base64.StdEncoding.EncodeToString(content))
+			}
+		}
+	case slices.Contains(args, layout.EtcdWAL):
+		if m.data.member != 0 {
+			out = []byte("yes\n")
+		}
+	default:
+		err = s.w.unknown(args)
+	}
+	return out, err
+}
+
+// touchOperation gives the machine's note the virtual time.
+func (m *machine) touchOperation() {
+	_ = os.Chtimes(m.Path(node.OperationFile), time.Now(), time.Now()) // there may be none
+}
+
+// runAgent serves "env NAME=VALUE… slipway node VERB".
+func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byte, error) {
+	m, verb, env := s.m, args[len(args)-1], map[string]string{}
+	for _, arg := range args {
+		name, value, _ := strings.Cut(arg, "=")
+		env[name] = value
+	}
+	var answer any
+	var err error
+	switch verb {
+	case "facts":
+		answer, err = decode(in, m.facts)
+	case "observe":
+		answer, err = decode(in, m.observe)
+	case "diff":
+		answer, err = decode(in, func(s node.State) (any, error) { return m.diff(s), nil })
+	case "await":
+		answer, err = decode(in, m.await)
+	case "missing": // every machine has all blobs
+		answer = []string{}
+	case "yield": // the endpoint answers while any balancer runs
+	case "etcd-origin":
+		answer = node.EtcdOrigin{ID: m.data.origin, Member: m.data != etcdData{}, Running: m.has("etcd")}
+	case "etcd-check":
+		revision := m.data.revision()
+		answer = node.EtcdCheck{Data: m.data.member != 0, Revision: revision, Last: etcd.Entry{Term: 1, Index: uint64(revision)}}
+	case "etcd-snapshot":
+		return s.w.snapshot(m.data.store)
+	default:
+		err = s.step(Step{Name: m.name + " " + verb, Lock: verb == "claim" || verb == "release"}, func() (err error) {
+			answer, err = s.change(ctx, verb, env, in)
+			return err
+		})
+	}
+	if err != nil || answer == nil {
+		return nil, err
+	}
+	return json.Marshal(answer)
+}
+
+// decode calls do with the JSON value in in.
+func decode[In, Out any](in []byte, do func(In) (Out, error)) (any, error) {
+	var value In
+	if err := json.Unmarshal(in, &value); err != nil {
+		return nil, err
+	}
+	return do(value)
+}
+
+// change serves a verb that changes the machine, behind the real checks of owner and operation.
+func (s *session) change(ctx context.Context, verb string, env map[string]string, in []byte) (any, error) {
+	m, here := s.m, s.m.Machine
+	here.Operation = env[node.OperationVariable]
+	var request node.Owner
+	inv, err := inventory.Read(here)
+	if err := errors.Join(err, json.Unmarshal([]byte(env[node.OwnerVariable]), &request)); err != nil {
+		return nil, err
+	}
+	if err := inv.Owner().Admit(request); err != nil {
+		return nil, err
+	}
+	s.w.checkOwner(s.Process, m, inv.Owner())
+	note := m.file(node.OperationFile)
+	defer func() {
+		if !slices.Equal(note, m.file(node.OperationFile)) {
+			m.touchOperation()
+		}
+	}()
+	switch verb {
+	case "claim":
+		return decode(in, func(c node.Claim) (node.Claimed, error) {
+			claimed, err := lock.Claim(ctx, here, c)
+			if claimed.Kept {
+				m.touchOperation()
+			}
+			return claimed, err
+		})
+	case "release":
+		return decode(in, func(o node.Operation) (any, error) { return nil, lock.Release(ctx, here, o) })
+	case "record":
+		return nil, lock.KeepRecord(ctx, here, in)
+	}
+	release, err := lock.Take(ctx, here)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	switch verb {
+	case "converge":
+		return decode(in, func(s node.State) (any, error) { return nil, m.converge(s) })
+	case "revert":
+		if m.last == nil {
+			return nil, errors.New("the machine was never whole")
+		}
+		return nil, m.converge(*m.last)
+	case "halt":
+		return decode(in, m.halt)
+	case "clean":
+		return decode(in, m.clean)
+	case "run":
+		return decode(in, s.shell)
+	case "etcd-restore":
+		return nil, s.w.restoreData(m, in)
+	case "etcd-recover":
+		return decode(in, func(r node.EtcdRecovery) (any, error) { return nil, s.w.recoverData(m, r) })
+	}
+	return nil, s.w.unknown(verb)
+}
+
+func (s *session) shell(args []string) (string, error) {
+	switch script := strings.Join(args, " "); {
+	case strings.Contains(script, "systemctl restart kubelet"):
+		s.m.startKubelet()
+	case strings.Contains(script, "mv -T") && slices.Contains(args, layout.EtcdMember):
+		if s.m.has("etcd") {
+			s.w.violate("the data on %s is moved while etcd runs", s.m.name)
+		}
+		s.m.replaceData(etcdData{})
+	default:
+		return "", s.w.unknown(args)
+	}
+	return "", nil
+}
+
+func (m *machine) halt(h node.Halt) (any, error) {
+	for _, pod := range h.Pods {
+		m.stopPod(pod)
+	}
+	if h.Kubelet {
+		delete(m.resources, kubeletUnit)
+		delete(m.programs, "kubelet")
+	} else if h.Afresh {
+		m.startKubelet()
+	}
+	return nil, nil
+}
+
+func (m *machine) clean(c node.Cleaning) (any, error) {
+	if !c.Purge {
+		m.replaceData(etcdData{})
+	}
+	aside := m.aside
+	m.disk = emptyDisk()
+	m.aside = aside
+	return nil, rmtree.RemoveAll(m.Path(layout.Home))
+}
+
+func (m *machine) await(a node.Await) (found node.Awaited, _ error) {
+	for name, inputs := range a.Pods {
+		if !m.works(name) || m.programs[name].settings[components.InputsAnnotation] != inputs {
+			found.Missing = append(found.Missing, name+" does not run as wanted")
+		}
+	}
+	return found, nil
+}
+
+func (m *machine) observe(ask node.Ask) (seen node.Observation, err error) {
+	if seen.Facts, err = m.facts(ask); err == nil && m.last != nil && len(m.diff(*m.last)) == 0 {
+		seen.Settled, err = m.last.Digest()
+	}
+	return seen, err
+}
+
+var clientCertificate = regexp.MustCompile(`client-certificate-data: (.*)`)
+
+func (m *machine) facts(ask node.Ask) (node.Facts, error) {
+	f := node.Facts{
+		Time: time.Now(), Hostname: m.name, MachineID: m.name, Arch: "amd64", Systemd: true, Cgroup: 2, CPUs: 2, MemoryBytes: 4 << 30,
+		Addresses: map[string]string{m.address: "eth0"}, MTU: map[string]int{"eth0": 1500}, Resolvers: []string{"192.0.2.53"},
+		EtcdUser: node.Account{Name: "etcd", User: 900, Group: 900}, EtcdData: m.dataState(), Copy: m.file(layout.Copy) != nil,
+		Certificates: map[string][]byte{},
+	}
+	inv, err := inventory.Read(m.Machine)
+	if err != nil {
+		return f, err
+	}
+	f.Cluster, f.ClusterName, f.Node = inv.Cluster, inv.ClusterName, inv.Node
+	for _, name := range ask.Certificates {
+		text := m.file(name)
+		if found := clientCertificate.FindSubmatch(text); found != nil {
+			if text, err = base64.StdEncoding.AppendDecode(nil, found[1]); err != nil {
+				return f, err
+			}
+		}
+		if block, _ := pem.Decode(text); block != nil {
+			f.Certificates[name] = block.Bytes
+		}
+	}
+	f.Operation, err = lock.Operation(m.Machine)
+	return f, err
+}

@@ -1,0 +1,195 @@
+package clustertest
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/kube"
+)
+
+// apiServer answers a process's requests to the API server on m. It stores objects of any kind, and validates nothing.
+type apiServer struct {
+	*Process
+	m *machine
+}
+
+const (
+	lockKey   = "leases/kube-system/" + components.TurnName
+	serviceIP = "10.96.0.99" // of every Service that asks for an address
+)
+
+func (s apiServer) RoundTrip(r *http.Request) (*http.Response, error) {
+	body, err := readObject(r)
+	if err != nil {
+		return nil, err
+	}
+	var answer any
+	err = s.request(r.Context(), func() (err error) {
+		if !s.w.servesAPI(s.m) {
+			return errRefused
+		}
+		answer, err = s.serve(r, body)
+		return err
+	})
+	code := http.StatusOK
+	if status, ok := errors.AsType[*apierrors.StatusError](err); ok {
+		status.ErrStatus.Kind, status.ErrStatus.APIVersion = "Status", "v1"
+		answer, code = status.ErrStatus, int(status.ErrStatus.Code)
+	} else if err != nil {
+		time.Sleep(refusalTime)
+		return nil, err
+	}
+	content, err := json.Marshal(answer)
+	return &http.Response{
+		StatusCode: code, Header: http.Header{"Content-Type": {runtime.ContentTypeJSON}}, Body: io.NopCloser(bytes.NewReader(content)),
+	}, err
+}
+
+// readObject decodes the body of r, which may be JSON or protobuf.
+func readObject(r *http.Request) (o object, err error) {
+	if r.Body == nil || r.Method == http.MethodDelete {
+		return nil, nil
+	}
+	content, err := io.ReadAll(r.Body)
+	if err == nil && r.Header.Get("Content-Type") == runtime.ContentTypeProtobuf {
+		var typed runtime.Object
+		if typed, err = runtime.Decode(scheme.Codecs.UniversalDeserializer(), content); err == nil {
+			content, err = json.Marshal(typed)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(content, &o)
+	return o, err
+}
+
+func (s apiServer) serve(r *http.Request, body object) (any, error) {
+	switch r.URL.Path {
+	case "/readyz", "/metrics", "/apis":
+		return object{}, nil
+	case "/version":
+		return object{"gitVersion": "v" + s.m.programs["kube-apiserver"].version}, nil
+	case "/api":
+		return object{"versions": []string{"v1"}}, nil
+	case "/api/v1":
+		eviction := object{"name": "pods/eviction", "kind": "Eviction", "group": "policy", "version": "v1"}
+		return object{"groupVersion": "v1", "resources": []object{eviction}}, nil
+	}
+	parts, namespace := strings.Split(r.URL.Path, "/")[3:], ""
+	if strings.HasPrefix(r.URL.Path, "/apis/") {
+		parts = parts[1:]
+	}
+	if len(parts) > 2 && parts[0] == "namespaces" {
+		namespace, parts = parts[1], parts[2:]
+	}
+	parts = append(parts, "", "")
+	resource, name, subresource := parts[0], cmp.Or(parts[1], text(body, "metadata", "name")), parts[2]
+	c, key, kind := s.w.clusters[s.m.data.token], resource+"/"+namespace+"/"+name, schema.GroupResource{Resource: resource}
+	old, version := c.store.objects[key], text(body, "metadata", "resourceVersion")
+	isApply := strings.Contains(r.Header.Get("Content-Type"), "apply-patch")
+	switch {
+	case name == "" && r.Method == http.MethodGet && listKinds()[resource] != nil:
+		return list(c.store, resource, namespace, r.URL.Query().Get("fieldSelector")), nil
+	case subresource == "proxy" && s.w.at(Address(name).String()).works("kubelet"):
+		static := object{"annotations": object{"kubernetes.io/config.source": "file"}}
+		return object{"items": []object{{"metadata": static, "status": object{"phase": "Running"}}}}, nil
+	case r.Method == http.MethodPost && subresource == "":
+		if old != nil {
+			return nil, apierrors.NewAlreadyExists(kind, name)
+		}
+		return s.write(c, "create", key, withDefaults(resource, body))
+	case isApply:
+		managed := []any{object{"manager": kube.FieldManager, "operation": "Apply"}}
+		next := merge(old, merge(withDefaults(resource, body), object{"metadata": object{"managedFields": managed}}))
+		if r.URL.Query().Has("dryRun") {
+			return next, nil
+		}
+		return s.write(c, "apply", key, next)
+	case old == nil:
+		return nil, apierrors.NewNotFound(kind, name)
+	case r.Method == http.MethodGet:
+		return old, nil
+	case r.Method == http.MethodDelete || subresource == "eviction":
+		_, err := s.write(c, cmp.Or(subresource, "delete"), key, nil)
+		return object{"kind": "Status", "apiVersion": "v1", "status": "Success"}, err
+	case version != "" && version != text(old, "metadata", "resourceVersion"):
+		return nil, apierrors.NewConflict(kind, name, errors.New("the object has been modified"))
+	case r.Method == http.MethodPut:
+		return s.write(c, "update", key, body)
+	}
+	return s.write(c, "patch", key, merge(old, body))
+}
+
+// write stores o, or deletes the key if o is nil. That is no step if it changes nothing, or only renews the lock.
+func (s apiServer) write(c *cluster, verb, key string, o object) (stored object, err error) {
+	old := c.store.objects[key]
+	switch {
+	case reflect.DeepEqual(old, o):
+		return old, nil
+	case key == lockKey && old != nil && holder(old) == holder(o):
+		return c.put(key, o), nil
+	}
+	err = s.step(Step{Name: "API " + verb + " " + strings.Replace(key, "//", "/", 1), Lock: key == lockKey}, func() error {
+		stored = c.put(key, o)
+		return nil
+	})
+	return stored, err
+}
+
+func holder(lease object) string { return text(lease, "spec", "holderIdentity") }
+
+// withDefaults fills in what clients rely on. Workloads are ready at once.
+func withDefaults(resource string, o object) object {
+	switch resource {
+	case "services":
+		return merge(object{"spec": object{"clusterIP": serviceIP}}, o)
+	case "daemonsets":
+		return merge(o, object{"status": object{"desiredNumberScheduled": 1, "updatedNumberScheduled": 1, "numberReady": 1}})
+	case "deployments":
+		o = merge(object{"spec": object{"replicas": 1}}, o)
+		replicas := field(o, "spec", "replicas")
+		return merge(o, object{"status": object{"updatedReplicas": replicas, "readyReplicas": replicas}})
+	}
+	return o
+}
+
+// list returns the objects of a resource in a namespace, or in all. The only selector that it knows is that of a node.
+func list(s *store, resource, namespace, selector string) object {
+	nodeName, byNode := strings.CutPrefix(selector, "spec.nodeName=")
+	items, prefix := []object{}, strings.Replace(resource+"/"+namespace+"/", "//", "/", 1)
+	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
+		if o := s.objects[key]; strings.HasPrefix(key, prefix) && (!byNode || text(o, "spec", "nodeName") == nodeName) {
+			items = append(items, o)
+		}
+	}
+	return merge(listKinds()[resource], object{"items": items})
+}
+
+// listKinds returns the kind and version of the list of each stable resource.
+var listKinds = sync.OnceValue(func() map[string]object {
+	kinds := map[string]object{}
+	for kind := range scheme.Scheme.AllKnownTypes() {
+		if plural, _ := meta.UnsafeGuessKindToResource(kind); kind.Version == "v1" {
+			kinds[plural.Resource] = object{"kind": kind.Kind + "List", "apiVersion": kind.GroupVersion().String()}
+		}
+	}
+	return kinds
+})

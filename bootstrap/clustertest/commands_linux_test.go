@@ -1,0 +1,200 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/recovery"
+	"github.com/slipway/slipway/bootstrap/restore"
+	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// This is the only test file that calls the orchestration. Each method does what its command in cmd/slipway does with --yes.
+
+// file is a cluster file in the hands of one operator.
+type file struct {
+	version  string
+	nodes    string // names, separated by spaces
+	extra    string // more blocks
+	operator string // name of the state directory; "" for the one that has made the cluster
+}
+
+func (f file) command(t *testing.T, w *World, name string, do func(context.Context, *fleet.Fleet) error) Command {
+	t.Helper()
+	text := fmt.Sprintf(`
+		cluster "prod" {
+		  kubernetes = %q
+		  endpoint   = %q
+		  bundle     = %q
+		  state      = %q
+		}
+		load_balancer "vip" {}
+		volumes { enabled = false }
+		%s
+		`, f.version, Endpoint, w.Bundle(f.version), filepath.Join(w.Dir, "state"+f.operator), f.extra)
+	for name := range strings.FieldsSeq(f.nodes) {
+		role := spec.ControlPlane
+		if strings.HasPrefix(name, "w-") {
+			role = spec.Worker
+		}
+		text += fmt.Sprintf("node %q {\n role = %q\n address = %q\n}\n", name, role, Address(name))
+	}
+	c, err := spec.Read(filepath.Join(w.Dir, "cluster.hcl"), spec.LoadOptions{Text: []byte(text), NoSSH: true})
+	must(t, err)
+	return Command{Name: strings.TrimSpace(f.operator + " " + name), Cluster: c, Do: func(ctx context.Context, f *fleet.Fleet) error {
+		if _, err := journal.Inherit(f); err != nil {
+			return err
+		}
+		return do(ctx, f)
+	}}
+}
+
+func (f file) apply(t *testing.T, w *World) Command {
+	return f.command(t, w, "apply", func(ctx context.Context, f *fleet.Fleet) error {
+		return planAndRun(ctx, f, apply.Options{Manifests: true, SkipSilent: true})
+	})
+}
+
+func (f file) rollback(t *testing.T, w *World) Command {
+	return f.command(t, w, "rollback", func(ctx context.Context, f *fleet.Fleet) error {
+		return planAndRun(ctx, f, apply.Options{TakeBack: true})
+	})
+}
+
+func planAndRun(ctx context.Context, f *fleet.Fleet, options apply.Options) error {
+	a := apply.New(f, options)
+	p, err := a.Plan(ctx)
+	if err != nil {
+		return err
+	}
+	if err := a.Run(ctx, p); err != nil {
+		return err
+	}
+	return a.Incomplete()
+}
+
+// plan fails if anything is left to do.
+func (f file) plan(t *testing.T, w *World) Command {
+	return f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
+		p, err := apply.New(f, apply.Options{Manifests: true, Looks: true}).Plan(ctx)
+		if err != nil {
+			return err
+		}
+		if !p.Empty() || len(p.Course) > 0 {
+			return fmt.Errorf("the plan is not empty: %+v", p)
+		}
+		var change journal.VersionChange
+		if _, err := f.Dir.Get(journal.VersionChangeFile, &change); err != nil || change.Unfinished() {
+			return errors.Join(errors.New("a change of version is unfinished"), err)
+		}
+		return nil
+	})
+}
+
+func archivePath(w *World) string { return filepath.Join(w.Dir, "prod.slipway") }
+
+func (f file) backup(t *testing.T, w *World) Command {
+	recipient, err := archive.ParseRecipient(fleettest.Recipient)
+	must(t, err)
+	return f.command(t, w, "backup", func(ctx context.Context, f *fleet.Fleet) error {
+		_, err := backups.Create(ctx, f, backups.Options{Path: archivePath(w), Recipients: []archive.Recipient{recipient}})
+		return err
+	})
+}
+
+func (f file) restore(t *testing.T, w *World) Command {
+	return withOutage(f.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
+		r := restore.New(f, restore.Options{Path: archivePath(w)})
+		if _, err := r.Plan(ctx); err != nil {
+			return err
+		}
+		return r.Run(ctx)
+	}))
+}
+
+func (f file) recover(t *testing.T, w *World, gone ...string) Command {
+	return withOutage(f.command(t, w, "etcd recover", func(ctx context.Context, f *fleet.Fleet) error {
+		p, err := recovery.Plan(ctx, f, recovery.Options{Gone: gone, Shown: time.Now()})
+		if err != nil {
+			return err
+		}
+		return recovery.Recover(ctx, f, p)
+	}))
+}
+
+func (f file) destroy(t *testing.T, w *World) Command {
+	return withOutage(f.command(t, w, "destroy", func(ctx context.Context, f *fleet.Fleet) error {
+		_, err := apply.Destroy(ctx, f, apply.Destruction{})
+		return err
+	}))
+}
+
+func withOutage(c Command) Command {
+	c.Outage = true
+	return c
+}
+
+// succeed runs a command without a fault, and ends the test if it fails.
+func succeed(t *testing.T, w *World, c Command) *Process {
+	t.Helper()
+	p := w.Run(c, Fault{})
+	if p.Err != nil {
+		t.Fatalf("%s: %v", c.Name, p.Err)
+	}
+	return p
+}
+
+// create makes the cluster, and writes the ConfigMap "old".
+func (f file) create(t *testing.T, w *World) {
+	t.Helper()
+	succeed(t, w, f.apply(t, w))
+	w.Write("old")
+}
+
+// check fails the test unless the cluster is what the file says and has its data, and the next plan is empty.
+func (f file) check(t *testing.T, w *World) {
+	t.Helper()
+	w.CheckDeclared(f.version, strings.Fields(f.nodes)...)
+	if !w.Has("old") {
+		t.Error("the user's data is gone")
+	}
+	if p := succeed(t, w, f.plan(t, w)); len(p.Steps) > 0 {
+		t.Errorf("plan has changed something: %v", p.Steps)
+	}
+}
+
+// sweepApply sweeps the apply of a file. One more apply must finish it.
+func sweepApply(t *testing.T, prepare func(*testing.T, *World), to file, always ...Fault) {
+	t.Parallel()
+	Sweep(t, Scenario{
+		Prepare: prepare,
+		Always:  always,
+		Run:     func(t *testing.T, w *World, f Fault) *Process { return w.Run(to.apply(t, w), f) },
+		Finish: func(t *testing.T, w *World, first *Process) {
+			if interrupted(t, first) {
+				succeed(t, w, to.apply(t, w))
+			}
+			to.check(t, w)
+		},
+	})
+}
+
+// interrupted reports whether the command must run again. It ends the test if the command has failed without a fault.
+func interrupted(t *testing.T, p *Process) bool {
+	t.Helper()
+	if p.Err != nil && !p.Struck {
+		t.Fatal(p.Err)
+	}
+	return p.Err != nil
+}

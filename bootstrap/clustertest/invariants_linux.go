@@ -1,0 +1,236 @@
+package clustertest
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/lock"
+)
+
+// violate fails the test, once for each message.
+func (w *World) violate(format string, args ...any) {
+	message := "VIOLATION: " + fmt.Sprintf(format, args...)
+	if !slices.ContainsFunc(w.log, func(line string) bool { return strings.HasSuffix(line, message) }) {
+		w.logf("%s", message)
+		w.t.Error(message)
+	}
+}
+
+func (w *World) assert(err error) {
+	if err != nil {
+		w.violate("%v", err)
+	}
+}
+
+// unknown fails the test for a request that the simulation has yet to learn.
+func (w *World) unknown(request any) error {
+	err := fmt.Errorf("the simulation does not know the request %q", request)
+	w.assert(err)
+	return err
+}
+
+// checkClusters holds at every moment: one cluster serves at most, it has the user's data, and revisions never go back.
+func (w *World) checkClusters() {
+	live := 0
+	for token, c := range w.clusters {
+		if c.leader == 0 {
+			continue
+		}
+		if live++; live > 1 {
+			w.violate("two clusters have a quorum")
+		}
+		if token != w.serving && w.guarded {
+			if c.store.revision <= w.clusters[w.serving].store.revision {
+				w.violate("a cluster begins at revision %d, and clients have seen %d", c.store.revision, w.clusters[w.serving].store.revision)
+			}
+			if len(list(c.store, "configmaps", "default", "")["items"].([]object)) == 0 {
+				w.violate("an empty cluster serves")
+			}
+		}
+		w.serving = token
+	}
+}
+
+// checkStep notes how the world is before a step. The function that it returns judges the step after it has had its effect.
+func (w *World) checkStep(p *Process, s Step) (after func()) {
+	if !w.guarded || s.Lock || strings.HasPrefix(s.Name, snapshotStep) {
+		return func() {}
+	}
+	locked, live := w.holdsLock(p), w.live()
+	before, healthy := w.state.clone(), map[string]bool{}
+	var down []string
+	for _, m := range w.machines {
+		healthy[m.name] = w.healthy(m)
+		left := !m.has("kubelet") || m.isControlPlane() && w.clusters[w.serving].find(m.isPeer) == nil
+		if m.disturbed = m.disturbed && !healthy[m.name] && !left; m.disturbed {
+			down = append(down, m.name)
+		}
+	}
+	return func() {
+		if !locked {
+			w.violate("%s without the lock", s.Name)
+		}
+		if n := len(w.writers); n == 0 || w.writers[n-1] != p {
+			if slices.Contains(w.writers, p) {
+				w.violate("%s after another process has changed the cluster", s.Name)
+			}
+			w.writers = append(w.writers, p)
+		}
+		for i, m := range w.machines {
+			was := before.machines[i]
+			if was.data.member != 0 && m.data.member != was.data.member && len(m.aside) == len(was.aside) {
+				w.violate("%s deletes etcd's data", s.Name)
+			}
+			if p.command.Outage {
+				continue
+			}
+			if healthy[m.name] && !w.healthy(m) && len(down) > 0 {
+				w.violate("%s takes %s down before %s is back", s.Name, m.name, down[0])
+			}
+			m.disturbed = m.disturbed || !w.healthy(m) && (healthy[m.name] || !was.has("kubelet") && m.has("kubelet"))
+			w.checkVersions(s, was, m)
+		}
+		if cordoned := w.cordoned(); len(cordoned) > 1 {
+			w.violate("%s are cordoned at the same time", strings.Join(cordoned, " and "))
+		}
+		if live != nil && w.live() == nil && !p.command.Outage {
+			w.violate("%s costs etcd its quorum", s.Name)
+		}
+	}
+}
+
+// cordoned returns the workers that take no pods.
+func (w *World) cordoned() (names []string) {
+	for _, m := range w.machines {
+		if !m.isControlPlane() && field(w.clusters[w.serving].store.objects[nodeKey(m)], "spec", "unschedulable") == true {
+			names = append(names, m.name)
+		}
+	}
+	return names
+}
+
+// healthy reports whether everything works that runs on m.
+func (w *World) healthy(m *machine) bool {
+	for name := range m.programs {
+		if !m.works(name) {
+			return false
+		}
+	}
+	return m.proxies() && (!m.isControlPlane() || w.servesAPI(m))
+}
+
+// holdsLock reports whether p has the Lease, or may do without and the control planes keep its operation. They must keep no other.
+func (w *World) holdsLock(p *Process) bool {
+	held := w.live() != nil && p.is(holder(w.live().store.objects[lockKey]))
+	members := 0
+	for _, m := range w.machines {
+		o, err := lock.Operation(m.Machine)
+		w.assert(err)
+		if o != nil && !m.off {
+			if !p.is(o.Operator) {
+				return false
+			}
+			held = held || !p.needsLease
+		}
+		if m.isControlPlane() && m.has("kubelet") {
+			members++
+		}
+	}
+	return held || members == 0 // destroy has cleaned all control planes
+}
+
+// checkVersions judges a step that has made m out of was.
+func (w *World) checkVersions(s Step, was, m *machine) {
+	for name, old := range was.programs {
+		if now, runs := m.programs[name]; runs && now.version != old.version {
+			w.requireSnapshot("a version changes")
+		}
+	}
+	kubelet, c := m.programs["kubelet"].version, w.clusters[w.serving]
+	if was.has("kubelet") && was.programs["kubelet"].version != kubelet && c.store.objects[podKey(m)] != nil {
+		w.violate("%s stops or replaces the kubelet of a node that is not drained", s.Name)
+	}
+	for _, server := range w.machines {
+		api := server.programs["kube-apiserver"].version
+		if kubelet != "" && api != "" && (server == m || !m.isControlPlane()) && kubeversion.Older(api, kubelet) {
+			w.violate("the kubelet of %s is newer than the API server of %s", m.name, server.name)
+		}
+	}
+}
+
+// checkOwner judges a change that a machine of that owner has admitted.
+func (w *World) checkOwner(p *Process, m *machine, owner node.Owner) {
+	if owner.Cluster != "" && (owner.ClusterName != p.command.Cluster.Name || owner.Node != m.name || owner.Cluster == ForeignID) {
+		w.violate("%s changes %s", p.command.Name, owner)
+	}
+}
+
+// ForeignID is the ID of a cluster that no command may change.
+const ForeignID = "0123456789abcdef"
+
+// requireSnapshot fails the test unless a state directory has a snapshot with all that the user has written.
+func (w *World) requireSnapshot(when string) {
+	paths, err := filepath.Glob(filepath.Join(w.Dir, "*", "snapshots", "*.db"))
+	w.assert(err)
+	written := func(s *store) int { return len(list(s, "configmaps", "default", "")["items"].([]object)) }
+	for _, path := range paths {
+		content, err := os.ReadFile(path)
+		w.assert(err)
+		if s := w.snapshots[node.Hash(content)]; s != nil && written(s) == written(w.clusters[w.serving].store) {
+			return
+		}
+	}
+	w.violate("%s without a snapshot", when)
+}
+
+// CheckDeclared fails the test unless the cluster consists of exactly these healthy nodes at that version, and is at rest:
+// no node is cordoned or half changed, and nobody has the lock. Other machines must be clean or off.
+func (w *World) CheckDeclared(version string, nodes ...string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settle()
+	c := w.live()
+	if c == nil {
+		w.violate("in the end, etcd has no quorum")
+		return
+	}
+	// A process with a fault may leave its Lease to expire.
+	if n := len(w.writers); n > 0 && !w.writers[n-1].Struck && holder(c.store.objects[lockKey]) != "" {
+		w.violate("in the end, the Lease is held")
+	}
+	for _, m := range w.machines {
+		n, e := c.store.objects[nodeKey(m)], c.find(m.isPeer)
+		facts := map[string]bool{"has a Node": n != nil, "is a member of etcd": e != nil, "is not clean": !m.off && len(m.resources) > 0}
+		if slices.Contains(nodes, m.name) {
+			facts = map[string]bool{
+				"has no Node":          n == nil,
+				"is not healthy":       !w.healthy(m),
+				"is cordoned":          field(n, "spec", "unschedulable") == true,
+				"is half changed":      m.last == nil || len(m.diff(*m.last)) > 0,
+				"keeps an operation":   m.Exists(node.OperationFile),
+				"runs another version": m.programs["kubelet"].version != version || m.isControlPlane() && m.programs["kube-apiserver"].version != version,
+			}
+		}
+		for fact, holds := range facts {
+			if holds {
+				w.violate("in the end, %s %s", m.name, fact)
+			}
+		}
+	}
+}
+
+// CheckClean fails the test if anything of a cluster is left on a machine.
+func (w *World) CheckClean() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, m := range w.machines {
+		if len(m.resources) > 0 || m.Exists(node.InventoryFile) || m.Exists(node.OperationFile) {
+			w.violate("in the end, %s is not clean", m.name)
+		}
+	}
+}

@@ -1,0 +1,211 @@
+package clustertest
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"path"
+	"reflect"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
+	nodemachine "github.com/slipway/slipway/internal/node/machine"
+)
+
+// machine keeps its resources in memory. Its owner, operation and record are real files, which the real code reads and writes.
+type machine struct {
+	nodemachine.Machine
+	name, address string
+	off           bool
+	broken        string // "PROGRAM VERSION" that does not work
+	disturbed     bool   // a step has started it or taken it down, and it has not been healthy since
+	disk
+}
+
+// disk is what Slipway has put on a machine, and what runs because of it.
+type disk struct {
+	resources map[string]node.Resource // by ID
+	stale     map[string]bool          // units whose inputs have changed since they started
+	last      *node.State              // that it last converged to as a whole
+	partial   bool                     // it has converged to a part since
+	programs  map[string]program       // the kubelet and the static pods, by name
+
+	data  etcdData
+	aside []etcdData
+	marks map[string]bool // of etcd's data, that it has ever made
+}
+
+// program is the kubelet or a static pod.
+type program struct {
+	version    string
+	settings   map[string]string // flags and annotations of a pod
+	started    time.Time
+	registered bool // a kubelet has created or found its Node
+}
+
+// startTime is how long a program takes until it works. A command that does not wait for it breaks an invariant.
+const startTime = 300 * time.Millisecond
+
+const kubeletUnit = "unit kubelet.service"
+
+func emptyDisk() disk {
+	return disk{resources: map[string]node.Resource{}, stale: map[string]bool{}, programs: map[string]program{}, marks: map[string]bool{}}
+}
+
+func (m *machine) isControlPlane() bool { return strings.HasPrefix(m.name, "cp-") }
+
+func (m *machine) has(name string) bool {
+	_, has := m.programs[name]
+	return has && !m.off
+}
+
+func (m *machine) works(name string) bool {
+	p := m.programs[name]
+	return m.has(name) && m.has("kubelet") && time.Since(p.started) >= startTime && m.broken != name+" "+p.version
+}
+
+// proxies reports whether Services answer through m.
+func (m *machine) proxies() bool {
+	return m.works("kubelet") && m.broken != "kube-proxy "+m.programs["kubelet"].version
+}
+
+// file returns the content of a file, or nil.
+func (m *machine) file(name string) []byte {
+	if f := m.resources["file "+name].File; f != nil {
+		return f.Content
+	}
+	content, _ := os.ReadFile(m.Path(name))
+	return content
+}
+
+// diff models converge.Diff.
+func (m *machine) diff(s node.State) (changes []node.Change) {
+	if m.partial && !s.Part {
+		changes = append(changes, node.Change{ID: node.Unfinished, Action: node.Update})
+	}
+	wanted, changed := map[string]bool{}, map[string]bool{}
+	for _, r := range s.Resources {
+		id, action := r.ID(), node.Update
+		wanted[id] = true
+		old, there := m.resources[id]
+		switch {
+		case r.File != nil && r.File.Once != "":
+			if action = node.Create; m.data.mark == r.File.Path {
+				continue
+			}
+		case !there:
+			action = node.Create
+		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id string) bool { return changed[id] })):
+			action = node.Restart
+		case r.File != nil && bytes.Equal(old.File.Content, r.File.Content), reflect.DeepEqual(old, r):
+			continue
+		}
+		changed[id] = true
+		changes = append(changes, node.Change{ID: id, Action: action})
+	}
+	for id := range m.resources {
+		if !wanted[id] && !s.Part && !slices.Contains(s.Spared, id) {
+			changes = append(changes, node.Change{ID: id, Action: node.Delete})
+		}
+	}
+	return changes
+}
+
+// converge models converge.Converge.
+func (m *machine) converge(s node.State) error {
+	inv, err := inventory.Read(m.Machine)
+	if err := errors.Join(err, s.Validate()); err != nil {
+		return err
+	}
+	if err := inv.Owner().Admit(s.Owner()); err != nil {
+		return err
+	}
+	actions := map[string]node.Action{}
+	for _, c := range m.diff(s) {
+		actions[c.ID] = c.Action
+	}
+	for _, r := range s.Resources {
+		if r.File != nil && r.File.Once != "" && actions[r.ID()] != "" {
+			if m.data.member != 0 || m.marks[r.File.Path] {
+				return errors.New("etcd's data is missing, or belongs to another member")
+			}
+			m.data.mark = r.File.Path
+		}
+	}
+	for _, r := range s.Resources {
+		if r.File != nil && r.File.Once != "" {
+			m.marks[r.File.Path] = true
+		} else if actions[r.ID()] != "" {
+			m.make(r)
+		}
+	}
+	for id, action := range actions {
+		if action == node.Delete {
+			delete(m.resources, id)
+			delete(m.programs, podName(id))
+		}
+	}
+	if m.partial = s.Part; !s.Part {
+		m.last = &s
+	}
+	if inv.Cluster != "" {
+		return nil
+	}
+	return inventory.Write(m.Machine, &inventory.Inventory{Cluster: s.Cluster, ClusterName: s.ClusterName, Node: s.Node})
+}
+
+var (
+	podSetting = regexp.MustCompile(`(--initial-cluster[a-z-]*|` + components.InputsAnnotation + `)(?:=|: )"?([^"\n]*)`)
+	podVersion = regexp.MustCompile(`image: .*:v(.*)`)
+)
+
+// make creates or changes one resource, and starts the program that it stands for.
+func (m *machine) make(r node.Resource) {
+	id := r.ID()
+	m.resources[id] = r
+	delete(m.stale, id)
+	if unit := m.resources[kubeletUnit].Unit; unit != nil && slices.Contains(unit.RestartOn, id) {
+		m.stale[kubeletUnit] = true
+	}
+	if id == kubeletUnit {
+		m.startKubelet()
+	}
+	if name := podName(id); name != "" {
+		p := program{version: string(podVersion.FindSubmatch(r.File.Content)[1]), settings: map[string]string{}, started: time.Now()}
+		for _, found := range podSetting.FindAllSubmatch(r.File.Content, -1) {
+			p.settings[string(found[1])] = string(found[2])
+		}
+		m.programs[name] = p
+	}
+}
+
+func (m *machine) startKubelet() {
+	binary := m.resources["binary "+layout.Programs+"/kube"].Binary
+	if binary == nil || m.resources[kubeletUnit].Unit == nil {
+		return
+	}
+	version, newer := Versions()
+	if node.Hash([]byte("kube "+newer)) == binary.Blob.Digest {
+		version = newer
+	}
+	m.programs["kubelet"] = program{version: version, started: time.Now()}
+}
+
+// podName returns the name of the static pod that a resource is the manifest of, or "".
+func podName(id string) string {
+	if path.Dir(id) != "file "+layout.Manifests {
+		return ""
+	}
+	return strings.TrimSuffix(path.Base(id), ".yaml")
+}
+
+func (m *machine) stopPod(name string) {
+	delete(m.resources, "file "+layout.Manifests+"/"+name+".yaml")
+	delete(m.programs, name)
+}

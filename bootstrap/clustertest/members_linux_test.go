@@ -1,0 +1,98 @@
+package clustertest
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/kubeversion"
+)
+
+func declare(nodes string) file { return file{version: kubeversion.Default(), nodes: nodes} }
+
+func TestCreate(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 cp-2 cp-3 w-1")
+	Sweep(t, Scenario{
+		Prepare: func(*testing.T, *World) {},
+		Run:     func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.apply(t, w), fault) },
+		Only:    func(s Step) bool { return !strings.HasPrefix(s.Name, "API") || strings.Contains(s.Name, "daemonsets") },
+		Finish: func(t *testing.T, w *World, first *Process) {
+			if interrupted(t, first) {
+				succeed(t, w, f.apply(t, w))
+			}
+			w.Write("old")
+			f.check(t, w)
+		},
+	})
+}
+
+func TestAddControlPlanes(t *testing.T) {
+	sweepApply(t, declare("cp-1").create, declare("cp-1 cp-2 cp-3"))
+}
+
+func TestRemoveControlPlanes(t *testing.T) {
+	sweepApply(t, declare("cp-1 cp-2 cp-3").create, declare("cp-3"))
+}
+
+func TestReplaceControlPlane(t *testing.T) {
+	sweepApply(t, declare("cp-1 cp-2 cp-3").create, declare("cp-2 cp-3 cp-4"))
+}
+
+func TestReplaceDeadControlPlane(t *testing.T) {
+	sweepApply(t, func(t *testing.T, w *World) {
+		declare("cp-1 cp-2 cp-3").create(t, w)
+		w.PowerOff("cp-1")
+	}, declare("cp-2 cp-3 cp-4"))
+}
+
+func TestRemoveWorker(t *testing.T) {
+	sweepApply(t, declare("cp-1 w-1 w-2").create, declare("cp-1 w-2"))
+}
+
+// If a member dies while another leaves, the two that would remain have no quorum.
+func TestMemberStaysForTheQuorum(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		declare("cp-1 cp-2 cp-3").create(t, w)
+		to := declare("cp-1")
+		p := w.Run(to.apply(t, w), Fault{Step: "API patch nodes/cp-2 #1", Mode: Pause, Meanwhile: func() { w.PowerOff("cp-3") }})
+		if !p.Struck || p.Err == nil || !strings.Contains(p.Err.Error(), "no majority") {
+			t.Fatalf("the apply ends with %v, want a refusal", p.Err)
+		}
+		w.PowerOn("cp-3")
+		succeed(t, w, to.apply(t, w))
+		to.check(t, w)
+	})
+}
+
+// A learner that does not run gets no vote: one voter of two is no quorum.
+func TestBrokenLearnerGetsNoVote(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		declare("cp-1").create(t, w)
+		to := declare("cp-1 cp-2 cp-3")
+		w.Break("cp-2", "etcd", to.version)
+		if err := w.Run(to.apply(t, w), Fault{}).Err; err == nil || !strings.Contains(err.Error(), "cp-2 has no vote") {
+			t.Fatalf("the apply ends with %v, want that cp-2 has no vote", err)
+		}
+		w.Break("cp-2", "", "")
+		succeed(t, w, to.apply(t, w))
+		to.check(t, w)
+	})
+}
+
+// A member restarts only while the others have a quorum without it.
+func TestRestartWaitsForTheQuorum(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		from, to := upgradeFiles("cp-1 cp-2 cp-3")
+		from.create(t, w)
+		p := w.Run(to.apply(t, w), Fault{Step: "cp-1 converge #4", Mode: Pause, Meanwhile: func() { w.PowerOff("cp-3") }})
+		if _, api := w.Runs("cp-2"); !p.Struck || p.Err == nil || api != from.version {
+			t.Fatalf("the upgrade ends with %v, and cp-2 runs %q", p.Err, api)
+		}
+		w.PowerOn("cp-3")
+		succeed(t, w, to.apply(t, w))
+		to.check(t, w)
+	})
+}

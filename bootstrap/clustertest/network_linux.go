@@ -1,0 +1,137 @@
+package clustertest
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
+	"google.golang.org/grpc"
+	"k8s.io/client-go/rest"
+
+	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// connector leads a process to the world. Requests to etcd and the API pass through the real clients, but not through TLS,
+// which would take most of the time.
+type connector struct{ *Process }
+
+var errRefused = errors.New("connection refused")
+
+func (c connector) Host(ctx context.Context, n spec.Node) (host.Host, error) {
+	s := &session{Process: c.Process, m: c.w.at(n.Address.String())}
+	err := s.request(ctx, func() error { return nil })
+	if lost, ok := errors.AsType[*host.UnreachableError](err); ok {
+		lost.Phase = host.PhaseConnect
+	}
+	return s, err
+}
+
+func (c connector) API(a kube.Access) (*kube.Client, error) {
+	return kube.ConnectBy(&rest.Config{Host: a.Server, QPS: -1, Transport: apiServer{c.Process, c.w.at(a.Server)}})
+}
+
+func (c connector) Etcd(a etcd.Access) (*etcd.Client, error) {
+	s := etcdServer{c.Process, c.w.at(a.Endpoint)}
+	return etcd.Connect(a, grpc.WithChainUnaryInterceptor(s.unary), grpc.WithChainStreamInterceptor(s.stream))
+}
+
+// Dial connects from the machine to etcd's ports, the cluster's DNS, the endpoint, or a Service in front of the API servers.
+func (s *session) Dial(ctx context.Context, _, address string) (net.Conn, error) {
+	var serve func(net.Conn)
+	err := s.request(ctx, func() (err error) {
+		serve, err = s.w.listener(s.m, address)
+		return err
+	})
+	if err != nil {
+		time.Sleep(refusalTime)
+		return nil, err
+	}
+	client, server := net.Pipe()
+	go func() {
+		defer exit.OnPanic()
+		defer server.Close()
+		serve(server)
+	}()
+	return client, nil
+}
+
+// refusalTime is how long a request takes to fail. It keeps callers from polling thousands of times while they wait.
+const refusalTime = 500 * time.Millisecond
+
+func (w *World) listener(from *machine, address string) (serve func(net.Conn), err error) {
+	to, api := w.at(address), slices.IndexFunc(w.machines, w.servesAPI)
+	balances := func(m *machine) bool { return m.works("haproxy") && m.works("keepalived") }
+	switch {
+	case strings.HasSuffix(address, ":2379") && w.memberOn(to) != nil:
+		return func(net.Conn) {}, nil
+	case strings.HasSuffix(address, ":2380") && w.memberOn(to) != nil:
+		list, err := json.Marshal(w.clusters[to.data.token].list())
+		return serveHTTPS(to, layout.EtcdKeys+"/peer", list), err
+	case strings.HasSuffix(address, ":53") && from.proxies():
+		return serveDNS, nil
+	case api >= 0 && address == Endpoint && slices.ContainsFunc(w.machines, balances),
+		api >= 0 && address == serviceIP+":6443" && from.proxies():
+		return serveHTTPS(w.machines[api], layout.PKI+"/apiserver", nil), nil
+	}
+	return nil, fmt.Errorf("%s: %w", address, errRefused)
+}
+
+// Endpoint is the shared address that a cluster file must declare.
+const Endpoint = "10.0.0.100:6443"
+
+// serveHTTPS answers one request with body, and shows the certificate that m has at pair.
+func serveHTTPS(m *machine, pair string, body []byte) func(net.Conn) {
+	cert, key := m.file(pair+".crt"), m.file(pair+".key")
+	return func(conn net.Conn) { // the client reports any failure
+		conn = tls.Server(conn, &tls.Config{
+			MinVersion: tls.VersionTLS12, SessionTicketsDisabled: true,
+			GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+				own, err := tls.X509KeyPair(cert, key)
+				return &own, err
+			},
+		})
+		if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
+			fmt.Fprintf(conn, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+			_, _ = io.Copy(io.Discard, conn)
+		}
+	}
+}
+
+// serveDNS answers one query over TCP. The client reports any failure.
+func serveDNS(conn net.Conn) {
+	var m dnsmessage.Message
+	query := make([]byte, 512)
+	if n, err := conn.Read(query); err != nil || m.Unpack(query[2:n]) != nil {
+		return
+	}
+	m.Response, m.Authoritative = true, true
+	m.Answers = []dnsmessage.Resource{{
+		Header: dnsmessage.ResourceHeader{Name: m.Questions[0].Name, Class: dnsmessage.ClassINET},
+		Body:   &dnsmessage.AResource{A: [4]byte{10, 96, 0, 1}},
+	}}
+	if answer, err := m.Pack(); err == nil {
+		_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(answer))), answer...))
+	}
+}
+
+// initResolver makes package net create its global channels. If a bubble created them, no other could use them.
+func initResolver() {
+	r := net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) { return nil, errRefused }}
+	_, _ = r.LookupNetIP(context.Background(), "ip4", "slipway.invalid.") // it must fail
+}

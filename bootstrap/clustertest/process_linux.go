@@ -1,0 +1,169 @@
+package clustertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/agent"
+	"github.com/slipway/slipway/internal/durable"
+	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/spec"
+)
+
+// Step is a request that changes a machine, etcd or the API, or that takes a snapshot.
+type Step struct {
+	// Name is the same in every run, although requests to several machines race: "cp-1 converge #2".
+	Name string
+	// Lock is set if the step takes or releases the cluster's lock.
+	Lock bool
+}
+
+// Mode is how a step goes wrong.
+type Mode string
+
+const (
+	Fail       Mode = "fail"        // the request fails and has no effect
+	LoseAnswer Mode = "lose answer" // the request has its effect, and fails
+	KillBefore Mode = "kill before" // the process dies before the request arrives
+	KillAfter  Mode = "kill after"  // the request has its effect, and the process dies
+	Pause      Mode = "pause"       // the request has its effect, and is answered when Fault.Meanwhile has returned
+)
+
+// Fault strikes a process once, at the named step. The zero Fault never strikes.
+type Fault struct {
+	Step      string
+	Mode      Mode
+	Meanwhile func() // for Pause
+}
+
+// Command is what cmd/slipway does with an open fleet.
+type Command struct {
+	Name    string
+	Cluster *spec.Cluster
+	Outage  bool // it may stop the whole cluster
+	Do      func(context.Context, *fleet.Fleet) error
+}
+
+// Process is one run of a command. Read its fields after [World.Run] has returned.
+type Process struct {
+	Steps  []Step // that have had their effect
+	Struck bool   // by its fault
+	Err    error
+
+	w          *World
+	command    Command
+	fault      Fault
+	seen       map[string]int // requests by name
+	cancel     context.CancelFunc
+	needsLease bool // an API server served when it began, and it does not stop them
+	dead       bool
+	paused     bool
+}
+
+var (
+	errInjected = errors.New("injected fault")
+	errKilled   = errors.New("the process was killed")
+)
+
+// Run runs a command to its end. A killed process leaves the state directory as it was at that moment.
+func (w *World) Run(c Command, fault Fault) *Process {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	p := &Process{w: w, command: c, fault: fault, seen: map[string]int{}, cancel: cancel}
+	w.mu.Lock()
+	w.settle()
+	p.needsLease = !c.Outage && slices.ContainsFunc(w.machines, w.servesAPI)
+	w.mu.Unlock()
+	f, err := fleet.Open(c.Cluster, event.Discard)
+	if p.Err = err; err == nil {
+		f.Connector, f.Binary, f.Timeout = connector{p}, agent.Known(strings.Repeat("0", 64)), 20*time.Second
+		p.Err = c.Do(ctx, f)
+		f.Close()
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if dir := c.Cluster.StateDir; p.dead {
+		p.Err = errKilled
+		w.assert(rmtree.RemoveAll(dir))
+		w.assert(durable.Rename(dir+".killed", dir))
+	}
+	p.dead = true
+	w.logf("%s has ended: %v", c.Name, p.Err)
+	return p
+}
+
+// kill ends the process for the world. Its goroutines run on, but no request arrives, and the state directory is out of reach.
+func (p *Process) kill() {
+	p.dead = true
+	p.w.assert(durable.Rename(p.command.Cluster.StateDir, p.command.Cluster.StateDir+".killed"))
+	p.cancel()
+}
+
+// request runs serve with the world locked and up to date.
+func (p *Process) request(ctx context.Context, serve func() error) error {
+	p.w.mu.Lock()
+	err := ctx.Err()
+	if p.dead {
+		err = errKilled
+	} else if err == nil {
+		p.w.settle()
+		err = serve()
+	}
+	paused := p.paused
+	p.paused = false
+	p.w.mu.Unlock()
+	if paused {
+		p.fault.Meanwhile()
+	}
+	return err
+}
+
+// step runs effect as a Step, with the fault and the invariants. Call it inside request.
+// An effect that returns an error must have changed nothing.
+func (p *Process) step(s Step, effect func() error) error {
+	w := p.w
+	p.seen[s.Name]++
+	s.Name = fmt.Sprintf("%s #%d", s.Name, p.seen[s.Name])
+	var mode Mode
+	if s.Name == p.fault.Step {
+		mode, p.Struck = p.fault.Mode, true
+		w.logf("FAULT at %s: %s", s.Name, mode)
+	}
+	switch mode {
+	case KillBefore:
+		p.kill()
+		return errKilled
+	case Fail:
+		return errInjected
+	}
+	checkAfter := w.checkStep(p, s)
+	err := effect()
+	if err == nil {
+		p.Steps = append(p.Steps, s)
+		w.logf("%s: %s", p.command.Name, s.Name)
+		w.settle()
+		checkAfter()
+	} else {
+		w.logf("%s: %s is refused: %v", p.command.Name, s.Name, err)
+	}
+	switch mode {
+	case KillAfter:
+		p.kill()
+		return errKilled
+	case LoseAnswer:
+		return errInjected
+	}
+	p.paused = mode == Pause
+	return err
+}
+
+// is reports whether an operator's name, as in a lock, is that of this process.
+func (p *Process) is(operator string) bool {
+	return strings.Contains(operator, ":"+p.command.Cluster.StateDir+" ")
+}

@@ -1,0 +1,87 @@
+package clustertest
+
+import (
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/node"
+)
+
+func TestRestore(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 cp-2 cp-3 w-1")
+	Sweep(t, Scenario{
+		Prepare: func(t *testing.T, w *World) {
+			f.create(t, w)
+			succeed(t, w, f.backup(t, w))
+			time.Sleep(time.Minute)
+			w.Write("new")
+		},
+		Run: func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.restore(t, w), fault) },
+		Finish: func(t *testing.T, w *World, first *Process) {
+			if interrupted(t, first) {
+				succeed(t, w, f.restore(t, w))
+			}
+			f.check(t, w)
+			if w.Has("new") {
+				t.Error("the cluster has data from after the backup")
+			}
+			if found, err := filepath.Glob(filepath.Join(w.Dir, "state", "snapshots", "*-before-restore.db")); len(found) == 0 {
+				t.Errorf("there is no snapshot of the data that was replaced: %v", err)
+			}
+		},
+	})
+}
+
+func TestRecover(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 cp-2 cp-3")
+	Sweep(t, Scenario{
+		// The survivor cp-1 lacks the last writes. The machine of cp-2 answers, and that of cp-3 does not.
+		Prepare: func(t *testing.T, w *World) {
+			f.create(t, w)
+			w.PowerOff("cp-1")
+			for _, name := range []string{"a", "b", "c"} {
+				w.Write(name)
+			}
+			w.PowerOff("cp-3")
+			w.Break("cp-2", "etcd", f.version)
+			w.PowerOn("cp-1")
+		},
+		Run: func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.recover(t, w, "cp-2"), fault) },
+		Finish: func(t *testing.T, w *World, first *Process) {
+			if interrupted(t, first) {
+				err := w.Run(f.recover(t, w, "cp-2"), Fault{}).Err
+				// A recovery that was all but finished is not begun again.
+				if refused, ok := errors.AsType[*journal.RecoveryError](err); err != nil && (!ok || refused.Half || !w.Has("old")) {
+					t.Fatal(err)
+				}
+			}
+			if _, api := w.Runs("cp-1"); api == "" {
+				t.Fatal("the survivor does not serve")
+			}
+			w.Break("cp-2", "", "")
+			w.Reinstall("cp-3", node.Owner{})
+			succeed(t, w, f.apply(t, w))
+			f.check(t, w)
+		},
+	})
+}
+
+func TestDestroy(t *testing.T) {
+	t.Parallel()
+	f := declare("cp-1 cp-2 cp-3 w-1")
+	Sweep(t, Scenario{
+		Prepare: f.create,
+		Run:     func(t *testing.T, w *World, fault Fault) *Process { return w.Run(f.destroy(t, w), fault) },
+		Finish: func(t *testing.T, w *World, first *Process) {
+			if interrupted(t, first) {
+				succeed(t, w, f.destroy(t, w))
+			}
+			w.CheckClean()
+		},
+	})
+}

@@ -1,0 +1,201 @@
+package clustertest
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/bundle/bundletest"
+	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
+)
+
+// World is the machines cp-1 to cp-4, w-1 and w-2, all that runs on them, and the operators' files.
+// Use it inside a synctest bubble. Its methods may be called while a command runs.
+type World struct {
+	// Dir has the bundles, the operators' state directories, and a folder for each machine.
+	Dir string
+
+	mu sync.Mutex // never held while time passes
+	t  *testing.T
+	state
+	snapshots map[string]*store // all that etcd has ever given, by SHA-256
+	lastHash  etcd.Hash         // of the last snapshot
+	log       []string          // of steps, for the report of a failure
+	writers   []*Process        // processes in the order of their changes, without repetitions in a row
+}
+
+// state is the part of a World that a checkpoint copies.
+type state struct {
+	machines []*machine
+	clusters map[string]*cluster // by token
+	lastID   uint64              // of members, clusters and objects
+	serving  string              // token of the last cluster that had a quorum
+	guarded  bool                // the cluster has data, and the invariants apply
+}
+
+// Address returns the address of the named machine.
+func Address(name string) netip.Addr {
+	last := 10 + name[len(name)-1] - '0'
+	if strings.HasPrefix(name, "w-") {
+		last += 10
+	}
+	return netip.AddrFrom4([4]byte{10, 0, 0, last})
+}
+
+// Versions returns the two versions of Kubernetes that a World has bundles for.
+func Versions() (older, newer string) { return versiontest.Previous(), kubeversion.Default() }
+
+// Bundle returns the path of the bundle for a version.
+func (w *World) Bundle(version string) string { return filepath.Join(w.Dir, version+".bundle") }
+
+func newWorld(t *testing.T) *World {
+	// In memory, fsync costs nothing.
+	dir, err := os.MkdirTemp("/dev/shm", "slipway-clustertest-")
+	if err != nil {
+		dir = t.TempDir()
+	}
+	t.Cleanup(func() { must(t, rmtree.RemoveAll(dir)) })
+	w := &World{Dir: dir, snapshots: map[string]*store{}, state: state{clusters: map[string]*cluster{}}}
+	for _, name := range []string{"cp-1", "cp-2", "cp-3", "cp-4", "w-1", "w-2"} {
+		m := &machine{name: name, address: Address(name).String(), disk: emptyDisk()}
+		m.Root = filepath.Join(dir, "machines", name)
+		w.machines = append(w.machines, m)
+	}
+	older, newer := Versions()
+	bundletest.WriteCluster(t, w.Bundle(older), older)
+	bundletest.WriteCluster(t, w.Bundle(newer), newer)
+	return w
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func (w *World) newID() uint64 {
+	w.lastID++
+	return w.lastID
+}
+
+// at returns the machine with the address of host, which may have a scheme and a port. It returns nil if there is none.
+func (w *World) at(host string) *machine {
+	address, _, _ := strings.Cut(strings.TrimPrefix(host, "https://"), ":")
+	for _, m := range w.machines {
+		if m.address == address {
+			return m
+		}
+	}
+	return nil
+}
+
+// edit changes the named machine behind Slipway's back.
+func (w *World) edit(name string, change func(*machine)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.settle()
+	change(w.at(Address(name).String()))
+	w.settle()
+}
+
+// PowerOff switches a machine off. It keeps its disk.
+func (w *World) PowerOff(name string) { w.edit(name, func(m *machine) { m.off = true }) }
+
+// PowerOn switches a machine on again.
+func (w *World) PowerOn(name string) { w.edit(name, func(m *machine) { m.off = false }) }
+
+// Reinstall gives a machine an empty disk and switches it on. The machine then belongs to owner, which may be zero.
+func (w *World) Reinstall(name string, owner node.Owner) {
+	w.edit(name, func(m *machine) {
+		m.disk, m.off = emptyDisk(), false
+		must(w.t, rmtree.RemoveAll(m.Root))
+		must(w.t, inventory.Write(m.Machine, &inventory.Inventory{Cluster: owner.Cluster, ClusterName: owner.ClusterName, Node: owner.Node}))
+	})
+}
+
+// Break keeps a program of that version from working on a machine. The program is "kubelet", "kube-proxy", or a static
+// pod. Empty arguments repair the machine.
+func (w *World) Break(name, program, version string) {
+	w.edit(name, func(m *machine) { m.broken = program + " " + version })
+}
+
+// DeleteManifest stops a static pod, until an apply writes its manifest again.
+func (w *World) DeleteManifest(name, pod string) { w.edit(name, func(m *machine) { m.stopPod(pod) }) }
+
+// Runs returns the versions of a machine's kubelet and API server. A version is "" if the program does not work.
+func (w *World) Runs(name string) (kubelet, apiServer string) {
+	w.edit(name, func(m *machine) {
+		if m.works("kubelet") {
+			kubelet = m.programs["kubelet"].version
+		}
+		if w.servesAPI(m) {
+			apiServer = m.programs["kube-apiserver"].version
+		}
+	})
+	return kubelet, apiServer
+}
+
+// checkpoint returns a function that takes the world back to this moment. No process may run at either time.
+func (w *World) checkpoint() (reset func(*testing.T)) {
+	saved, now, files := w.state.clone(), time.Now(), map[string][]byte{}
+	must(w.t, filepath.WalkDir(w.Dir, func(path string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			files[path], err = os.ReadFile(path)
+		}
+		return err
+	}))
+	return func(t *testing.T) {
+		time.Sleep(time.Until(now))
+		w.t, w.state, w.log, w.writers = t, saved.clone(), nil, nil
+		must(t, rmtree.RemoveAll(w.Dir))
+		for path, content := range files {
+			must(t, os.MkdirAll(filepath.Dir(path), 0o700))
+			must(t, errors.Join(os.WriteFile(path, content, 0o600), os.Chtimes(path, now, now)))
+		}
+	}
+}
+
+func (s state) clone() state {
+	s.machines, s.clusters = slices.Clone(s.machines), maps.Clone(s.clusters)
+	for i, m := range s.machines {
+		m = new(*m)
+		m.resources, m.stale, m.programs, m.marks = maps.Clone(m.resources), maps.Clone(m.stale), maps.Clone(m.programs), maps.Clone(m.marks)
+		m.aside = slices.Clone(m.aside)
+		s.machines[i] = m
+	}
+	for token, c := range s.clusters {
+		c = new(*c)
+		c.members = slices.Clone(c.members)
+		s.clusters[token] = c
+	}
+	return s
+}
+
+// settle lets etcd and the controllers react to the last change, and to the time that has passed.
+func (w *World) settle() {
+	w.runEtcd()
+	w.checkClusters()
+	if c := w.live(); c != nil && slices.ContainsFunc(w.machines, w.servesAPI) {
+		w.runControllers(c)
+	}
+	w.replicate()
+}
+
+func (w *World) logf(format string, args ...any) {
+	w.log = append(w.log, time.Now().Format("15:04:05.0 ")+fmt.Sprintf(format, args...))
+}

@@ -1,0 +1,42 @@
+package bundletest
+
+import (
+	"strings"
+	"testing"
+
+	digest "github.com/opencontainers/go-digest"
+
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// WriteCluster writes to path a bundle that names every program and image that a cluster needs. The kubelet, the control
+// plane, etcd and kube-proxy differ between versions of Kubernetes. The other parts do not.
+func WriteCluster(t testing.TB, path, kubernetes string) {
+	t.Helper()
+	m := bundle.Manifest{
+		Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64",
+		Versions: map[string]string{bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0"},
+	}
+	blobs := map[string][]byte{}
+	add := func(name string) (version string, blob node.Blob) {
+		version = "1.0.0"
+		if strings.HasPrefix(name, "kube") || name == "etcd" {
+			version = kubernetes
+		}
+		content := name + " " + version
+		blob = node.Blob{Digest: digest.FromString(content).String(), Size: int64(len(content))}
+		blobs[blob.Digest] = []byte(content)
+		return version, blob
+	}
+	roles := []string{"control-plane", "worker", "load-balancer"}
+	for name := range strings.FieldsSeq("kube containerd containerd-shim-runc-v2 ctr crictl runc bridge host-local loopback portmap etcdctl etcdutl") {
+		_, blob := add(name)
+		m.Binaries = append(m.Binaries, bundle.Binary{Name: name, Roles: roles, Size: blob.Size, SHA256: digest.Digest(blob.Digest).Encoded(), Blob: blob})
+	}
+	for name := range strings.FieldsSeq("kube kube-proxy etcd pause flannel coredns metrics-server local-path-provisioner loadbalancer") {
+		version, blob := add(name)
+		m.Images = append(m.Images, bundle.Image{Name: name, Ref: bundle.Reference(name, version), Roles: roles, Manifest: blob})
+	}
+	write(t, path, m, blobs)
+}
