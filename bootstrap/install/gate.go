@@ -73,6 +73,9 @@ func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Si
 	return g, nil
 }
 
+// StrictGate returns a Gate that excuses nothing. Use it if the node was changed before anybody could look at it.
+func StrictGate(f *fleet.Fleet, m *fleet.Machine) *Gate { return &Gate{Fleet: f, m: m} }
+
 // Pass waits until the node is as well as it was before its change, at its version. A node of another version tells of that itself, and its
 // pods were drained.
 func (g *Gate) Pass(ctx context.Context, sameVersion bool, sink event.Sink) error {

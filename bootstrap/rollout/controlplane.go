@@ -27,7 +27,7 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 	if err := r.dispensable(ctx, m, sink); err != nil {
 		return err
 	}
-	gate, err := install.Before(ctx, r.Fleet, m, sink)
+	gate, err := newGate(ctx, r, m, sink)
 	if err != nil {
 		return err
 	}

@@ -66,7 +66,7 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 	if err != nil {
 		return err
 	}
-	gate, err := install.Before(ctx, r.Fleet, m, sink)
+	gate, err := newGate(ctx, r, m, sink)
 	if err != nil {
 		return err
 	}
