@@ -19,6 +19,7 @@ func TestFailedGate(t *testing.T) {
 	}{
 		{"cp-1", "kube-apiserver", []string{"cp-2", "cp-3", "w-1", "w-2"}, "cp-1 converge #2"},
 		{"cp-1", "kubelet", []string{"cp-2", "cp-3", "w-1", "w-2"}, "cp-1 converge #3"},
+		{"w-1", "kube-proxy", []string{"w-2"}, "w-1 converge #2"},
 	} {
 		t.Run(c.node+" "+c.program, func(t *testing.T) {
 			t.Parallel()

@@ -43,9 +43,10 @@ func askEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
 	if err != nil {
 		return err
 	}
+	dial := from.dialer() // a cancelled request may dial after the fleet is closed
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return from.dialer()(ctx, network, server.Host)
+			return dial(ctx, network, server.Host)
 		},
 		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.Kubernetes), MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true, // a fresh connection each time, as a new client would make

@@ -154,8 +154,9 @@ func (g *Gate) systemRuns(ctx context.Context) ([]string, error) {
 // ServicesAnswer asks the cluster's DNS for the API's name, by the Service's address and from m: kubelet, proxy, pod network
 // and a workload in one.
 func ServicesAnswer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	h := m.Host // a cancelled lookup may dial after the fleet is closed
 	resolver := net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return m.Host.Dial(ctx, "tcp", net.JoinHostPort(f.Input().DNSAddress().String(), "53"))
+		return h.Dial(ctx, "tcp", net.JoinHostPort(f.Input().DNSAddress().String(), "53"))
 	}}
 	name := "kubernetes.default.svc." + f.Cluster.Network.DNS + "."
 	if _, err := resolver.LookupNetIP(ctx, "ip4", name); err != nil {

@@ -70,9 +70,10 @@ func probe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address st
 
 // serviceAnswers sends a request from m to the API servers, through the address of the probe Service.
 func serviceAnswers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, address string) error {
+	h := m.Host // a cancelled request may dial after the fleet is closed
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
-			return m.Host.Dial(ctx, network, address)
+			return h.Dial(ctx, network, address)
 		},
 		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.Kubernetes), ServerName: "kubernetes", MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true,
