@@ -17,6 +17,7 @@ func TestUpgrade(t *testing.T) {
 	from, to := upgradeFiles("cp-1 cp-2 cp-3 w-1 w-2")
 	sweepApply(t, from.create, to,
 		Fault{Step: "cp-1 converge #2", Mode: KillAfter}, // its etcd is restarting
+		Fault{Step: "w-1 converge #3", Mode: KillAfter},  // it must take pods again before w-2 is drained
 		Fault{Step: "w-2 converge #3", Mode: KillAfter},  // it is upgraded, and still cordoned
 	)
 }

@@ -32,6 +32,9 @@ func (r *Rollout) rollWorkers(ctx context.Context, workers []*fleet.Machine) err
 	if err != nil {
 		return err
 	}
+	if err := uncordonOthers(ctx, r, busy); err != nil {
+		return err
+	}
 	for batch := range batches(r.Fleet, busy) {
 		fleet.SkipLost(r.Fleet)
 		skips := r.SkipsWorkers
@@ -42,6 +45,20 @@ func (r *Rollout) rollWorkers(ctx context.Context, workers []*fleet.Machine) err
 		}
 	}
 	return nil
+}
+
+// uncordonOthers uncordons the workers that an interrupted change of version has left cordoned, except for the first batch
+// of workers. Otherwise more than one batch would be unavailable, and the pods of that batch might have nowhere to go.
+func uncordonOthers(ctx context.Context, r *Rollout, workers []*fleet.Machine) error {
+	if r.Change == nil {
+		return nil
+	}
+	client, err := r.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	first := min(r.Cluster.Upgrade.Batch(len(r.Cluster.Workers())), len(workers))
+	return client.UncordonExcept(ctx, fleet.Names(workers[:first])...)
 }
 
 // batches are workers that may be away at once.

@@ -4,7 +4,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -31,6 +33,19 @@ func (c *Client) Uncordon(ctx context.Context, names ...string) error {
 	if err != nil {
 		return fmt.Errorf("uncordon: %w", err)
 	}
+	return c.uncordon(ctx, nodes)
+}
+
+// UncordonExcept is [Client.Uncordon] for all nodes but the named ones.
+func (c *Client) UncordonExcept(ctx context.Context, names ...string) error {
+	nodes, err := c.nodes(ctx)
+	if err != nil {
+		return fmt.Errorf("uncordon: %w", err)
+	}
+	return c.uncordon(ctx, slices.DeleteFunc(nodes, func(n corev1.Node) bool { return slices.Contains(names, n.Name) }))
+}
+
+func (c *Client) uncordon(ctx context.Context, nodes []corev1.Node) error {
 	for _, n := range nodes {
 		if n.Annotations[cordonedAnnotation] == "" {
 			continue
