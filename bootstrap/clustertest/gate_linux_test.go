@@ -31,7 +31,7 @@ func TestFailedGate(t *testing.T) {
 				Run: func(t *testing.T, w *World, f Fault) *Process { return w.Run(to.apply(t, w), f) },
 				// TestUpgrade has the other steps.
 				Only:   func(s Step) bool { return strings.Contains(s.Name, c.node) },
-				Always: []Fault{{Step: c.change, Mode: KillAfter}},
+				Always: []Fault{{Step: c.change, Mode: KillAfter}, {Step: c.node + " revert #1", Mode: Fail}},
 				Finish: func(t *testing.T, w *World, p *Process) {
 					struck := p.Struck
 					if struck {

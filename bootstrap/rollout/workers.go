@@ -103,6 +103,9 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 	if ctx.Err() != nil { // whoever goes on finds it cordoned, and ends that
 		return err
 	}
+	if failed, ok := errors.AsType[*RolloutError](err); ok && !failed.PutBack() { // it is broken, and must take no pods
+		return err
+	}
 	return errors.Join(err, client.Uncordon(ctx, m.Node.Name))
 }
 
