@@ -73,6 +73,9 @@ func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Si
 	return g, nil
 }
 
+// StrictGate returns a Gate that excuses nothing. Use it if the node was changed before anybody could look at it.
+func StrictGate(f *fleet.Fleet, m *fleet.Machine) *Gate { return &Gate{Fleet: f, m: m} }
+
 // Pass waits until the node is as well as it was before its change, at its version. A node of another version tells of that itself, and its
 // pods were drained.
 func (g *Gate) Pass(ctx context.Context, sameVersion bool, sink event.Sink) error {
@@ -151,8 +154,9 @@ func (g *Gate) systemRuns(ctx context.Context) ([]string, error) {
 // ServicesAnswer asks the cluster's DNS for the API's name, by the Service's address and from m: kubelet, proxy, pod network
 // and a workload in one.
 func ServicesAnswer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	h := m.Host // a cancelled lookup may dial after the fleet is closed
 	resolver := net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return m.Host.Dial(ctx, "tcp", net.JoinHostPort(f.Input().DNSAddress().String(), "53"))
+		return h.Dial(ctx, "tcp", net.JoinHostPort(f.Input().DNSAddress().String(), "53"))
 	}}
 	name := "kubernetes.default.svc." + f.Cluster.Network.DNS + "."
 	if _, err := resolver.LookupNetIP(ctx, "ip4", name); err != nil {
