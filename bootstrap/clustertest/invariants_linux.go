@@ -62,7 +62,7 @@ func (w *World) checkStep(p *Process, s Step) (after func()) {
 		return func() {}
 	}
 	locked, live := w.holdsLock(p), w.live()
-	before, healthy := w.state.clone(), map[string]bool{}
+	before, healthy := w.clone(), map[string]bool{}
 	var down []string
 	for _, m := range w.machines {
 		healthy[m.name] = w.healthy(m)

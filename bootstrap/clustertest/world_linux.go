@@ -152,7 +152,7 @@ func (w *World) Runs(name string) (kubelet, apiServer string) {
 
 // checkpoint returns a function that takes the world back to this moment. No process may run at either time.
 func (w *World) checkpoint() (reset func(*testing.T)) {
-	saved, now, files := w.state.clone(), time.Now(), map[string][]byte{}
+	saved, now, files := w.clone(), time.Now(), map[string][]byte{}
 	must(w.t, filepath.WalkDir(w.Dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			files[path], err = os.ReadFile(path)
