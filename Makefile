@@ -105,8 +105,9 @@ check: lint
 	$(GO_TEST) -short ./...
 	for tests in $(DISTRO_TESTS); do go test -C distro/$$tests -vet=off -short || exit 1; done
 
-# The race detector would only slow these down: the packages start no goroutines, and the scripts of cmd/slipway start hundreds of processes.
-NO_RACE := ./components ./internal ./internal/spec
+# The race detector would take minutes for these. The simulation gets it in make torture, and the other packages start no goroutines.
+# The scripts of cmd/slipway start hundreds of processes.
+NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/spec
 SCRIPTS := '^(TestScripts|TestMistakes)$$'
 RACE     = $$(go list ./... | grep -vxF "$$(go list $(NO_RACE))")
 
