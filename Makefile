@@ -98,7 +98,8 @@ DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." 
                 "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./issued ./lost ./flannel ./metrics ./policy ./subnetlease"
 
 # Many tests mostly wait, so more packages run at once than there are processors.
-GO_TEST := $(ROOMY) go test -vet=off -p $$(($$(nproc) + 1)) -timeout 20m
+PARALLEL := $$(($$(nproc) + 1))
+GO_TEST  := $(ROOMY) go test -vet=off -p $(PARALLEL) -timeout 20m
 
 # Go runs only the tests whose inputs have changed.
 check: lint
@@ -107,7 +108,7 @@ check: lint
 
 # The race detector would take minutes for these. The simulation gets it in make torture, and the other packages start no goroutines.
 # The scripts of cmd/slipway start hundreds of processes.
-NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/spec
+NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/diagnose ./internal/spec
 SCRIPTS := '^(TestScripts|TestMistakes)$$'
 RACE     = $$(go list ./... | grep -vxF "$$(go list $(NO_RACE))")
 
@@ -125,19 +126,20 @@ unit-build: deps $(GOVULNCHECK)
 	$(ROOMY) go list -C test/s3 -buildvcs=false -export github.com/versity/versitygw/cmd/versitygw >/dev/null
 	$(ROOMY) go list -C test/rclone -buildvcs=false -export . >/dev/null
 
-# RUN=TestVariants makes one. A large lab has this machine to itself. Small ones run two at a time.
+# RUN=TestVariants makes one. A large lab runs alone. Small ones run two at a time.
 VERBOSE ?= -v
 lab-test: bundle lab-deps $(NFPM)
 	go test -vet=off -tags lab -count=1 -parallel 2 -timeout 60m $(VERBOSE) -run '$(RUN)' ./test/...
 	go test -vet=off -tags lab -count=1 -timeout 20m $(VERBOSE) -run '$(or $(RUN),^TestLab)' ./internal/node
 
-# Lab tests often wait for their clusters. The linter and the compiler use that time. For a quick answer, run make check.
+# Lab tests often wait for their clusters. The linter, the compiler and the unit tests use that time. For a quick answer, run make check.
 test: bundle lab-deps
 	$(MAKE) -j2 -o bundle lab-test meanwhile
-	$(MAKE) unit
 
+# Unit tests have timeouts, so they get more than the idle time.
 meanwhile:
 	test/idle.sh env MAKEFLAGS= make lint unit-build KUBERNETES=$(KUBERNETES)
+	MAKEFLAGS= nice -n 5 make unit KUBERNETES=$(KUBERNETES) PARALLEL=$$(nproc)
 
 $(VM_BOX): $(addprefix test/vm/,box.sh packages.txt setup.sh syslinux.cfg) | vm-deps
 	test/vm/box.sh $@
