@@ -29,8 +29,14 @@ func under(t *testing.T, s *faulty, spoil func(*faulty, http.ResponseWriter, *ht
 	s.mu.Lock()
 	s.spoil = spoil
 	s.mu.Unlock()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
+	go func() { // a second, or on a busy machine until the requests of a second have arrived
+		defer cancel()
+		for time.Sleep(time.Second); s.connections.Load() < 40 && ctx.Err() == nil; {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}()
 	api.Run(ctx, 40)
 	s.mu.Lock()
 	s.spoil = nil
@@ -39,8 +45,8 @@ func under(t *testing.T, s *faulty, spoil func(*faulty, http.ResponseWriter, *ht
 	if err != nil {
 		t.Fatal(err)
 	}
-	late, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
+	late, stop := context.WithTimeout(t.Context(), 2*time.Second)
+	defer stop()
 	all := api.Verify(late, client)
 	writes, watch := all.Writes, all.Watch
 	return rec.Report(drill.Report{Writes: writes, Watch: watch}), writes, watch
