@@ -19,6 +19,8 @@ require github.com/google/go-containerregistry v0.22.1
 
 require github.com/distribution/reference v0.6.0
 
+require github.com/anishathalye/porcupine v1.3.1
+
 require (
 	github.com/go-openapi/swag/cmdutils v0.28.0 // indirect
 	github.com/go-openapi/swag/conv v0.28.0 // indirect

@@ -1,0 +1,162 @@
+// Package random holds the parts of the random campaign that need no machines: the table of steps, their choice from a
+// seed, and the checks of the clients' history. TestRandom in the folder above runs the steps in a lab.
+package random
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+// Action is a step that is no command of slipway, or an accident during a command.
+type Action string
+
+// The actions. A fault lasts until the next Heal.
+const (
+	Pull         Action = "pull the file"
+	Heal         Action = "heal"
+	KillCommand  Action = "kill the command"
+	CutPower     Action = "cut the power of"
+	CyclePower   Action = "cycle the power of"
+	CutCable     Action = "cut the cable of"
+	FillDisk     Action = "fill the disk of"
+	LoseDisk     Action = "lose the data disk of"
+	LoseMachines Action = "lose for good"
+)
+
+// kind is a row of the table of steps. It has a line or an action.
+type kind struct {
+	// line has the arguments of slipway; "; " separates commands. The campaign replaces the words in capitals. It sometimes
+	// leaves out --yes.
+	line   string
+	action Action
+	weight int // cheap steps weigh more
+
+	actors   []Actor       // nil for all
+	changes  bool          // the command changes a cluster, so it is also run with mistakes
+	mistaken bool          // it is only run with mistakes
+	takes    time.Duration // if set, accidents happen within this time after the start
+
+	when   func(*model) bool        // nil for always
+	edit   func(f *File, head File) // changes the file first; head is the team's latest file
+	effect func(*model)
+}
+
+var (
+	operators = []Actor{Alice, Bob}
+	team      = []Actor{Alice, Bob, CI}
+)
+
+// kinds is the table of steps. A new command joins the campaign with a row here. Any change of the table gives each seed
+// other steps.
+var kinds = []kind{
+	{line: "plan", weight: 6},
+	{line: "status", weight: 5},
+	{line: "doctor", weight: 2},
+	{line: "doctor node NODE", weight: 1},
+	{line: "doctor pod etcd-PLANE -n kube-system", weight: 1},
+	{line: "doctor pvc claim-1 -n default", weight: 1},
+	{line: "doctor service kube-dns -n kube-system", weight: 1},
+	{line: "export", weight: 1},
+	{line: "hosts scan --yes", weight: 1},
+	{line: "kubeconfig --user carol", weight: 1},
+	{line: "kubectl delete pvc CLAIM --wait=false --request-timeout=10s", weight: 2, actors: team},
+	{line: "token list", weight: 1},
+	{line: "token create", weight: 3, changes: true},
+	{line: "token delete TOKEN", weight: 2, changes: true},
+	{line: "join-command", weight: 2, changes: true},
+	{line: "image list", weight: 1},
+	{line: "image load IMAGE", weight: 3, changes: true},
+	{line: "image remove example.com/random:1 --yes", weight: 2, changes: true},
+	{line: "node lost NODE --yes", weight: 2, changes: true},
+
+	{line: "etcd status", weight: 2},
+	{line: "etcd members", weight: 1},
+	{line: "etcd snapshot", weight: 2},
+	{line: "etcd backups", weight: 1},
+	{line: "etcd alarm list", weight: 1},
+	{line: "etcd alarm disarm", weight: 1, changes: true},
+	{line: "etcd alarm recover", weight: 2, changes: true},
+	{line: "etcd defrag --all", weight: 3, changes: true, takes: 4 * time.Second},
+	{line: "etcd promote PLANE", weight: 1, changes: true},
+	{line: "etcd remove PLANE --force --yes", weight: 2, changes: true, when: (*model).hasAllData, effect: (*model).loseData},
+	{line: "etcd backup BACKUP --recipient RECIPIENT", weight: 5, actors: team, changes: true, takes: 2 * time.Second},
+	{line: "etcd verify ARCHIVE --identity IDENTITY --bundle BUNDLE", weight: 1},
+	{line: "etcd show ARCHIVE -n default", weight: 1},
+	{line: "etcd diff ARCHIVE -n default", weight: 1},
+	{line: "undelete --from ARCHIVE -n default --yes", weight: 2, changes: true, takes: 10 * time.Second},
+	{line: "restore ARCHIVE --yes", weight: 4, actors: operators, changes: true, takes: time.Minute},
+	{line: "etcd recover --yes", weight: 1, actors: operators, changes: true, when: (*model).mayRecover, effect: (*model).loseData},
+	{line: "etcd recover --yes", weight: 80, actors: operators, takes: time.Minute, when: (*model).needsRecovery, effect: (*model).recover},
+
+	{line: "drill leader-loss --agree random --rate 5 --calm 2s", weight: 1, actors: team, changes: true},
+	{line: "drill node-loss --agree random --rate 5 --calm 2s --for 10s", weight: 1, actors: team, changes: true},
+	{line: "drill watch --agree random --rate 5 --for 5s", weight: 1, actors: team, changes: true},
+
+	{line: "destroy", weight: 1, changes: true},
+	{line: "destroy --purge --yes", weight: 6, mistaken: true},
+	{line: "apply --yes", weight: 10, changes: true, takes: 5 * time.Second},
+	{line: "plan --out saved.plan; apply saved.plan", weight: 3, actors: team},
+	{line: "apply --yes", weight: 6, takes: 8 * time.Second, edit: func(f *File, head File) { f.Label = head.Label + 1 }},
+	{line: "apply --yes", weight: 8, takes: 8 * time.Second, edit: func(f *File, head File) { f.Object = !head.Object }},
+	{line: "apply --yes", weight: 2, takes: 40 * time.Second, edit: func(f *File, head File) { f.Flag = !head.Flag }},
+	{line: "apply --yes", weight: 4, takes: 20 * time.Second, edit: func(f *File, head File) { f.SecondWorker = !head.SecondWorker }},
+	{line: "apply --yes", weight: 2, takes: time.Minute, edit: func(f *File, head File) { f.Replaced = !head.Replaced }},
+	{line: "apply --yes", weight: 2, takes: 90 * time.Second, when: (*model).mayUpgrade, edit: func(f *File, _ File) { f.Upgraded = true }},
+	{line: "rollback --yes", weight: 6, takes: time.Minute, when: (*model).mayRollBack, edit: func(f *File, _ File) { f.Upgraded = false }},
+
+	{action: Pull, weight: 4, actors: operators},
+	{action: Heal, weight: 50, actors: operators, when: func(m *model) bool { return m.broken }},
+	{action: CutPower, weight: 3, when: (*model).mayFail},
+	{action: CutCable, weight: 3, when: (*model).mayFail},
+	{action: FillDisk, weight: 2, when: (*model).mayFail},
+	{action: LoseDisk, weight: 2, when: func(m *model) bool { return m.mayFail() && m.hasAllData() }, effect: (*model).loseData},
+	{action: CyclePower, weight: 1, when: (*model).isWhole},
+	{action: LoseMachines, weight: 2, when: (*model).isWhole, effect: (*model).loseQuorum},
+}
+
+// Excluded names the commands, and groups of commands, that are no steps, and says why.
+var Excluded = map[string]string{
+	"new": offline, "validate": offline, "fmt": offline, "version": offline, "bundle": offline, "lab": offline,
+	"init": byHand, "join": byHand, "reset": byHand, "upgrade": byHand,
+	"power": needsBMC, "drill machine-loss": needsBMC,
+	"drill etcd-restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
+	"etcd restore": "it is another name of restore",
+}
+
+const (
+	offline  = "it touches no cluster"
+	byHand   = "it is for clusters that are made by hand"
+	needsBMC = "the campaign's machines have no BMC"
+	repeats  = "it takes minutes, and the campaign has the same operation or fault as a step"
+)
+
+// Commands returns the arguments of every command in the table.
+func Commands() (commands [][]string) {
+	for _, k := range kinds {
+		commands = append(commands, split(k.line)...)
+	}
+	return commands
+}
+
+func split(line string) (commands [][]string) {
+	for command := range strings.SplitSeq(line, "; ") {
+		if command != "" {
+			commands = append(commands, strings.Fields(command))
+		}
+	}
+	return commands
+}
+
+// IsDocumented reports whether docs/manual/errors.md allows the command to end with the exit code.
+func IsDocumented(args []string, code int) bool {
+	only := map[int][]string{
+		2: {"plan", "undelete", "etcd diff", "etcd verify"},
+		6: {"apply", "rollback"},
+		7: {"drill"},
+		8: {"plan", "apply"},
+	}
+	line := strings.Join(args, " ") + " "
+	return slices.Contains([]int{0, 1, 3, 4, 5}, code) ||
+		slices.ContainsFunc(only[code], func(command string) bool { return strings.HasPrefix(line, command+" ") })
+}
