@@ -23,7 +23,7 @@ func (r *Restore) settle(ctx context.Context) error {
 		return err
 	}
 	warnOfReuse(ctx, r.Fleet, client)
-	if err := dropStale(ctx, r.Fleet, client, r.Gone); err != nil {
+	if err := dropStale(ctx, r, client); err != nil {
 		return err
 	}
 	if err := registerAnew(ctx, r.Fleet, client); err != nil {
@@ -58,25 +58,50 @@ func warnOfReuse(ctx context.Context, f *fleet.Fleet, client *kube.Client) {
 	}
 }
 
-// dropStale deletes the Nodes of control planes that are not declared, with their pods. It leaves undeclared workers alone: they may have joined
-// by themselves, and still run. A copy also deletes the Nodes of those among gone that belong to its original.
-func dropStale(ctx context.Context, f *fleet.Fleet, client *kube.Client, gone []*fleet.Machine) error {
+// findStale returns the Nodes in the restored data that the file does not declare and whose kubelets will not return.
+// The restore would wait for their pods in vain. Workers that have joined by themselves may still run, and stay.
+func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*fleet.Machine, err error) {
 	nodes, err := client.AllNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	applied, err := client.MadeNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		gone := slices.IndexFunc(r.Gone, func(m *fleet.Machine) bool { return m.Node.Name == n.Name })
+		var isStale bool
+		switch {
+		case r.Declares(n.Name):
+		case slices.Contains(n.Roles, string(spec.ControlPlane)), gone >= 0 && fleet.OfOriginal(r.Fleet, r.Gone[gone].Left):
+			isStale = true
+		case r.Here != "": // such a restore waits for no worker
+		case r.copyOf != "": // every worker belongs to the original
+			isStale = true
+		case gone >= 0: // RemoveGone takes out those that have not left yet
+			isStale = r.Gone[gone].Left != ""
+		default: // the control planes' record lacks a worker that was removed after the archive was taken
+			isStale = r.inPlace && slices.ContainsFunc(applied, func(a kube.MadeNode) bool { return a.Name == n.Name })
+		}
+		if isStale {
+			stale = append(stale, r.NewMachine(spec.Node{Name: n.Name, Role: spec.ControlPlane}))
+		}
+	}
+	return stale, nil
+}
+
+// dropStale deletes the Nodes that [findStale] returns, with their pods.
+func dropStale(ctx context.Context, r *Restore, client *kube.Client) error {
+	stale, err := findStale(ctx, r, client)
 	if err != nil {
 		return err
 	}
-	var stale []*fleet.Machine
-	for _, n := range nodes {
-		original := func(m *fleet.Machine) bool { return m.Node.Name == n.Name && fleet.OfOriginal(f, m.Left) }
-		if (slices.Contains(n.Roles, string(spec.ControlPlane)) || slices.ContainsFunc(gone, original)) && !f.Declares(n.Name) {
-			stale = append(stale, f.NewMachine(spec.Node{Name: n.Name, Role: spec.ControlPlane}))
-		}
-	}
-	return f.EachStage("stale-nodes", stale, func(m *fleet.Machine, sink event.Sink) error {
+	return r.EachStage("stale-nodes", stale, func(m *fleet.Machine, sink event.Sink) error {
 		if err := client.DeleteNode(ctx, m.Node.Name); err != nil {
 			return err
 		}
-		ctx, cancel := f.Within(ctx)
+		ctx, cancel := r.Within(ctx)
 		defer cancel()
 		return check.Wait(ctx, sink, fleet.PodsDropped(client, m.Node.Name)) // DaemonSets create pods on it until the Node is gone
 	})
