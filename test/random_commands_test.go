@@ -3,7 +3,10 @@
 package test
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +17,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/internal/exit"
 	"github.com/slipway/slipway/test/random"
 )
 
@@ -37,9 +41,13 @@ func (cmd campaignCommand) version() string {
 func (c *campaign) runCommands(s random.Step) {
 	for _, args := range s.Commands {
 		code, output := c.run(campaignCommand{s, args})
-		// Most commands do not need the workers, so a wrong worker may go unnoticed.
-		if code == 0 && s.Mistake != "" && s.Mistake != random.OriginalWorker {
-			c.t.Fatalf("the command was not refused:\n%s", output)
+		if s.Mistake == "" || s.Mistake == random.OriginalWorker { // most commands do not need the workers
+			continue
+		}
+		// Another failure means that the command has got past the check of identities, unless the cluster is in trouble.
+		refused := code == exit.Input || code == exit.Machine
+		if code == exit.Done || !refused && len(c.faults) == 0 && c.unfinished == nil {
+			c.t.Errorf("step %d was not refused: exit %d\n%s", len(c.log.results), code, output)
 		}
 	}
 }
@@ -144,20 +152,15 @@ func (c *campaign) await(process *exec.Cmd, cmd campaignCommand, begun time.Dura
 	}
 }
 
-// trackWindow opens a window when a restore or a recovery writes its journal, and closes it when the journal is gone.
-// Both write it before they stop anything. So a command that is refused excuses no loss.
+// trackWindow opens a window when a restore or a recovery writes its journal, and closes it when the journal says that
+// the operation has ended. Both write it before they stop anything. So a command that is refused excuses no loss.
 func (c *campaign) trackWindow(cmd campaignCommand, begun time.Duration) {
-	hasJournal := func(actor random.Actor) bool {
-		return slices.ContainsFunc([]string{journal.RestoreFile, journal.RecoveryFile}, func(name string) bool {
-			_, err := os.Stat(filepath.Join(c.stateDir(actor), name+".json"))
-			return err == nil
-		})
-	}
-	if c.unfinished != nil && !hasJournal(c.unfinished.Actor) {
+	if c.unfinished != nil && c.readUnfinished(c.unfinished.Actor) == "" {
 		c.unfinished = nil
 		c.clients.closeWindows()
 	}
-	if cmd.Actor == random.Rehearsal || cmd.Mistake != "" || !hasJournal(cmd.Actor) {
+	isOwn := cmd.Actor != random.Rehearsal && cmd.Mistake == "" && c.readUnfinished(cmd.Actor) == cmd.args[0]
+	if !isOwn || c.unfinished != nil && c.unfinished.args[0] == cmd.args[0] {
 		return
 	}
 	// The survivor of a recovery may have been behind since a little before the first fault.
@@ -165,14 +168,28 @@ func (c *campaign) trackWindow(cmd campaignCommand, begun time.Duration) {
 	if cmd.args[0] == "restore" {
 		since = c.archives[slices.IndexFunc(c.archives, func(a campaignArchive) bool { return a.path == cmd.args[1] })].begun
 	}
-	if c.unfinished == nil || c.replacesRecovery(cmd) {
-		c.unfinished = &campaignCommand{random.Step{Actor: cmd.Actor, File: cmd.File}, cmd.args}
-		c.clients.openWindow(since, begun)
-	}
+	c.unfinished = &campaignCommand{random.Step{Actor: cmd.Actor, File: cmd.File}, cmd.args}
+	c.clients.openWindow(since, begun)
 }
 
-// replacesRecovery reports whether cmd is a restore that has begun although a recovery was unfinished.
-func (c *campaign) replacesRecovery(cmd campaignCommand) bool {
-	_, err := os.Stat(filepath.Join(c.stateDir(cmd.Actor), journal.RestoreFile+".json"))
-	return err == nil && cmd.args[0] == "restore" && c.unfinished.args[0] != "restore"
+// readUnfinished returns the first word of the command that is unfinished in the actor's state directory, or "".
+// A restore replaces an unfinished recovery.
+func (c *campaign) readUnfinished(actor random.Actor) string {
+	read := func(name string, into any) bool {
+		text, err := os.ReadFile(filepath.Join(c.stateDir(actor), name+".json"))
+		if errors.Is(err, fs.ErrNotExist) {
+			return false
+		}
+		c.check(err)
+		c.check(json.Unmarshal(text, into))
+		return true
+	}
+	var restore journal.Restore
+	switch {
+	case read(journal.RestoreFile, &restore) && restore.Unfinished():
+		return "restore"
+	case read(journal.RecoveryFile, &journal.Recovery{}):
+		return "etcd"
+	}
+	return ""
 }
