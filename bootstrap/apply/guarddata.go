@@ -45,7 +45,9 @@ func guardRecovered(ctx context.Context, f *fleet.Fleet, down bool) error {
 
 // guardData refuses to go on while the etcd data of a control plane is missing. Its disk may only be unmounted: a new member's data would
 // land on the system disk, and the old data would come back some day. People say which data is lost for good.
-func guardData(f *fleet.Fleet, lost []string) error {
+// down says that no API server is ready. If one is, etcd has a quorum, however many control planes lack their data: a recovery has
+// removed their members.
+func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	var missing, other, here []string
 	for _, m := range f.ControlPlanes() {
 		if m.Facts.Cluster != f.Certs.ClusterID() {
@@ -77,7 +79,7 @@ func guardData(f *fleet.Fleet, lost []string) error {
 		return nil
 	case len(here) == 0:
 		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any", quorum.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
-	case len(missing) >= len(here):
+	case len(missing) >= len(here) && down:
 		return fleet.Unfit(fleet.List(missing), fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.List(here)),
 			quorum.MountHint+fmt.Sprintf("If the disks are lost for good, slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File, strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:

@@ -19,6 +19,7 @@ func TestGuardData(t *testing.T) {
 	for name, test := range map[string]struct {
 		data         [3]node.EtcdData
 		lost         []string
+		serves       bool
 		what, remedy string // parts of the refusal; "" for none
 	}{
 		"all have theirs":              {data: [3]node.EtcdData{here, here, here}},
@@ -32,6 +33,8 @@ func TestGuardData(t *testing.T) {
 		"another is lost":              {data: [3]node.EtcdData{here, gone, here}, lost: []string{"cp-1"}, what: "cp-1: its etcd data is not missing", remedy: "leave --data-lost cp-1 out"},
 		"a majority is missing":        {data: [3]node.EtcdData{gone, gone, here}, what: "cp-1 and cp-2: the etcd data is missing, and cp-3 alone", remedy: "slipway etcd recover -f cluster.hcl --gone cp-1,cp-2"},
 		"a majority is lost":           {data: [3]node.EtcdData{gone, gone, here}, lost: []string{"cp-1", "cp-2"}, what: "cp-1 and cp-2: the etcd data is missing", remedy: "slipway etcd recover"},
+		"missing after a recovery":     {data: [3]node.EtcdData{gone, gone, here}, serves: true, lost: []string{"cp-1"}, what: "cp-2: its etcd data is missing", remedy: "--data-lost cp-2"},
+		"lost after a recovery":        {data: [3]node.EtcdData{gone, gone, here}, serves: true, lost: []string{"cp-1", "cp-2"}},
 		"all are missing":              {data: [3]node.EtcdData{gone, gone, gone}, lost: []string{"cp-1", "cp-2", "cp-3"}, what: "no other control plane has any", remedy: "slipway restore"},
 		"one is missing, others began": {data: [3]node.EtcdData{gone, none, none}, what: "no other control plane has any", remedy: "mount the disk"},
 	} {
@@ -42,7 +45,7 @@ func TestGuardData(t *testing.T) {
 				n := "cp-" + string(rune('1'+i))
 				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.Declare(n, spec.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data}})
 			}
-			err := guardData(r, test.lost)
+			err := guardData(r, test.lost, !test.serves)
 			refused := new(fleet.UnfitError)
 			if test.what == "" && err != nil || test.what != "" && (!errors.As(err, &refused) || !strings.Contains(err.Error(), test.what) || !strings.Contains(refused.Remedy(), test.remedy)) {
 				t.Errorf("%v", err)

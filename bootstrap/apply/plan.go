@@ -154,7 +154,8 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) (err error) {
 	if err := lock.GuardFacts(r.Fleet, r.Looks); err != nil {
 		return err
 	}
-	if err := errors.Join(guardEmpty(r.Fleet), guardData(r.Fleet, r.DataLost), guardRecovered(ctx, r.Fleet, r.Down != nil)); err != nil {
+	down := r.Down != nil
+	if err := errors.Join(guardEmpty(r.Fleet), guardData(r.Fleet, r.DataLost, down), guardRecovered(ctx, r.Fleet, down)); err != nil {
 		return err
 	}
 	if err := r.guardVersion(); err != nil {
