@@ -16,6 +16,7 @@ var writesResult = regexp.MustCompile(`(?m)^\s*writeResult\(t, "([a-z-]+)"`)
 func TestResultsHaveWriters(t *testing.T) {
 	exceptions := []string{
 		"torture-overview.md",          // written by cmd/torture
+		"random.md",                    // written by test/random
 		"by-hand.md", "first-build.md", // each figure names its date and commit
 		"drill-upgrade.html", "drill-quorum-loss.html", // examples for docs/manual/drills.md
 	}
