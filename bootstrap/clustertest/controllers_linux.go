@@ -14,7 +14,7 @@ func (w *World) runControllers(c *cluster) {
 	}
 	for _, m := range w.machines {
 		// The kubelet of a control plane knows only the API server beside it.
-		reports := m.has("kubelet") && (!m.isControlPlane() || w.servesAPI(m))
+		reports := m.has("kubelet") && (!m.isControlPlane() || w.servesAPI(m) || m.broken == staleMember)
 		n := w.reportNode(c, m, reports)
 		if reports && m.works("kubelet") {
 			renew(c, "leases/kube-node-lease/"+m.name)

@@ -44,7 +44,7 @@ func (m *machine) isPeer(e member) bool { return e.peer == "https://"+m.address+
 
 // memberOn returns the member that runs on m, or nil. A member that was removed does not run.
 func (w *World) memberOn(m *machine) *member {
-	if m == nil || m.data.member == 0 || !m.works("etcd") || m.data.mark != m.wantedMark() {
+	if m == nil || m.data.member == 0 || !m.works("etcd") || m.broken == staleMember || m.data.mark != m.wantedMark() {
 		return nil
 	}
 	return w.clusters[m.data.token].find(withID(m.data.member))

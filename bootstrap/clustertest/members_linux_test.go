@@ -96,3 +96,19 @@ func TestRestartWaitsForTheQuorum(t *testing.T) {
 		to.check(t, w)
 	})
 }
+
+// TestApplyAsksTheMembers covers a kubelet that does not report the end of its etcd.
+func TestApplyAsksTheMembers(t *testing.T) {
+	t.Parallel()
+	Test(t, func(t *testing.T, w *World) {
+		file, _ := upgradeFiles("cp-1 cp-2 cp-3")
+		file.create(t, w)
+		w.Break("cp-3", "member", "")
+		if p := w.Run(file.apply(t, w), Fault{}); p.Err == nil || !strings.Contains(p.Err.Error(), "etcd member votes") {
+			t.Fatalf("apply ends with %v", p.Err)
+		}
+		w.Break("cp-3", "", "")
+		succeed(t, w, file.apply(t, w))
+		file.check(t, w)
+	})
+}

@@ -128,8 +128,12 @@ func (w *World) Reinstall(name string, owner node.Owner) {
 	})
 }
 
+// staleMember is what Break notes for "member".
+const staleMember = "member "
+
 // Break keeps a program of that version from working on a machine. The program is "kubelet", "kube-proxy", or a static
-// pod. Empty arguments repair the machine.
+// pod. "member" without a version stops etcd, while the API still shows its Node as Ready.
+// Empty arguments repair the machine.
 func (w *World) Break(name, program, version string) {
 	w.edit(name, func(m *machine) { m.broken = program + " " + version })
 }

@@ -48,6 +48,13 @@ func Settled(ctx context.Context, f *fleet.Fleet) error {
 	if err := errors.Join(f.NodesReady(ctx), systemReady(ctx, f, client)); err != nil {
 		return err
 	}
+	for _, m := range f.ControlPlanes() { // the API may still show the pods of a dead member as ready
+		for _, c := range m.ReadyConditions() {
+			if err := c.Test(ctx); err != nil {
+				return err
+			}
+		}
+	}
 	if e := f.EndpointCondition(); e != nil {
 		return e.Test(ctx)
 	}
