@@ -49,7 +49,8 @@ func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
 // that is named after the version wanted, or "" for the usual places.
 func bundleOf(path, was, wanted string) string {
 	if !strings.Contains(filepath.Base(path), was) {
-		if isBundleOf(path, was) {
+		// The run reports a file that cannot be opened when it needs it.
+		if version, err := bundle.ReadVersion(path); err == nil && version == was {
 			return ""
 		}
 		return path
@@ -59,14 +60,4 @@ func bundleOf(path, was, wanted string) string {
 		return ""
 	}
 	return beside
-}
-
-// isBundleOf reports whether path is a bundle of that version. The run reports a file that cannot be opened when it needs it.
-func isBundleOf(path, version string) bool {
-	b, err := bundle.Open(path)
-	if err != nil {
-		return false
-	}
-	defer b.Close()
-	return b.Manifest().Kubernetes == version
 }

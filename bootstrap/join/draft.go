@@ -79,11 +79,7 @@ func (b InitOptions) cluster() (c *spec.Cluster, err error) {
 // versionAt is the Kubernetes version of the bundle at path. Without a path it is the newest version for which a bundle is found.
 func versionAt(path string) (string, error) {
 	if path != "" {
-		b, err := bundle.Open(path)
-		if err != nil {
-			return "", err
-		}
-		return b.Manifest().Kubernetes, b.Close()
+		return bundle.ReadVersion(path)
 	}
 	self, err := os.Executable()
 	if err != nil {

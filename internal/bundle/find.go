@@ -24,6 +24,15 @@ func FileName(kubernetes, arch string) string {
 	return "slipway-" + kubernetes + "-" + arch + ".bundle"
 }
 
+// ReadVersion returns the Kubernetes version of the bundle at path. It does not check whether the bundle is trusted.
+func ReadVersion(path string) (string, error) {
+	b, err := Open(path)
+	if err != nil {
+		return "", err
+	}
+	return b.Manifest().Kubernetes, b.Close()
+}
+
 // Find returns the path of the bundle of a Kubernetes version, as List finds it. If there is none, the error is
 // an *AbsentError that names the places, the other versions there, and how to get the bundle.
 func Find(specDir, exePath, version string) (string, error) {
