@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/slipway/slipway/components"
@@ -26,6 +27,8 @@ import (
 
 // session is a process's connection to a machine. It serves the commands that internal/agent and fleet send.
 type session struct {
+	recovered atomic.Bool // it has run etcd-recover, and has not written the record since
+
 	*Process
 	m *machine
 }
@@ -51,6 +54,12 @@ func (s *session) request(ctx context.Context, serve func() error) error {
 var errOff = errors.New("the machine is off")
 
 func (s *session) Run(ctx context.Context, c host.Command) (err error) {
+	// A recovery takes the Lease in the background, at random intervals. The pause makes that step part of every run.
+	if slices.Contains(c.Args, "etcd-recover") {
+		s.recovered.Store(true)
+	} else if slices.Contains(c.Args, "record") && s.recovered.Swap(false) {
+		time.Sleep(6 * time.Second)
+	}
 	var in, out []byte
 	if c.Stdin != nil {
 		if in, err = io.ReadAll(c.Stdin); err != nil {
