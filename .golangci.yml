@@ -14,15 +14,15 @@ linters:
       rules:
         # The table in docs/architecture.md: imports go one way.
         leaves:
-          files: ["**/internal/event/*.go", "**/templates/*.go", "**/internal/blob/*.go", "**/internal/status/*.go", "!$test"]
+          files: ["**/internal/base/event/*.go", "**/templates/*.go", "**/internal/base/blob/*.go", "**/internal/check/status/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/slipway/slipway/internal/durable]
+          allow: [github.com/slipway/slipway/internal/base/durable]
           deny:
-            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/durable}
+            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable}
         hcl:
-          files: ["**/*.go", "!**/internal/hclfile/*.go", "!**/internal/spec/*.go", "!$test"]
+          files: ["**/*.go", "!**/internal/config/hclfile/*.go", "!**/internal/config/*.go", "!$test"]
           deny:
-            - {pkg: github.com/hashicorp/hcl/v2, desc: only internal/hclfile and internal/spec know HCL}
+            - {pkg: github.com/hashicorp/hcl/v2, desc: only internal/config/hclfile and internal/config know HCL}
         no-upwards:
           files: ["**/internal/**/*.go", "**/pki/*.go", "**/components/*.go", "!$test"]
           deny:

@@ -6,7 +6,7 @@
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
 SHELL      := /bin/bash
-SUPPORTED  := $(shell awk '/^[0-9]/ && !/end-of-life/ { print $$1 }' internal/kubeversion/minors.txt)
+SUPPORTED  := $(shell awk '/^[0-9]/ && !/end-of-life/ { print $$1 }' internal/config/kubeversion/minors.txt)
 KUBERNETES ?= $(lastword $(SUPPORTED))
 SLIPWAY    := bin/slipway
 BUNDLE     := build/slipway-$(KUBERNETES)-amd64.bundle
@@ -108,7 +108,7 @@ check: lint
 
 # The race detector would take minutes for these. The simulation gets it in make torture, and the other packages start no goroutines.
 # The scripts of cmd/slipway start hundreds of processes.
-NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/diagnose ./internal/spec
+NO_RACE := ./bootstrap/clustertest ./components ./internal ./internal/check/diagnose ./internal/config
 SCRIPTS := '^(TestScripts|TestMistakes)$$'
 RACE     = $$(go list ./... | grep -vxF "$$(go list $(NO_RACE))")
 
@@ -154,9 +154,9 @@ test-vm: bundle vm-deps $(VM_BOX)
 pin:
 	go run ./cmd/pin $(if $(filter command,$(origin KUBERNETES)),$(KUBERNETES))
 	$(MAKE) flags
-	go test -vet=off ./internal/flags -update
+	go test -vet=off ./internal/config/kubeflags -update
 
-# What programs take, as they say themselves: internal/flags holds it, and plans are checked by it. Without UPDATE=-update the tables are only compared.
+# What programs take, as they say themselves: internal/config/kubeflags holds it, and plans are checked by it. Without UPDATE=-update the tables are only compared.
 # Kubernetes is compiled already where its bundle is.
 .PHONY: flags flags-check
 flags: UPDATE = -update
@@ -182,7 +182,7 @@ conformance: deps
 	build/tools/conformance $(CLUSTER) --processes $(PROCESSES) --focus '$(FOCUS)' --skip '$(SKIP)'
 
 fuzz:
-	go test -vet=off -run '^$$' -fuzz FuzzLoad -fuzztime 60s ./internal/spec
+	go test -vet=off -run '^$$' -fuzz FuzzLoad -fuzztime 60s ./internal/config
 
 clean: down
 	rm -rf bin build

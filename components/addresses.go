@@ -5,16 +5,16 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // AddressesNamespace has all of MetalLB. It is not upstream's, so that nobody takes this one for an installation by hand.
 const AddressesNamespace = "slipway-addresses"
 
 // pools are those that this cluster may use. A copy leaves the addresses to the original.
-func (in *Input) pools() []spec.AddressPool {
+func (in *Input) pools() []config.AddressPool {
 	if in.Copy {
 		return nil
 	}
@@ -22,8 +22,8 @@ func (in *Input) pools() []spec.AddressPool {
 }
 
 // copyMark is on control planes of a restored cluster as long as the original may still run. Whoever applies learns it from there.
-func (in *Input) copyMark(n spec.Node) ([]node.Resource, error) {
-	if !in.Copy || n.Role != spec.ControlPlane {
+func (in *Input) copyMark(n config.Node) ([]node.Resource, error) {
+	if !in.Copy || n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	return []node.Resource{textFile(layout.Copy, 0o644, []byte("This cluster was restored from an archive, and the original may still run. So it gives Services no addresses, and uses no BMC.\n"+

@@ -8,8 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // withPool is a cluster with a pool of addresses, and the objects that this adds.
@@ -21,7 +21,7 @@ func withPool(t *testing.T, name string) (*Input, []*unstructured.Unstructured) 
 		t.Fatal(err)
 	}
 	address := in.Cluster.Nodes[0].Address
-	in.Cluster.AddressPools = []spec.AddressPool{{Name: "public", Ranges: []spec.AddressRange{{First: address, Last: address.Next()}}}}
+	in.Cluster.AddressPools = []config.AddressPool{{Name: "public", Ranges: []config.AddressRange{{First: address, Last: address.Next()}}}}
 	after, err := in.Objects()
 	if err != nil {
 		t.Fatal(err)

@@ -6,17 +6,17 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
 const authenticationPath = "/etc/kubernetes/authentication.yaml"
 
 // apiserver is this control plane's API server with its audit policy, encryption at rest and authentication rules.
-func (in *Input) apiserver(n spec.Node) ([]node.Resource, error) {
-	if n.Role != spec.ControlPlane {
+func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	settings, err := in.apiserverSettings()
@@ -60,7 +60,7 @@ func strongCiphers() []string {
 	}
 }
 
-func (in *Input) apiserverCommand(n spec.Node) []string {
+func (in *Input) apiserverCommand(n config.Node) []string {
 	c := in.Cluster
 	plugins := "NodeRestriction"
 	if c.Network.DenyExternalIPs {

@@ -14,7 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/distro/kube/issued"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -71,7 +71,7 @@ func (in *Input) approver() []runtime.Object {
 }
 
 // approverFacts is what the approver must know of the cluster. distro/kube/approver reads it.
-func approverFacts(c *spec.Cluster) (string, error) {
+func approverFacts(c *config.Cluster) (string, error) {
 	facts := struct {
 		ControlPlanes []string              `json:"controlPlanes"`
 		Addresses     map[string]netip.Addr `json:"addresses"`
@@ -86,7 +86,7 @@ func approverFacts(c *spec.Cluster) (string, error) {
 	}
 	for _, n := range c.Nodes {
 		facts.Addresses[n.Name] = n.Address.Unmap()
-		if n.Role == spec.ControlPlane {
+		if n.Role == config.ControlPlane {
 			facts.ControlPlanes = append(facts.ControlPlanes, n.Name)
 		}
 	}
@@ -95,7 +95,7 @@ func approverFacts(c *spec.Cluster) (string, error) {
 }
 
 // SigningDuration returns the longest lifetime of the certificates that the controller manager of c signs.
-func SigningDuration(c *spec.Cluster) time.Duration {
+func SigningDuration(c *config.Cluster) time.Duration {
 	d, err := time.ParseDuration(c.Flags["kube-controller-manager"]["cluster-signing-duration"])
 	if err != nil { // not set: the controller manager does not start with an invalid value
 		return issued.DefaultLifetime

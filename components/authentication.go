@@ -9,7 +9,7 @@ import (
 	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // authentication lets the users of the file's providers log in, and the unknown caller see health and nothing else: load balancers and probes carry no
@@ -34,7 +34,7 @@ func (in *Input) authentication() *apiserverv1.AuthenticationConfiguration {
 }
 
 // loginOf lets p's users log in.
-func loginOf(p spec.OIDC) apiserverv1.JWTAuthenticator {
+func loginOf(p config.OIDC) apiserverv1.JWTAuthenticator {
 	a := apiserverv1.JWTAuthenticator{
 		Issuer: apiserverv1.Issuer{
 			URL: p.Issuer, Audiences: p.ClientIDs, AudienceMatchPolicy: apiserverv1.AudienceMatchPolicyMatchAny, CertificateAuthority: p.CA,
@@ -59,7 +59,7 @@ func prefixed(claim, prefix string) apiserverv1.PrefixedClaimOrExpression {
 // "tem:masters" are one group.
 func notReserved() []apiserverv1.UserValidationRule {
 	var own []string
-	for _, name := range spec.ReservedNames() {
+	for _, name := range config.ReservedNames() {
 		own = append(own, fmt.Sprintf("%q", name))
 	}
 	list := "[" + strings.Join(own, ", ") + "]"

@@ -26,7 +26,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/plugin/pkg/authenticator/token/oidc"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -59,7 +59,7 @@ func logsIn(t *testing.T, blocks string) *provider {
 		t.Fatal(err)
 	}
 	in := load(t, "vip")
-	if in.Cluster, err = spec.Read(file, fixedVersion()); err != nil {
+	if in.Cluster, err = config.Read(file, fixedVersion()); err != nil {
 		t.Fatal(err)
 	}
 	scheme := runtime.NewScheme()
@@ -174,9 +174,9 @@ func TestPublicProviders(t *testing.T) {
 	facts.Roots = roots
 	in.Facts["cp-1"] = facts
 	for _, test := range []struct {
-		providers []spec.OIDC
+		providers []config.OIDC
 		want      bool
-	}{{nil, false}, {[]spec.OIDC{{Name: "own", CA: "PEM"}}, false}, {[]spec.OIDC{{Name: "own", CA: "PEM"}, {Name: "public"}}, true}} {
+	}{{nil, false}, {[]config.OIDC{{Name: "own", CA: "PEM"}}, false}, {[]config.OIDC{{Name: "own", CA: "PEM"}, {Name: "public"}}, true}} {
 		in.Cluster.OIDC = test.providers
 		if got := strings.Contains(string(in.file(t, "cp-1", "/etc/kubernetes/manifests/kube-apiserver.yaml")), "mountPath: "+roots); got != test.want {
 			t.Errorf("%+v: %t", test.providers, got)

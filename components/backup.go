@@ -1,12 +1,12 @@
 package components
 
 import (
-	"github.com/slipway/slipway/internal/archive"
-	"github.com/slipway/slipway/internal/backup"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/internal/store"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -18,18 +18,18 @@ type ObjectStore struct {
 
 // backup is what makes a control plane back the cluster up by itself: a timer, the service that it starts, and what that needs to
 // know. Archives are nobody's resource: they stay when all of this goes.
-func (in *Input) backup(n spec.Node) ([]node.Resource, error) {
+func (in *Input) backup(n config.Node) ([]node.Resource, error) {
 	b := in.Cluster.Backup
-	if b == nil || n.Role != spec.ControlPlane {
+	if b == nil || n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	settings, err := in.backupSettings(n).Encode()
 	if err != nil {
 		return nil, err
 	}
-	out := []node.Resource{dir(layout.Settings, 0o755), textFile(backup.SettingsPath, 0o600, settings)}
+	out := []node.Resource{dir(layout.Settings, 0o755), textFile(schedule.SettingsPath, 0o600, settings)}
 	if b.S3 != nil && in.ObjectStore.Credentials != nil {
-		out = append(out, secretFile(backup.CredentialsPath, in.ObjectStore.Credentials))
+		out = append(out, secretFile(schedule.CredentialsPath, in.ObjectStore.Credentials))
 	}
 	for _, t := range []struct{ name, schedule, verb, description string }{
 		{"slipway-backup", b.Schedule, "backup", "Archive of the cluster, made where it is this machine's turn"},
@@ -39,7 +39,7 @@ func (in *Input) backup(n spec.Node) ([]node.Resource, error) {
 			continue
 		}
 		resources, err := in.timed(t.name, map[string]any{
-			"Name": t.name, "Schedule": t.schedule, "Command": in.Program + " node " + t.verb, "Description": t.description, "Within": int(backup.StartWithin.Seconds()),
+			"Name": t.name, "Schedule": t.schedule, "Command": in.Program + " node " + t.verb, "Description": t.description, "Within": int(schedule.StartWithin.Seconds()),
 		})
 		if err != nil {
 			return nil, err
@@ -63,12 +63,12 @@ func (in *Input) timed(name string, data map[string]any) ([]node.Resource, error
 	return append(out, node.Resource{Unit: &node.Unit{Name: name + ".timer", RestartOn: ids(out)}}), nil
 }
 
-func (in *Input) backupSettings(n spec.Node) backup.Settings {
+func (in *Input) backupSettings(n config.Node) schedule.Settings {
 	b := in.Cluster.Backup
-	s := backup.Settings{
+	s := schedule.Settings{
 		Node: n.Name, Etcd: httpsURL(n.Address, etcdClientPort),
 		Cluster: archive.Cluster{Name: in.Cluster.Name, ID: node.OriginalID(in.Certs.ClusterID())}, Kubernetes: in.Cluster.Kubernetes,
-		Schedule: b.Schedule, Verify: b.Verify, Retain: b.Retain, Recipients: b.Recipients, Directory: b.Directory, Spec: string(spec.Write(in.Cluster)),
+		Schedule: b.Schedule, Verify: b.Verify, Retain: b.Retain, Recipients: b.Recipients, Directory: b.Directory, Spec: string(config.Write(in.Cluster)),
 	}
 	if b.S3 != nil {
 		s.Bucket = &store.Bucket{

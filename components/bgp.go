@@ -5,13 +5,13 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // routers are those that MetalLB's speakers tell which addresses their nodes lead to, with their passwords. A node has one session with each, whatever the
 // number of pools.
 func (in *Input) routers() (out []runtime.Object) {
-	for _, p := range spec.Peers(in.pools()) {
+	for _, p := range config.Peers(in.pools()) {
 		peer := object("metallb.io/v1beta2", "BGPPeer", AddressesNamespace, p.Router.String())
 		settings := map[string]any{
 			"peerAddress": p.Router.String(), "peerASN": int64(p.RouterASN), "myASN": int64(p.ASN), "holdTime": p.HoldTime.String(),
@@ -39,10 +39,10 @@ func (in *Input) routers() (out []runtime.Object) {
 }
 
 // passwordOf is the name of the Secret with the router's password.
-func passwordOf(p spec.Peer) string { return "bgp-" + p.Router.String() }
+func passwordOf(p config.Peer) string { return "bgp-" + p.Router.String() }
 
 // announcement is how clients find the addresses of a pool: its routers know the way, or a node answers ARP requests.
-func announcement(p spec.AddressPool) *unstructured.Unstructured {
+func announcement(p config.AddressPool) *unstructured.Unstructured {
 	settings := map[string]any{"ipAddressPools": []any{p.Name}}
 	if len(p.Peers) == 0 {
 		asked := object("metallb.io/v1beta1", "L2Advertisement", AddressesNamespace, p.Name)
@@ -70,7 +70,7 @@ func (in *Input) retiredPools() []*unstructured.Unstructured {
 			asked = append(asked, p.Name)
 		}
 	}
-	for _, p := range spec.Peers(in.pools()) {
+	for _, p := range config.Peers(in.pools()) {
 		routers = append(routers, p.Router.String())
 		if p.MD5 {
 			passwords = append(passwords, passwordOf(p))

@@ -10,23 +10,23 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // routed is a cluster with three pools: ARP finds one, and routers know the way to the others.
 func routed(t *testing.T) *Input {
 	t.Helper()
 	in := load(t, "vip")
-	one := func(address string) []spec.AddressRange {
+	one := func(address string) []config.AddressRange {
 		a := netip.MustParseAddr(address)
-		return []spec.AddressRange{{First: a, Last: a}}
+		return []config.AddressRange{{First: a, Last: a}}
 	}
-	plain := spec.Peer{Router: netip.MustParseAddr("10.9.0.1"), ASN: 64512, RouterASN: 64513, HoldTime: 9 * time.Second}
-	signed := spec.Peer{Router: netip.MustParseAddr("10.9.0.2"), ASN: 4200000001, RouterASN: 64513, HoldTime: 90 * time.Second, Nodes: map[string]string{"zone": "a"}, MD5: true}
-	in.Cluster.AddressPools = []spec.AddressPool{
+	plain := config.Peer{Router: netip.MustParseAddr("10.9.0.1"), ASN: 64512, RouterASN: 64513, HoldTime: 9 * time.Second}
+	signed := config.Peer{Router: netip.MustParseAddr("10.9.0.2"), ASN: 4200000001, RouterASN: 64513, HoldTime: 90 * time.Second, Nodes: map[string]string{"zone": "a"}, MD5: true}
+	in.Cluster.AddressPools = []config.AddressPool{
 		{Name: "local", Ranges: one("10.0.0.200")},
-		{Name: "routed", Ranges: one("203.0.113.1"), Peers: []spec.Peer{plain, signed}},
-		{Name: "second", Ranges: one("203.0.113.2"), Peers: []spec.Peer{plain}},
+		{Name: "routed", Ranges: one("203.0.113.1"), Peers: []config.Peer{plain, signed}},
+		{Name: "second", Ranges: one("203.0.113.2"), Peers: []config.Peer{plain}},
 	}
 	in.Logins.Routers = map[netip.Addr]string{signed.Router: "hunter2"}
 	return in

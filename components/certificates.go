@@ -4,24 +4,24 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
 // certificates are the node's files of the PKI, in kubeadm's layout. Those that live inside a
 // kubeconfig belong to the component that uses it.
-func (in *Input) certificates(n spec.Node) ([]node.Resource, error) {
+func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 	out := []node.Resource{dir(layout.PKI, 0o755), in.caFile()}
-	if n.Role == spec.ControlPlane {
+	if n.Role == config.ControlPlane {
 		out = append(out, dir(layout.EtcdPKI, 0o755))
 		out = append(out, in.authorityFiles()...)
 	}
 	if in.Joined {
 		return out, nil
 	}
-	if in.Cluster.Metrics && n.Role == spec.ControlPlane {
+	if in.Cluster.Metrics && n.Role == config.ControlPlane {
 		out = append(out, dir(pki.MetricsDir, 0o755))
 	}
 	leaves := in.Certs.Node(n.Name)
@@ -35,7 +35,7 @@ func (in *Input) certificates(n spec.Node) ([]node.Resource, error) {
 		}
 		out = append(out, pairFiles(leaf.Path, pair)...)
 	}
-	if n.Role != spec.ControlPlane {
+	if n.Role != config.ControlPlane {
 		return out, nil
 	}
 	admin, err := in.kubeconfig(n, pki.Admin)
@@ -67,7 +67,7 @@ func pairFiles(path string, pair pki.KeyPair) []node.Resource {
 }
 
 // certFiles are the files of the named leaves, with all authorities: what a pod must be restarted for.
-func (in *Input) certFiles(n spec.Node, names ...string) []node.Resource {
+func (in *Input) certFiles(n config.Node, names ...string) []node.Resource {
 	out := append(in.authorityFiles(), in.caFile())
 	leaves := in.Certs.Node(n.Name)
 	for _, leaf := range pki.Table() {
@@ -81,7 +81,7 @@ func (in *Input) certFiles(n spec.Node, names ...string) []node.Resource {
 }
 
 // kubeconfig is the file in which the named leaf goes to the node.
-func (in *Input) kubeconfig(n spec.Node, name string) (node.Resource, error) {
+func (in *Input) kubeconfig(n config.Node, name string) (node.Resource, error) {
 	for _, leaf := range pki.Table() {
 		if leaf.Name != name || leaf.Kubeconfig == "" {
 			continue
@@ -101,8 +101,8 @@ func (in *Input) kubeconfig(n spec.Node, name string) (node.Resource, error) {
 }
 
 // kubeletSecrets are what the kubelet must be restarted for when it changes. A standalone kubelet has no identity.
-func (in *Input) kubeletSecrets(n spec.Node) ([]node.Resource, error) {
-	if n.Role == spec.LoadBalancer {
+func (in *Input) kubeletSecrets(n config.Node) ([]node.Resource, error) {
+	if n.Role == config.LoadBalancer {
 		return nil, nil
 	}
 	if in.Joined {

@@ -11,9 +11,9 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 const (
@@ -28,11 +28,11 @@ const (
 )
 
 // ProviderID identifies the machine of a node.
-func ProviderID(c *spec.Cluster, name string) string { return "slipway://" + c.Name + "/" + name }
+func ProviderID(c *config.Cluster, name string) string { return "slipway://" + c.Name + "/" + name }
 
 // bmcs gives the cloud controller on a control plane the ways to the BMCs. A copy gets none: they may be those of the original's machines.
-func (in *Input) bmcs(n spec.Node) ([]node.Resource, error) {
-	if n.Role != spec.ControlPlane || in.Cluster.Cloud != spec.OwnCloud {
+func (in *Input) bmcs(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane || in.Cluster.Cloud != config.OwnCloud {
 		return nil, nil
 	}
 	out := []node.Resource{dir(layout.Cloud, 0o700)}
@@ -45,11 +45,11 @@ func (in *Input) bmcs(n spec.Node) ([]node.Resource, error) {
 
 // cloud is the cloud-controller-manager, distro/kube/cloud, with its inventory.
 func (in *Input) cloud() ([]runtime.Object, error) {
-	if in.Cluster.Cloud != spec.OwnCloud {
+	if in.Cluster.Cloud != config.OwnCloud {
 		return nil, nil
 	}
 	if in.Payload.NoCloud {
-		return nil, fmt.Errorf("the bundle is too old to have a cloud controller: use a bundle of this version of slipway, or write cloud { provider = %q }", spec.NoCloud)
+		return nil, fmt.Errorf("the bundle is too old to have a cloud controller: use a bundle of this version of slipway, or write cloud { provider = %q }", config.NoCloud)
 	}
 	text, err := inventory(in.Cluster)
 	if err != nil {
@@ -75,11 +75,11 @@ func (in *Input) cloud() ([]runtime.Object, error) {
 }
 
 // inventory is what distro/kube/cloud/inventory.go reads.
-func inventory(c *spec.Cluster) ([]byte, error) {
+func inventory(c *config.Cluster) ([]byte, error) {
 	all := map[string]map[string]string{}
 	for _, n := range c.Nodes {
 		labels := map[string]string{}
-		for _, l := range spec.CloudLabels() {
+		for _, l := range config.CloudLabels() {
 			if value := n.Labels[l.Key]; value != "" {
 				labels[l.Key], all[n.Name] = value, labels
 			}
@@ -123,7 +123,7 @@ func (in *Input) cloudController() runtime.Object {
 }
 
 func (in *Input) retiredCloud() []*unstructured.Unstructured {
-	if in.Cluster.Cloud == spec.OwnCloud {
+	if in.Cluster.Cloud == config.OwnCloud {
 		return nil
 	}
 	const rbac, system = "rbac.authorization.k8s.io/v1", metav1.NamespaceSystem

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestOnlyTheOriginalsControlPlanesKnowBMCs(t *testing.T) {
@@ -28,18 +28,18 @@ func TestOnlyTheOriginalsControlPlanesKnowBMCs(t *testing.T) {
 
 func TestNodesWaitOnlyForAControllerThatExists(t *testing.T) {
 	in := load(t, "vip")
-	for _, in.Cluster.Cloud = range []spec.Cloud{spec.OwnCloud, spec.ExternalCloud, spec.NoCloud} {
+	for _, in.Cluster.Cloud = range []config.Cloud{config.OwnCloud, config.ExternalCloud, config.NoCloud} {
 		objects, err := in.Objects()
 		if err != nil {
 			t.Fatal(err)
 		}
 		made, _ := json.Marshal(objects)
 		retired, _ := json.Marshal(in.Retired())
-		own := in.Cluster.Cloud == spec.OwnCloud
+		own := in.Cluster.Cloud == config.OwnCloud
 		got := fmt.Sprint(strings.Contains(string(made), CloudController), strings.Contains(string(retired), CloudController),
 			strings.Contains(string(in.file(t, "w-1", layout.KubeletConfig)), Uninitialized),
 			strings.Contains(string(in.file(t, "w-1", layout.Units+"/kubelet.service")), "--cloud-provider=external"))
-		if want := fmt.Sprint(own, !own, own, in.Cluster.Cloud == spec.ExternalCloud); got != want {
+		if want := fmt.Sprint(own, !own, own, in.Cluster.Cloud == config.ExternalCloud); got != want {
 			t.Errorf("%s: made, retired, taint, flag: %s, want %s", in.Cluster.Cloud, got, want)
 		}
 	}

@@ -3,9 +3,9 @@ package components
 import (
 	"path"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -13,9 +13,9 @@ import (
 const runtimeEndpoint = "unix:///run/containerd/containerd.sock"
 
 // containerd is the container runtime with runc and, where pods have a network of their own, the CNI plugins.
-func (in *Input) containerd(n spec.Node) ([]node.Resource, error) {
+func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 	facts := in.Facts[n.Name]
-	config, err := templates.Render("containerd.toml", map[string]any{
+	cfg, err := templates.Render("containerd.toml", map[string]any{
 		"Pause":               in.ref("pause"),
 		"RestrictOOMScoreAdj": !facts.CapResource,
 		"SystemdCgroup":       systemdCgroup(facts),
@@ -41,11 +41,11 @@ func (in *Input) containerd(n spec.Node) ([]node.Resource, error) {
 		binaries = append(binaries, b)
 	}
 	inputs := append([]node.Resource{
-		textFile(layout.ContainerdConf, 0o644, config),
+		textFile(layout.ContainerdConf, 0o644, cfg),
 		textFile(layout.Units+"/containerd.service", 0o644, unit),
 	}, in.noOverrides(n, "containerd.service")...)
 	out := append(binaries, dir(layout.Registries, 0o755))
-	if n.Role != spec.LoadBalancer {
+	if n.Role != config.LoadBalancer {
 		plugins, err := in.cniPlugins()
 		if err != nil {
 			return nil, err

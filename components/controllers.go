@@ -5,15 +5,15 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
 // controllerManager runs Kubernetes' controllers against this node's own API server; one of all leads.
-func (in *Input) controllerManager(n spec.Node) ([]node.Resource, error) {
-	if n.Role != spec.ControlPlane {
+func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	kubeconfig, err := in.kubeconfig(n, pki.ControllerManager)
@@ -57,8 +57,8 @@ func (in *Input) controllerManager(n spec.Node) ([]node.Resource, error) {
 }
 
 // scheduler places pods; one of all leads.
-func (in *Input) scheduler(n spec.Node) ([]node.Resource, error) {
-	if n.Role != spec.ControlPlane {
+func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	kubeconfig, err := in.kubeconfig(n, pki.Scheduler)

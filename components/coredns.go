@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -55,7 +55,7 @@ func corednsBudget() *policyv1.PodDisruptionBudget {
 // without upstreams, and its pods may land on any machine.
 func (in *Input) canForward() bool {
 	for _, n := range in.Cluster.Nodes {
-		if facts := in.Facts[n.Name]; n.Role != spec.LoadBalancer && len(facts.Resolvers) == 0 && (facts.Hostname != "" || !slices.Contains(in.Away, n.Name)) {
+		if facts := in.Facts[n.Name]; n.Role != config.LoadBalancer && len(facts.Resolvers) == 0 && (facts.Hostname != "" || !slices.Contains(in.Away, n.Name)) {
 			return false
 		}
 	}
@@ -137,7 +137,7 @@ func addonTolerations() []corev1.Toleration {
 func (in *Input) addonNodes() int {
 	count := 0
 	for _, n := range in.Cluster.Nodes {
-		if n.Role != spec.LoadBalancer && !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) {
+		if n.Role != config.LoadBalancer && !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) {
 			count++
 		}
 	}

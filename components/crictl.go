@@ -1,15 +1,15 @@
 package components
 
 import (
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 const crictlConfig = "/etc/crictl.yaml"
 
 // crictl shows a machine's pods, containers and images without an API server. It is configured, so that it asks containerd at once.
-func (in *Input) crictl(spec.Node) ([]node.Resource, error) {
+func (in *Input) crictl(config.Node) ([]node.Resource, error) {
 	binary, err := in.binary("crictl", layout.Programs+"/crictl")
 	if err != nil {
 		return nil, err

@@ -10,9 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -33,7 +33,7 @@ type EtcdEntry struct {
 }
 
 // EtcdEntry is that of n.
-func (in *Input) EtcdEntry(n spec.Node) EtcdEntry {
+func (in *Input) EtcdEntry(n config.Node) EtcdEntry {
 	if m, ok := in.Members[n.Name]; ok {
 		return m
 	}
@@ -45,12 +45,12 @@ func (in *Input) EtcdEntry(n spec.Node) EtcdEntry {
 }
 
 // PeerURL is where the member of n answers the others.
-func PeerURL(n spec.Node) string { return httpsURL(n.Address, etcdPeerPort) }
+func PeerURL(n config.Node) string { return httpsURL(n.Address, etcdPeerPort) }
 
 // etcd is the member of this control plane. All members are named from the start, so that they can be
 // started at the same time and find their quorum without waiting for one another's data.
-func (in *Input) etcd(n spec.Node) ([]node.Resource, error) {
-	if n.Role != spec.ControlPlane {
+func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	user := in.Facts[n.Name].EtcdUser
@@ -93,12 +93,12 @@ func (in *Input) etcd(n spec.Node) ([]node.Resource, error) {
 }
 
 // token is what n's member entered with.
-func (in *Input) token(n spec.Node) string {
+func (in *Input) token(n config.Node) string {
 	return cmp.Or(in.EtcdEntry(n).Token, in.Certs.ClusterID())
 }
 
 // etcdKeys are copies of what the member of n proves itself with, and checks others by, for the user that it runs as.
-func (in *Input) etcdKeys(n spec.Node, user node.Account) []node.Resource {
+func (in *Input) etcdKeys(n config.Node, user node.Account) []node.Resource {
 	leaves := in.Certs.Node(n.Name)
 	out := []node.Resource{textFile(layout.EtcdKeys+"/ca.crt", 0o644, in.Certs.CA(pki.Etcd).Cert)}
 	out = append(out, pairFiles(layout.EtcdKeys+"/server", leaves[pki.EtcdServer])...)
@@ -119,7 +119,7 @@ func owned(r node.Resource, user node.Account) node.Resource {
 	return r
 }
 
-func (in *Input) etcdCommand(n spec.Node) []string {
+func (in *Input) etcdCommand(n config.Node) []string {
 	membership, state := in.EtcdEntry(n), "new"
 	if membership.Existing {
 		state = "existing"

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 const (
@@ -22,11 +22,11 @@ const (
 // ReservedRanges returns the ranges that no Service may use in externalIPs, apart from the addresses that Nodes report:
 // the ranges of pods and Services, the address pools, the endpoint, the API's other addresses, load-balancer nodes, SSH
 // addresses and BMCs.
-func ReservedRanges(c *spec.Cluster) []netip.Prefix {
+func ReservedRanges(c *config.Cluster) []netip.Prefix {
 	names := append([]string{c.Endpoint.Addr().String()}, c.PKI.ExtraSANs...)
 	for _, n := range c.Nodes {
 		names = append(names, n.SSHAddress)
-		if n.Role == spec.LoadBalancer {
+		if n.Role == config.LoadBalancer {
 			names = append(names, n.Address.String())
 		}
 		if n.BMC != nil {

@@ -5,18 +5,18 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestReservedRanges(t *testing.T) {
 	ip := netip.MustParseAddr
-	c := &spec.Cluster{
-		Network: spec.DefaultNetwork(4), Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
-		PKI:          spec.PKI{ExtraSANs: []string{"api.example.com", "192.0.2.1"}},
-		AddressPools: []spec.AddressPool{{Ranges: []spec.AddressRange{{First: ip("10.0.0.201"), Last: ip("10.0.0.220")}}}},
-		Nodes: []spec.Node{
-			{Role: spec.LoadBalancer, Address: ip("10.0.0.31")},
-			{Role: spec.Worker, Address: ip("10.0.0.21"), SSHAddress: "192.168.0.21", BMC: &spec.BMC{Address: "192.168.1.21:8443"}},
+	c := &config.Cluster{
+		Network: config.DefaultNetwork(4), Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
+		PKI:          config.PKI{ExtraSANs: []string{"api.example.com", "192.0.2.1"}},
+		AddressPools: []config.AddressPool{{Ranges: []config.AddressRange{{First: ip("10.0.0.201"), Last: ip("10.0.0.220")}}}},
+		Nodes: []config.Node{
+			{Role: config.LoadBalancer, Address: ip("10.0.0.31")},
+			{Role: config.Worker, Address: ip("10.0.0.21"), SSHAddress: "192.168.0.21", BMC: &config.BMC{Address: "192.168.1.21:8443"}},
 		},
 	}
 	for address, want := range map[string]bool{

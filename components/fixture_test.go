@@ -13,9 +13,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -27,14 +27,14 @@ func cases() []string {
 }
 
 // fixedVersion accepts the version that the files in testdata name. It never has to change.
-func fixedVersion() spec.LoadOptions {
-	return spec.LoadOptions{NoSSH: true, Minors: kubeversion.List{{Newest: "1.30.3"}}}
+func fixedVersion() config.LoadOptions {
+	return config.LoadOptions{NoSSH: true, Minors: kubeversion.List{{Newest: "1.30.3"}}}
 }
 
 // load is what testdata/name declares, with certificates of its own and facts that fit it.
 func load(t *testing.T, name string) *Input {
 	t.Helper()
-	c, err := spec.Read(filepath.Join("testdata", name, "cluster.hcl"), fixedVersion())
+	c, err := config.Read(filepath.Join("testdata", name, "cluster.hcl"), fixedVersion())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -52,7 +52,7 @@ func load(t *testing.T, name string) *Input {
 }
 
 // facts are of a machine as they should be, but for node-local's, which are containers behind the times.
-func facts(name string, n spec.Node) node.Facts {
+func facts(name string, n config.Node) node.Facts {
 	f := node.Facts{
 		Hostname: n.Name, Arch: "amd64", Systemd: true, Cgroup: 2, CapResource: true, InitialNetNS: true,
 		Addresses: map[string]string{n.Address.String(): "eth0"}, MTU: map[string]int{"eth0": 1500, "eth1": 1500},
@@ -93,9 +93,9 @@ func payload() Payload {
 }
 
 // declared is the node of that name.
-func (in *Input) declared(t *testing.T, name string) spec.Node {
+func (in *Input) declared(t *testing.T, name string) config.Node {
 	t.Helper()
-	i := slices.IndexFunc(in.Cluster.Nodes, func(n spec.Node) bool { return n.Name == name })
+	i := slices.IndexFunc(in.Cluster.Nodes, func(n config.Node) bool { return n.Name == name })
 	if i < 0 {
 		t.Fatalf("no node %q is declared", name)
 	}
@@ -149,7 +149,7 @@ func golden(t *testing.T, name, got string) {
 }
 
 // each runs test for every node of every case.
-func each(t *testing.T, test func(*testing.T, *Input, spec.Node)) {
+func each(t *testing.T, test func(*testing.T, *Input, config.Node)) {
 	t.Helper()
 	for _, name := range cases() {
 		in := load(t, name)

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/flags"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeflags"
 )
 
 // flagged is the command with the flags that the file sets: in the place of Slipway's own of that name, added to its list, or behind them.
@@ -17,8 +17,8 @@ func (in *Input) flagged(command []string) []string {
 	for i, arg := range out {
 		name, own, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		if value, there := set[name]; there && i > 0 {
-			if flags.Added(name) {
-				value = flags.Add(own, value)
+			if kubeflags.Added(name) {
+				value = kubeflags.Add(own, value)
 			}
 			out[i] = "--" + name + "=" + value
 			delete(set, name)
@@ -31,14 +31,14 @@ func (in *Input) flagged(command []string) []string {
 }
 
 // refuseFlags stops flags that would take away a protection. Files are judged before; this holds whichever way the declaration came here.
-func (in *Input) refuseFlags(n spec.Node) error {
-	if n.Role != spec.ControlPlane {
+func (in *Input) refuseFlags(n config.Node) error {
+	if n.Role != config.ControlPlane {
 		return nil
 	}
 	for _, program := range slices.Sorted(maps.Keys(in.Cluster.Flags)) {
 		set := in.Cluster.Flags[program]
 		for _, name := range slices.Sorted(maps.Keys(set)) {
-			if refusal := flags.Refusal(program, name, set[name]); refusal != "" {
+			if refusal := kubeflags.Refusal(program, name, set[name]); refusal != "" {
 				return fmt.Errorf("%s That is how the cluster is declared: slipway export writes its file, in which flags can be changed, and slipway apply takes it from there", refusal)
 			}
 		}

@@ -8,14 +8,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/slipway/slipway/internal/flags"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeflags"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 func TestFlagsOfTheFile(t *testing.T) {
-	in := Input{Cluster: &spec.Cluster{Flags: map[string]map[string]string{"kube-scheduler": {"v": "4", "profiling": "true", "a": "b=c"}}}}
+	in := Input{Cluster: &config.Cluster{Flags: map[string]map[string]string{"kube-scheduler": {"v": "4", "profiling": "true", "a": "b=c"}}}}
 	got := in.flagged([]string{"kube-scheduler", "--leader-elect=true", "--profiling=false"})
 	if want := []string{"kube-scheduler", "--leader-elect=true", "--profiling=true", "--a=b=c", "--v=4"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
@@ -60,7 +60,7 @@ func TestWhatTheClusterGoesByIsReserved(t *testing.T) {
 				if name == "audit-log-path" || !strings.ContainsAny(value, "/") && !strings.Contains(value, n.Address.String()) {
 					continue
 				}
-				if flags.Refusal(command[0], name, value) == "" {
+				if kubeflags.Refusal(command[0], name, value) == "" {
 					t.Errorf("%s --%s=%s can be set in the file", command[0], name, value)
 				}
 			}
@@ -70,28 +70,28 @@ func TestWhatTheClusterGoesByIsReserved(t *testing.T) {
 
 // TestOwnFlagsAreKnown: every program takes the flags that Slipway gives it, in each version that it installs, and none of them is on its way out.
 func TestOwnFlagsAreKnown(t *testing.T) {
-	etcd, err := flags.Etcd()
+	etcd, err := kubeflags.Etcd()
 	if err != nil {
 		t.Fatal(err)
 	}
-	releases, err := flags.Kubernetes()
+	releases, err := kubeflags.Kubernetes()
 	if err != nil {
 		t.Fatal(err)
 	}
-	each(t, func(t *testing.T, in *Input, n spec.Node) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
 		lines := map[string][]string{"kubelet": append(in.kubeletArgs(n), "--config=")}
 		for _, r := range in.state(t, n.Name) {
 			for _, line := range commands(t, r) {
 				lines[line[0]] = line[1:]
 			}
 		}
-		if n.Role == spec.ControlPlane && len(lines) < 5 {
+		if n.Role == config.ControlPlane && len(lines) < 5 {
 			t.Fatalf("only the command lines %q", lines)
 		}
 		for program, args := range lines {
 			of := releases
 			if program == "etcd" {
-				of = []*flags.Release{etcd}
+				of = []*kubeflags.Release{etcd}
 			}
 			for _, r := range of {
 				checkFlags(t, r, program, args)
@@ -121,12 +121,12 @@ func commands(t *testing.T, r node.Resource) (out [][]string) {
 	return out
 }
 
-func checkFlags(t *testing.T, r *flags.Release, program string, args []string) {
+func checkFlags(t *testing.T, r *kubeflags.Release, program string, args []string) {
 	t.Helper()
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		if name == "feature-gates" {
-			for _, s := range flags.Settings(value) {
+			for _, s := range kubeflags.Settings(value) {
 				if _, known := r.Gates[s.Gate]; !known {
 					t.Errorf("%s of release %s has no feature gate %s", program, r.Version, s.Gate)
 				}

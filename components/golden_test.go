@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -191,7 +191,7 @@ func difference(t *testing.T, before, after string) string {
 
 // TestHideLeavesNothing keeps keys out of the golden files.
 func TestHideLeavesNothing(t *testing.T) {
-	each(t, func(t *testing.T, in *Input, n spec.Node) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
 		text, _ := in.text(t, n.Name)
 		if i := strings.Index(text, "-----BEGIN"); i >= 0 {
 			t.Errorf("an unnamed certificate or key: %.200s", text[i:])

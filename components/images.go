@@ -4,20 +4,20 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // earlyImages are those that the kubelet needs at once; itself it is in that of kube.
-func (in *Input) earlyImages(n spec.Node) ([]node.Resource, error) {
+func (in *Input) earlyImages(n config.Node) ([]node.Resource, error) {
 	names := []string{"pause", "kube"}
 	if in.HoldsBalancer(n) {
 		names = append(names, "loadbalancer")
 	}
 	switch n.Role {
-	case spec.ControlPlane:
+	case config.ControlPlane:
 		names = append(names, "etcd")
-	case spec.Worker:
+	case config.Worker:
 		names = append(append(names, in.clusterImages()...), in.Payload.Added...)
 	}
 	return in.images(names)
@@ -25,8 +25,8 @@ func (in *Input) earlyImages(n spec.Node) ([]node.Resource, error) {
 
 // lateImages are those that a control plane needs only once there is an API. A worker has them before its
 // kubelet starts: it may join a cluster that sends it pods in the same moment.
-func (in *Input) lateImages(n spec.Node) ([]node.Resource, error) {
-	if n.Role != spec.ControlPlane {
+func (in *Input) lateImages(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	return in.images(append(in.clusterImages(), in.Payload.Added...))

@@ -9,15 +9,15 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
 // Input is all that the components of one cluster are computed from.
 // The same Input gives the same bytes, so that an unchanged cluster shows no change.
 type Input struct {
-	Cluster *spec.Cluster
+	Cluster *config.Cluster
 	Certs   *pki.Set
 	Facts   map[string]node.Facts // by node name
 	Away    []string              // machines that do not answer, and may have no Facts
@@ -72,7 +72,7 @@ const (
 // State is everything Slipway wants of the machine of n, in the order in which it must be made: kernel,
 // binaries, runtime, images, certificates, static pods, and the kubelet that runs them. On control planes the images
 // that static pods have no use for come last, while those start.
-func (in *Input) State(n spec.Node) (node.State, error) {
+func (in *Input) State(n config.Node) (node.State, error) {
 	s := node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), ClusterName: in.Cluster.Name, Node: n.Name}
 	if len(in.Certs.EncryptionKey) > 0 { // a worker that joined by itself has none
 		// One key for each role: plans can group equal changes, and a worker cannot test guesses about a control plane's files.
@@ -81,7 +81,7 @@ func (in *Input) State(n spec.Node) (node.State, error) {
 	if err := in.refuseFlags(n); err != nil {
 		return s, fmt.Errorf("%s: %w", n.Name, err)
 	}
-	for _, part := range []func(spec.Node) ([]node.Resource, error){
+	for _, part := range []func(config.Node) ([]node.Resource, error){
 		in.copyMark, in.networkMark, in.kernel, in.containerd, in.registries, in.earlyImages, in.certificates, in.loadBalancer,
 		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.bmcs, in.volumesDirectory, in.kubelet, in.lateImages, in.crictl, in.backup,
 	} {
@@ -109,8 +109,8 @@ func (in *Input) ref(name string) string { return in.Payload.Images[name].Ref }
 
 // Server is the URL at which the node's own components reach the API. A control plane talks to its own
 // API server, so that a kubelet is never newer than the server it talks to in the middle of an upgrade.
-func (in *Input) Server(n spec.Node) string {
-	if n.Role == spec.ControlPlane {
+func (in *Input) Server(n config.Node) string {
+	if n.Role == config.ControlPlane {
 		return "https://" + netip.AddrPortFrom(n.Address, apiserverPort).String()
 	}
 	return in.sharedServer()
@@ -125,7 +125,7 @@ func (in *Input) sharedServer() string {
 func (in *Input) sharedEndpoint() (host string, port int) {
 	c := in.Cluster
 	switch {
-	case c.LoadBalancer.Kind == spec.NodeLocal:
+	case c.LoadBalancer.Kind == config.NodeLocal:
 		return "127.0.0.1", c.LoadBalancer.Port
 	case c.EndpointName != "":
 		return c.EndpointName, int(c.Endpoint.Port())
@@ -137,11 +137,11 @@ func (in *Input) sharedEndpoint() (host string, port int) {
 
 // AdminServer is the URL for people: the endpoint, or the first control plane where there is none.
 func (in *Input) AdminServer() string {
-	if in.Cluster.LoadBalancer.Kind == spec.NodeLocal && in.Cluster.Endpoint.Port() == 0 {
+	if in.Cluster.LoadBalancer.Kind == config.NodeLocal && in.Cluster.Endpoint.Port() == 0 {
 		return "https://" + netip.AddrPortFrom(in.Cluster.ControlPlanes()[0].Address, apiserverPort).String()
 	}
 	c := *in.Cluster
-	c.LoadBalancer.Kind = spec.External // the endpoint as declared, also where nodes use their own balancer
+	c.LoadBalancer.Kind = config.External // the endpoint as declared, also where nodes use their own balancer
 	other := Input{Cluster: &c}
 	return other.sharedServer()
 }

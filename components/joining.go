@@ -12,7 +12,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Names by which joining machines find what they need.
@@ -67,9 +67,9 @@ func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
 
 // Declaration is what the cluster says of itself to machines that join, and to those who let them: the content of the ConfigMap
 // DeclarationName, less what is kept there beside it.
-func Declaration(c *spec.Cluster) (map[string]string, error) {
+func Declaration(c *config.Cluster) (map[string]string, error) {
 	facts, err := approverFacts(c)
-	return map[string]string{DeclarationKey: string(spec.Write(c)), approverKey: facts}, err
+	return map[string]string{DeclarationKey: string(config.Write(c)), approverKey: facts}, err
 }
 
 // clusterInfo is where the API is and whose certificate it has, for those who know neither yet. The controller

@@ -1,13 +1,13 @@
 package components
 
 import (
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // kernel is what the kernel must offer before anything else: modules, parameters, no swap.
-func (in *Input) kernel(n spec.Node) ([]node.Resource, error) {
+func (in *Input) kernel(n config.Node) ([]node.Resource, error) {
 	var out []node.Resource
 	for _, m := range in.modules(n) {
 		out = append(out, node.Resource{Module: &node.Module{Name: m}})
@@ -29,7 +29,7 @@ func noSwapOnBoot() node.Resource {
 
 // noOverrides hides drop-ins, such as kubeadm's, that would make the unit run something else than Slipway's file says. Others,
 // such as of a proxy, stay: they are the owner's.
-func (in *Input) noOverrides(n spec.Node, unit string) []node.Resource {
+func (in *Input) noOverrides(n config.Node, unit string) []node.Resource {
 	var out []node.Resource
 	for _, name := range in.Facts[n.Name].Overrides[unit] {
 		out = append(out, textFile(layout.Units+"/"+unit+".d/"+name, 0o644, []byte(node.NoOverride)))
@@ -37,8 +37,8 @@ func (in *Input) noOverrides(n spec.Node, unit string) []node.Resource {
 	return out
 }
 
-func (in *Input) modules(n spec.Node) []string {
-	if n.Role == spec.LoadBalancer {
+func (in *Input) modules(n config.Node) []string {
+	if n.Role == config.LoadBalancer {
 		return []string{"overlay"}
 	}
 	// nf_conntrack brings the parameters below. It would be loaded later by kube-proxy's rules, and the next apply
@@ -54,9 +54,9 @@ func (in *Input) modules(n spec.Node) []string {
 	return modules
 }
 
-func (in *Input) sysctls(n spec.Node) []node.Sysctl {
+func (in *Input) sysctls(n config.Node) []node.Sysctl {
 	var out []node.Sysctl
-	if in.HoldsBalancer(n) && in.Cluster.LoadBalancer.Kind == spec.VIP {
+	if in.HoldsBalancer(n) && in.Cluster.LoadBalancer.Kind == config.VIP {
 		// HAProxy listens on the shared address also while another node holds it.
 		key := "net.ipv4.ip_nonlocal_bind"
 		if in.Cluster.Endpoint.Addr().Is6() {
@@ -64,7 +64,7 @@ func (in *Input) sysctls(n spec.Node) []node.Sysctl {
 		}
 		out = append(out, node.Sysctl{Key: key, Value: "1"})
 	}
-	if n.Role == spec.LoadBalancer {
+	if n.Role == config.LoadBalancer {
 		return out
 	}
 	out = append(out,

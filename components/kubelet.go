@@ -12,9 +12,9 @@ import (
 	kubeletv1 "k8s.io/kubelet/config/v1beta1"
 	"k8s.io/utils/ptr"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -25,7 +25,7 @@ const (
 )
 
 // kubelet is the node agent. On a load-balancer node it stands alone: it runs static pods and has no API server.
-func (in *Input) kubelet(n spec.Node) ([]node.Resource, error) {
+func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	config, err := encode(in.kubeletConfig(n))
 	if err != nil {
 		return nil, err
@@ -66,16 +66,16 @@ func program(name string) node.Resource {
 	return node.Resource{File: &node.File{Path: layout.Programs + "/" + name, Link: "kube"}}
 }
 
-func (in *Input) kubeletArgs(n spec.Node) []string {
+func (in *Input) kubeletArgs(n config.Node) []string {
 	args := []string{
 		"--hostname-override=" + n.Name,
 		"--node-ip=" + n.Address.String(),
 	}
-	if n.Role == spec.LoadBalancer {
+	if n.Role == config.LoadBalancer {
 		return args
 	}
 	args = append(args, "--kubeconfig="+layout.KubeletConf)
-	if in.Cluster.Cloud == spec.ExternalCloud {
+	if in.Cluster.Cloud == config.ExternalCloud {
 		args = append(args, "--cloud-provider=external")
 	}
 	if labels := selfLabels(n); labels != "" {
@@ -92,7 +92,7 @@ func OwnLabel(key string) bool {
 }
 
 // selfLabels are those of n that its kubelet gives itself.
-func selfLabels(n spec.Node) string {
+func selfLabels(n config.Node) string {
 	var pairs []string
 	for k, v := range n.Labels {
 		if OwnLabel(k) {
@@ -103,10 +103,10 @@ func selfLabels(n spec.Node) string {
 	return strings.Join(pairs, ",")
 }
 
-func (in *Input) kubeletConfig(n spec.Node) *kubeletv1.KubeletConfiguration {
+func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
 	facts, c := in.Facts[n.Name], in.Cluster
-	standalone := n.Role == spec.LoadBalancer
-	config := &kubeletv1.KubeletConfiguration{
+	standalone := n.Role == config.LoadBalancer
+	cfg := &kubeletv1.KubeletConfiguration{
 		TypeMeta:                    metav1.TypeMeta{APIVersion: "kubelet.config.k8s.io/v1beta1", Kind: "KubeletConfiguration"},
 		StaticPodPath:               layout.Manifests,
 		Address:                     n.Address.String(),
@@ -119,7 +119,7 @@ func (in *Input) kubeletConfig(n spec.Node) *kubeletv1.KubeletConfiguration {
 		TLSCipherSuites:             strongCiphers(),
 		EvictionHard:                c.Kubelet.EvictionHard,
 		MaxPods:                     int32(c.Kubelet.MaxPods),
-		PodPidsLimit:                ptr.To(int64(cmp.Or(c.Kubelet.PodPidsLimit, spec.DefaultPodPidsLimit))),
+		PodPidsLimit:                ptr.To(int64(cmp.Or(c.Kubelet.PodPidsLimit, config.DefaultPodPidsLimit))),
 		ImageGCHighThresholdPercent: optional(c.Kubelet.ImageGCHighThresholdPercent),
 		ImageGCLowThresholdPercent:  optional(c.Kubelet.ImageGCLowThresholdPercent),
 		SeccompDefault:              ptr.To(true),
@@ -133,38 +133,38 @@ func (in *Input) kubeletConfig(n spec.Node) *kubeletv1.KubeletConfiguration {
 		ShutdownGracePeriodCriticalPods: metav1.Duration{Duration: shutdownGraceCritical},
 	}
 	if systemdCgroup(facts) {
-		config.CgroupDriver = "systemd"
+		cfg.CgroupDriver = "systemd"
 	}
-	config.Authentication.Anonymous.Enabled = ptr.To(false)
-	config.Authentication.Webhook.Enabled = ptr.To(!standalone)
+	cfg.Authentication.Anonymous.Enabled = ptr.To(false)
+	cfg.Authentication.Webhook.Enabled = ptr.To(!standalone)
 	if standalone {
 		// Without an API server there is nobody to ask who may do what: so nobody is let in, by any means.
-		config.Address = "127.0.0.1"
-		config.Authorization.Mode = kubeletv1.KubeletAuthorizationModeAlwaysAllow
-		return config
+		cfg.Address = "127.0.0.1"
+		cfg.Authorization.Mode = kubeletv1.KubeletAuthorizationModeAlwaysAllow
+		return cfg
 	}
-	config.Authentication.X509.ClientCAFile = layout.PKI + "/ca.crt"
-	config.Authorization.Mode = kubeletv1.KubeletAuthorizationModeWebhook
+	cfg.Authentication.X509.ClientCAFile = layout.PKI + "/ca.crt"
+	cfg.Authorization.Mode = kubeletv1.KubeletAuthorizationModeWebhook
 	if in.Joined {
 		// It asked the cluster for its certificates, and does so again before they end.
-		config.RotateCertificates, config.ServerTLSBootstrap = true, true
+		cfg.RotateCertificates, cfg.ServerTLSBootstrap = true, true
 	} else {
-		config.TLSCertFile = layout.KubeletPKI + "/kubelet.crt"
-		config.TLSPrivateKeyFile = layout.KubeletPKI + "/kubelet.key"
+		cfg.TLSCertFile = layout.KubeletPKI + "/kubelet.crt"
+		cfg.TLSPrivateKeyFile = layout.KubeletPKI + "/kubelet.key"
 	}
-	config.ClusterDNS = []string{in.DNSAddress().String()}
-	config.ClusterDomain = c.Network.DNS
-	config.RegisterWithTaints = in.Taints(n)
-	if c.Cloud == spec.OwnCloud { // --cloud-provider=external sets this taint, too, but the kubelet would then stop reporting its address
-		config.RegisterWithTaints = append(config.RegisterWithTaints, corev1.Taint{Key: Uninitialized, Value: "true", Effect: corev1.TaintEffectNoSchedule})
+	cfg.ClusterDNS = []string{in.DNSAddress().String()}
+	cfg.ClusterDomain = c.Network.DNS
+	cfg.RegisterWithTaints = in.Taints(n)
+	if c.Cloud == config.OwnCloud { // --cloud-provider=external sets this taint, too, but the kubelet would then stop reporting its address
+		cfg.RegisterWithTaints = append(cfg.RegisterWithTaints, corev1.Taint{Key: Uninitialized, Value: "true", Effect: corev1.TaintEffectNoSchedule})
 	}
-	return config
+	return cfg
 }
 
 // Taints are the node's own. Where the file says nothing of them, a control plane beside workers has the
 // usual one, which keeps workloads off.
-func (in *Input) Taints(n spec.Node) []corev1.Taint {
-	if n.Taints == nil && n.Role == spec.ControlPlane && len(in.Cluster.Workers()) > 0 {
+func (in *Input) Taints(n config.Node) []corev1.Taint {
+	if n.Taints == nil && n.Role == config.ControlPlane && len(in.Cluster.Workers()) > 0 {
 		return []corev1.Taint{{Key: controlPlaneRole, Effect: corev1.TaintEffectNoSchedule}}
 	}
 	var out []corev1.Taint

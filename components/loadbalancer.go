@@ -7,9 +7,9 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -21,8 +21,8 @@ const (
 )
 
 // HoldsBalancer reports whether an HAProxy of ours runs on n.
-func (in *Input) HoldsBalancer(n spec.Node) bool {
-	if in.Cluster.LoadBalancer.Kind == spec.NodeLocal {
+func (in *Input) HoldsBalancer(n config.Node) bool {
+	if in.Cluster.LoadBalancer.Kind == config.NodeLocal {
 		return true
 	}
 	for _, lb := range in.Cluster.LoadBalancers() {
@@ -34,7 +34,7 @@ func (in *Input) HoldsBalancer(n spec.Node) bool {
 }
 
 // Balancer is the State of n's load balancer alone.
-func (in *Input) Balancer(n spec.Node) (node.State, error) {
+func (in *Input) Balancer(n config.Node) (node.State, error) {
 	resources, err := in.loadBalancer(n)
 	if err != nil {
 		return node.State{}, fmt.Errorf("%s: %w", n.Name, err)
@@ -43,12 +43,12 @@ func (in *Input) Balancer(n spec.Node) (node.State, error) {
 }
 
 // loadBalancer is HAProxy over all API servers and, for a shared address, keepalived beside it.
-func (in *Input) loadBalancer(n spec.Node) ([]node.Resource, error) {
+func (in *Input) loadBalancer(n config.Node) ([]node.Resource, error) {
 	if !in.HoldsBalancer(n) {
 		return nil, nil
 	}
 	out, err := in.haproxy(n)
-	if err != nil || in.Cluster.LoadBalancer.Kind != spec.VIP {
+	if err != nil || in.Cluster.LoadBalancer.Kind != config.VIP {
 		return out, err
 	}
 	keepalived, err := in.keepalived(n)
@@ -60,7 +60,7 @@ const manyBalancers = 100
 
 // haproxy offers all API servers. One alone is not tested: there is no other while it is slow, and to cut its clients off would
 // only give it more to do. For the same reason a balancer alone holds the address whatever it has to offer.
-func (in *Input) haproxy(n spec.Node) ([]node.Resource, error) {
+func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
 	type server struct{ Name, Address string }
 	var servers []server
 	for _, cp := range in.Cluster.ControlPlanes() {
@@ -68,7 +68,7 @@ func (in *Input) haproxy(n spec.Node) ([]node.Resource, error) {
 	}
 	host, port := in.sharedEndpoint()
 	interval := "1s"
-	if n.Role == spec.Worker && len(in.Cluster.Nodes) > manyBalancers {
+	if n.Role == config.Worker && len(in.Cluster.Nodes) > manyBalancers {
 		interval = "5s"
 	}
 	text, err := templates.Render("haproxy.cfg", map[string]any{
@@ -91,7 +91,7 @@ func (in *Input) haproxy(n spec.Node) ([]node.Resource, error) {
 	return []node.Resource{dir(layout.Balancer, 0o755), config, manifest}, err
 }
 
-func (in *Input) keepalived(n spec.Node) ([]node.Resource, error) {
+func (in *Input) keepalived(n config.Node) ([]node.Resource, error) {
 	c := in.Cluster
 	priority, peers := 0, []string(nil)
 	for i, lb := range c.LoadBalancers() {
@@ -131,7 +131,7 @@ func (in *Input) keepalived(n spec.Node) ([]node.Resource, error) {
 }
 
 // vipInterface is the declared interface, or the one that holds the node's address.
-func (in *Input) vipInterface(n spec.Node) string {
+func (in *Input) vipInterface(n config.Node) string {
 	if declared := in.Cluster.LoadBalancer.Interface; declared != "" {
 		return declared
 	}

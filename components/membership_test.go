@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // TestEtcdEntry: a member that joins is told of those before it, and theirs does not change for it.
@@ -17,7 +17,7 @@ func TestEtcdEntry(t *testing.T) {
 	if start.Existing || start.Initial == "" {
 		t.Fatalf("a member that was there from the start: %+v", start)
 	}
-	joined := spec.Node{Name: "cp-9", Role: spec.ControlPlane, Address: netip.MustParseAddr("10.0.0.19")}
+	joined := config.Node{Name: "cp-9", Role: config.ControlPlane, Address: netip.MustParseAddr("10.0.0.19")}
 	grown := *in.Cluster
 	grown.Nodes = append(slices.Clone(in.Cluster.Nodes), joined)
 	later := Input{Cluster: &grown, Certs: in.Certs, Members: map[string]EtcdEntry{

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 const (
@@ -60,7 +60,7 @@ func (in *Input) metallbController() *appsv1.Deployment {
 	}
 	deployment := in.addon(metallb, map[string]string{"k8s-app": metallb}, pod, nil, 1)
 	deployment.Namespace = AddressesNamespace
-	if slices.ContainsFunc(in.Cluster.ControlPlanes(), func(n spec.Node) bool { return !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) }) {
+	if slices.ContainsFunc(in.Cluster.ControlPlanes(), func(n config.Node) bool { return !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) }) {
 		deployment.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
 	}
 	return deployment

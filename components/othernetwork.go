@@ -3,9 +3,9 @@ package components
 import (
 	"encoding/json"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // NetworkMark is what layout.Network holds. Without that file, the cluster has flannel and kube-proxy.
@@ -15,9 +15,9 @@ type NetworkMark struct {
 }
 
 // networkMark lets control planes tell that the pod network is the user's, if the state directory is lost.
-func (in *Input) networkMark(n spec.Node) ([]node.Resource, error) {
+func (in *Input) networkMark(n config.Node) ([]node.Resource, error) {
 	network := in.Cluster.Network
-	if network.HasFlannel() || n.Role != spec.ControlPlane {
+	if network.HasFlannel() || n.Role != config.ControlPlane {
 		return nil, nil
 	}
 	text, err := json.Marshal(NetworkMark{Plugin: network.Plugin, NoProxy: !network.HasProxy()})

@@ -6,15 +6,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // TestOtherNetwork: neither the API nor a machine gets what the user's network replaces.
 func TestOtherNetwork(t *testing.T) {
-	for _, proxy := range []string{"nftables", spec.None} {
+	for _, proxy := range []string{"nftables", config.None} {
 		in := load(t, "vip")
 		n := &in.Cluster.Network
-		n.Plugin, n.Proxy, n.Backend, n.Pods = spec.None, proxy, "", netip.Prefix{}
+		n.Plugin, n.Proxy, n.Backend, n.Pods = config.None, proxy, "", netip.Prefix{}
 		objects, err := in.Objects()
 		if err != nil {
 			t.Fatal(err)

@@ -10,20 +10,20 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // TestOnlySecretsDependOnPasswords changes all passwords. No public file or object may change, so none holds a digest of one.
 func TestOnlySecretsDependOnPasswords(t *testing.T) {
-	each(t, func(t *testing.T, in *Input, n spec.Node) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
 		public := func(password string) []byte {
 			in.ObjectStore.Credentials = []byte(password)
 			in.Logins = Logins{
 				Registries: map[string]string{"registry.example.com:5000": password},
 				BMCs:       map[string]bmc.BMC{n.Name: {Password: password}}, Routers: map[netip.Addr]string{},
 			}
-			for _, p := range spec.Peers(in.pools()) {
+			for _, p := range config.Peers(in.pools()) {
 				in.Logins.Routers[p.Router] = password
 			}
 			s, err := in.State(n)

@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/templates"
 )
 
@@ -24,8 +24,8 @@ type registryHost struct {
 
 // registries is how containerd reaches registries. It reads these files for every image, so nothing restarts. A load balancer runs nothing but
 // the bundle's images, and gets no passwords.
-func (in *Input) registries(n spec.Node) ([]node.Resource, error) {
-	if n.Role == spec.LoadBalancer {
+func (in *Input) registries(n config.Node) ([]node.Resource, error) {
+	if n.Role == config.LoadBalancer {
 		return nil, nil
 	}
 	var out []node.Resource
@@ -47,7 +47,7 @@ func (in *Input) registries(n spec.Node) ([]node.Resource, error) {
 // HostsFile is where containerd looks for how it reaches a registry.
 func HostsFile(registry string) string { return path.Join(layout.Registries, registry, "hosts.toml") }
 
-func authorityOf(r spec.Registry) string {
+func authorityOf(r config.Registry) string {
 	if r.CA == "" {
 		return ""
 	}
@@ -56,7 +56,7 @@ func authorityOf(r spec.Registry) string {
 
 // registryHosts is the registry itself, which is asked last, and its mirrors. What the file says of the registry holds for its mirrors, too, unless
 // they have blocks of their own.
-func (in *Input) registryHosts(r spec.Registry) registryHost {
+func (in *Input) registryHosts(r config.Registry) registryHost {
 	server := "https://" + r.Host
 	if r.Host == "docker.io" {
 		server = "https://registry-1.docker.io"
@@ -74,7 +74,7 @@ func (in *Input) registryHosts(r spec.Registry) registryHost {
 }
 
 // login is what a registry is told with every question, and the server that gives out its tokens, too. It is "" where no password is known.
-func (in *Input) login(r spec.Registry) string {
+func (in *Input) login(r config.Registry) string {
 	password := in.Logins.Registries[r.Host]
 	if r.User == "" || password == "" {
 		return ""

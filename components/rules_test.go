@@ -9,28 +9,28 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	kubeletv1 "k8s.io/kubelet/config/v1beta1"
 
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 func TestTaints(t *testing.T) {
 	usual := []corev1.Taint{{Key: "node-role.kubernetes.io/control-plane", Effect: corev1.TaintEffectNoSchedule}}
 	for name, test := range map[string]struct {
 		workers int
-		node    spec.Node
+		node    config.Node
 		want    []corev1.Taint
 	}{
-		"a control plane beside workers":          {1, spec.Node{Role: spec.ControlPlane}, usual},
-		"a control plane alone":                   {0, spec.Node{Role: spec.ControlPlane}, nil},
-		"a control plane that says it wants none": {1, spec.Node{Role: spec.ControlPlane, Taints: []spec.Taint{}}, nil},
-		"a control plane with others": {1, spec.Node{Role: spec.ControlPlane, Taints: []spec.Taint{{Key: "a", Value: "b", Effect: "NoExecute"}}},
+		"a control plane beside workers":          {1, config.Node{Role: config.ControlPlane}, usual},
+		"a control plane alone":                   {0, config.Node{Role: config.ControlPlane}, nil},
+		"a control plane that says it wants none": {1, config.Node{Role: config.ControlPlane, Taints: []config.Taint{}}, nil},
+		"a control plane with others": {1, config.Node{Role: config.ControlPlane, Taints: []config.Taint{{Key: "a", Value: "b", Effect: "NoExecute"}}},
 			[]corev1.Taint{{Key: "a", Value: "b", Effect: corev1.TaintEffectNoExecute}}},
-		"a worker":            {1, spec.Node{Role: spec.Worker}, nil},
-		"a worker with taint": {1, spec.Node{Role: spec.Worker, Taints: []spec.Taint{{Key: "gpu", Effect: "NoSchedule"}}}, []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectNoSchedule}}},
+		"a worker":            {1, config.Node{Role: config.Worker}, nil},
+		"a worker with taint": {1, config.Node{Role: config.Worker, Taints: []config.Taint{{Key: "gpu", Effect: "NoSchedule"}}}, []corev1.Taint{{Key: "gpu", Effect: corev1.TaintEffectNoSchedule}}},
 	} {
-		in := Input{Cluster: &spec.Cluster{}}
+		in := Input{Cluster: &config.Cluster{}}
 		for range test.workers {
-			in.Cluster.Nodes = append(in.Cluster.Nodes, spec.Node{Name: "w", Role: spec.Worker})
+			in.Cluster.Nodes = append(in.Cluster.Nodes, config.Node{Name: "w", Role: config.Worker})
 		}
 		if diff := cmp.Diff(test.want, in.Taints(test.node)); diff != "" {
 			t.Errorf("%s: %s", name, diff)
@@ -103,23 +103,25 @@ func TestCoreDNSWithoutResolvers(t *testing.T) {
 
 // TestCoreDNSHasRoom: with one replica per node, a replica more than nodes that take it would stay pending for ever.
 func TestCoreDNSHasRoom(t *testing.T) {
-	machine := func(role spec.Role, taints ...spec.Taint) spec.Node { return spec.Node{Role: role, Taints: taints} }
-	cp, own := machine(spec.ControlPlane), spec.Taint{Key: "dedicated", Value: "x", Effect: "NoSchedule"}
+	machine := func(role config.Role, taints ...config.Taint) config.Node {
+		return config.Node{Role: role, Taints: taints}
+	}
+	cp, own := machine(config.ControlPlane), config.Taint{Key: "dedicated", Value: "x", Effect: "NoSchedule"}
 	for name, test := range map[string]struct {
-		nodes []spec.Node
+		nodes []config.Node
 		want  int32
 	}{
-		"one machine":                        {[]spec.Node{cp}, 1},
-		"one machine and a balancer":         {[]spec.Node{cp, machine(spec.LoadBalancer)}, 1},
-		"a worker beside it":                 {[]spec.Node{cp, machine(spec.Worker)}, 2},
-		"a worker for something else":        {[]spec.Node{cp, machine(spec.Worker, own)}, 1},
-		"a worker better left alone":         {[]spec.Node{cp, machine(spec.Worker, spec.Taint{Key: "dedicated", Effect: "PreferNoSchedule"})}, 2},
-		"a control plane that throws out":    {[]spec.Node{machine(spec.ControlPlane, spec.Taint{Key: "node-role.kubernetes.io/control-plane", Effect: "NoExecute"}), machine(spec.Worker)}, 1},
-		"a worker for critical addons":       {[]spec.Node{cp, machine(spec.Worker, spec.Taint{Key: "CriticalAddonsOnly", Effect: "NoExecute"})}, 2},
-		"nothing but machines for something": {[]spec.Node{machine(spec.ControlPlane, own)}, 1},
-		"many":                               {[]spec.Node{cp, cp, cp, machine(spec.Worker), machine(spec.Worker)}, 2},
+		"one machine":                        {[]config.Node{cp}, 1},
+		"one machine and a balancer":         {[]config.Node{cp, machine(config.LoadBalancer)}, 1},
+		"a worker beside it":                 {[]config.Node{cp, machine(config.Worker)}, 2},
+		"a worker for something else":        {[]config.Node{cp, machine(config.Worker, own)}, 1},
+		"a worker better left alone":         {[]config.Node{cp, machine(config.Worker, config.Taint{Key: "dedicated", Effect: "PreferNoSchedule"})}, 2},
+		"a control plane that throws out":    {[]config.Node{machine(config.ControlPlane, config.Taint{Key: "node-role.kubernetes.io/control-plane", Effect: "NoExecute"}), machine(config.Worker)}, 1},
+		"a worker for critical addons":       {[]config.Node{cp, machine(config.Worker, config.Taint{Key: "CriticalAddonsOnly", Effect: "NoExecute"})}, 2},
+		"nothing but machines for something": {[]config.Node{machine(config.ControlPlane, own)}, 1},
+		"many":                               {[]config.Node{cp, cp, cp, machine(config.Worker), machine(config.Worker)}, 2},
 	} {
-		in := &Input{Cluster: &spec.Cluster{Nodes: test.nodes}}
+		in := &Input{Cluster: &config.Cluster{Nodes: test.nodes}}
 		if got := *in.corednsDeployment(nil).Spec.Replicas; got != test.want {
 			t.Errorf("%s: %d replicas, want %d", name, got, test.want)
 		}
@@ -241,11 +243,11 @@ func TestOneServerAloneIsNotTested(t *testing.T) {
 	for _, controlPlanes := range []int{1, 3} {
 		in := load(t, "vip")
 		kept := 0
-		in.Cluster.Nodes = slices.DeleteFunc(in.Cluster.Nodes, func(n spec.Node) bool {
-			if n.Role == spec.ControlPlane {
+		in.Cluster.Nodes = slices.DeleteFunc(in.Cluster.Nodes, func(n config.Node) bool {
+			if n.Role == config.ControlPlane {
 				kept++
 			}
-			return n.Role == spec.ControlPlane && kept > controlPlanes
+			return n.Role == config.ControlPlane && kept > controlPlanes
 		})
 		for path, word := range map[string]string{"haproxy.cfg": "httpchk", "keepalived.conf": "track_script"} {
 			text := string(in.file(t, "cp-1", "/etc/kubernetes/loadbalancer/"+path))

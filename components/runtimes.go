@@ -5,11 +5,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // runtimesOf are those that n has beside runc. Other nodes' containerd does not restart for them.
-func (in *Input) runtimesOf(n spec.Node) (out []spec.Runtime) {
+func (in *Input) runtimesOf(n config.Node) (out []config.Runtime) {
 	for _, r := range in.Cluster.Runtimes {
 		if r.Has(n) {
 			out = append(out, r)

@@ -13,10 +13,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/slipway/slipway/internal/backup"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -53,13 +53,13 @@ func whole(t *testing.T, in *Input) string {
 
 // TestSecretsAreMarked: every private key, and what embeds one, is Secret, for root alone, and nowhere else.
 func TestSecretsAreMarked(t *testing.T) {
-	each(t, func(t *testing.T, in *Input, n spec.Node) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
 		for _, r := range in.state(t, n.Name) {
 			if r.File == nil {
 				continue
 			}
 			secret := bytes.Contains(r.File.Content, []byte("PRIVATE KEY")) || bytes.Contains(r.File.Content, []byte("client-key-data")) ||
-				bytes.Contains(r.File.Content, []byte("Authorization")) || r.File.Path == pki.EncryptionPath || r.File.Path == backup.CredentialsPath
+				bytes.Contains(r.File.Content, []byte("Authorization")) || r.File.Path == pki.EncryptionPath || r.File.Path == schedule.CredentialsPath
 			if secret != r.File.Secret || secret && r.File.Mode != 0o600 {
 				t.Errorf("%s: mode %o, marked secret %t, is secret %t", r.File.Path, r.File.Mode, r.File.Secret, secret)
 			}
@@ -72,7 +72,7 @@ func TestSecretsAreMarked(t *testing.T) {
 
 // TestOnlyControlPlanesHoldAuthorities: a stolen worker must not be able to issue certificates.
 func TestOnlyControlPlanesHoldAuthorities(t *testing.T) {
-	each(t, func(t *testing.T, in *Input, n spec.Node) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
 		var keys []string
 		for _, r := range in.state(t, n.Name) {
 			if r.File != nil && path.Ext(r.File.Path) == ".key" && strings.HasPrefix(r.File.Path, layout.PKI) {
@@ -82,7 +82,7 @@ func TestOnlyControlPlanesHoldAuthorities(t *testing.T) {
 				t.Errorf("%s holds the super-admin's key", r.File.Path)
 			}
 		}
-		if n.Role == spec.ControlPlane && len(keys) < 8 || n.Role != spec.ControlPlane && len(keys) > 0 {
+		if n.Role == config.ControlPlane && len(keys) < 8 || n.Role != config.ControlPlane && len(keys) > 0 {
 			t.Errorf("a %s holds %v", n.Role, keys)
 		}
 	})
@@ -90,7 +90,7 @@ func TestOnlyControlPlanesHoldAuthorities(t *testing.T) {
 
 // TestUnitsRestartOnWhatIsThere: a misspelt ID would never restart anything.
 func TestUnitsRestartOnWhatIsThere(t *testing.T) {
-	each(t, func(t *testing.T, in *Input, n spec.Node) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
 		state := in.state(t, n.Name)
 		units := 0
 		for _, r := range state {
@@ -151,7 +151,7 @@ func TestPodsRestartForTheirInputs(t *testing.T) {
 		"the proxy's image":       {image("kube-proxy"), nil},
 		"the virtual router's id": {func(_ *testing.T, in *Input) { in.Cluster.LoadBalancer.RouterID = 99 }, []string{"keepalived"}},
 		"a control plane more": {func(t *testing.T, in *Input) {
-			in.Cluster.Nodes[3].Role = spec.ControlPlane
+			in.Cluster.Nodes[3].Role = config.ControlPlane
 			if _, err := in.Certs.Ensure(in.Cluster, time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)); err != nil {
 				t.Fatal(err)
 			}
@@ -282,7 +282,7 @@ func TestBackupIsForControlPlanes(t *testing.T) {
 		t.Errorf("cp-1 %q, w-1 %q", all, none)
 	}
 	in.ObjectStore = ObjectStore{}
-	if all := of("cp-2"); len(all) != 8 || slices.Contains(all, "file "+backup.CredentialsPath) {
+	if all := of("cp-2"); len(all) != 8 || slices.Contains(all, "file "+schedule.CredentialsPath) {
 		t.Errorf("without credentials: %q", all)
 	}
 	in.Cluster.Backup = nil

@@ -18,8 +18,8 @@ import (
 	kubeletv1 "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -55,7 +55,7 @@ func decode[T runtime.Object](t *testing.T, name string, text []byte) T {
 }
 
 func TestStrictlyDecodableFiles(t *testing.T) {
-	each(t, func(t *testing.T, in *Input, n spec.Node) {
+	each(t, func(t *testing.T, in *Input, n config.Node) {
 		seen := map[string]bool{}
 		for _, r := range in.state(t, n.Name) {
 			if r.File == nil {
@@ -103,7 +103,7 @@ func TestStrictlyDecodableFiles(t *testing.T) {
 			}
 			seen[kind] = true
 		}
-		if n.Role != spec.Worker && !seen["pod"] {
+		if n.Role != config.Worker && !seen["pod"] {
 			t.Error("no static pod")
 		}
 	})

@@ -14,8 +14,8 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 const (
@@ -33,8 +33,8 @@ const (
 )
 
 // volumesDirectory is closed to other users of the machine: the directories in it are open to all, since any user may run in a pod.
-func (in *Input) volumesDirectory(n spec.Node) ([]node.Resource, error) {
-	if in.Cluster.Volumes.Disabled || n.Role == spec.LoadBalancer {
+func (in *Input) volumesDirectory(n config.Node) ([]node.Resource, error) {
+	if in.Cluster.Volumes.Disabled || n.Role == config.LoadBalancer {
 		return nil, nil
 	}
 	return []node.Resource{{Dir: &node.Dir{Path: in.Cluster.VolumesOn(n), Mode: 0o700, Volumes: true}}}, nil
@@ -107,7 +107,7 @@ func volumesClass() *storagev1.StorageClass {
 func (in *Input) volumesDirectories() []string {
 	directories := []string{in.Cluster.Volumes.Directory}
 	for _, n := range in.Cluster.Nodes {
-		if n.Role != spec.LoadBalancer {
+		if n.Role != config.LoadBalancer {
 			directories = append(directories, in.Cluster.VolumesOn(n))
 		}
 	}
@@ -123,7 +123,7 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 	}
 	places := []place{{"DEFAULT_PATH_FOR_NON_LISTED_NODES", []string{in.Cluster.Volumes.Directory}}}
 	for _, n := range in.Cluster.Nodes {
-		if n.Role != spec.LoadBalancer && n.Volumes != "" {
+		if n.Role != config.LoadBalancer && n.Volumes != "" {
 			places = append(places, place{n.Name, []string{n.Volumes}})
 		}
 	}

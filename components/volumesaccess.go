@@ -8,7 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // confineProvisioner limits the provisioner's token to the volumes' directories. The token may create pods and
@@ -71,7 +71,7 @@ func (in *Input) confineVolumes() admissionPolicy {
 func (in *Input) keepVolumesOffControlPlanes() admissionPolicy {
 	var asked []string
 	for _, n := range in.Cluster.Nodes {
-		if n.Role == spec.ControlPlane && n.Volumes != "" {
+		if n.Role == config.ControlPlane && n.Volumes != "" {
 			asked = append(asked, n.Name)
 		}
 	}

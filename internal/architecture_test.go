@@ -172,16 +172,16 @@ func TestTheManualSaysTheSame(t *testing.T) {
 // TestOnePackageKnows: what only one package may know of the outside, so that it can be exchanged there.
 func TestOnePackageKnows(t *testing.T) {
 	for prefix, where := range map[string][]string{
-		"github.com/hashicorp/hcl":         {"internal/hclfile", "internal/spec"},
-		"github.com/zclconf/go-cty":        {"internal/hclfile", "internal/spec"},
+		"github.com/hashicorp/hcl":         {"internal/config/hclfile", "internal/config"},
+		"github.com/zclconf/go-cty":        {"internal/config/hclfile", "internal/config"},
 		"github.com/cloudflare/cfssl":      {"pki"},
-		"filippo.io/age":                   {"internal/archive", "internal/spec", "bootstrap/fleet/fleettest"},
-		"golang.org/x/crypto/ssh":          {"internal/archive", "internal/host", "internal/host/hosttest", "internal/lab", "internal/release", "internal/spec"},
-		"go.etcd.io/etcd":                  {"internal/etcd", "bootstrap/fleet/fleettest", "bootstrap/clustertest"},
-		"github.com/minio/minio-go":        {"internal/store", "internal/store/storetest"},
+		"filippo.io/age":                   {"internal/backup/archive", "internal/config", "bootstrap/fleet/fleettest"},
+		"golang.org/x/crypto/ssh":          {"internal/backup/archive", "internal/client/host", "internal/client/host/hosttest", "internal/lab", "internal/bundle/release", "internal/config"},
+		"go.etcd.io/etcd":                  {"internal/client/etcd", "bootstrap/fleet/fleettest", "bootstrap/clustertest"},
+		"github.com/minio/minio-go":        {"internal/backup/store", "internal/backup/store/storetest"},
 		"github.com/containerd/containerd": {"internal/node/containerd"},
 		"github.com/spf13/cobra":           {"cmd/release", "cmd/slipway", "cmd/conformance"},
-		"testing":                          {"internal/needtest", "internal/archive/archivetest", "internal/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/store/storetest", "bootstrap/fleet/fleettest", "bootstrap/clustertest", "internal/node/nodetest", "internal/node/converge/convergetest"},
+		"testing":                          {"internal/base/needtest", "internal/backup/archive/archivetest", "internal/client/host/hosttest", "internal/lab/labtest", "internal/bundle/bundletest", "internal/backup/store/storetest", "bootstrap/fleet/fleettest", "bootstrap/clustertest", "internal/node/nodetest", "internal/node/converge/convergetest"},
 	} {
 		users := map[string]bool{}
 		for name, imports := range found(t) {
@@ -202,11 +202,11 @@ func TestOnePackageKnows(t *testing.T) {
 	}
 }
 
-// TestOnlyTheOperatorsFileIsEvaluated: spec.Read and spec.Load run functions, which read files. Whatever else holds a declaration is for
-// spec.ReadStored.
+// TestOnlyTheOperatorsFileIsEvaluated: config.Read and config.Load run functions, which read files. Whatever else holds a declaration is for
+// config.ReadStored.
 func TestOnlyTheOperatorsFileIsEvaluated(t *testing.T) {
-	want := []string{"bootstrap/join/draft.go", "cmd/conformance/machines.go", "cmd/slipway/cluster.go", "cmd/slipway/drillupgrade.go", // each reads what -f names
-		"internal/scaffold/scaffold.go"} // what the operator has just answered
+	want := []string{"bootstrap/local/join/draft.go", "cmd/conformance/machines.go", "cmd/slipway/cluster.go", "cmd/slipway/drillupgrade.go", // each reads what -f names
+		"internal/config/scaffold/scaffold.go"} // what the operator has just answered
 	var got []string
 	for name := range found(t) {
 		files, err := filepath.Glob(filepath.Join("..", name, "*.go"))
@@ -218,7 +218,7 @@ func TestOnlyTheOperatorsFileIsEvaluated(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !strings.HasSuffix(file, "_test.go") && regexp.MustCompile(`\bspec\.(Read|Load)\(`).Match(text) {
+			if !strings.HasSuffix(file, "_test.go") && regexp.MustCompile(`\bconfig\.(Read|Load)\(`).Match(text) {
 				got = append(got, strings.TrimPrefix(filepath.ToSlash(file), "../"))
 			}
 		}

@@ -15,9 +15,9 @@ import (
 // renameio neither syncs the directory nor, by default, keeps its temporary file out of /tmp.
 func TestRenamesAreDurable(t *testing.T) {
 	want := []string{
-		"internal/durable/directory.go", "internal/durable/file.go",
+		"internal/base/durable/directory.go", "internal/base/durable/file.go",
 		// These sync the directory themselves, once for many files or for either of two ways to name a file.
-		"internal/node/containerd/content_linux.go", "internal/statedir/journal.go", "internal/store/dir.go",
+		"internal/node/containerd/content_linux.go", "internal/statedir/journal.go", "internal/backup/store/dir.go",
 	}
 	renames := regexp.MustCompile(`\b(os\.Rename|renameio\.\w+)\(`)
 	var got []string

@@ -21,18 +21,18 @@ const (
 
 // larger are the exceptions, with their reasons. docs/architecture.md names them, too.
 var larger = map[string]string{
-	"cmd/slipway":                       "a file for each command",
-	"components":                        "a file for each component",
-	"components.Input (methods)":        "a method for each component",
-	"internal/spec":                     "a file for each block of the cluster file",
-	"internal/spec.draft (methods)":     "a method for each block of the cluster file",
-	"internal/kube":                     "a file for each question to the API",
-	"internal/agent.Agent (methods)":    "a method for each question to a machine",
-	"internal/kube.Client (methods)":    "a method for each question to the API",
-	"bootstrap/fleet.Fleet (methods)":   "what every command needs of the machines",
-	"bootstrap/fleet.Machine (methods)": "what every command needs of one machine",
-	"bootstrap/apply.Apply (methods)":   "a method for each phase",
-	"internal/spec.Cluster (fields)":    "a field for each block of the cluster file",
+	"cmd/slipway":                           "a file for each command",
+	"components":                            "a file for each component",
+	"components.Input (methods)":            "a method for each component",
+	"internal/config":                       "a file for each block of the cluster file",
+	"internal/config.draft (methods)":       "a method for each block of the cluster file",
+	"internal/client/kube":                  "a file for each question to the API",
+	"internal/client/agent.Agent (methods)": "a method for each question to a machine",
+	"internal/client/kube.Client (methods)": "a method for each question to the API",
+	"bootstrap/fleet.Fleet (methods)":       "what every command needs of the machines",
+	"bootstrap/fleet.Machine (methods)":     "what every command needs of one machine",
+	"bootstrap/apply.Apply (methods)":       "a method for each phase",
+	"internal/config.Cluster (fields)":      "a field for each block of the cluster file",
 }
 
 // TestSizes holds packages, files and types to the limits.

@@ -11,13 +11,13 @@ import (
 // TestBundlesAreOpenedTrusted lists the code that opens a bundle without bundle.OpenTrusted, so that no new path skips the check.
 func TestBundlesAreOpenedTrusted(t *testing.T) {
 	allowed := map[string]string{
-		"bootstrap/fleet/fleettest/fleet.go": "tests",
-		"bootstrap/images/images.go":         "it has just written the file",
-		"cmd/conformance/machines.go":        "never released",
-		"cmd/release/bundles.go":             "it has just built the file",
-		"cmd/slipway/bundle.go":              "inspect and verify run nothing",
-		"cmd/slipway/bundlesign.go":          "sign runs nothing",
-		"internal/vulncheck/bundle.go":       "it runs nothing",
+		"bootstrap/fleet/fleettest/fleet.go":  "tests",
+		"bootstrap/images/images.go":          "it has just written the file",
+		"cmd/conformance/machines.go":         "never released",
+		"cmd/release/bundles.go":              "it has just built the file",
+		"cmd/slipway/bundle.go":               "inspect and verify run nothing",
+		"cmd/slipway/bundlesign.go":           "sign runs nothing",
+		"internal/bundle/vulncheck/bundle.go": "it runs nothing",
 	}
 	opens := regexp.MustCompile(`\bbundle\.Open(Untrusted)?\(`)
 	for name := range found(t) {

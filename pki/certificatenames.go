@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // commonName is the leaf's CN on node.
@@ -25,7 +25,7 @@ func (l Leaf) groups() []string {
 }
 
 // hosts are the leaf's subject alternative names on n, sorted, each once.
-func (l Leaf) hosts(c *spec.Cluster, n spec.Node) []string {
+func (l Leaf) hosts(c *config.Cluster, n config.Node) []string {
 	var out []string
 	switch l.SANs {
 	case NoSANs:
@@ -41,12 +41,12 @@ func (l Leaf) hosts(c *spec.Cluster, n spec.Node) []string {
 	return slices.Compact(out)
 }
 
-func serving(n spec.Node) []string { return []string{n.Name, n.Address.Unmap().String()} }
+func serving(n config.Node) []string { return []string{n.Name, n.Address.Unmap().String()} }
 
 func loopback() []string { return []string{"localhost", "127.0.0.1", "::1"} }
 
 // service lists all by which clients inside and outside the cluster reach the API.
-func service(c *spec.Cluster) []string {
+func service(c *config.Cluster) []string {
 	first := c.Network.Services.Masked().Addr().Next() // the address of the Service kubernetes.default
 	out := []string{"kubernetes", "kubernetes.default", "kubernetes.default.svc", first.Unmap().String()}
 	if c.Network.DNS != "" {
@@ -58,7 +58,7 @@ func service(c *spec.Cluster) []string {
 	if c.EndpointName != "" {
 		out = append(out, c.EndpointName)
 	}
-	if c.LoadBalancer.Kind == spec.NodeLocal {
+	if c.LoadBalancer.Kind == config.NodeLocal {
 		out = append(out, loopback()...)
 	}
 	for _, san := range c.PKI.ExtraSANs {
@@ -71,7 +71,7 @@ func service(c *spec.Cluster) []string {
 }
 
 // APIServerNames are all names and addresses in the certificates of the cluster's API servers, sorted, each once.
-func APIServerNames(c *spec.Cluster) []string {
+func APIServerNames(c *config.Cluster) []string {
 	out := append(service(c), loopback()...)
 	for _, n := range c.ControlPlanes() {
 		out = append(out, serving(n)...)

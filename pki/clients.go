@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // clientMargin is how long a client certificate must still be valid to serve for one command.
@@ -12,7 +12,7 @@ const clientMargin = 10 * time.Minute
 
 // EnsureClients issues the certificates with which Slipway logs in, if they are missing or about to expire: the one for
 // the API, and one for the etcd member of each given control plane. It issues nothing from an expired CA.
-func (s *Set) EnsureClients(cluster *spec.Cluster, controlPlanes []spec.Node, now time.Time) error {
+func (s *Set) EnsureClients(cluster *config.Cluster, controlPlanes []config.Node, now time.Time) error {
 	alone := *cluster
 	alone.Nodes = controlPlanes
 	for _, p := range places(&alone) {

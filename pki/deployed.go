@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // certificatePath returns the file on a machine that holds the leaf's certificate, or "" if no machine has it.
@@ -19,7 +19,7 @@ func (l Leaf) certificatePath() string {
 }
 
 // CertificatePaths returns the files that hold the leaf certificates of a node with that role.
-func CertificatePaths(role spec.Role) (paths []string) {
+func CertificatePaths(role config.Role) (paths []string) {
 	for _, l := range Table() {
 		if l.On(role) {
 			paths = append(paths, l.certificatePath())
@@ -30,7 +30,7 @@ func CertificatePaths(role spec.Role) (paths []string) {
 
 // Differs reports whether the node's machine has a certificate that the Set does not have for it.
 // deployed holds DER certificates by the paths of [CertificatePaths].
-func (s *Set) Differs(n spec.Node, deployed map[string][]byte) bool {
+func (s *Set) Differs(n config.Node, deployed map[string][]byte) bool {
 	return slices.ContainsFunc(Table(), func(l Leaf) bool {
 		der := deployed[l.certificatePath()]
 		if der == nil || !l.On(n.Role) {
@@ -42,7 +42,7 @@ func (s *Set) Differs(n spec.Node, deployed map[string][]byte) bool {
 }
 
 // holder returns the key of Set.leaves under which the leaf of n is kept.
-func (l Leaf) holder(n spec.Node) string {
+func (l Leaf) holder(n config.Node) string {
 	if l.Shared {
 		return ""
 	}
@@ -53,7 +53,7 @@ func (l Leaf) holder(n spec.Node) string {
 // they have exactly the subject and names that cluster asks for, and they are not due. It takes other leaves of the
 // cluster's CA only where the Set has none, so that Ensure can say why it replaces them.
 // files are those of [RecoverPaths], by path.
-func (s *Set) Keep(cluster *spec.Cluster, n spec.Node, files map[string][]byte, now time.Time) {
+func (s *Set) Keep(cluster *config.Cluster, n config.Node, files map[string][]byte, now time.Time) {
 	for _, l := range Table() {
 		kp, cert := s.sound(l, files)
 		ca, err := s.authorities[l.CA].certificate()
@@ -69,7 +69,7 @@ func (s *Set) Keep(cluster *spec.Cluster, n spec.Node, files map[string][]byte, 
 
 // DeployedExpiries returns when the certificates on a node's machine end, in the order of [Table].
 // deployed is as for [Set.Differs]. Certificates that cannot be parsed are left out.
-func DeployedExpiries(n spec.Node, deployed map[string][]byte) (out []Expiry) {
+func DeployedExpiries(n config.Node, deployed map[string][]byte) (out []Expiry) {
 	for _, l := range Table() {
 		if cert, err := x509.ParseCertificate(deployed[l.certificatePath()]); err == nil && l.On(n.Role) {
 			out = append(out, Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, Renewed: renewed(cert)})

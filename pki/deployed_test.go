@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // TestKeep: a machine's certificate stays if the cluster's CA signed it, it fits the file, and it is not due.
@@ -29,7 +29,7 @@ func TestKeep(t *testing.T) {
 		stolen["/etc/kubernetes/pki/apiserver"+end] = onNodes(t, colleague, named)["cp-2"]["/etc/kubernetes/pki/apiserver"+end]
 	}
 	for name, c := range map[string]struct {
-		cluster *spec.Cluster
+		cluster *config.Cluster
 		files   map[string][]byte
 		now     time.Time
 		kept    bool

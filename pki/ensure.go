@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Issued is one leaf that was made anew.
@@ -26,7 +26,7 @@ type Issued struct {
 // place is one leaf on one node.
 type place struct {
 	Leaf
-	node spec.Node // zero for a shared leaf
+	node config.Node // zero for a shared leaf
 }
 
 func (p place) String() string {
@@ -37,7 +37,7 @@ func (p place) String() string {
 }
 
 // places lists every leaf that cluster needs, in the order of its nodes and of the table.
-func places(cluster *spec.Cluster) []place {
+func places(cluster *config.Cluster) []place {
 	var out []place
 	for _, n := range cluster.Nodes {
 		for _, l := range Table() {
@@ -58,7 +58,7 @@ func places(cluster *spec.Cluster) []place {
 // or not signed by the Set's authority, and drops those of nodes that are no longer declared. It is idempotent.
 // It never makes an authority, service-account pair or encryption key: losing one is an error, since a new one
 // would cut off everything that trusts the old. On error the Set is unchanged.
-func (s *Set) Ensure(cluster *spec.Cluster, now time.Time) ([]Issued, error) {
+func (s *Set) Ensure(cluster *config.Cluster, now time.Time) ([]Issued, error) {
 	if cluster.PKI.Lifetime <= 0 {
 		return nil, fmt.Errorf("the lifetime of certificates is %s: it must be positive", cluster.PKI.Lifetime)
 	}
@@ -162,7 +162,7 @@ func (a authoritySigner) issue(o order, lifetime time.Duration, now time.Time) (
 }
 
 // issue makes p's certificate.
-func (p place) issue(cluster *spec.Cluster, ca authoritySigner, now time.Time) (KeyPair, error) {
+func (p place) issue(cluster *config.Cluster, ca authoritySigner, now time.Time) (KeyPair, error) {
 	kp, err := ca.issue(order{
 		cn: p.commonName(p.node.Name), groups: p.groups(), hosts: p.hosts(cluster, p.node),
 		usages: leafUsages(p.Usage), algorithm: cluster.PKI.Algorithm,

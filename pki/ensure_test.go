@@ -10,7 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestEnsureIsIdempotent(t *testing.T) {
@@ -30,42 +30,42 @@ func TestEnsureIsIdempotent(t *testing.T) {
 func TestEnsureIssuesWhatDiffers(t *testing.T) {
 	base := create(t, testCluster())
 	for name, test := range map[string]struct {
-		change func(*spec.Cluster, *Set)
+		change func(*config.Cluster, *Set)
 		count  int
 		node   string
 		leaf   string
 		reason string
 	}{
-		"a node's address": {func(c *spec.Cluster, _ *Set) { c.Nodes[3].Address = netip.MustParseAddr("10.0.0.99") },
+		"a node's address": {func(c *config.Cluster, _ *Set) { c.Nodes[3].Address = netip.MustParseAddr("10.0.0.99") },
 			1, "w-1", KubeletServing, "lacks the names 10.0.0.99 and has the needless names 10.0.0.21"},
-		"endpoint": {func(c *spec.Cluster, _ *Set) { c.Endpoint = netip.MustParseAddrPort("10.0.0.101:6443") },
+		"endpoint": {func(c *config.Cluster, _ *Set) { c.Endpoint = netip.MustParseAddrPort("10.0.0.101:6443") },
 			3, "cp-2", APIServer, "lacks the names 10.0.0.101 and has the needless names 10.0.0.100"},
-		"endpoint's name": {func(c *spec.Cluster, _ *Set) { c.EndpointName = "k8s.example.com" },
+		"endpoint's name": {func(c *config.Cluster, _ *Set) { c.EndpointName = "k8s.example.com" },
 			3, "cp-2", APIServer, "lacks the names k8s.example.com"},
-		"balancer on each node": {func(c *spec.Cluster, _ *Set) { c.LoadBalancer.Kind = spec.NodeLocal },
+		"balancer on each node": {func(c *config.Cluster, _ *Set) { c.LoadBalancer.Kind = config.NodeLocal },
 			3, "cp-1", APIServer, "lacks the names 127.0.0.1, ::1, localhost"},
-		"one more name in another spelling": {func(c *spec.Cluster, _ *Set) {
+		"one more name in another spelling": {func(c *config.Cluster, _ *Set) {
 			c.PKI.ExtraSANs = append(c.PKI.ExtraSANs, "2001:0db8::0001", "::ffff:10.0.0.11", "api.example.com")
 		}, 3, "cp-1", APIServer, "lacks the names 2001:db8::1"},
-		"a new node": {func(c *spec.Cluster, _ *Set) {
-			c.Nodes = append(c.Nodes, spec.Node{Name: "w-2", Role: spec.Worker, Address: netip.MustParseAddr("10.0.0.22")})
+		"a new node": {func(c *config.Cluster, _ *Set) {
+			c.Nodes = append(c.Nodes, config.Node{Name: "w-2", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.22")})
 		}, 2, "w-2", Kubelet, "missing"},
-		"a worker turned control plane": {func(c *spec.Cluster, _ *Set) { c.Nodes[3].Role = spec.ControlPlane },
+		"a worker turned control plane": {func(c *config.Cluster, _ *Set) { c.Nodes[3].Role = config.ControlPlane },
 			10, "w-1", EtcdPeer, "missing"},
-		"metrics no more": {func(c *spec.Cluster, _ *Set) { c.Metrics = false }, 0, "", "", ""},
-		"algorithm": {func(c *spec.Cluster, _ *Set) { c.PKI.Algorithm, c.Nodes = "rsa-2048", c.Nodes[3:4] },
+		"metrics no more": {func(c *config.Cluster, _ *Set) { c.Metrics = false }, 0, "", "", ""},
+		"algorithm": {func(c *config.Cluster, _ *Set) { c.PKI.Algorithm, c.Nodes = "rsa-2048", c.Nodes[3:4] },
 			4, "w-1", Kubelet, "the key is ecdsa-p256, the spec says rsa-2048"},
-		"another's certificate": {func(_ *spec.Cluster, s *Set) { s.put("w-1", Kubelet, s.leaves["cp-1"][Kubelet]) },
+		"another's certificate": {func(_ *config.Cluster, s *Set) { s.put("w-1", Kubelet, s.leaves["cp-1"][Kubelet]) },
 			1, "w-1", Kubelet, `the subject is CN "system:node:cp-1", O ["system:nodes"]; CN "system:node:w-1", O ["system:nodes"] is wanted`},
-		"usages": {func(_ *spec.Cluster, s *Set) { s.put("cp-1", EtcdHealthcheckClient, forgeUsage(s)) },
+		"usages": {func(_ *config.Cluster, s *Set) { s.put("cp-1", EtcdHealthcheckClient, forgeUsage(s)) },
 			1, "cp-1", EtcdHealthcheckClient, "the key usages differ from those wanted"},
-		"torn pair": {func(_ *spec.Cluster, s *Set) {
+		"torn pair": {func(_ *config.Cluster, s *Set) {
 			s.put("w-1", Kubelet, KeyPair{Cert: s.leaves["w-1"][Kubelet].Cert, Key: s.leaves["cp-1"][Kubelet].Key})
 		}, 1, "w-1", Kubelet, "unreadable: tls: private key does not match public key"},
-		"authority": {func(_ *spec.Cluster, s *Set) {
+		"authority": {func(_ *config.Cluster, s *Set) {
 			s.authorities[Etcd] = s.authorities[FrontProxy]
 		}, 12, "cp-3", EtcdServer, "not signed by the cluster's etcd authority"},
-		"nothing": {func(*spec.Cluster, *Set) {}, 0, "", "", ""},
+		"nothing": {func(*config.Cluster, *Set) {}, 0, "", "", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, s := testCluster(), copyOf(t, base)

@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // fault says why kp will not do for p, "" when it will.
-func (p place) fault(kp KeyPair, cluster *spec.Cluster, ca *x509.Certificate, now time.Time) string {
+func (p place) fault(kp KeyPair, cluster *config.Cluster, ca *x509.Certificate, now time.Time) string {
 	if len(kp.Cert) == 0 && len(kp.Key) == 0 {
 		return "missing"
 	}

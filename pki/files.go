@@ -7,7 +7,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // The operator keeps authorities as pki/ca.crt, pki/etcd/ca.crt and so on, as kubeadm does, and the leaves

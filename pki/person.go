@@ -8,7 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // How long a person's certificate is valid. Kubernetes cannot revoke certificates: whoever has one has access until it ends.
@@ -47,7 +47,7 @@ func checkName(kind, name string) error {
 	case strings.TrimSpace(name) != name || strings.ContainsFunc(name, hidden) || !utf8.ValidString(name):
 		return fmt.Errorf("%s %q begins or ends with a space, or has characters that cannot be seen", kind, name)
 	}
-	for _, own := range spec.ReservedNames() {
+	for _, own := range config.ReservedNames() {
 		if strings.HasPrefix(name, own) {
 			return fmt.Errorf("%s %q is refused: names that begin with %q belong to the cluster itself, and some have all rights. Choose another name, and bind a role to it", kind, name, own)
 		}

@@ -11,13 +11,13 @@ import (
 	apiserver "k8s.io/apiserver/pkg/apis/apiserver/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // RecoverPaths lists the files to fetch from a node of that role for Rebuild. Not each need exist.
-func RecoverPaths(role spec.Role) []string {
+func RecoverPaths(role config.Role) []string {
 	var out []string
-	if role == spec.ControlPlane {
+	if role == config.ControlPlane {
 		out = LastingPaths()
 	}
 	for _, l := range Table() {

@@ -11,16 +11,16 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // onNodes lays the set out as its machines hold it.
-func onNodes(t *testing.T, s *Set, c *spec.Cluster) map[string]map[string][]byte {
+func onNodes(t *testing.T, s *Set, c *config.Cluster) map[string]map[string][]byte {
 	t.Helper()
 	out := map[string]map[string][]byte{}
 	for _, n := range c.Nodes {
 		files := map[string][]byte{}
-		if n.Role == spec.ControlPlane {
+		if n.Role == config.ControlPlane {
 			for _, a := range Authorities() {
 				files[a.Path+".crt"], files[a.Path+".key"] = s.CA(a.Name).Cert, s.CA(a.Name).Key
 			}

@@ -12,7 +12,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // encryptionKeySize is what secretbox takes.
@@ -33,7 +33,7 @@ func newSet() *Set {
 }
 
 // Create makes everything that cluster needs, valid from five minutes before now.
-func Create(cluster *spec.Cluster, now time.Time) (*Set, error) {
+func Create(cluster *config.Cluster, now time.Time) (*Set, error) {
 	if cluster.PKI.CALifetime <= 0 {
 		return nil, fmt.Errorf("ca_lifetime is %s: it must be positive", cluster.PKI.CALifetime)
 	}

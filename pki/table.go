@@ -3,8 +3,8 @@ package pki
 import (
 	"slices"
 
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Names of the certificate authorities.
@@ -80,15 +80,15 @@ type Leaf struct {
 	SANs       SANs
 	Path       string // on the node, without .crt and .key
 	Kubeconfig string // on the node, the file that embeds it
-	Roles      []spec.Role
+	Roles      []config.Role
 	Shared     bool // one for the whole cluster, instead of one for each node
 }
 
 // On reports whether a node of role r holds the leaf.
-func (l Leaf) On(r spec.Role) bool { return slices.Contains(l.Roles, r) }
+func (l Leaf) On(r config.Role) bool { return slices.Contains(l.Roles, r) }
 
 // In reports whether the cluster has the leaf at all.
-func (l Leaf) In(c *spec.Cluster) bool { return l.Name != Metrics || c.Metrics }
+func (l Leaf) In(c *config.Cluster) bool { return l.Name != Metrics || c.Metrics }
 
 // Authorities lists the certificate authorities: kubeadm's names and paths.
 func Authorities() []Authority {
@@ -108,8 +108,8 @@ func Authorities() []Authority {
 // binding makes powerful and its removal makes powerless. Only super-admin bypasses authorization, and
 // it is not kept on any machine but the operator's.
 func Table() []Leaf {
-	cp := []spec.Role{spec.ControlPlane}
-	members := []spec.Role{spec.ControlPlane, spec.Worker}
+	cp := []config.Role{config.ControlPlane}
+	members := []config.Role{config.ControlPlane, config.Worker}
 	both := Client | Server // of etcd's: https://github.com/etcd-io/etcd/issues/9785
 	return []Leaf{
 		{Name: APIServer, CA: Kubernetes, CN: "kube-apiserver", Usage: Server, SANs: ServiceSANs, Path: layout.PKI + "/apiserver", Roles: cp},

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/backups"
-	"github.com/slipway/slipway/internal/archive/archivetest"
-	"github.com/slipway/slipway/internal/store/storetest"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/internal/backup/archive/archivetest"
+	"github.com/slipway/slipway/internal/backup/store/storetest"
 )
 
 // TestObjectStore lets a control plane put its archives into a real object store beside its own directory, and takes one from there: to
@@ -49,7 +49,7 @@ backup {
 	c.exec("cp-1", "systemctl", "start", "slipway-backup.service") // which need not wait for the minute
 	kept := map[string]bool{}
 	within(t, 4*time.Minute, "an archive in both places", func() bool {
-		var list backups.ArchiveList
+		var list backup.ArchiveList
 		c.decode(&list, "etcd", "backups", "-f", file, "-o", "json")
 		for _, a := range list.Archives {
 			kept[strings.SplitN(a.Path, "/", 3)[0]] = a.Error == "" // those in object stores are not read whole for a list
@@ -60,7 +60,7 @@ backup {
 	how := []string{"--s3-endpoint", server.Endpoint, "--s3-credentials", server.Credentials, "--s3-insecure"}
 	const place = "s3://archives/by-hand/"
 	c.must(append([]string{"etcd", "backup", "-f", file, "--recipient", recipient, place}, how...)...)
-	var list backups.ArchiveList
+	var list backup.ArchiveList
 	c.decode(&list, append([]string{"etcd", "backups", place, "-o", "json"}, how...)...)
 	if len(list.Archives) != 1 || list.Archives[0].Error != "" {
 		t.Fatalf("%+v", list)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 )
 
 // rehearses restores the archive on cp-2 while cp-1, which it is of, is out of reach. The copy has the same authority, bucket and schedule, and is to keep one
@@ -32,7 +32,7 @@ func (c *cluster) rehearses(file, archive, identity string, how []string) {
 	}
 	c.lab("cut", "cp-1")
 	names := func() (out []string) {
-		var list backups.ArchiveList
+		var list backup.ArchiveList
 		c.decode(&list, append([]string{"etcd", "backups", "s3://archives/lab", "-o", "json"}, how...)...)
 		for _, a := range list.Archives {
 			out = append(out, a.Name)
@@ -60,7 +60,7 @@ func (c *cluster) rehearses(file, archive, identity string, how []string) {
 		}
 	}
 
-	var list backups.ArchiveList
+	var list backup.ArchiveList
 	c.decode(&list, "etcd", "backups", "-f", copied, "-o", "json")
 	if len(list.Others) == 0 || list.Others[0].Archives == 0 {
 		t.Fatalf("nobody is told of archives that stay: %+v", list)

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/backups"
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 // TestSchedule lets a control plane back itself up every minute: archives appear, two are kept, and the last that was proven; they are proven there and here; status
@@ -27,7 +27,7 @@ func TestSchedule(t *testing.T) {
 	c.must("apply", "-f", file)
 	c.want(0, "plan", "-f", file)
 
-	archives := func() (list backups.ArchiveList) {
+	archives := func() (list backup.ArchiveList) {
 		c.decode(&list, "etcd", "backups", "-f", file, "-o", "json")
 		if len(list.Unread) > 0 {
 			t.Errorf("%+v", list.Unread)

@@ -15,9 +15,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/slipway/slipway/internal/archive"
-	"github.com/slipway/slipway/internal/archive/archivetest"
-	"github.com/slipway/slipway/internal/proof"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/archive/archivetest"
+	"github.com/slipway/slipway/internal/backup/verify"
 )
 
 // TestBackup makes archives of a cluster, over SSH and on the machine itself, and proves them; damaged and foreign ones, and the
@@ -43,7 +43,7 @@ func TestBackup(t *testing.T) {
 		t.Errorf("%s: %v, %v", made.Path, info, err)
 	}
 
-	var report proof.Report
+	var report verify.Report
 	hash := c.caHash("cp-1")
 	c.decode(&report, "etcd", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle(), "-o", "json")
 	t.Logf("proven in %.1f s: %d keys, %d objects, Secrets %+v, %d bytes", report.Seconds, report.Keys, report.Objects, *report.Secrets, report.Bytes)

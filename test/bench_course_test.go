@@ -13,7 +13,7 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // course is how one side got from bare machines to a cluster.

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // kubeadmPort is the balancer's: kubeadm's API servers listen on all addresses of their machine, so
@@ -45,11 +45,11 @@ func (k *kubeadmSide) configure() {
 // and kube-proxy. Its kubelets sign their serving certificates themselves, so metrics-server is told
 // not to check them, as is usual there.
 func (k *kubeadmSide) addons() (string, error) {
-	declared, diags := spec.Load(filepath.Join(k.c.dir, "cluster.hcl"), spec.LoadOptions{})
+	declared, diags := config.Load(filepath.Join(k.c.dir, "cluster.hcl"), config.LoadOptions{})
 	if diags.HasErrors() {
 		return "", diags
 	}
-	if declared.LoadBalancer.Kind == spec.VIP {
+	if declared.LoadBalancer.Kind == config.VIP {
 		declared.Endpoint = netip.AddrPortFrom(declared.Endpoint.Addr(), kubeadmPort)
 	}
 	payload := components.Payload{Images: map[string]node.Image{}}

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // kindsOf sums up what the slowest machine did in the stage "machines", by kind of resource, longest first.

@@ -14,7 +14,7 @@ import (
 	"text/template"
 	"time"
 
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/lab/labtest"
 )
 

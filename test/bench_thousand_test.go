@@ -12,7 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // TestBenchThousand measures the operator's side of a second apply. One control plane and one worker are real, and so are the Node objects.

@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/load"
+	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/drill/traffic"
 )
 
 // askedRate is how many requests clients make per second, half of them writes.
@@ -22,7 +22,7 @@ const askedRate = 15
 
 // asked puts the drill's load on the API through the endpoint that the kubeconfig names, each request by a connection of its own,
 // until the function that it returns is called; that one tells what became of the requests.
-func asked(t *testing.T, kubeconfig []byte) func() *drill.Report {
+func asked(t *testing.T, kubeconfig []byte) func() *report.Report {
 	t.Helper()
 	config, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
@@ -32,12 +32,12 @@ func asked(t *testing.T, kubeconfig []byte) func() *drill.Report {
 	if err != nil {
 		t.Fatal(err)
 	}
-	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: load.Namespace}}
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: traffic.Namespace}}
 	if _, err := client.Typed.CoreV1().Namespaces().Create(t.Context(), namespace, metav1.CreateOptions{}); err != nil && !apierrors.IsAlreadyExists(err) {
 		t.Fatal(err)
 	}
-	record := drill.NewRecorder()
-	api, err := load.NewAPI(load.Access{Server: config.Host, CA: config.CAData, Cert: config.CertData, Key: config.KeyData, Dial: load.Dialer()}, record)
+	record := report.NewRecorder()
+	api, err := traffic.NewAPI(traffic.Access{Server: config.Host, CA: config.CAData, Cert: config.CertData, Key: config.KeyData, Dial: traffic.Dialer()}, record)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,15 +47,15 @@ func asked(t *testing.T, kubeconfig []byte) func() *drill.Report {
 		defer close(ended)
 		api.Run(ctx, askedRate)
 	}()
-	return func() *drill.Report {
+	return func() *report.Report {
 		cancel()
 		<-ended
-		return record.Report(drill.Report{Rate: askedRate})
+		return record.Report(report.Report{Rate: askedRate})
 	}
 }
 
 // outageOf tells the longest outage and in which of a course's stages it began.
-func outageOf(seen *drill.Report, stages []stretch) string {
+func outageOf(seen *report.Report, stages []stretch) string {
 	if len(seen.Outages) == 0 {
 		return "none"
 	}

@@ -12,9 +12,9 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 // upgradeBench is what both sides of the benchmark of upgrades need. kubeadm of the newer version also makes the clusters of the older.
@@ -24,7 +24,7 @@ type upgradeBench struct{ from, to *bench }
 type upgradeRun struct {
 	course
 	events []event.Event // slipway's
-	seen   *drill.Report
+	seen   *report.Report
 }
 
 // TestBenchUpgrade takes equal clusters from one minor version to the next, first with slipway, then by kubeadm's procedure, and

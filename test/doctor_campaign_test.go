@@ -15,7 +15,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 // injected is an entry of a file in faults/.
@@ -31,7 +31,7 @@ nft() { crictl exec $(crictl ps -q --name kube-proxy) nft "$@"; }
 `
 
 // TestDoctor injects faults one at a time, and notes what doctor names first. DOCTOR_FAULTS chooses some by a regular expression.
-// DOCTOR_RECORD names a directory that gets the evidence, for the tests of internal/diagnose.
+// DOCTOR_RECORD names a directory that gets the evidence, for the tests of internal/check/diagnose.
 func TestDoctor(t *testing.T) {
 	c := newCluster(t, "doctor", "10.72.0", highlyAvailableMachines()...)
 	c.resolveOnBridge()

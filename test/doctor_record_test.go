@@ -10,12 +10,12 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/agent"
-	"github.com/slipway/slipway/internal/diagnose"
-	"github.com/slipway/slipway/internal/diagnose/diagnosetest"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/diagnose/diagnosetest"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // recordedFindings returns the findings of slipway doctor. If DOCTOR_RECORD names a directory, it examines the cluster in this
@@ -50,7 +50,7 @@ func (c *cluster) recordedFindings(name string) []status.Finding {
 
 // examine collects evidence as slipway doctor does.
 func (c *cluster) examine() (*diagnose.Evidence, error) {
-	declared, err := spec.Read(filepath.Join(c.dir, "cluster.hcl"), spec.LoadOptions{})
+	declared, err := config.Read(filepath.Join(c.dir, "cluster.hcl"), config.LoadOptions{})
 	if err != nil {
 		return nil, err
 	}

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 // TestDrillEtcd breaks one cluster of three control planes in every way that there is a drill for, one after the other, and wants each to
@@ -32,7 +32,7 @@ func TestDrillEtcd(t *testing.T) {
 	for _, one := range []struct {
 		name  string
 		flags []string
-		check func(*testing.T, *drill.Report)
+		check func(*testing.T, *report.Report)
 	}{
 		{"node-loss", []string{"--for", "60s"}, nodeLost},
 		{"leader-loss", nil, leaderLost},
@@ -79,13 +79,13 @@ mkdir -p -m 0700 /var/lib/etcd; mount -o loop /var/etcd.img /var/lib/etcd; rmdir
 
 // leaderLost wants the leader to have been lost, at a hundred requests per second. It may lead again: its etcd is started anew within a second
 // or two, which an election takes, too.
-func leaderLost(t *testing.T, r *drill.Report) {
+func leaderLost(t *testing.T, r *report.Report) {
 	if r.Rate != 100 || r.API.Requests < 500 || r.Recovery.Writes > 3 {
 		t.Errorf("at %g requests per second, %d in all, writes again after %.1f s", r.Rate, r.API.Requests, r.Recovery.Writes)
 	}
 	leads, lost := r.Recovery.Nodes[0], false
 	for _, change := range r.Changes {
-		lost = lost || change.What == drill.Leader && change.At > r.Recovery.Broke && change.Is != leads
+		lost = lost || change.What == report.Leader && change.At > r.Recovery.Broke && change.Is != leads
 	}
 	if !lost {
 		t.Errorf("%s led all the time: %+v", leads, r.Changes)
@@ -93,10 +93,10 @@ func leaderLost(t *testing.T, r *drill.Report) {
 }
 
 // nodeLost wants the endpoint's address to have been taken by another.
-func nodeLost(t *testing.T, r *drill.Report) {
+func nodeLost(t *testing.T, r *report.Report) {
 	lost, moved := r.Recovery.Nodes[0], false
 	for _, change := range r.Changes {
-		moved = moved || change.What == drill.Holder && change.At > r.Recovery.Broke && change.Is != "" && change.Is != lost
+		moved = moved || change.What == report.Holder && change.At > r.Recovery.Broke && change.Is != "" && change.Is != lost
 	}
 	if !moved {
 		t.Errorf("nobody but %s has had the address: %+v", lost, r.Changes)
@@ -106,20 +106,20 @@ func nodeLost(t *testing.T, r *drill.Report) {
 	}
 }
 
-func diskFilled(t *testing.T, r *drill.Report) {
+func diskFilled(t *testing.T, r *report.Report) {
 	if r.Recovery.Mended == 0 || r.API.Outage > 3 {
 		t.Errorf("%+v, out for %.1f s", r.Recovery, r.API.Outage)
 	}
 }
 
-func quorumLost(t *testing.T, r *drill.Report) {
+func quorumLost(t *testing.T, r *report.Report) {
 	if len(r.Recovery.Nodes) != 2 || r.Loss == nil || r.Loss.Seconds > 1 || r.Loss.After-r.Loss.Before < 1000 || r.Watch.Relists == 0 {
 		t.Errorf("%+v, %+v, %+v", r.Recovery, r.Loss, r.Watch)
 	}
 }
 
 // etcdRestored wants what was written after the snapshot, and only that, to be gone.
-func etcdRestored(t *testing.T, r *drill.Report) {
+func etcdRestored(t *testing.T, r *report.Report) {
 	if r.Loss == nil || r.Loss.Writes < 50 || r.Loss.Seconds < 10 || r.Loss.After-r.Loss.Before < journal.LeastBump || r.Watch.Relists == 0 {
 		t.Errorf("%+v, %+v", r.Loss, r.Watch)
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 // TestDrill upgrades a cluster under load, and wants the report to tell the truth about it: nothing that was acknowledged is lost, every
@@ -47,7 +47,7 @@ func TestDrill(t *testing.T) {
 		t.Errorf("objects: %+v", o)
 	}
 	for _, n := range []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"} {
-		i := slices.IndexFunc(r.Stages, func(s drill.Stage) bool {
+		i := slices.IndexFunc(r.Stages, func(s report.Stage) bool {
 			return slices.Equal(s.Names(), []string{n}) && s.API.Requests > 20 && s.Service.Requests > 10
 		})
 		if i < 0 {
@@ -55,7 +55,7 @@ func TestDrill(t *testing.T) {
 		}
 		last := ""
 		for _, change := range r.Changes {
-			if change.What == drill.Version && change.Node == n {
+			if change.What == report.Version && change.Node == n {
 				last = change.Is
 			}
 		}
@@ -63,8 +63,8 @@ func TestDrill(t *testing.T) {
 			t.Errorf("%s is last seen at %q", n, last)
 		}
 	}
-	for _, what := range []drill.Aspect{drill.Leader, drill.Holder} {
-		if !slices.ContainsFunc(r.Changes, func(c drill.Change) bool { return c.What == what && c.Is != "" }) {
+	for _, what := range []report.Aspect{report.Leader, report.Holder} {
+		if !slices.ContainsFunc(r.Changes, func(c report.Change) bool { return c.What == what && c.Is != "" }) {
 			t.Errorf("nobody was seen as %s", what)
 		}
 	}
@@ -72,7 +72,7 @@ func TestDrill(t *testing.T) {
 }
 
 // drill runs a drill and reads its report; a code of -1 stands for either of those of a drill that went through.
-func (c *cluster) drill(code int, args ...string) *drill.Report {
+func (c *cluster) drill(code int, args ...string) *report.Report {
 	c.t.Helper()
 	path := filepath.Join(c.dir, "drill.json")
 	run := c.run(append([]string{"drill"}, append(args, "--json", path)...)...)
@@ -84,7 +84,7 @@ func (c *cluster) drill(code int, args ...string) *drill.Report {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	r := &drill.Report{}
+	r := &report.Report{}
 	if err := json.Unmarshal(text, r); err != nil {
 		c.t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 // etcdQuota is small, so that etcd is soon full.

@@ -6,7 +6,7 @@ import (
 	"cmp"
 	"os"
 
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // The versions of Kubernetes that tests use. make bundle builds the default one, and make bundles builds all of them.

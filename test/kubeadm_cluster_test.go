@@ -13,8 +13,8 @@ import (
 
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // kubeadmCluster makes a cluster with kubeadm, as its documentation says: the first control plane, then all others at once.
@@ -70,9 +70,9 @@ func (c *cluster) apply(objects string) {
 // plugin "flannel" hands all to bridge and host-local: what it would hand them is written here, since it is in no module.
 func (c *cluster) upstreamFlannel(machines []string, endpoint string) {
 	c.t.Helper()
-	declared, err := spec.ReadStored("lab.hcl", fmt.Appendf(nil,
+	declared, err := config.ReadStored("lab.hcl", fmt.Appendf(nil,
 		"cluster \"lab\" {\n kubernetes = %q\n endpoint = %q\n}\nload_balancer \"external\" {}\nnode \"cp-1\" {\n role = \"control-plane\"\n address = %q\n}\n", kubernetesVersion(), endpoint, c.at("cp-1")),
-		spec.LoadOptions{Growing: true, StateDir: "/nowhere"})
+		config.LoadOptions{Growing: true, StateDir: "/nowhere"})
 	if err != nil {
 		c.t.Fatal(err)
 	}

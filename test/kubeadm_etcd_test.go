@@ -16,7 +16,7 @@ import (
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 
 	"github.com/slipway/slipway/internal/bundle/compile"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // addNewerEtcd puts an image of etcd into the payload if kubeadm installs another minor version than the bundle has, and

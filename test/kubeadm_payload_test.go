@@ -21,9 +21,9 @@ import (
 	"github.com/opencontainers/image-spec/specs-go"
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/compile"
-	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/node"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/backup/archive"
 )
 
 // revisionBump is more than this test writes, and less than a restore or a recovery adds to the revision.

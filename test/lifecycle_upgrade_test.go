@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // linkNextBundle builds the bundle of the source tree again, as the next patch release. It stays in the test's folder.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 // TestMachineLoss gives a running cluster its cloud controller, and then takes workers away in every way.
@@ -70,7 +70,7 @@ func TestMachineLoss(t *testing.T) {
 		c.becomesHealthy(file)
 	})
 	c.step("the drill", func(t *testing.T) {
-		var report drill.Report
+		var report report.Report
 		r := c.run("drill", "machine-loss", "-f", file, "--agree", c.name, "-o", "json")
 		if r.decode(t, &report); report.Failure != "" || report.Recovery.Moved == 0 || report.Recovery.Whole == 0 || len(report.Writes.Lost) > 0 {
 			t.Errorf("%+v\n%s", report.Goals, r.stderr)

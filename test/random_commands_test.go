@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/test/random"
 )
 

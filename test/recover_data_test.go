@@ -15,7 +15,7 @@ import (
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // recoversBehind loses the two control planes that went on for 60,000 writes while the third was away. The third tells how old its data is,

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 )
 
 // TestMembership grows a loaded cluster from one control plane without a balancer to three behind an address and to five, and takes
@@ -34,7 +34,7 @@ func TestMembership(t *testing.T) {
 			t.Errorf("the worker does not use the endpoint: %s", server)
 		}
 		c.exec("cp-3", "systemctl", "start", "slipway-backup.service") // which waits for its end
-		var list backups.ArchiveList
+		var list backup.ArchiveList
 		c.decode(&list, "etcd", "backups", "-f", file, "-o", "json")
 		if len(list.Archives) != 1 || list.Archives[0].Node != "cp-3" || !list.Archives[0].Whole {
 			t.Errorf("what a control plane that joined has backed up: %+v", list)

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 // TestPatchRelease builds a patch release that nothing in the source tree pins, and builds it again from what its bundle
@@ -61,7 +61,7 @@ func TestPatchRelease(t *testing.T) {
 
 // upgradeUnderLoad upgrades the cluster of highlyAvailable with a drill, and returns its report. The drill must meet its
 // goals: nothing is lost, no outage is long, and no request fails twice.
-func (c *cluster) upgradeUnderLoad(version string) *drill.Report {
+func (c *cluster) upgradeUnderLoad(version string) *report.Report {
 	c.t.Helper()
 	r := c.drill(0, "upgrade", "-f", filepath.Join(c.dir, "cluster.hcl"), "--to", version, "--bundle", bundlePath(c.root, version), "--agree", c.name)
 	c.runs(version)

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // recordlessCommit is the last one whose clusters have no record, and whose cluster IDs come from the CA.

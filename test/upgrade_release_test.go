@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // lastRelease is the commit that TestEarlierRelease starts from, unless EARLIER_COMMIT names another commit or a tag.

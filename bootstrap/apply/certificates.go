@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/keys"
+	"github.com/slipway/slipway/bootstrap/state/keys"
 )
 
 // ensureCerts chooses every node's certificates. It prefers those on the machines, then those of a saved plan.

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/lock"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/statedir"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -89,7 +89,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 	if err := r.Dir.Save(r.Certs); err != nil {
 		t.Fatal(err)
 	}
-	lost := spec.Node{Name: "w-9", Role: spec.Worker, Address: netip.MustParseAddr("10.0.0.29")}
+	lost := config.Node{Name: "w-9", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.29")}
 	if err := r.Dir.PutNodes(append(r.Cluster.Nodes, lost)); err != nil {
 		t.Fatal(err)
 	}

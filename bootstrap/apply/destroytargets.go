@@ -7,10 +7,10 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/record"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -141,5 +141,5 @@ func (e unknownOwnerError) Unwrap() error { return e.error }
 // Remedy returns what the user should do next.
 func (e unknownOwnerError) Remedy() string {
 	return fmt.Sprintf("nothing was changed, because nothing shows that this is the cluster of the file. "+
-		"If you are sure, add --owner %s, or run slipway reset on the machine", quote.Line(e.id))
+		"If you are sure, add --owner %s, or run slipway reset on the machine", sanitize.Line(e.id))
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -56,7 +56,7 @@ func TestCopyDoesNotDestroyItsOriginal(t *testing.T) {
 	}{{"", true}, {"-abcd2345", true}, {"", false}} {
 		ownID := c.ownID
 		f := fleettest.New(t)
-		original := statedir.Left{Node: fleettest.Declare("cp-9", spec.ControlPlane, "10.0.0.19"), Cluster: f.Certs.ClusterID() + c.suffix}
+		original := statedir.Left{Node: fleettest.Declare("cp-9", config.ControlPlane, "10.0.0.19"), Cluster: f.Certs.ClusterID() + c.suffix}
 		if err := f.Dir.PutNodes(f.Cluster.Nodes, original); err != nil {
 			t.Fatal(err)
 		}

@@ -7,13 +7,13 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/quote"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // defaultExternalIPs decides about externalIPs for a file that does not: a new cluster denies them, and an existing
@@ -44,11 +44,11 @@ func (r *Apply) compareExternalIPs(ctx context.Context, p *plan.Plan) error {
 	return err
 }
 
-func externalIPWarnings(c *spec.Cluster, used []kube.ExternalIP) (warnings []string) {
+func externalIPWarnings(c *config.Cluster, used []kube.ExternalIP) (warnings []string) {
 	reserved := components.ReservedRanges(c)
 	var own, others []string
 	for _, u := range used {
-		declared := slices.ContainsFunc(c.Nodes, func(n spec.Node) bool { return n.Address == u.Address })
+		declared := slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Address == u.Address })
 		if u.OfNode || declared || slices.ContainsFunc(reserved, func(r netip.Prefix) bool { return r.Contains(u.Address) }) {
 			own = append(own, u.String())
 		} else if c.Network.DenyExternalIPs {
@@ -57,11 +57,11 @@ func externalIPWarnings(c *spec.Cluster, used []kube.ExternalIP) (warnings []str
 	}
 	if len(own) > 0 {
 		warnings = append(warnings, "These Services take the traffic to addresses of the cluster itself. They keep working, "+
-			"but cannot get more ports or be created again: "+strings.Join(quote.Lines(own, len(own)), "; "))
+			"but cannot get more ports or be created again: "+strings.Join(sanitize.Lines(own, len(own)), "; "))
 	}
 	if len(others) > 0 {
 		warnings = append(warnings, "These Services have externalIPs. They keep working, but cannot get more addresses or be created again "+
-			"without external_ips = true in the network block: "+strings.Join(quote.Lines(others, len(others)), "; "))
+			"without external_ips = true in the network block: "+strings.Join(sanitize.Lines(others, len(others)), "; "))
 	}
 	return warnings
 }

@@ -7,25 +7,25 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestDefaultExternalIPs(t *testing.T) {
 	for name, test := range map[string]struct {
-		file     spec.Network
+		file     config.Network
 		applied  *journal.Applied
 		existing bool // the machines belong to the cluster
 		deny     bool
 	}{
 		"new":                      {deny: true},
-		"new, and allowed":         {file: spec.Network{ExternalIPsSet: true}},
+		"new, and allowed":         {file: config.Network{ExternalIPsSet: true}},
 		"made by an older Slipway": {applied: &journal.Applied{}, existing: true},
-		"older, and denied":        {file: spec.Network{ExternalIPsSet: true, DenyExternalIPs: true}, applied: &journal.Applied{}, existing: true, deny: true},
+		"older, and denied":        {file: config.Network{ExternalIPsSet: true, DenyExternalIPs: true}, applied: &journal.Applied{}, existing: true, deny: true},
 		"made with the default":    {applied: &journal.Applied{DenyExternalIPs: true}, existing: true, deny: true},
-		"denied, and now allowed":  {file: spec.Network{ExternalIPsSet: true}, applied: &journal.Applied{DenyExternalIPs: true}, existing: true},
-		"allowed by a colleague":   {file: spec.Network{DenyExternalIPs: true}, applied: &journal.Applied{}, existing: true},
+		"denied, and now allowed":  {file: config.Network{ExternalIPsSet: true}, applied: &journal.Applied{DenyExternalIPs: true}, existing: true},
+		"allowed by a colleague":   {file: config.Network{DenyExternalIPs: true}, applied: &journal.Applied{}, existing: true},
 		"nothing is known":         {existing: true},
 	} {
 		r := newApply(t)

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/preflight"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // guardFile refuses what would break the cluster as it was applied, or could never work. It looks at the file and
@@ -24,7 +24,7 @@ func (r *Apply) guardFile() error {
 }
 
 // guard refuses all that is wrong with the file at once, with the objections that there are already.
-func guard(f *fleet.Fleet, was journal.Applied, objections []spec.Objection) error {
+func guard(f *fleet.Fleet, was journal.Applied, objections []config.Objection) error {
 	before, err := f.Dir.Nodes()
 	if err != nil {
 		return err

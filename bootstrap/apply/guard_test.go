@@ -12,50 +12,50 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/kubeversion/versiontest"
-	"github.com/slipway/slipway/internal/preflight"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 )
 
 func TestGuardNodes(t *testing.T) {
-	cp1, cp2, cp3 := fleettest.Declare("cp-1", spec.ControlPlane, "10.0.0.11"), fleettest.Declare("cp-2", spec.ControlPlane, "10.0.0.12"), fleettest.Declare("cp-3", spec.ControlPlane, "10.0.0.13")
-	w1, w2 := fleettest.Declare("w-1", spec.Worker, "10.0.0.21"), fleettest.Declare("w-2", spec.Worker, "10.0.0.22")
+	cp1, cp2, cp3 := fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.11"), fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("cp-3", config.ControlPlane, "10.0.0.13")
+	w1, w2 := fleettest.Declare("w-1", config.Worker, "10.0.0.21"), fleettest.Declare("w-2", config.Worker, "10.0.0.22")
 	moved, worker := cp2, cp2
-	moved.Address, worker.Role = netip.MustParseAddr("10.0.0.99"), spec.Worker
+	moved.Address, worker.Role = netip.MustParseAddr("10.0.0.99"), config.Worker
 	w1moved, w1named, w1lb := w1, w1, w1
-	w1moved.Address, w1named.Name, w1lb.Role = netip.MustParseAddr("10.0.0.99"), "w-9", spec.LoadBalancer
+	w1moved.Address, w1named.Name, w1lb.Role = netip.MustParseAddr("10.0.0.99"), "w-9", config.LoadBalancer
 	w1swapped, w2swapped := w1, w2
 	w1swapped.Address, w2swapped.Address = w2.Address, w1.Address
 	const replaced = "All control planes replaced: None of the control planes that were applied is in the file any more, and the cluster's data is on them. Keep one, apply, and take it out when the others have joined."
-	role := func(n spec.Node) string {
+	role := func(n config.Node) string {
 		return "Changed role: " + n.Name + " was applied as a " + string(n.Role) + ". Write role = \"" + string(n.Role) + "\", or take the block out of the file, apply, and put it back with its new role."
 	}
-	readdressed := func(n spec.Node) string {
+	readdressed := func(n config.Node) string {
 		return "Changed address: " + n.Name + " was applied as " + n.Address.String() + ", and a node's address cannot be changed in place. Write address = \"" +
 			n.Address.String() + "\", or take the block out of the file, apply, and put it back with its new address."
 	}
 	for name, test := range map[string]struct {
-		before, now []spec.Node
+		before, now []config.Node
 		want        []string
 	}{
-		"a first time":    {nil, []spec.Node{cp1, cp2, cp3}, nil},
-		"the same":        {[]spec.Node{cp1, cp2, cp3, w1}, []spec.Node{cp3, cp1, cp2, w1}, nil},
-		"other workers":   {[]spec.Node{cp1, w1}, []spec.Node{cp1, w2}, nil},
-		"more":            {[]spec.Node{cp1, w1}, []spec.Node{cp1, cp2, cp3, w1}, nil},
-		"fewer":           {[]spec.Node{cp1, cp2, cp3}, []spec.Node{cp1}, nil},
-		"one by another":  {[]spec.Node{cp1, cp2, cp3}, []spec.Node{cp1, cp2, fleettest.Declare("cp-4", spec.ControlPlane, "10.0.0.14")}, nil},
-		"another":         {[]spec.Node{cp1}, []spec.Node{cp2}, []string{replaced}},
-		"turned worker":   {[]spec.Node{cp1, cp2, cp3}, []spec.Node{cp1, worker, cp3}, []string{role(cp2)}},
-		"turned into one": {[]spec.Node{cp1, worker, w1}, []spec.Node{cp1, cp2, w1}, []string{role(worker)}},
-		"a control plane's address": {[]spec.Node{cp1, cp2, cp3}, []spec.Node{cp1, moved, cp3},
+		"a first time":    {nil, []config.Node{cp1, cp2, cp3}, nil},
+		"the same":        {[]config.Node{cp1, cp2, cp3, w1}, []config.Node{cp3, cp1, cp2, w1}, nil},
+		"other workers":   {[]config.Node{cp1, w1}, []config.Node{cp1, w2}, nil},
+		"more":            {[]config.Node{cp1, w1}, []config.Node{cp1, cp2, cp3, w1}, nil},
+		"fewer":           {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1}, nil},
+		"one by another":  {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, cp2, fleettest.Declare("cp-4", config.ControlPlane, "10.0.0.14")}, nil},
+		"another":         {[]config.Node{cp1}, []config.Node{cp2}, []string{replaced}},
+		"turned worker":   {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, worker, cp3}, []string{role(cp2)}},
+		"turned into one": {[]config.Node{cp1, worker, w1}, []config.Node{cp1, cp2, w1}, []string{role(worker)}},
+		"a control plane's address": {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, moved, cp3},
 			[]string{`Changed address: The address of a control plane cannot be changed in place: cp-2 was applied as 10.0.0.12. Write address = "10.0.0.12", or replace the node by one of another name, which joins etcd anew.`}},
-		"a worker's address": {[]spec.Node{cp1, w1}, []spec.Node{cp1, w1moved}, []string{readdressed(w1)}},
-		"swapped addresses":  {[]spec.Node{cp1, w1, w2}, []spec.Node{cp1, w1swapped, w2swapped}, []string{readdressed(w1), readdressed(w2)}},
-		"a worker's name": {[]spec.Node{cp1, w1}, []spec.Node{cp1, w1named},
+		"a worker's address": {[]config.Node{cp1, w1}, []config.Node{cp1, w1moved}, []string{readdressed(w1)}},
+		"swapped addresses":  {[]config.Node{cp1, w1, w2}, []config.Node{cp1, w1swapped, w2swapped}, []string{readdressed(w1), readdressed(w2)}},
+		"a worker's name": {[]config.Node{cp1, w1}, []config.Node{cp1, w1named},
 			[]string{`Changed name: The machine at 10.0.0.21 was applied as w-1, and a node cannot be renamed in place. Write node "w-1", or take the block out of the file, apply, and put it back with its new name.`}},
-		"a worker's role": {[]spec.Node{cp1, w1}, []spec.Node{cp1, w1lb},
+		"a worker's role": {[]config.Node{cp1, w1}, []config.Node{cp1, w1lb},
 			[]string{`Changed role: w-1 was applied as a worker. Write role = "worker", or take the block out of the file, apply, and put it back with its new role.`}},
 	} {
 		r := newApply(t)
@@ -107,13 +107,13 @@ func TestGuardShowsTheLine(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("HOME", dir)
 	path := filepath.Join(dir, "cluster.hcl")
-	write := func(address string) *spec.Cluster {
+	write := func(address string) *config.Cluster {
 		text := "cluster \"test\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n" +
 			"node \"w-1\" {\n  role = \"worker\"\n  address = \"" + address + "\"\n}\n"
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c, err := spec.Read(path, spec.LoadOptions{NoSSH: true})
+		c, err := config.Read(path, config.LoadOptions{NoSSH: true})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -202,7 +202,7 @@ node "cp-1" {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := spec.Read(file, spec.LoadOptions{NoSSH: true})
+	c, err := config.Read(file, config.LoadOptions{NoSSH: true})
 	if err != nil {
 		t.Fatalf("a file that was right once is good enough to look at its cluster, and to destroy it: %v", err)
 	}

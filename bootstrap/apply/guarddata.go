@@ -7,10 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/quorum"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -78,13 +78,13 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	case len(missing) == 0:
 		return nil
 	case len(here) == 0:
-		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any", quorum.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
+		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any", admin.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
 	case len(missing) >= len(here) && down:
 		return fleet.Unfit(fleet.List(missing), fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.List(here)),
-			quorum.MountHint+fmt.Sprintf("If the disks are lost for good, slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File, strings.Join(missing, ",")))
+			admin.MountHint+fmt.Sprintf("If the disks are lost for good, slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File, strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
 		return fleet.Unfit(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
-			quorum.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))
+			admin.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))
 	}
 	return nil
 }

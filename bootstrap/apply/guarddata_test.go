@@ -8,9 +8,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // TestGuardData: no member is replaced, and no cluster begun, because a disk is not mounted.
@@ -43,7 +43,7 @@ func TestGuardData(t *testing.T) {
 			r.Machines = nil
 			for i, data := range test.data {
 				n := "cp-" + string(rune('1'+i))
-				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.Declare(n, spec.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data}})
+				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.Declare(n, config.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data}})
 			}
 			err := guardData(r, test.lost, !test.serves)
 			refused := new(fleet.UnfitError)
@@ -57,7 +57,7 @@ func TestGuardData(t *testing.T) {
 // TestGuardEmpty: a cluster that ran is not made anew, with nothing in it, because its machines were.
 func TestGuardEmpty(t *testing.T) {
 	r := fleettest.New(t)
-	m := &fleet.Machine{Node: fleettest.Declare("cp-1", spec.ControlPlane, "10.0.0.11")}
+	m := &fleet.Machine{Node: fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.11")}
 	r.Machines = []*fleet.Machine{m}
 	if err := guardEmpty(r); err != nil {
 		t.Errorf("a first install: %v", err)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/slipway/slipway/bootstrap/manifests"
-	"github.com/slipway/slipway/bootstrap/rollout"
+	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/plan"
 )
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/install"
-	"github.com/slipway/slipway/bootstrap/netchange"
-	"github.com/slipway/slipway/bootstrap/scale"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/bootstrap/step/podnetwork"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -26,10 +26,10 @@ func compareAPI(ctx context.Context, r *Apply, p *plan.Plan) (err error) {
 	if err := r.compareExternalIPs(ctx, p); err != nil {
 		return err
 	}
-	if err := scale.FindLosses(ctx, r.Fleet, p); err != nil || r.TakingOver {
+	if err := membership.FindLosses(ctx, r.Fleet, p); err != nil || r.TakingOver {
 		return err
 	}
-	r.Network, err = netchange.Find(r.Cluster, p)
+	r.Network, err = podnetwork.Find(r.Cluster, p)
 	return err
 }
 

@@ -7,11 +7,11 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/lock"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // ErrNotAgreed says what [ReplaceOriginal] needs the operator's consent for.
@@ -36,7 +36,7 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 	if err := f.Connect(ctx); err != nil {
 		return err
 	}
-	if err := fleet.Each(f.WithRole(spec.Worker), func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
+	if err := fleet.Each(f.WithRole(config.Worker), func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
 		return err
 	}
 	for _, m := range f.Machines {
@@ -56,7 +56,7 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 			m.Left = node.OriginalID(id)
 			return err
 		}
-		if err := f.EachStage("identity", f.WithRole(spec.Worker, spec.LoadBalancer), replace); err != nil {
+		if err := f.EachStage("identity", f.WithRole(config.Worker, config.LoadBalancer), replace); err != nil {
 			return err
 		}
 		// The first control plane comes last: an operator without a state directory takes the ID from there.

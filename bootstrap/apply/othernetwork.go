@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/slipway/slipway/bootstrap/install"
+	"github.com/slipway/slipway/bootstrap/step/install"
 )
 
 // bringNetwork applies the manifests of a cluster whose pod network is the user's. It fails at once if there is no network after that.

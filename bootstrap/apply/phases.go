@@ -4,14 +4,14 @@ import (
 	"context"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/install"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/lock"
-	"github.com/slipway/slipway/bootstrap/rollout"
-	"github.com/slipway/slipway/bootstrap/scale"
-	"github.com/slipway/slipway/bootstrap/takeover"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/bootstrap/step/takeover"
 )
 
 // carryOut is the course of an apply. A phase that has nothing to do ends at once, and one that was cut off is done again by the next run.
@@ -108,7 +108,7 @@ func (r *Apply) forgetStaying(ctx context.Context) error {
 	if len(r.Staying) == 0 {
 		return nil
 	}
-	*r.MemberChanges = scale.MemberChanges{Fleet: r.Fleet}
+	*r.MemberChanges = membership.MemberChanges{Fleet: r.Fleet}
 	r.Former, r.Staying = nil, nil
 	if err := fleet.CompareAll(ctx, r.Fleet); err != nil {
 		return err

@@ -5,16 +5,16 @@ import (
 	"errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/keys"
-	"github.com/slipway/slipway/bootstrap/lock"
-	"github.com/slipway/slipway/bootstrap/manifests"
-	"github.com/slipway/slipway/bootstrap/record"
-	"github.com/slipway/slipway/bootstrap/rollout"
-	"github.com/slipway/slipway/bootstrap/scale"
-	"github.com/slipway/slipway/bootstrap/takeover"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/bootstrap/step/takeover"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/event"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -23,7 +23,7 @@ type Apply struct {
 	*rollout.Rollout
 	*Options
 	skip        skipping
-	removal     *scale.Removal
+	removal     *membership.Removal
 	manifests   *manifests.Manifests // nil if they are left alone
 	history     history
 	policyRisks []string // which NetworkPolicies gain or lose their effect, and which Services an admission policy limits
@@ -50,8 +50,8 @@ type Options struct {
 
 // New is an apply on r's cluster.
 func New(r *fleet.Fleet, o Options) *Apply {
-	members := &scale.MemberChanges{Fleet: r}
-	a := &Apply{Rollout: &rollout.Rollout{MemberChanges: members}, Options: &o, removal: &scale.Removal{MemberChanges: members, Forget: o.Forget}}
+	members := &membership.MemberChanges{Fleet: r}
+	a := &Apply{Rollout: &rollout.Rollout{MemberChanges: members}, Options: &o, removal: &membership.Removal{MemberChanges: members, Forget: o.Forget}}
 	a.skip, a.history.log = skipping{a}, new(record.Log)
 	return a
 }
@@ -148,7 +148,7 @@ func (r *Apply) observe(ctx context.Context, p *plan.Plan) (err error) {
 	if err := defaultExternalIPs(r.Fleet); err != nil {
 		return err
 	}
-	if err := scale.LoadEntries(ctx, r.Fleet); err != nil {
+	if err := membership.LoadEntries(ctx, r.Fleet); err != nil {
 		return err
 	}
 	if err := lock.GuardFacts(r.Fleet, r.Looks); err != nil {

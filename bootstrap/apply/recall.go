@@ -6,11 +6,11 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -44,13 +44,13 @@ func (r *Apply) recall(ctx context.Context) error {
 }
 
 // rememberRecalled adds those of found to the state directory that it does not know yet.
-func rememberRecalled(f *fleet.Fleet, known, found []spec.Node) error {
+func rememberRecalled(f *fleet.Fleet, known, found []config.Node) error {
 	left, err := f.Dir.Left()
 	if err != nil {
 		return err
 	}
-	found = slices.DeleteFunc(found, func(n spec.Node) bool {
-		return slices.ContainsFunc(known, func(k spec.Node) bool { return k.Name == n.Name }) ||
+	found = slices.DeleteFunc(found, func(n config.Node) bool {
+		return slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name }) ||
 			slices.ContainsFunc(left, func(l statedir.Left) bool { return l.Name == n.Name })
 	})
 	if len(found) == 0 && known != nil {
@@ -92,7 +92,7 @@ func (r *Apply) recallLate(ctx context.Context) error {
 
 // recallNodes are the nodes that the API or the machines themselves say are this cluster's. How a machine
 // is reached that the file no longer declares is not known there: it is taken to be as for the others.
-func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) ([]spec.Node, error) {
+func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) ([]config.Node, error) {
 	list := client.MadeNodes
 	if f.TakingOver { // all are Slipway's from now on, whoever made them
 		list = client.AllNodes
@@ -101,23 +101,23 @@ func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) ([]sp
 	if err != nil {
 		return nil, err
 	}
-	declared := map[string]spec.Node{}
+	declared := map[string]config.Node{}
 	for _, n := range f.Cluster.Nodes {
 		declared[n.Name] = n
 	}
-	var out []spec.Node
+	var out []config.Node
 	seen := map[string]bool{}
 	for _, l := range live {
 		n, ok := declared[l.Name]
 		if !ok {
-			n = spec.Node{Name: l.Name, SSH: f.Cluster.SSH}
+			n = config.Node{Name: l.Name, SSH: f.Cluster.SSH}
 		}
 		if address, err := netip.ParseAddr(l.Address); err == nil {
 			n.Address = address
 		}
-		n.Role = spec.Worker
-		if slices.Contains(l.Roles, string(spec.ControlPlane)) {
-			n.Role = spec.ControlPlane
+		n.Role = config.Worker
+		if slices.Contains(l.Roles, string(config.ControlPlane)) {
+			n.Role = config.ControlPlane
 		}
 		seen[n.Name] = true
 		out = append(out, n)

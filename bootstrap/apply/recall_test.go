@@ -10,15 +10,15 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // TestRecall: a state directory made anew learns from the cluster which nodes there are.
 func TestRecall(t *testing.T) {
 	r := newApply(t)
-	r.Cluster.SSH = spec.SSH{User: "debian", Port: 2222}
+	r.Cluster.SSH = config.SSH{User: "debian", Port: 2222}
 	if err := r.recall(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestRecall(t *testing.T) {
 	if err := r.removal.FindGone(t.Context(), p); err != nil || len(p.Nodes) != 1 || p.Nodes[0].Name != "w-2" || p.Nodes[0].Address != "10.0.0.22" || !p.Nodes[0].Removed {
 		t.Errorf("%+v, %v", p.Nodes, err)
 	}
-	if gone := r.removal.Gone[0].Node; gone.Role != spec.Worker || gone.SSH.User != "debian" || gone.SSH.Port != 2222 {
+	if gone := r.removal.Gone[0].Node; gone.Role != config.Worker || gone.SSH.User != "debian" || gone.SSH.Port != 2222 {
 		t.Errorf("%+v", gone)
 	}
 	nodes, err := r.Dir.Nodes()

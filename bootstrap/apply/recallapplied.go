@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // recallApplied fills in what the cluster was made with from the manifests of the first control plane that has
@@ -62,7 +62,7 @@ func manifested(files map[string][]byte) (journal.Applied, error) {
 		DenyExternalIPs: strings.Contains(fleet.Option(api, "--enable-admission-plugins"), components.DenyExternalIPsPlugin),
 	}
 	if fleet.Option(controllers, "--allocate-node-cidrs") != "true" {
-		was.Pods = cmp.Or(was.Pods, spec.None)
+		was.Pods = cmp.Or(was.Pods, config.None)
 	}
 	if text, marked := files[layout.Network]; marked {
 		var mark components.NetworkMark

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/preflight"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // recallVersion corrects the Kubernetes version in the state directory by the one that the control planes run. The

@@ -7,8 +7,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // TestVersionComesFromTheMachines: an old state directory cannot take a cluster back, and learns of an unfinished upgrade.
@@ -31,7 +31,7 @@ func TestVersionComesFromTheMachines(t *testing.T) {
 		}
 		r.Cluster.Kubernetes, r.Machines = c.file, nil
 		for i, version := range c.running {
-			m := r.NewMachine(fleettest.Declare(fmt.Sprint("cp-", i+1), spec.ControlPlane, fmt.Sprint("127.0.0.", i+101)))
+			m := r.NewMachine(fleettest.Declare(fmt.Sprint("cp-", i+1), config.ControlPlane, fmt.Sprint("127.0.0.", i+101)))
 			h := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 			h.Write(t, map[string]string{fleet.APIServerManifest: "spec: {containers: [{image: 'slipway.local/kube:v" + version + "'}]}"})
 			m.Host, m.Facts.Cluster = h, r.Certs.ClusterID()

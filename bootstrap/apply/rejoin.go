@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // rejoin restarts the kubelets of nodes that the API does not know, although they ran before and nothing on their
@@ -20,7 +20,7 @@ func (r *Apply) rejoin(ctx context.Context) error {
 // unregistered are the nodes that were in the cluster, are as they should be, and are not registered.
 func unregistered(f *fleet.Fleet, registered map[string]bool) []*fleet.Machine {
 	var out []*fleet.Machine
-	for _, m := range f.WithRole(spec.ControlPlane, spec.Worker) {
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		if m.Facts.Cluster == f.Certs.ClusterID() && len(m.Changes) == 0 && !registered[m.Node.Name] {
 			out = append(out, m)
 		}

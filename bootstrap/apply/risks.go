@@ -7,11 +7,11 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/quote"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // Risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
@@ -33,7 +33,7 @@ func (r *Apply) Risks(p *plan.Plan) []string {
 		}
 	}
 	for _, n := range p.Nodes {
-		if n.Unreachable && n.Role != string(spec.LoadBalancer) {
+		if n.Unreachable && n.Role != string(config.LoadBalancer) {
 			dead = append(dead, n.Name)
 		}
 		for _, c := range n.Changes {
@@ -88,5 +88,5 @@ func risk(what string, names []string) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{what + ": " + strings.Join(quote.Lines(names, len(names)), ", ")}
+	return []string{what + ": " + strings.Join(sanitize.Lines(names, len(names)), ", ")}
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/exit"
 )
 
 // NothingToTakeBackError is a cluster whose version was not changed by the last rollout that the state directory knows.

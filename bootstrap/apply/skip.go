@@ -7,14 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/install"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/quorum"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // skipping is the part of an apply that decides which machines it can do without.
@@ -30,7 +30,7 @@ func (r skipping) connect(ctx context.Context) error {
 		return nil
 	}
 	away := slices.DeleteFunc(slices.Clone(r.Machines), func(m *fleet.Machine) bool { return m.Unreached == nil })
-	if err = quorum.ExplainUnreached(ctx, r.Fleet, err); exit.Code(err) == exit.Quorum || !r.SkipsWorkers || !r.canSpare(away) {
+	if err = admin.ExplainUnreached(ctx, r.Fleet, err); exit.Code(err) == exit.Quorum || !r.SkipsWorkers || !r.canSpare(away) {
 		return err
 	}
 	for _, m := range away {
@@ -43,9 +43,9 @@ func (r skipping) connect(ctx context.Context) error {
 // canSpare is false if most machines of a role are away: that is the network's fault, or the file's. A new cluster can spare only workers.
 func (r skipping) canSpare(away []*fleet.Machine) bool {
 	served, err := r.Dir.Get(journal.ServedFile, new(time.Time))
-	count := map[spec.Role]int{}
+	count := map[config.Role]int{}
 	for _, m := range away {
-		if count[m.Node.Role]++; !fleet.Silent(m.Unreached) || m.Node.Role != spec.Worker && !served {
+		if count[m.Node.Role]++; !fleet.Silent(m.Unreached) || m.Node.Role != config.Worker && !served {
 			return false
 		}
 	}
@@ -100,23 +100,23 @@ func (r skipping) removeGone(ctx context.Context) error {
 }
 
 // neededFor is "" if the plan can do without n.
-func (r skipping) neededFor(p *plan.Plan, n spec.Node) string {
-	member, known := quorum.FindMember(r.Members, n)
+func (r skipping) neededFor(p *plan.Plan, n config.Node) string {
+	member, known := admin.FindMember(r.Members, n)
 	switch {
 	case !r.SkipsWorkers:
 		return "a change of the version or of the network needs every node"
-	case r.Cluster.LoadBalancer.Kind == spec.NodeLocal && len(r.StillRunning()) > 0:
+	case r.Cluster.LoadBalancer.Kind == config.NodeLocal && len(r.StillRunning()) > 0:
 		return "its own load balancer would not learn that a control plane leaves"
-	case n.Role == spec.Worker:
+	case n.Role == config.Worker:
 		return ""
 	case replaces(p, ""):
 		return "a DaemonSet on the control planes would change"
 	case r.Members == nil:
 		return "etcd has no quorum without it"
-	case r.ChangesMembers() || len(r.Former) > 0 || n.Role == spec.ControlPlane && (!known || member.Learner):
+	case r.ChangesMembers() || len(r.Former) > 0 || n.Role == config.ControlPlane && (!known || member.Learner):
 		return "control planes would join or leave"
 	}
-	for _, m := range r.WithRole(spec.ControlPlane, spec.LoadBalancer) {
+	for _, m := range r.WithRole(config.ControlPlane, config.LoadBalancer) {
 		if install.Disruptive(m.Changes) {
 			return m.Node.Name + " would restart meanwhile"
 		}

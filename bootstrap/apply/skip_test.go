@@ -6,9 +6,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestCanSpare(t *testing.T) {
@@ -28,7 +28,7 @@ func TestCanSpare(t *testing.T) {
 		f := fleettest.New(t)
 		f.Machines = nil
 		for i := range 6 {
-			f.Machines = append(f.Machines, f.NewMachine(spec.Node{Role: []spec.Role{spec.ControlPlane, spec.Worker}[i/3]}))
+			f.Machines = append(f.Machines, f.NewMachine(config.Node{Role: []config.Role{config.ControlPlane, config.Worker}[i/3]}))
 		}
 		var away []*fleet.Machine
 		for _, i := range c.away {

@@ -3,16 +3,16 @@ package apply
 import (
 	"fmt"
 
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/takeover"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/preflight"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step/takeover"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // aim finds out which change of version this run makes, or goes on with. It objects to a version that the cluster cannot go to from the one
 // that it has, and to any but its own while a change is unfinished.
-func (r *Apply) aim(was string) ([]spec.Objection, error) {
+func (r *Apply) aim(was string) ([]config.Objection, error) {
 	var j journal.VersionChange
 	if _, err := r.Dir.Get(journal.VersionChangeFile, &j); err != nil {
 		return nil, err
@@ -21,7 +21,7 @@ func (r *Apply) aim(was string) ([]spec.Objection, error) {
 		return nil, r.takeBack(&j, was)
 	}
 	now := r.Cluster.Kubernetes
-	at := spec.Objection{At: r.Cluster.Places.Kubernetes, Summary: "Changed version"}
+	at := config.Objection{At: r.Cluster.Places.Kubernetes, Summary: "Changed version"}
 	switch {
 	case j.Unfinished() && j.Back:
 		at.Detail = fmt.Sprintf("The change from %s to %s is being taken back, and that is unfinished: slipway rollback finishes it.", j.From, j.To)
@@ -40,14 +40,14 @@ func (r *Apply) aim(was string) ([]spec.Objection, error) {
 		}
 	}
 	if at.Detail != "" {
-		return []spec.Objection{at}, nil
+		return []config.Objection{at}, nil
 	}
 	return nil, nil
 }
 
 // guardVersion applies the rules for the version that depend on what the machines run.
 func (r *Apply) guardVersion() error {
-	at := spec.Objection{At: r.Cluster.Places.Kubernetes}
+	at := config.Objection{At: r.Cluster.Places.Kubernetes}
 	known := kubeversion.Known()
 	minor, _ := known.Find(r.Cluster.Kubernetes)
 	switch {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // TestJournalOfAChangeOfVersion: what the file may say while a change is unfinished, and what rollback may do.

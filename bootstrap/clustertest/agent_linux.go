@@ -17,15 +17,15 @@ import (
 
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/distro/addons/rmtree"
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/lock"
 )
 
-// session is a process's connection to a machine. It serves the commands that internal/agent and fleet send.
+// session is a process's connection to a machine. It serves the commands that internal/client/agent and fleet send.
 type session struct {
 	recovered atomic.Bool // it has run etcd-recover, and has not written the record since
 

@@ -21,7 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // apiServer answers a process's requests to the API server on m. It stores objects of any kind, and validates nothing.

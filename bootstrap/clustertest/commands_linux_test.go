@@ -10,14 +10,14 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/bootstrap/etcd/recovery"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/recovery"
-	"github.com/slipway/slipway/bootstrap/restore"
-	"github.com/slipway/slipway/internal/archive"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // This is the only test file that calls the orchestration. Each method does what its command in cmd/slipway does with --yes.
@@ -44,13 +44,13 @@ func (f file) command(t *testing.T, w *World, name string, do func(context.Conte
 		%s
 		`, f.version, Endpoint, w.Bundle(f.version), filepath.Join(w.Dir, "state"+f.operator), f.extra)
 	for name := range strings.FieldsSeq(f.nodes) {
-		role := spec.ControlPlane
+		role := config.ControlPlane
 		if strings.HasPrefix(name, "w-") {
-			role = spec.Worker
+			role = config.Worker
 		}
 		text += fmt.Sprintf("node %q {\n role = %q\n address = %q\n}\n", name, role, Address(name))
 	}
-	c, err := spec.Read(filepath.Join(w.Dir, "cluster.hcl"), spec.LoadOptions{Text: []byte(text), NoSSH: true})
+	c, err := config.Read(filepath.Join(w.Dir, "cluster.hcl"), config.LoadOptions{Text: []byte(text), NoSSH: true})
 	must(t, err)
 	return Command{Name: strings.TrimSpace(f.operator + " " + name), Cluster: c, Do: func(ctx context.Context, f *fleet.Fleet) error {
 		if _, err := journal.Inherit(f); err != nil {
@@ -108,7 +108,7 @@ func (f file) backup(t *testing.T, w *World) Command {
 	recipient, err := archive.ParseRecipient(fleettest.Recipient)
 	must(t, err)
 	return f.command(t, w, "backup", func(ctx context.Context, f *fleet.Fleet) error {
-		_, err := backups.Create(ctx, f, backups.Options{Path: archivePath(w), Recipients: []archive.Recipient{recipient}})
+		_, err := backup.Create(ctx, f, backup.Options{Path: archivePath(w), Recipients: []archive.Recipient{recipient}})
 		return err
 	})
 }

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 )
 

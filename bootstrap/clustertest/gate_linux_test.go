@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // A node that fails its gate is reverted, and the nodes after it stay as they are, however often the upgrade is interrupted.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/lock"
+	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/node"
 )
 

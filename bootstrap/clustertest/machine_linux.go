@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	nodemachine "github.com/slipway/slipway/internal/node/machine"

@@ -19,12 +19,12 @@ import (
 	"google.golang.org/grpc"
 	"k8s.io/client-go/rest"
 
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // connector leads a process to the world. Requests to etcd and the API pass through the real clients, but not through TLS,
@@ -33,7 +33,7 @@ type connector struct{ *Process }
 
 var errRefused = errors.New("connection refused")
 
-func (c connector) Host(ctx context.Context, n spec.Node) (host.Host, error) {
+func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 	s := &session{Process: c.Process, m: c.w.at(n.Address.String())}
 	err := s.request(ctx, func() error { return nil })
 	if lost, ok := errors.AsType[*host.UnreachableError](err); ok {

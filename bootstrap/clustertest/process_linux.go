@@ -10,10 +10,10 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/distro/addons/rmtree"
-	"github.com/slipway/slipway/internal/agent"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Step is a request that changes a machine, etcd or the API, or that takes a snapshot.
@@ -45,7 +45,7 @@ type Fault struct {
 // Command is what cmd/slipway does with an open fleet.
 type Command struct {
 	Name    string
-	Cluster *spec.Cluster
+	Cluster *config.Cluster
 	Outage  bool // it may stop the whole cluster
 	Do      func(context.Context, *fleet.Fleet) error
 }

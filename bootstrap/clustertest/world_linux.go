@@ -16,9 +16,9 @@ import (
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 )

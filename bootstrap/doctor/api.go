@@ -16,11 +16,11 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/diagnose"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // mostAsked limits each kind of follow-up question.
@@ -111,7 +111,7 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 	x.Logs = askAll(ctx, x, "logs of failing pods", failing, x.lastError)
 	all.Wait()
 	for _, m := range x.Machines {
-		for _, what := range quote.Lines(m.Unchecked, mostAsked) {
+		for _, what := range sanitize.Lines(m.Unchecked, mostAsked) {
 			x.skip(m.Name, errors.New(what))
 		}
 	}
@@ -180,5 +180,5 @@ func (x *Examination) lastError(ctx context.Context, c diagnose.Container) (stri
 	}
 	defer stream.Close()
 	text, err := io.ReadAll(io.LimitReader(stream, 64<<10))
-	return quote.LastError(string(text)), err
+	return sanitize.LastError(string(text)), err
 }

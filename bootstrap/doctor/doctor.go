@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/health"
-	"github.com/slipway/slipway/internal/diagnose"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/bootstrap/status"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // patience is the longest that a machine or the API is waited for.
@@ -37,7 +37,7 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 	if err := f.LoadCerts(); err != nil {
 		x.skip("DNS, Services, paths between pods and backups", err)
 	}
-	finish := health.Begin(ctx, f)
+	finish := status.Begin(ctx, f)
 	var all sync.WaitGroup
 	all.Go(func() {
 		defer exit.OnPanic()

@@ -5,13 +5,13 @@ import (
 	"errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/diagnose"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/vitals"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // Here examines this very machine, whoever has made it a node. On a control plane it reads the API, too. It needs root.
@@ -24,7 +24,7 @@ func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) 
 		x.Repair = "kubeadm certs renew all; that renews neither the kubelet's certificate nor a CA"
 	}
 	if !fleet.Exists(layout.KubeletConf) && fleet.Exists(layout.Manifests+"/keepalived.yaml") {
-		x.Machines[0].Role = spec.LoadBalancer
+		x.Machines[0].Role = config.LoadBalancer
 	}
 	x.skip("other machines, DNS and paths between pods", errors.New("they need the cluster file"))
 	if client, err := kube.ConnectAs(layout.AdminConf); err != nil {

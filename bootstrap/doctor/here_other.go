@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/slipway/slipway/internal/diagnose"
+	"github.com/slipway/slipway/internal/check/diagnose"
 )
 
 // Here fails: nodes run Linux.

@@ -15,11 +15,11 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/slipway/slipway/internal/diagnose"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/redact"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/redact"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/client/host"
 )
 
 // machineFiles are the scripts that print what is packed of each machine. They read no application's log.

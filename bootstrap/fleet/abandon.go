@@ -10,9 +10,9 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/slipway/slipway/internal/check"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // Abandon removes the node of a dead machine from the cluster. It waits until the heartbeats have ended, calls
@@ -32,7 +32,7 @@ func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sin
 	// DaemonSets made theirs again until the Node was gone.
 	within, cancel := f.Within(ctx)
 	defer cancel()
-	return check.Wait(within, sink, PodsDropped(client, name))
+	return wait.Wait(within, sink, PodsDropped(client, name))
 }
 
 // heartbeatTimeout limits the wait until the API sees that a machine is dead. That takes about 50 s.
@@ -54,7 +54,7 @@ func awaitDeath(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, 
 		}
 		return err
 	}
-	err := check.Wait(within, sink, check.Condition{Name: "its kubelet is silent", Node: m.Node.Name, Test: declare})
+	err := wait.Wait(within, sink, wait.Condition{Name: "its kubelet is silent", Node: m.Node.Name, Test: declare})
 	return cmp.Or(running, err)
 }
 
@@ -63,7 +63,7 @@ func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sin
 	within, cancel := context.WithTimeout(ctx, detachPatience)
 	defer cancel()
 	var volumes []string
-	err := check.Wait(within, sink, check.Condition{Name: "its volumes are detached", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
+	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
 		attached, err := client.Attached(ctx, m.Node.Name)
 		if err != nil {
 			return err
@@ -81,8 +81,8 @@ func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sin
 }
 
 // PodsDropped is that no pod of the node is left.
-func PodsDropped(client *kube.Client, name string) check.Condition {
-	return check.Condition{Name: "its pods are given up", Node: name, Test: func(ctx context.Context) error {
+func PodsDropped(client *kube.Client, name string) wait.Condition {
+	return wait.Condition{Name: "its pods are given up", Node: name, Test: func(ctx context.Context) error {
 		n, err := client.DropPods(ctx, name)
 		if err == nil && n > 0 {
 			err = fmt.Errorf("%d pods", n)

@@ -8,16 +8,16 @@ import (
 	"net/netip"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
 // ControlPlanes are the machines of that role.
-func (f *Fleet) ControlPlanes() []*Machine { return f.WithRole(spec.ControlPlane) }
+func (f *Fleet) ControlPlanes() []*Machine { return f.WithRole(config.ControlPlane) }
 
-func (f *Fleet) WithRole(roles ...spec.Role) []*Machine {
+func (f *Fleet) WithRole(roles ...config.Role) []*Machine {
 	var out []*Machine
 	for _, m := range f.Machines {
 		for _, role := range roles {
@@ -140,15 +140,15 @@ func (f *Fleet) Bare() bool {
 func (f *Fleet) NodeWishes() []kube.NodeWish {
 	in := f.Input()
 	var out []kube.NodeWish
-	for _, m := range f.WithRole(spec.ControlPlane, spec.Worker) {
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		wish := kube.NodeWish{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
 		for k, v := range m.Node.Labels {
 			wish.Labels[k] = v
 		}
 		wish.Labels["node-role.kubernetes.io/"+string(m.Node.Role)] = ""
-		if f.Cluster.Cloud == spec.OwnCloud { // its controller sets these only once, and only on new Nodes
+		if f.Cluster.Cloud == config.OwnCloud { // its controller sets these only once, and only on new Nodes
 			wish.ProviderID = components.ProviderID(f.Cluster, wish.Name)
-			for _, l := range spec.CloudLabels() {
+			for _, l := range config.CloudLabels() {
 				if value, ok := wish.Labels[l.Key]; ok {
 					wish.Labels[l.OldKey] = value
 				}

@@ -5,13 +5,13 @@ import (
 	"os"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // BMCOf is the way to the BMC of n, which must have one. Password and authority come from the operator's files.
-func BMCOf(n spec.Node) (b bmc.BMC, err error) {
+func BMCOf(n config.Node) (b bmc.BMC, err error) {
 	b = bmc.BMC{Address: n.BMC.Address, User: n.BMC.User, Fingerprint: n.BMC.Fingerprint, System: n.BMC.System, Fence: n.BMC.Fence}
-	if b.Password, err = spec.ReadPassword(n.BMC.PasswordFile); err != nil {
+	if b.Password, err = config.ReadPassword(n.BMC.PasswordFile); err != nil {
 		return b, fmt.Errorf("password of the BMC of %s: %s: %w", n.Name, n.BMC.PasswordFile, err)
 	}
 	if n.BMC.CA == "" {
@@ -29,7 +29,7 @@ func BMCOf(n spec.Node) (b bmc.BMC, err error) {
 func bmcs(f *Fleet) (all map[string]bmc.BMC, err error) {
 	all = map[string]bmc.BMC{}
 	for _, n := range f.Cluster.Nodes {
-		if n.BMC == nil || n.Role == spec.LoadBalancer || f.Here != "" {
+		if n.BMC == nil || n.Role == config.LoadBalancer || f.Here != "" {
 			continue
 		}
 		if all[n.Name], err = BMCOf(n); err != nil {

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // Clean takes Slipway off one machine, which refuses if it is another cluster's by now.
@@ -16,7 +16,7 @@ func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error 
 		return err
 	}
 	cleaning := node.Cleaning{Owner: m.expectedOwner(), Purge: purge, Binary: program}
-	if m.fleet.Cluster.LoadBalancer.Kind == spec.VIP {
+	if m.fleet.Cluster.LoadBalancer.Kind == config.VIP {
 		cleaning.Addresses = []string{m.fleet.Cluster.Endpoint.Addr().String()}
 	}
 	if m.fleet.BreakLock && !m.Kept { // one that was skipped before may keep an operation of which nothing else is left

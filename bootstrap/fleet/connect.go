@@ -9,11 +9,11 @@ import (
 	"os"
 	"slices"
 
-	"github.com/slipway/slipway/internal/agent"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -27,7 +27,7 @@ func (f *Fleet) Connect(ctx context.Context) error {
 }
 
 // Declare makes the machines of nodes the fleet's machines. Those that it has already keep their connections.
-func (f *Fleet) Declare(nodes []spec.Node) {
+func (f *Fleet) Declare(nodes []config.Node) {
 	known := map[string]*Machine{}
 	for _, m := range f.Machines {
 		known[m.Node.Name] = m
@@ -47,7 +47,7 @@ func (f *Fleet) Declare(nodes []spec.Node) {
 func (f *Fleet) connectAll(ctx context.Context) error {
 	return Each(f.Machines, func(m *Machine) error {
 		if m.Host == nil && m.Unreached == nil && !m.Elsewhere() {
-			m.Unreached = m.connect(ctx, m.Node.Role != spec.Worker)
+			m.Unreached = m.connect(ctx, m.Node.Role != config.Worker)
 		}
 		return m.Unreached
 	})
@@ -95,7 +95,7 @@ func Unreached(f *Fleet) error {
 
 // ReachHere makes this very machine the only one of the fleet, as it is in a cluster made by hand, and connects to it.
 func ReachHere(ctx context.Context, f *Fleet) (*Machine, error) {
-	i := slices.IndexFunc(f.Cluster.Nodes, func(n spec.Node) bool { return n.Name == f.Here })
+	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == f.Here })
 	if i < 0 {
 		return nil, fmt.Errorf("%s does not know %s", f.Cluster.File, f.Here)
 	}
@@ -140,7 +140,7 @@ func (m *Machine) disconnect(why error) {
 }
 
 // Dial connects to n's machine, which is this very one where the run says so.
-func (f *Fleet) Dial(ctx context.Context, n spec.Node) (host.Host, error) {
+func (f *Fleet) Dial(ctx context.Context, n config.Node) (host.Host, error) {
 	if f.Here == n.Name {
 		return reported{host.NewLocal(), n.Name, f.Sink}, nil
 	}
@@ -179,15 +179,15 @@ func (m *Machine) UseThis() { m.use(reported{host.NewLocal(), m.Node.Name, m.fle
 // use makes h the way to m.
 func (m *Machine) use(h host.Host) {
 	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
-	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == spec.ControlPlane, Sink: m.fleet.Sink}
-	if m.Node.Role == spec.Worker {
+	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
+	if m.Node.Role == config.Worker {
 		m.Agent.Patience = m.fleet.WorkerPatience
 	}
 	m.Agent.Owner = m.expectedOwner
 	m.Agent.Operation = func() node.Operation { return operationOn(m.fleet, m) }
 }
 
-func sshOptions(n spec.Node) (host.Options, error) {
+func sshOptions(n config.Node) (host.Options, error) {
 	o := route(n)
 	if path := n.SSH.SudoPasswordFile; path != "" {
 		password, err := os.ReadFile(path)
@@ -200,7 +200,7 @@ func sshOptions(n spec.Node) (host.Options, error) {
 }
 
 // route is the way to n's machine.
-func route(n spec.Node) host.Options {
+func route(n config.Node) host.Options {
 	o := host.Options{
 		Name: n.Name, Address: n.Address.String(), Port: n.SSH.Port, User: n.SSH.User,
 		PrivateKey: n.SSH.PrivateKey, KnownHosts: n.SSH.KnownHosts, Timeout: n.SSH.Timeout,

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestSSHOptions(t *testing.T) {
@@ -16,9 +16,9 @@ func TestSSHOptions(t *testing.T) {
 	if err := os.WriteFile(password, []byte("hunter2\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := spec.Node{Name: "w-1", Role: spec.Worker, Address: netip.MustParseAddr("10.0.0.21")}
-	n.SSH = spec.SSH{User: "debian", Port: 2222, PrivateKey: "/k", KnownHosts: "/h", Timeout: time.Second, SudoPasswordFile: password,
-		Bastions: []spec.Bastion{{Address: "gate", Port: 22, User: "jump", PrivateKey: "/j"}}}
+	n := config.Node{Name: "w-1", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.21")}
+	n.SSH = config.SSH{User: "debian", Port: 2222, PrivateKey: "/k", KnownHosts: "/h", Timeout: time.Second, SudoPasswordFile: password,
+		Bastions: []config.Bastion{{Address: "gate", Port: 22, User: "jump", PrivateKey: "/j"}}}
 	o, err := sshOptions(n)
 	if err != nil || o.Name != "w-1" || o.Address != "10.0.0.21" || o.Port != 2222 || o.User != "debian" || o.PrivateKey != "/k" ||
 		o.KnownHosts != "/h" || o.Timeout != time.Second || len(o.Bastions) != 1 || o.Bastions[0].User != "jump" || !strings.HasPrefix(string(o.SudoPassword), "hunter2") {

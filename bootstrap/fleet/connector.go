@@ -3,16 +3,16 @@ package fleet
 import (
 	"context"
 
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Connector opens a fleet's connections to other machines, API servers and etcd members.
 // Tests use one that leads to a simulated cluster. Its methods may be called concurrently.
 type Connector interface {
-	Host(context.Context, spec.Node) (host.Host, error)
+	Host(context.Context, config.Node) (host.Host, error)
 	API(kube.Access) (*kube.Client, error)
 	Etcd(etcd.Access) (*etcd.Client, error)
 }
@@ -30,7 +30,7 @@ func (c *connections) connector() Connector {
 // network is the Connector for real machines.
 type network struct{ ssh *host.Shared }
 
-func (n network) Host(ctx context.Context, node spec.Node) (host.Host, error) {
+func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) {
 	options, err := sshOptions(node)
 	if err != nil {
 		return nil, err

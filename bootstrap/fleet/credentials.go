@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Credentials returns the secret inputs that the cluster file only names, by a description without secrets.
@@ -20,7 +20,7 @@ func Credentials(f *Fleet) (map[string][]byte, error) {
 	for _, r := range f.Cluster.Registries {
 		files["the password of registry "+r.Host] = r.PasswordFile
 	}
-	for _, p := range spec.Peers(f.Cluster.AddressPools) {
+	for _, p := range config.Peers(f.Cluster.AddressPools) {
 		files["the password of router "+p.Router.String()] = p.PasswordFile
 	}
 	if b := f.Cluster.Backup; b != nil && b.S3 != nil {

@@ -12,10 +12,10 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/distro/kube/lost"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // AliveError is a sign of life from a machine that was to be declared dead. Its pods may still run.

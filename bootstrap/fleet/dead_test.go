@@ -11,10 +11,10 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host/hosttest"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // TestAbandonNeedsProof: a node is taken out of service only without any sign of life.
@@ -25,7 +25,7 @@ func TestAbandonNeedsProof(t *testing.T) {
 	t.Setenv("SSH_AUTH_SOCK", "")
 	for name, c := range map[string]struct {
 		ready corev1.ConditionStatus
-		ssh   spec.SSH
+		ssh   config.SSH
 		sign  string
 	}{
 		"dead":                          {corev1.ConditionUnknown, down, ""},

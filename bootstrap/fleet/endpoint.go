@@ -11,27 +11,27 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/check"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
 // EndpointCondition is that clients reach a ready API server at the endpoint. It is asked from a worker,
 // or from a control plane where there is none: an operator may sit behind a bastion. A balancer that is the user's own is
 // waited for as well: the pod network and kube-proxy of every node go by it.
-func (f *Fleet) EndpointCondition() *check.Condition {
+func (f *Fleet) EndpointCondition() *wait.Condition {
 	kind := f.Cluster.LoadBalancer.Kind
-	if kind != spec.VIP && kind != spec.External {
+	if kind != config.VIP && kind != config.External {
 		return nil
 	}
 	endpoint := (&components.Input{Cluster: f.Cluster, Certs: f.Certs}).Endpoint()
-	return &check.Condition{Name: "the endpoint " + endpoint + " answers", Test: func(ctx context.Context) error {
+	return &wait.Condition{Name: "the endpoint " + endpoint + " answers", Test: func(ctx context.Context) error {
 		from := f.Machines[0]
-		if workers := f.WithRole(spec.Worker); len(workers) > 0 {
+		if workers := f.WithRole(config.Worker); len(workers) > 0 {
 			from = workers[0]
 		}
 		err := askEndpoint(ctx, f, from)
-		if err != nil && kind == spec.External {
+		if err != nil && kind == config.External {
 			return fmt.Errorf("your load balancer does not lead to the cluster: have it forward TCP to port 6443 of every control plane: %w", err)
 		}
 		return err

@@ -3,8 +3,8 @@ package fleet
 import (
 	"strings"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/preflight"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/preflight"
 )
 
 // FlagError is a flag that cannot be what it is.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/preflight"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/preflight"
 )
 
 func TestNodeErrorNamesTheMachineOnce(t *testing.T) {

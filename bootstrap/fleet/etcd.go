@@ -3,7 +3,7 @@ package fleet
 import (
 	"net/netip"
 
-	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/pki"
 )
 

@@ -8,19 +8,19 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/agent"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
 // Fleet is the machines of one cluster while one command works on them. One goroutine uses it, but for what says otherwise. Close it.
 type Fleet struct {
-	Cluster *spec.Cluster
+	Cluster *config.Cluster
 	Sink    event.Sink
 	Here    string        // name of the node that is this very machine; "" if all are reached over SSH
 	Timeout time.Duration // for each thing that is waited for; 0: five minutes
@@ -50,7 +50,7 @@ type Work struct {
 	Snapshot   string     // of etcd, taken before anything was changed; "" for none
 
 	Entries map[string]components.EtcdEntry // how etcd members entered that were not there from the start, by node
-	Staying []spec.Node                     // control planes that left the file and still run: the others' balancers know them until they are clean
+	Staying []config.Node                   // control planes that left the file and still run: the others' balancers know them until they are clean
 
 	SkipsWorkers bool // it goes on without workers that fall silent
 
@@ -77,7 +77,7 @@ type connections struct {
 func (c *connections) OnClose(end func() error) { c.open = append(c.open, end) }
 
 // Open takes the cluster's state directory for this run alone, and opens its bundle.
-func Open(c *spec.Cluster, sink event.Sink) (_ *Fleet, err error) {
+func Open(c *config.Cluster, sink event.Sink) (_ *Fleet, err error) {
 	r := &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink}
 	defer func() {
 		if err != nil {
@@ -94,8 +94,8 @@ func Open(c *spec.Cluster, sink event.Sink) (_ *Fleet, err error) {
 }
 
 // OpenHere is Open for a cluster of which the named node is this very machine.
-func OpenHere(node string) func(*spec.Cluster, event.Sink) (*Fleet, error) {
-	return func(c *spec.Cluster, sink event.Sink) (*Fleet, error) {
+func OpenHere(node string) func(*config.Cluster, event.Sink) (*Fleet, error) {
+	return func(c *config.Cluster, sink event.Sink) (*Fleet, error) {
 		r, err := Open(c, sink)
 		if err == nil {
 			r.Here = node
@@ -105,7 +105,7 @@ func OpenHere(node string) func(*spec.Cluster, event.Sink) (*Fleet, error) {
 }
 
 // View opens the cluster for looking only, also while another run is at work.
-func View(c *spec.Cluster, sink event.Sink) (*Fleet, error) {
+func View(c *config.Cluster, sink event.Sink) (*Fleet, error) {
 	binary, err := agent.Self()
 	if err != nil {
 		return nil, err

@@ -4,21 +4,21 @@ import (
 	"context"
 	"slices"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
 // UndeclaredNodes are those that were applied and are no longer declared, and those that left the cluster without being cleaned.
-func (f *Fleet) UndeclaredNodes() (nodes []spec.Node, left []statedir.Left, err error) {
+func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.Left, err error) {
 	if nodes, err = f.Dir.Nodes(); err != nil {
 		return nil, nil, err
 	}
 	left, err = f.Dir.Left()
-	return slices.DeleteFunc(nodes, func(n spec.Node) bool { return f.Declares(n.Name) }), left, err
+	return slices.DeleteFunc(nodes, func(n config.Node) bool { return f.Declares(n.Name) }), left, err
 }
 
 func (f *Fleet) Declares(name string) bool {
-	return slices.ContainsFunc(f.Cluster.Nodes, func(n spec.Node) bool { return n.Name == name })
+	return slices.ContainsFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name })
 }
 
 // ReachFormer looks for the control planes that were applied and are no longer declared.
@@ -36,7 +36,7 @@ func FindFormer(f *Fleet) error {
 		return err
 	}
 	for _, n := range nodes {
-		if n.Role == spec.ControlPlane {
+		if n.Role == config.ControlPlane {
 			f.Former = append(f.Former, f.NewMachine(n))
 		}
 	}

@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // APIReady asks m's own API server.
@@ -37,8 +37,8 @@ func (m *Machine) Serves(ctx context.Context) bool {
 }
 
 // ReadyConditions is what must hold of one control plane.
-func (m *Machine) ReadyConditions() []check.Condition {
-	return []check.Condition{
+func (m *Machine) ReadyConditions() []wait.Condition {
+	return []wait.Condition{
 		{Name: "etcd member votes", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.Voting(ctx) }},
 		{Name: "API server is ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.APIReady(ctx) }},
 	}
@@ -51,7 +51,7 @@ func (f *Fleet) NodesReady(ctx context.Context) error {
 	}
 	SkipLost(f)
 	var names []string
-	for _, m := range f.WithRole(spec.ControlPlane, spec.Worker) {
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		names = append(names, m.Node.Name)
 	}
 	return client.NodesReady(ctx, names)

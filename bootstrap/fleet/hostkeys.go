@@ -4,13 +4,13 @@ import (
 	"context"
 	"slices"
 
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // HostKeys asks every declared machine for its SSH host key, and the bastions on the way for theirs, or tells all that do not answer or that
 // known_hosts refuses. A machine is missing in the result while the key of a bastion before it is not known. It logs in to bastions only.
-func HostKeys(ctx context.Context, c *spec.Cluster) ([]host.HostKey, error) {
+func HostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
 	machines := make([]*Machine, len(c.Nodes))
 	for i, n := range c.Nodes {
 		machines[i] = &Machine{Node: n}

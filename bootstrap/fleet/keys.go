@@ -10,9 +10,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -26,7 +26,7 @@ func (f *Fleet) LoadCerts() (err error) {
 }
 
 func (f *Fleet) ensureClients() error {
-	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n spec.Node) bool { return f.Here != "" && n.Name != f.Here })
+	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return f.Here != "" && n.Name != f.Here })
 	return f.Certs.EnsureClients(f.Cluster, planes, time.Now())
 }
 

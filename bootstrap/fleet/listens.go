@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/pki"
 )
 

@@ -10,18 +10,18 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/agent"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // Machine is one node of the cluster with the connection to it, and what was seen there. Fleet.NewMachine makes it.
 type Machine struct {
 	fleet *Fleet
-	Node  spec.Node
+	Node  config.Node
 	Host  host.Host // nil while there is no connection
 	Agent *agent.Agent
 
@@ -56,7 +56,7 @@ type access struct {
 }
 
 // NewMachine is a machine of the cluster, or one that was. Nothing is connected to.
-func (f *Fleet) NewMachine(n spec.Node) *Machine {
+func (f *Fleet) NewMachine(n config.Node) *Machine {
 	if f.peers == nil {
 		f.peers = agent.NewPeers()
 	}

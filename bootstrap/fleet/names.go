@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func Exists(path string) bool {
@@ -32,7 +32,7 @@ func List(names []string) string {
 // Warn tells sink of an etcd that for now survives less than it did.
 func Warn(sink event.Sink, text string) { sink.Emit(event.Event{Kind: event.Warning, Message: text}) }
 
-func NodeNames(nodes []spec.Node) string {
+func NodeNames(nodes []config.Node) string {
 	var out []string
 	for _, n := range nodes {
 		out = append(out, n.Name)

@@ -5,10 +5,10 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/preflight"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -37,7 +37,7 @@ func (m *Machine) Compare(ctx context.Context) error {
 // CompareJoined is compare on a machine of a cluster that is made by hand, whose workers' kubelets hold certificates of their own.
 func (m *Machine) CompareJoined(ctx context.Context) error {
 	in := m.fleet.Input()
-	in.Joined = m.Node.Role == spec.Worker
+	in.Joined = m.Node.Role == config.Worker
 	return m.compareWith(ctx, in)
 }
 

@@ -10,10 +10,10 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // expectedOwner returns the cluster and the node that requests to m name.
@@ -104,7 +104,7 @@ func IsForeign(err error) bool { return errors.As(err, new(*node.ForeignError)) 
 // ownerError adds a remedy that fits the cluster file.
 type ownerError struct {
 	*node.ForeignError
-	cluster *spec.Cluster
+	cluster *config.Cluster
 }
 
 func (e *ownerError) Unwrap() error { return e.ForeignError }

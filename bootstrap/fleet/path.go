@@ -5,9 +5,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/trust"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
 )
 
 // PathError is a path to which nothing can be written.
@@ -41,7 +41,7 @@ func KeptPath(f *Fleet, path, folder, name string, force bool) (string, error) {
 	if is, err := os.Stat(filepath.Dir(path)); err != nil || !is.IsDir() {
 		return "", &PathError{filepath.Dir(path), "is no folder"}
 	}
-	if _, _, err := trust.SharedDestination(path); err != nil { // another user's link must not choose the place
+	if _, _, err := safefile.SharedDestination(path); err != nil { // another user's link must not choose the place
 		return "", err
 	}
 	return path, nil

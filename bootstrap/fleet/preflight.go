@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/slipway/slipway/internal/flags"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config/kubeflags"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/preflight"
 )
 
 // DraftName stands for the file in errors about what flags have made of it.
@@ -33,7 +33,7 @@ func FlagWarnings(r *Fleet) (out []string, err error) {
 	if err != nil || len(r.Cluster.Flags["etcd"]) == 0 {
 		return out, err
 	}
-	known, err := flags.Etcd()
+	known, err := kubeflags.Etcd()
 	if err != nil {
 		return nil, err
 	}

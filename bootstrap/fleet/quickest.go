@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // QuickestAPI asks all control planes that were reached at once, and returns the first client that is ready. One that hangs costs no time.

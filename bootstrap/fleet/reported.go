@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/host"
 )
 
 // reported is a machine that reports each command that ran on it, for logs: its arguments, which hold no secrets, its exit status and how long it

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/host"
 )
 
 // A log tells which commands ran and how they ended, and nothing of what they read or wrote: keys and tokens go that way.

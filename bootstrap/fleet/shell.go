@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"strconv"
 
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/host"
 )
 
 // Shell runs a short script that changes m, as root, and returns what it prints. The machine checks owner and operation first.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/client/host"
 )
 
 // TestFetch reads what is there, and takes what is not for nothing rather than for a failure.

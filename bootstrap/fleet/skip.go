@@ -6,9 +6,9 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // skipped are the machines that a run goes on without.
@@ -42,7 +42,7 @@ func (m *Machine) Skipped() bool { return m.skipped.Load() }
 
 // skipIfSilent reports whether m is skipped because of err.
 func (m *Machine) skipIfSilent(err error) bool {
-	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != spec.Worker || m.Host == nil {
+	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != config.Worker || m.Host == nil {
 		return false
 	}
 	// The silence may be that of a control plane, through which the API is reached.

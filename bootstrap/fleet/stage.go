@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // Stage runs one named part of the course and tells its beginning and end.

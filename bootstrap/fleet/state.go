@@ -11,10 +11,10 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/backup"
+	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // Input is what components are computed from.
@@ -50,7 +50,7 @@ func OfOriginal(f *Fleet, left string) bool {
 }
 
 // withStaying is the cluster with the control planes that left the file and still run.
-func withStaying(f *Fleet) *spec.Cluster {
+func withStaying(f *Fleet) *config.Cluster {
 	if len(f.Staying) == 0 {
 		return f.Cluster
 	}
@@ -60,7 +60,7 @@ func withStaying(f *Fleet) *spec.Cluster {
 }
 
 // StateOf is the State of n, with what only this run's machine knows.
-func (f *Fleet) StateOf(in *components.Input, n spec.Node) (_ node.State, err error) {
+func (f *Fleet) StateOf(in *components.Input, n config.Node) (_ node.State, err error) {
 	if in.Program, err = f.Binary.Installed(); err != nil {
 		return node.State{}, err
 	}
@@ -70,7 +70,7 @@ func (f *Fleet) StateOf(in *components.Input, n spec.Node) (_ node.State, err er
 	if in.Logins.Registries, err = registryPasswords(f.Cluster); err != nil {
 		return node.State{}, err
 	}
-	if n.Role == spec.ControlPlane {
+	if n.Role == config.ControlPlane {
 		if in.Logins.BMCs, err = bmcs(f); err != nil {
 			return node.State{}, err
 		}
@@ -81,11 +81,11 @@ func (f *Fleet) StateOf(in *components.Input, n spec.Node) (_ node.State, err er
 // Objects are those that the cluster's API must hold, with the passwords that only this run's machine knows.
 func Objects(f *Fleet) ([]*unstructured.Unstructured, error) {
 	in := f.Input()
-	for _, p := range spec.Peers(f.Cluster.AddressPools) {
+	for _, p := range config.Peers(f.Cluster.AddressPools) {
 		if p.PasswordFile == "" {
 			continue
 		}
-		password, err := spec.ReadPassword(p.PasswordFile)
+		password, err := config.ReadPassword(p.PasswordFile)
 		if err != nil {
 			return nil, fmt.Errorf("password of router %s: %s: %w", p.Router, p.PasswordFile, err)
 		}
@@ -134,10 +134,10 @@ func (f *Fleet) ObjectStore() (o components.ObjectStore, err error) {
 }
 
 func storeHere() (o components.ObjectStore, err error) {
-	if o.Credentials, err = os.ReadFile(backup.CredentialsPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if o.Credentials, err = os.ReadFile(schedule.CredentialsPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return o, err
 	}
-	s, err := backup.ReadSettings(backup.SettingsPath)
+	s, err := schedule.ReadSettings(schedule.SettingsPath)
 	if errors.Is(err, fs.ErrNotExist) {
 		return o, nil
 	}
@@ -149,12 +149,12 @@ func storeHere() (o components.ObjectStore, err error) {
 
 // registryPasswords are those of the registries' users that the operator's files hold. On a machine of the cluster they are what an apply has put there,
 // if any has.
-func registryPasswords(c *spec.Cluster) (map[string]string, error) {
+func registryPasswords(c *config.Cluster) (map[string]string, error) {
 	passwords := map[string]string{}
 	for _, r := range c.Registries {
 		switch {
 		case r.PasswordFile != "":
-			password, err := spec.ReadPassword(r.PasswordFile)
+			password, err := config.ReadPassword(r.PasswordFile)
 			if err != nil {
 				return nil, fmt.Errorf("password of registry %s: %s: %w", r.Host, r.PasswordFile, err)
 			}

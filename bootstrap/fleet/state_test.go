@@ -16,8 +16,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // TestObjectStore: what the operator's files say is read when it is needed, and a file that is gone is told of by its name.
@@ -30,7 +30,7 @@ func TestObjectStore(t *testing.T) {
 	if err := errors.Join(os.WriteFile(credentials, []byte("hunter2"), 0o600), os.WriteFile(ca, []byte("PEM"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	r.Cluster.Backup = &spec.Backup{S3: &spec.S3{Bucket: "archives", Credentials: credentials, CA: ca}}
+	r.Cluster.Backup = &config.Backup{S3: &config.S3{Bucket: "archives", Credentials: credentials, CA: ca}}
 	if o, err := r.ObjectStore(); err != nil || string(o.Credentials) != "hunter2" || string(o.CA) != "PEM" {
 		t.Errorf("%v", err)
 	}
@@ -62,8 +62,8 @@ func TestObjects(t *testing.T) {
 		}
 		return out
 	}
-	peer := spec.Peer{Router: netip.MustParseAddr("10.0.0.1"), MD5: true}
-	r.Cluster.AddressPools = []spec.AddressPool{{Name: "public", Peers: []spec.Peer{peer}}}
+	peer := config.Peer{Router: netip.MustParseAddr("10.0.0.1"), MD5: true}
+	r.Cluster.AddressPools = []config.AddressPool{{Name: "public", Peers: []config.Peer{peer}}}
 	if got := passwords(); len(got) > 0 {
 		t.Errorf("without a file: %q", got)
 	}

@@ -5,7 +5,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // detachPatience is how long volumes are waited for to be detached from a dead machine. Kubernetes detaches

@@ -9,8 +9,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/host"
 )
 
 // TestNeverReached: requests to a machine without a connection fail with the reason, and it is not skipped.

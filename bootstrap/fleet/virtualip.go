@@ -5,13 +5,13 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 )
 
 // YieldAddress lets another machine have the shared address, which m may hold.
 func (m *Machine) YieldAddress(ctx context.Context) error {
-	if m.fleet.Cluster.LoadBalancer.Kind != spec.VIP || m.fleet.Cluster.LoadBalancers()[0].Role != spec.ControlPlane {
+	if m.fleet.Cluster.LoadBalancer.Kind != config.VIP || m.fleet.Cluster.LoadBalancers()[0].Role != config.ControlPlane {
 		return nil
 	}
 	return m.Agent.Yield(ctx, node.Yield{File: components.YieldFile, Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldFor})

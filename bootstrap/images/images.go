@@ -13,13 +13,13 @@ import (
 	"github.com/distribution/reference"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/imagefile"
+	"github.com/slipway/slipway/internal/bundle/imagefile"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/scratch"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -51,7 +51,7 @@ func Open(arch string, names []string) (files []*imagefile.File, closeAll func()
 // reach connects to the named nodes, or to all that run pods if none is named.
 func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 	for _, name := range names {
-		if !slices.ContainsFunc(f.Cluster.Nodes, func(n spec.Node) bool { return n.Name == name && n.Role != spec.LoadBalancer }) {
+		if !slices.ContainsFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name && n.Role != config.LoadBalancer }) {
 			return inputError{fmt.Errorf("%s declares no control plane or worker %q", f.Cluster.File, name)}
 		}
 	}
@@ -64,7 +64,7 @@ func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 		return err
 	}
 	for _, n := range f.Cluster.Nodes {
-		if len(names) == 0 && n.Role != spec.LoadBalancer || slices.Contains(names, n.Name) {
+		if len(names) == 0 && n.Role != config.LoadBalancer || slices.Contains(names, n.Name) {
 			f.Machines = append(f.Machines, f.NewMachine(n))
 		}
 	}

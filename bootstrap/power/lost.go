@@ -8,7 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Loss is what Lost has done.
@@ -23,8 +23,8 @@ func Lost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) 
 	if err != nil {
 		return nil, err
 	}
-	n := spec.Node{Name: name}
-	if i := slices.IndexFunc(f.Cluster.Nodes, func(n spec.Node) bool { return n.Name == name }); i >= 0 {
+	n := config.Node{Name: name}
+	if i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name }); i >= 0 {
 		n = f.Cluster.Nodes[i]
 	}
 	m := f.NewMachine(n)

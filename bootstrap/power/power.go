@@ -14,10 +14,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/distro/kube/lost"
-	"github.com/slipway/slipway/internal/check"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -29,21 +29,21 @@ type State struct {
 }
 
 // Nodes finds the named nodes, each of which must have a BMC. Without names, it finds all that have one.
-func Nodes(c *spec.Cluster, names ...string) ([]spec.Node, error) {
-	all := slices.DeleteFunc(slices.Clone(c.Nodes), func(n spec.Node) bool { return n.BMC == nil })
+func Nodes(c *config.Cluster, names ...string) ([]config.Node, error) {
+	all := slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool { return n.BMC == nil })
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s declares no BMC: add a bmc block with address, user and password_file to a node", c.File)
 	}
 	for _, name := range names {
-		if !slices.ContainsFunc(all, func(n spec.Node) bool { return n.Name == name }) {
+		if !slices.ContainsFunc(all, func(n config.Node) bool { return n.Name == name }) {
 			return nil, fmt.Errorf("%s declares no BMC for a node %q. These have one: %s", c.File, name, fleet.NodeNames(all))
 		}
 	}
-	return slices.DeleteFunc(all, func(n spec.Node) bool { return len(names) > 0 && !slices.Contains(names, n.Name) }), nil
+	return slices.DeleteFunc(all, func(n config.Node) bool { return len(names) > 0 && !slices.Contains(names, n.Name) }), nil
 }
 
 // Status asks the BMCs of nodes, straight from this machine. There is a State for each node, also beside an error.
-func Status(ctx context.Context, nodes ...spec.Node) ([]State, error) {
+func Status(ctx context.Context, nodes ...config.Node) ([]State, error) {
 	states, failures := make([]State, len(nodes)), make([]error, len(nodes))
 	var all errgroup.Group
 	all.SetLimit(64)
@@ -57,7 +57,7 @@ func Status(ctx context.Context, nodes ...spec.Node) ([]State, error) {
 	return states, errors.Join(all.Wait(), errors.Join(failures...))
 }
 
-func read(ctx context.Context, n spec.Node) (State, error) {
+func read(ctx context.Context, n config.Node) (State, error) {
 	s := State{Node: n.Name, BMC: n.BMC.Address, Power: "Unknown"}
 	b, err := fleet.BMCOf(n)
 	if err != nil {
@@ -70,7 +70,7 @@ func read(ctx context.Context, n spec.Node) (State, error) {
 	return s, unfit(n, err)
 }
 
-func unfit(n spec.Node, err error) error {
+func unfit(n config.Node, err error) error {
 	if e, ok := errors.AsType[*bmc.Error](err); ok {
 		return fleet.Unfit(n.Name, e.What, e.Remedy())
 	}
@@ -78,7 +78,7 @@ func unfit(n spec.Node, err error) error {
 }
 
 // Switch switches n's machine on, or cuts its power, and waits until its BMC reports that. Idempotent.
-func Switch(ctx context.Context, f *fleet.Fleet, n spec.Node, to bmc.Power, sink event.Sink) error {
+func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, sink event.Sink) error {
 	b, err := fleet.BMCOf(n)
 	if err != nil {
 		return err
@@ -93,7 +93,7 @@ func Switch(ctx context.Context, f *fleet.Fleet, n spec.Node, to bmc.Power, sink
 	}
 	ctx, cancel := f.Within(ctx)
 	defer cancel()
-	return check.Wait(ctx, sink, check.Condition{Name: "the BMC reports " + string(to), Node: n.Name, Test: func(ctx context.Context) error {
+	return wait.Wait(ctx, sink, wait.Condition{Name: "the BMC reports " + string(to), Node: n.Name, Test: func(ctx context.Context) error {
 		m, err := b.Read(ctx)
 		if err == nil && m.Power != to {
 			err = fmt.Errorf("it reports %s", m.Power)
@@ -106,7 +106,7 @@ func Switch(ctx context.Context, f *fleet.Fleet, n spec.Node, to bmc.Power, sink
 const ownerTimeout = 5 * time.Second
 
 // guardOwner refuses a machine that answers over SSH and belongs to another cluster, or is another node.
-func guardOwner(ctx context.Context, f *fleet.Fleet, n spec.Node) error {
+func guardOwner(ctx context.Context, f *fleet.Fleet, n config.Node) error {
 	if err := f.LoadCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return err
 	}
@@ -119,7 +119,7 @@ func guardOwner(ctx context.Context, f *fleet.Fleet, n spec.Node) error {
 }
 
 // Cycle switches n's machine off and on again.
-func Cycle(ctx context.Context, f *fleet.Fleet, n spec.Node, sink event.Sink) error {
+func Cycle(ctx context.Context, f *fleet.Fleet, n config.Node, sink event.Sink) error {
 	if err := Switch(ctx, f, n, bmc.Off, sink); err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func awaitLost(ctx context.Context, f *fleet.Fleet, name string, sink event.Sink
 	if err != nil {
 		return err
 	}
-	return check.Wait(ctx, sink, check.Condition{Name: "the node is out of service", Node: name, Test: func(ctx context.Context) error {
+	return wait.Wait(ctx, sink, wait.Condition{Name: "the node is out of service", Node: name, Test: func(ctx context.Context) error {
 		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err == nil && !lost.Is(n) {
 			err = errors.New("the cloud controller has not tainted it yet")

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 )
 
 const (
@@ -55,7 +55,7 @@ func (s *suite) withImages(ctx context.Context, path, tests string, do func(vari
 	if err != nil {
 		return err
 	}
-	cluster, err := spec.Read(s.file, spec.LoadOptions{})
+	cluster, err := config.Read(s.file, config.LoadOptions{})
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strconv"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // progress reads what ginkgo prints, as an io.Writer, and tells how far the tests are. ginkgo itself could tell it to a server, but since

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"text/template"
 
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/ui"
 )
 

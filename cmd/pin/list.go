@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 const (
-	listFile = "internal/kubeversion/minors.txt"
+	listFile = "internal/config/kubeversion/minors.txt"
 	// maintainedMinors is the number of minor versions that upstream fixes: https://kubernetes.io/releases/
 	maintainedMinors = 3
 )

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 const oldList = "# A comment.\n1.27.4 end-of-life\n1.28.12\n1.29.8\n1.30.3\n"

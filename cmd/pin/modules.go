@@ -10,7 +10,7 @@ import (
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/bundle/pin"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // pinModules writes the modfile of each maintained minor version, and raises all other modules to the minimums.

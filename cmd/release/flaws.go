@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/release"
-	"github.com/slipway/slipway/internal/vulncheck"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/bundle/vulncheck"
 )
 
 // noDatabase as the database skips the check.

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/release"
-	"github.com/slipway/slipway/internal/vulncheck"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/bundle/vulncheck"
 )
 
 func TestWhatStopsARelease(t *testing.T) {

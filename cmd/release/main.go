@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/vulncheck"
+	"github.com/slipway/slipway/internal/bundle/vulncheck"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 func main() {

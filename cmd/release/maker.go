@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/release"
-	"github.com/slipway/slipway/internal/vulncheck"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/bundle/vulncheck"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // options say what to release.

@@ -16,9 +16,9 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/slipway/slipway/internal/agent"
 	"github.com/slipway/slipway/internal/bundle/compile"
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/client/agent"
 )
 
 // compile makes a slipway for each platform. The machines' one comes first: those for other systems carry it.
@@ -77,7 +77,7 @@ func (m *maker) goBuild(ctx context.Context, platform string, flags ...string) e
 	system, arch, _ := strings.Cut(platform, "/")
 	known := exec.CommandContext(ctx, "git", "rev-parse", "HEAD").Run() == nil
 	args := append([]string{"build", fmt.Sprintf("-buildvcs=%t", known)}, flags...)
-	args = append(args, "-ldflags=-s -w -X github.com/slipway/slipway/internal/release.key="+m.signer.Encoded(),
+	args = append(args, "-ldflags=-s -w -X github.com/slipway/slipway/internal/bundle/release.key="+m.signer.Encoded(),
 		"-o", m.program(platform), "./cmd/slipway")
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Env = compile.GoEnv("GOOS="+system, "GOARCH="+arch)
@@ -93,7 +93,7 @@ func (m *maker) carry() (overlay string, err error) {
 	if err := compress(m.program(machines), packed); err != nil {
 		return "", err
 	}
-	place, err := filepath.Abs(filepath.Join("internal", "agent", agent.Carried))
+	place, err := filepath.Abs(filepath.Join("internal", "client", "agent", agent.Carried))
 	if err != nil {
 		return "", err
 	}

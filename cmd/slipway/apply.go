@@ -13,8 +13,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/record"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"

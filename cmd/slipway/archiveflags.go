@@ -8,15 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/scratch"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/proof"
-	"github.com/slipway/slipway/internal/scratch"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )
@@ -25,7 +25,7 @@ import (
 type archiveFlags struct {
 	clusterFlags
 	objects    objectFlags
-	reader     backups.Reader
+	reader     backup.Reader
 	identities []string
 	bundle     string
 	exclusive  bool // the command needs the state directory for itself
@@ -69,7 +69,7 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 }
 
 // read takes a file, s3://BUCKET/KEY, the name of one of the cluster's backups, or "" for the best of those.
-func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backups.Past, err error) {
+func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.Past, err error) {
 	feed, r := o.Follow(live.Course{Title: "read the archive", Query: true}), f.reader
 	defer feed.Close()
 	file, done, err := f.objects.fetched(ctx, place, "")
@@ -88,7 +88,7 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	defer func(was event.Sink) { r.Fleet.Sink = was }(r.Fleet.Sink)
 	if r.Fleet.Sink = feed; f.bundle == "" {
 		r.FindBundle = func(written string) (*bundle.Bundle, error) {
-			if c := r.Fleet.Cluster; proof.Reads(c.Kubernetes, written) {
+			if c := r.Fleet.Cluster; verify.Reads(c.Kubernetes, written) {
 				return bundleOf(c.Bundle, trusted, feed)(c.Kubernetes)
 			}
 			return bundleOf("", trusted, feed)(written)
@@ -102,15 +102,15 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, dir.Remove()) }()
-	if file, r.Listed, err = backups.Fetch(ctx, r.Fleet, place, dir); err != nil {
+	if file, r.Listed, err = backup.Fetch(ctx, r.Fleet, place, dir); err != nil {
 		return nil, err
 	}
 	return r.Read(ctx, file)
 }
 
 // readLive reads what the cluster holds now, to compare it with past.
-func (f *archiveFlags) readLive(ctx context.Context, past *backups.Past) (*kube.Client, []kube.Collection, error) {
-	if err := backups.Reach(ctx, f.reader.Fleet); err != nil {
+func (f *archiveFlags) readLive(ctx context.Context, past *backup.Past) (*kube.Client, []kube.Collection, error) {
+	if err := backup.Reach(ctx, f.reader.Fleet); err != nil {
 		return nil, nil, err
 	}
 	client, err := fleet.QuickestAPI(ctx, f.reader.Fleet, (*fleet.Machine).API)

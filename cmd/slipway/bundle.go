@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )

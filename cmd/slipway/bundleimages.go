@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/images"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/event"
 )
 
 func newBundleAddImage() *cobra.Command {

@@ -12,11 +12,11 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/internal/trust"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )
@@ -56,7 +56,7 @@ func (f *clusterFlags) addKeysInMemory(cmd *cobra.Command) {
 }
 
 // open is fleet.Open with the effect of --keys-in-memory.
-func (f *clusterFlags) open(c *spec.Cluster, sink event.Sink) (*fleet.Fleet, error) {
+func (f *clusterFlags) open(c *config.Cluster, sink event.Sink) (*fleet.Fleet, error) {
 	r, err := fleet.Open(c, sink)
 	if err == nil {
 		r.Dir.KeysInMemory = f.keysInMemory
@@ -81,11 +81,11 @@ func pointToFile(takes cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-func (f *clusterFlags) load() (*spec.Cluster, error) {
+func (f *clusterFlags) load() (*config.Cluster, error) {
 	if err := f.safe(); err != nil {
 		return nil, &exitError{exit.Input, err}
 	}
-	c, err := spec.Read(f.file, spec.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, NoSSH: f.noSSHFiles})
+	c, err := config.Read(f.file, config.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, NoSSH: f.noSSHFiles})
 	if err != nil {
 		return nil, &exitError{exit.Input, err}
 	}
@@ -99,15 +99,15 @@ func (f *clusterFlags) safe() error {
 	if os.Geteuid() != 0 || f.named() {
 		return nil
 	}
-	err := trust.Check(f.file)
-	if unsafe := new(trust.Error); errors.As(err, &unsafe) {
+	err := safefile.Check(f.file)
+	if unsafe := new(safefile.Error); errors.As(err, &unsafe) {
 		return fmt.Errorf("%w: to use it all the same, name it: -f %s", err, f.file)
 	}
 	return nil // what else is wrong with it is told with the file
 }
 
 // opener is fleet.Open or fleet.View.
-type opener func(*spec.Cluster, event.Sink) (*fleet.Fleet, error)
+type opener func(*config.Cluster, event.Sink) (*fleet.Fleet, error)
 
 // follow runs a verb's work on the cluster of the file under a live display, with its exit code by what went wrong.
 func follow(out *ui.Output, flags *clusterFlags, title string, query bool, open opener, work func(*fleet.Fleet) error) (live.Feed, error) {
@@ -119,7 +119,7 @@ func follow(out *ui.Output, flags *clusterFlags, title string, query bool, open 
 }
 
 // followOn is follow for a cluster that was read already. The display is closed before anything else is written.
-func followOn(out *ui.Output, c *spec.Cluster, timeout time.Duration, title string, query bool, open opener, work func(*fleet.Fleet) error) (live.Feed, error) {
+func followOn(out *ui.Output, c *config.Cluster, timeout time.Duration, title string, query bool, open opener, work func(*fleet.Fleet) error) (live.Feed, error) {
 	course := live.Course{Title: title + " " + c.Name, Query: query}
 	for _, n := range c.Nodes {
 		course.Nodes = append(course.Nodes, n.Name)

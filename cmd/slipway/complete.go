@@ -8,14 +8,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/backup"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
 // glance is the cluster for a completion: no key is read and nothing is connected to. It is nil where there is none to be had; what is wrong is
 // told when the verb is run.
-func (f *clusterFlags) glance(cmd *cobra.Command) *spec.Cluster {
+func (f *clusterFlags) glance(cmd *cobra.Command) *config.Cluster {
 	if readEnvironment(cmd) != nil {
 		return nil
 	}
@@ -29,7 +29,7 @@ func (f *clusterFlags) glance(cmd *cobra.Command) *spec.Cluster {
 }
 
 // completeNames completes the value of a flag with the names that among gives, also behind a comma.
-func (f *clusterFlags) completeNames(cmd *cobra.Command, flag string, among func(*spec.Cluster) []string) {
+func (f *clusterFlags) completeNames(cmd *cobra.Command, flag string, among func(*config.Cluster) []string) {
 	_ = cmd.RegisterFlagCompletionFunc(flag, func(cmd *cobra.Command, _ []string, typed string) ([]string, cobra.ShellCompDirective) {
 		c := f.glance(cmd)
 		if c == nil {
@@ -66,9 +66,9 @@ func declaredNames(f *clusterFlags) cobra.CompletionFunc {
 	}
 }
 
-func controlPlanes(c *spec.Cluster) []string { return nodeNames(c.ControlPlanes()) }
+func controlPlanes(c *config.Cluster) []string { return nodeNames(c.ControlPlanes()) }
 
-func nodeNames(nodes []spec.Node) (names []string) {
+func nodeNames(nodes []config.Node) (names []string) {
 	for _, n := range nodes {
 		names = append(names, n.Name)
 	}
@@ -76,7 +76,7 @@ func nodeNames(nodes []spec.Node) (names []string) {
 }
 
 // formerNodes are those that were applied and are no longer in the file, as the state directory has them.
-func formerNodes(c *spec.Cluster) (names []string) {
+func formerNodes(c *config.Cluster) (names []string) {
 	dir, err := statedir.View(c.StateDir)
 	if err != nil {
 		return nil
@@ -116,7 +116,7 @@ func (f *clusterFlags) archives(cmd *cobra.Command, args []string, typed string)
 	}
 	var out []string
 	for _, folder := range folders {
-		found, _ := filepath.Glob(filepath.Join(folder, "*"+backup.Extension)) // fails only for a bad pattern
+		found, _ := filepath.Glob(filepath.Join(folder, "*"+schedule.Extension)) // fails only for a bad pattern
 		for _, path := range found {
 			if near, err := filepath.Rel(here, path); err == nil && filepath.IsLocal(near) && !filepath.IsAbs(typed) {
 				path = near
@@ -127,8 +127,8 @@ func (f *clusterFlags) archives(cmd *cobra.Command, args []string, typed string)
 		}
 	}
 	slices.SortStableFunc(out, func(a, b string) int {
-		newer, _ := backup.TimeOf(a) // the zero time for other names
-		older, _ := backup.TimeOf(b)
+		newer, _ := schedule.TimeOf(a) // the zero time for other names
+		older, _ := schedule.TimeOf(b)
 		return older.Compare(newer)
 	})
 	return out, cobra.ShellCompDirectiveKeepOrder

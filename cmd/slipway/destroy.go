@@ -7,7 +7,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
@@ -51,7 +51,7 @@ network: they still have their certificates, and start their old programs again.
 				if err != nil {
 					return err
 				}
-				names := strings.Join(quote.Lines(fleet.Names(targets), 20), ", ")
+				names := strings.Join(sanitize.Lines(fleet.Names(targets), 20), ", ")
 				if err := agreed(cmd, c.Name, "Destroy cluster %q on %s (%s)? Type its name to go on: ", c.Name, look.Plural(len(targets), "machine"), names); err != nil {
 					return err
 				}

@@ -13,11 +13,11 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/diagnose"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/ui"
-	"github.com/slipway/slipway/internal/userfile"
 )
 
 // doctorFlags say what is examined, and from where.
@@ -129,7 +129,7 @@ func (f *doctorFlags) writeBundle(ctx context.Context, o *ui.Output, x *doctor.E
 	}
 	packed, err := x.Pack(ctx, thisVersion(kubeversion.Known().Names()).String())
 	if err == nil {
-		err = userfile.WriteSecret(f.pack, packed, 0o600)
+		err = safefile.WriteSecret(f.pack, packed, 0o600)
 	}
 	if err != nil {
 		return fmt.Errorf("write the support bundle: %w", err)

@@ -13,13 +13,13 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
-	"github.com/slipway/slipway/bootstrap/drills"
+	"github.com/slipway/slipway/bootstrap/drill"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/internal/userfile"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 func newDrill() *cobra.Command {
@@ -49,7 +49,7 @@ with the cluster's name.`,
 // drillFlags are those of every drill.
 type drillFlags struct {
 	clusterFlags
-	how        drills.Options
+	how        drill.Options
 	agree      string
 	page, json string
 	rate       float64 // that the drill has unless another is asked for; 0: 20
@@ -97,7 +97,7 @@ func (f *drillFlags) check() error {
 }
 
 // run has c drilled and shows the report, also that of a drill that ended early.
-func (f *drillFlags) run(cmd *cobra.Command, c *spec.Cluster, name string, open opener, do func(*fleet.Fleet) (*drill.Report, error)) (*drill.Report, error) {
+func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, open opener, do func(*fleet.Fleet) (*report.Report, error)) (*report.Report, error) {
 	o, err := output(cmd)
 	if err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func (f *drillFlags) run(cmd *cobra.Command, c *spec.Cluster, name string, open 
 		return nil, &exitError{exit.Input, err}
 	}
 	klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about connections whose end is what is looked for
-	var report *drill.Report
+	var report *report.Report
 	_, err = followOn(o, c, f.timeout, "drill "+name, true, open, func(r *fleet.Fleet) (err error) {
 		report, err = do(r)
 		return err
@@ -131,7 +131,7 @@ func (f *drillFlags) run(cmd *cobra.Command, c *spec.Cluster, name string, open 
 }
 
 // write puts the report into the files that were asked for.
-func (f *drillFlags) write(r *drill.Report) error {
+func (f *drillFlags) write(r *report.Report) error {
 	var failed []error
 	if f.page != "" {
 		failed = append(failed, writeFile(f.page, r.HTML))
@@ -152,5 +152,5 @@ func writeFile(path string, write func(io.Writer) error) error {
 	if err := write(&text); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	return userfile.Write(path, text.Bytes())
+	return safefile.Write(path, text.Bytes())
 }

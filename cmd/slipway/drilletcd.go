@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/drills"
+	"github.com/slipway/slipway/bootstrap/drill"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 // etcdDrill is a drill that breaks etcd, and what there is to choose about it.
@@ -21,7 +21,7 @@ type etcdDrill struct {
 	during  time.Duration // default of --for; 0 where nothing lasts
 	forWhat string
 	node    string // what --node chooses; "" where nothing can be chosen
-	do      func(context.Context, *fleet.Fleet, drills.Options) (*drill.Report, error)
+	do      func(context.Context, *fleet.Fleet, drill.Options) (*report.Report, error)
 }
 
 const etcdDrillEnd = `
@@ -33,7 +33,7 @@ refuses, and breaks nothing, unless every etcd member votes and every API server
 func etcdDrills() []etcdDrill {
 	return []etcdDrill{
 		{
-			name: "leader-loss", short: "Kill etcd's leader, under load", rate: 100, do: drills.LeaderLoss,
+			name: "leader-loss", short: "Kill etcd's leader, under load", rate: 100, do: drill.LeaderLoss,
 			long: `Drill leader-loss kills the etcd process of the leader, as a crash would, and changes nothing else.
 The other members elect a new leader, and the kubelet restarts the old one.
 
@@ -42,8 +42,8 @@ member votes again by itself.`,
 			example: "  slipway drill leader-loss -f cluster.hcl --report leader.html",
 		},
 		{
-			name: "node-loss", short: "Cut a control plane off the network, under load", rate: 20, do: drills.NodeLoss,
-			during: drills.NodeLossFor, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
+			name: "node-loss", short: "Cut a control plane off the network, under load", rate: 20, do: drill.NodeLoss,
+			during: drill.NodeLossFor, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
 			long: `Drill node-loss cuts one control plane off the network, as if its cable was pulled: an nftables
 table drops all its traffic, except the SSH connections of this machine. By default it is the one
 with the endpoint's address, which then has to move. The kernel removes the rules by itself half a
@@ -54,8 +54,8 @@ Ready again by itself.`,
 			example: "  slipway drill node-loss -f cluster.hcl --for 30s\n  slipway drill node-loss -f cluster.hcl --node cp-2",
 		},
 		{
-			name: "disk-full", short: "Fill the disk of one etcd member, under load", rate: 20, do: drills.DiskFull,
-			during: drills.DiskFullFor, forWhat: "how long the disk stays full after etcd has stopped, 5s to 1h", node: "the control plane whose disk to fill (default: a follower with a separate disk for etcd)",
+			name: "disk-full", short: "Fill the disk of one etcd member, under load", rate: 20, do: drill.DiskFull,
+			during: drill.DiskFullFor, forWhat: "how long the disk stays full after etcd has stopped, 5s to 1h", node: "the control plane whose disk to fill (default: a follower with a separate disk for etcd)",
 			long: `Drill disk-full fills the file system of a follower's etcd data with one file until etcd stops,
 waits a while, and removes the file. The file system must be separate, with at most 64 GiB free, so
 that nothing else is affected. A timer on the machine removes the file if the drill cannot. The
@@ -66,7 +66,7 @@ votes again by itself.`,
 			example: "  slipway drill disk-full -f cluster.hcl --node cp-3",
 		},
 		{
-			name: "quorum-loss", short: "Destroy etcd on a majority of the control planes, and recover", rate: 20, do: drills.QuorumLoss,
+			name: "quorum-loss", short: "Destroy etcd on a majority of the control planes, and recover", rate: 20, do: drill.QuorumLoss,
 			long: `Drill quorum-loss kills etcd on a majority of the control planes, including the leader, and moves
 its manifests and data aside there. etcd has then lost its quorum for good. The drill recovers as
 slipway etcd recover and slipway apply do: one member continues alone, and the others join it again.
@@ -81,7 +81,7 @@ slipway etcd recover, then slipway apply.`,
 			example: "  slipway drill quorum-loss -f cluster.hcl --report quorum.html",
 		},
 		{
-			name: "etcd-restore", short: "Restore a snapshot under load", rate: 20, do: drills.EtcdRestore,
+			name: "etcd-restore", short: "Restore a snapshot under load", rate: 20, do: drill.EtcdRestore,
 			during: 10 * time.Second, forWhat: "how long to continue writing after the snapshot, 5s to 1h",
 			long: `Drill etcd-restore takes a snapshot of etcd, continues to write for a while, and restores the
 snapshot, as slipway restore does. Everything that anybody wrote to the cluster after the snapshot
@@ -113,7 +113,7 @@ func newDrillEtcd(d etcdDrill) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, d.name, fleet.Open, func(r *fleet.Fleet) (*drill.Report, error) { return d.do(cmd.Context(), r, flags.how) })
+			_, err = flags.run(cmd, c, d.name, fleet.Open, func(r *fleet.Fleet) (*report.Report, error) { return d.do(cmd.Context(), r, flags.how) })
 			return err
 		},
 	}

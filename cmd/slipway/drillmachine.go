@@ -5,10 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/drills"
+	"github.com/slipway/slipway/bootstrap/drill"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 func newDrillMachineLoss() *cobra.Command {
@@ -34,13 +34,13 @@ If it is interrupted, it switches the machine on first. If it is killed, run sli
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, cmd.Name(), fleet.Open, func(f *fleet.Fleet) (*drill.Report, error) { return drills.MachineLoss(cmd.Context(), f, flags.how) })
+			_, err = flags.run(cmd, c, cmd.Name(), fleet.Open, func(f *fleet.Fleet) (*report.Report, error) { return drill.MachineLoss(cmd.Context(), f, flags.how) })
 			return err
 		},
 	}
 	flags.add(cmd)
 	durationVar(cmd.Flags(), &flags.how.Calm, "calm", 5*time.Second, "how long to measure before and after the change")
 	cmd.Flags().StringVar(&flags.how.Node, "node", "", "the worker to switch off (default: the last one with a BMC)")
-	flags.completeNames(cmd, "node", func(c *spec.Cluster) []string { return nodeNames(c.Workers()) })
+	flags.completeNames(cmd, "node", func(c *config.Cluster) []string { return nodeNames(c.Workers()) })
 	return cmd
 }

@@ -8,13 +8,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/drills"
+	"github.com/slipway/slipway/bootstrap/drill"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/drill/report"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -47,7 +47,7 @@ or drill continues the upgrade.`,
 			if err != nil {
 				return err
 			}
-			report, err := flags.run(cmd, c, "upgrade", fleet.Open, func(r *fleet.Fleet) (*drill.Report, error) { return drills.Upgrade(cmd.Context(), r, flags.how) })
+			report, err := flags.run(cmd, c, "upgrade", fleet.Open, func(r *fleet.Fleet) (*report.Report, error) { return drill.Upgrade(cmd.Context(), r, flags.how) })
 			if report == nil || report.Failure != "" || file.Kubernetes == to {
 				return err
 			}
@@ -67,7 +67,7 @@ or drill continues the upgrade.`,
 }
 
 // tellVersion sees to it that the file and the cluster c agree again, or says how.
-func tellVersion(o *ui.Output, c, file *spec.Cluster, write bool) error {
+func tellVersion(o *ui.Output, c, file *config.Cluster, write bool) error {
 	line, bundle := c.Places.Kubernetes.Start.Line, ""
 	if file.Bundle != "" && file.Bundle != c.Bundle {
 		bundle = fmt.Sprintf(" Its bundle is that of %s still: name that of %s, or none, and it is looked for.", file.Kubernetes, c.Kubernetes)
@@ -84,14 +84,14 @@ func tellVersion(o *ui.Output, c, file *spec.Cluster, write bool) error {
 }
 
 // loadAt reads the file with another version in the place of the one that it declares, and as it is.
-func (f *drillFlags) loadAt(to, from string) (c, file *spec.Cluster, err error) {
+func (f *drillFlags) loadAt(to, from string) (c, file *config.Cluster, err error) {
 	if err := kubeversion.Known().Check(to); err != nil {
 		return nil, nil, &exitError{exit.Input, fmt.Errorf("--to: %w", err)}
 	}
 	if file, err = f.load(); err != nil {
 		return nil, nil, err
 	}
-	options := spec.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, Kubernetes: to, Bundle: from}
+	options := config.LoadOptions{Vars: f.vars, VarFiles: f.varFiles, Kubernetes: to, Bundle: from}
 	if from != "" {
 		if options.Bundle, err = filepath.Abs(from); err != nil {
 			return nil, nil, err
@@ -101,7 +101,7 @@ func (f *drillFlags) loadAt(to, from string) (c, file *spec.Cluster, err error) 
 			return nil, nil, &exitError{exit.Input, fmt.Errorf("%w; or name it: --bundle FILE", err)}
 		}
 	}
-	if c, err = spec.Read(f.file, options); err != nil {
+	if c, err = config.Read(f.file, options); err != nil {
 		return nil, nil, &exitError{exit.Input, err}
 	}
 	c.TrustedBundles = file.TrustedBundles

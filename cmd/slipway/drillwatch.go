@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/drills"
+	"github.com/slipway/slipway/bootstrap/drill"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/drill"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 func newDrillWatch() *cobra.Command {
@@ -35,7 +35,7 @@ Exit code 0 if every goal is met, 7 if one was missed.`,
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, "watch", fleet.View, func(r *fleet.Fleet) (*drill.Report, error) { return drills.Watch(cmd.Context(), r, flags.how, long) })
+			_, err = flags.run(cmd, c, "watch", fleet.View, func(r *fleet.Fleet) (*report.Report, error) { return drill.Watch(cmd.Context(), r, flags.how, long) })
 			return err
 		},
 	}

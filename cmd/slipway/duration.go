@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 // duration is a length of time as a flag. It is written as in the cluster file: 365d, 12h or 90m.

@@ -4,8 +4,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -64,7 +64,7 @@ func onEtcd(cmd *cobra.Command, flags *clusterFlags, title string, view bool, wo
 	}
 	control := *c
 	control.Nodes = c.ControlPlanes() // the display shows no others: they have no part in this
-	_, err = followOn(o, &control, flags.timeout, "etcd "+title, true, func(_ *spec.Cluster, sink event.Sink) (*fleet.Fleet, error) { return open(c, sink) }, work)
+	_, err = followOn(o, &control, flags.timeout, "etcd "+title, true, func(_ *config.Cluster, sink event.Sink) (*fleet.Fleet, error) { return open(c, sink) }, work)
 	return err
 }
 
@@ -87,7 +87,7 @@ func toldEtcd[T any](cmd *cobra.Command, flags *clusterFlags, title string, view
 
 // aloneHere is fleet.Open on the machine that here names, or on none.
 func aloneHere(here string) opener {
-	return func(c *spec.Cluster, sink event.Sink) (*fleet.Fleet, error) {
+	return func(c *config.Cluster, sink event.Sink) (*fleet.Fleet, error) {
 		r, err := fleet.Open(c, sink)
 		if err == nil {
 			r.Here = here

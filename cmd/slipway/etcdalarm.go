@@ -3,10 +3,10 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/quorum"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 func newEtcdAlarm() *cobra.Command {
@@ -28,7 +28,7 @@ func newEtcdAlarmList() *cobra.Command {
 		Short: "List the alarms; exit code 1 if there are any",
 		Args:  asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			alarms, err := etcdAlarms(cmd, &flags, "alarm list", true, func(r *fleet.Fleet) ([]status.Alarm, error) { return quorum.Alarms(cmd.Context(), r) })
+			alarms, err := etcdAlarms(cmd, &flags, "alarm list", true, func(r *fleet.Fleet) ([]status.Alarm, error) { return admin.Alarms(cmd.Context(), r) })
 			if err == nil && len(alarms) > 0 {
 				return &exitError{code: exit.Failed}
 			}
@@ -50,7 +50,7 @@ CORRUPT is cleared only if every voter was compared and holds the same data, or 
 voter that is down may be the one that differs.`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := etcdAlarms(cmd, &flags, "alarm disarm", false, func(r *fleet.Fleet) ([]status.Alarm, error) { return quorum.Disarm(cmd.Context(), r, force) })
+			_, err := etcdAlarms(cmd, &flags, "alarm disarm", false, func(r *fleet.Fleet) ([]status.Alarm, error) { return admin.Disarm(cmd.Context(), r, force) })
 			return err
 		},
 	}
@@ -78,7 +78,7 @@ delete objects.`,
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return etcdFreed(cmd, &flags, "alarm recover", func(r *fleet.Fleet) ([]status.Defragmented, error) {
-				return quorum.RecoverSpace(cmd.Context(), r, noSnapshot)
+				return admin.RecoverSpace(cmd.Context(), r, noSnapshot)
 			})
 		},
 	}

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/archive"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func newEtcdBackup() *cobra.Command {
@@ -65,7 +65,7 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 			if keep < 0 || keep == 0 && cmd.Flags().Changed("keep") {
 				return &exitError{exit.Input, fmt.Errorf("--keep is %d: at least one archive must be kept", keep)}
 			}
-			how := backups.Options{Force: force, Keep: keep, Slipway: thisVersion(nil).Version}
+			how := backup.Options{Force: force, Keep: keep, Slipway: thisVersion(nil).Version}
 			if how.Recipients, err = readRecipients(recipients, recipientFiles); err != nil {
 				return &exitError{exit.Input, err}
 			}
@@ -90,9 +90,9 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 					return &exitError{exit.Input, err}
 				}
 			}
-			var made *backups.Made
+			var made *backup.Made
 			_, err = followOn(o, c, flags.timeout, "backup", true, viewHere(here), func(r *fleet.Fleet) (err error) {
-				made, err = backups.Create(cmd.Context(), r, how)
+				made, err = backup.Create(cmd.Context(), r, how)
 				return err
 			})
 			if err != nil {
@@ -122,7 +122,7 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 }
 
 // declaredRecipients are those of the file's backup block, which are wanted where no flag names any.
-func declaredRecipients(c *spec.Cluster) (out []archive.Recipient, err error) {
+func declaredRecipients(c *config.Cluster) (out []archive.Recipient, err error) {
 	if c.Backup == nil {
 		return nil, errors.New("name at least one recipient, with --recipient age1…, --recipients-file, or in the backup block of the cluster's file: the archive holds the cluster's keys, which are sealed to them. To make one: age-keygen -o key.txt")
 	}

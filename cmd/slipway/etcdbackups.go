@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/backup"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/store"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -49,7 +49,7 @@ The exit code is 0 even if some archives are damaged.`,
 			if err != nil {
 				return err
 			}
-			list := &backups.ArchiveList{Archives: []backups.KeptArchive{}}
+			list := &backup.ArchiveList{Archives: []backup.KeptArchive{}}
 			if len(args) > 0 && replaces != "" {
 				return &exitError{exit.Input, errors.New("--replaces is said to a cluster: leave the place out")}
 			}
@@ -61,7 +61,7 @@ The exit code is 0 even if some archives are damaged.`,
 				if !ok {
 					s = store.Dir(args[0])
 				}
-				found, err := backup.Catalogue(cmd.Context(), s, whole)
+				found, err := schedule.Catalogue(cmd.Context(), s, whole)
 				if err != nil {
 					return err
 				}
@@ -77,10 +77,10 @@ The exit code is 0 even if some archives are damaged.`,
 				open = aloneHere(here)
 			}
 			_, err = followOn(o, c, flags.timeout, "backups", true, open, func(r *fleet.Fleet) (err error) {
-				if list, err = backups.List(cmd.Context(), r, whole); err != nil || replaces == "" {
+				if list, err = backup.List(cmd.Context(), r, whole); err != nil || replaces == "" {
 					return err
 				}
-				return backups.Replace(cmd.Context(), r, list, replaces)
+				return backup.Replace(cmd.Context(), r, list, replaces)
 			})
 			if err != nil {
 				return err
@@ -96,7 +96,7 @@ The exit code is 0 even if some archives are damaged.`,
 }
 
 // writeArchives shows a list to people, or as JSON.
-func writeArchives(o *ui.Output, list *backups.ArchiveList) error {
+func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 	return o.Value(list, func(w io.Writer) error {
 		var rows [][]string
 		for _, a := range list.Archives {
@@ -128,7 +128,7 @@ func writeArchives(o *ui.Output, list *backups.ArchiveList) error {
 	})
 }
 
-func soundness(a backups.KeptArchive) string {
+func soundness(a backup.KeptArchive) string {
 	said := "not cut off"
 	switch {
 	case a.Error != "":

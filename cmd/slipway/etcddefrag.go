@@ -6,15 +6,15 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/quorum"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 func newEtcdDefrag() *cobra.Command {
 	var flags clusterFlags
-	var how quorum.DefragmentOptions
+	var how admin.DefragmentOptions
 	var least int64
 	cmd := &cobra.Command{
 		Use:   "defrag",
@@ -41,13 +41,13 @@ database and at least --least-mib.`,
 			}
 			how.Least = least << 20
 			return etcdFreed(cmd, &flags, "defrag", func(r *fleet.Fleet) ([]status.Defragmented, error) {
-				return quorum.Defragment(cmd.Context(), r, how)
+				return admin.Defragment(cmd.Context(), r, how)
 			})
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().Float64Var(&how.Threshold, "threshold", quorum.DefragmentThreshold, "skip databases with a smaller unused share, 0 to 1")
-	cmd.Flags().Int64Var(&least, "least-mib", quorum.DefragmentLeastMiB, "skip databases with less unused space, in MiB")
+	cmd.Flags().Float64Var(&how.Threshold, "threshold", admin.DefragmentThreshold, "skip databases with a smaller unused share, 0 to 1")
+	cmd.Flags().Int64Var(&least, "least-mib", admin.DefragmentLeastMiB, "skip databases with less unused space, in MiB")
 	cmd.Flags().BoolVar(&how.All, "all", false, "defragment every member")
 	addNoSnapshot(cmd, &how.NoSnapshot)
 	cmd.MarkFlagsMutuallyExclusive("all", "threshold")

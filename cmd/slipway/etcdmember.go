@@ -3,9 +3,9 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/quorum"
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -22,7 +22,7 @@ until the learner has caught up.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return toldEtcd(cmd, &flags, "promote", false,
 				func(r *fleet.Fleet) (*status.MembershipChange, error) {
-					return quorum.Promote(cmd.Context(), r, args[0])
+					return admin.Promote(cmd.Context(), r, args[0])
 				},
 				func(o *ui.Output, done *status.MembershipChange) error { return o.EtcdMembership(done, "votes") })
 		},
@@ -33,7 +33,7 @@ until the learner has caught up.`,
 
 func newEtcdRemove() *cobra.Command {
 	var flags clusterFlags
-	var how quorum.RemoveOptions
+	var how admin.RemoveOptions
 	var yes bool
 	cmd := &cobra.Command{
 		Use:   "remove NAME|ID",
@@ -66,7 +66,7 @@ and its entry among the control planes, so that other machines can join and leav
 				return agreed(cmd, m.Member, "Remove %s from etcd, for good? Now %s; then %s.%s Type %s to go on: ", m.Member, ui.Majority(m.Before), ui.Majority(m.After), first, m.Member)
 			}
 			return toldEtcd(cmd, &flags, "remove", false,
-				func(r *fleet.Fleet) (*status.MembershipChange, error) { return quorum.Remove(cmd.Context(), r, how) },
+				func(r *fleet.Fleet) (*status.MembershipChange, error) { return admin.Remove(cmd.Context(), r, how) },
 				func(o *ui.Output, done *status.MembershipChange) error { return o.EtcdMembership(done, "removed") })
 		},
 	}

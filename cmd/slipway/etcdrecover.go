@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/journal"
-	"github.com/slipway/slipway/bootstrap/recovery"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )
@@ -123,7 +123,7 @@ accepts connections.`,
 }
 
 // growBack says how the others, or new ones, become control planes again.
-func growBack(p *journal.Recovery, c *spec.Cluster, here string) string {
+func growBack(p *journal.Recovery, c *config.Cluster, here string) string {
 	if here == "" {
 		return "slipway apply -f " + c.File + " grows it back."
 	}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/backups"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
+	"github.com/slipway/slipway/internal/backup/undelete"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/ui"
-	"github.com/slipway/slipway/internal/undelete"
 )
 
 const archiveHelp = `
@@ -71,7 +71,7 @@ controllers make, such as the pods of Deployments. Exit code 2 if there are diff
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return f.with(cmd, len(args) == 1, func(o *ui.Output) error {
 			past, err := f.read(cmd.Context(), o, args[0])
-			later := new(backups.Past)
+			later := new(backup.Past)
 			if err == nil && len(args) == 1 {
 				_, later.Contents, err = f.readLive(cmd.Context(), past)
 			} else if err == nil {

@@ -3,15 +3,15 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/quorum"
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui"
 )
 
 func newEtcdSnapshot() *cobra.Command {
 	var flags clusterFlags
-	var how quorum.SnapshotOptions
+	var how admin.SnapshotOptions
 	cmd := &cobra.Command{
 		Use:   "snapshot [PATH]",
 		Short: "Save a verified snapshot of etcd",
@@ -38,7 +38,7 @@ run, and says so. This briefly needs three times the size of the data on that ma
 				how.Path = args[0]
 			}
 			return toldEtcd(cmd, &flags, "snapshot", true,
-				func(r *fleet.Fleet) (*status.Snapshot, error) { return quorum.Snapshot(cmd.Context(), r, how) },
+				func(r *fleet.Fleet) (*status.Snapshot, error) { return admin.Snapshot(cmd.Context(), r, how) },
 				(*ui.Output).EtcdSnapshot)
 		},
 	}

@@ -3,15 +3,15 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/quorum"
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui"
 )
 
 func newEtcdStatus() *cobra.Command {
 	var flags clusterFlags
-	how := quorum.StatusOptions{Disks: true, Data: true}
+	how := admin.StatusOptions{Disks: true, Data: true}
 	var noData bool
 	cmd := &cobra.Command{
 		Use:   "status",
@@ -55,7 +55,7 @@ Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
 		Example: "  slipway etcd members -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return etcdLook(cmd, &flags, "members", quorum.StatusOptions{}, (*ui.Output).EtcdMembers)
+			return etcdLook(cmd, &flags, "members", admin.StatusOptions{}, (*ui.Output).EtcdMembers)
 		},
 	}
 	flags.add(cmd)
@@ -63,8 +63,8 @@ Exit code 0 if all is well, 1 if there is a problem, 5 without quorum.`,
 }
 
 // etcdLook looks at etcd, shows what it saw, and ends with the exit code that this stands for.
-func etcdLook(cmd *cobra.Command, flags *clusterFlags, title string, how quorum.StatusOptions, show func(*ui.Output, *status.Etcd) error) error {
-	look := func(r *fleet.Fleet) (*status.Etcd, error) { return quorum.Status(cmd.Context(), r, how) }
+func etcdLook(cmd *cobra.Command, flags *clusterFlags, title string, how admin.StatusOptions, show func(*ui.Output, *status.Etcd) error) error {
+	look := func(r *fleet.Fleet) (*status.Etcd, error) { return admin.Status(cmd.Context(), r, how) }
 	return toldEtcd(cmd, flags, title, true, look, func(o *ui.Output, s *status.Etcd) error {
 		if err := show(o, s); err != nil {
 			return err

@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/archive"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/proof"
-	"github.com/slipway/slipway/internal/release"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )
@@ -72,7 +72,7 @@ signature without --ca-hash. They are listed.`,
 			if quota < 1 || quota > mostQuotaGiB {
 				return &exitError{exit.Input, fmt.Errorf("--quota-gib is %d, expected 1 to %d", quota, mostQuotaGiB)}
 			}
-			how := proof.Options{Temp: scratch, Quota: quota << 30, CAHash: caHash}
+			how := verify.Options{Temp: scratch, Quota: quota << 30, CAHash: caHash}
 			if how.Identities, err = readIdentities(identities); err != nil {
 				return err
 			}
@@ -87,7 +87,7 @@ signature without --ca-hash. They are listed.`,
 			how.Path = file
 			feed := o.Follow(live.Course{Title: "verify " + filepath.Base(args[0]), Query: true})
 			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, trusted, feed)
-			report, err := proof.Prove(cmd.Context(), how)
+			report, err := verify.Prove(cmd.Context(), how)
 			feed.Close()
 			if large := new(archive.TooLargeError); errors.As(err, &large) {
 				return fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
@@ -113,7 +113,7 @@ signature without --ca-hash. They are listed.`,
 	cmd.Flags().StringArrayVar(&identities, "identity", nil, "file with the age identity or SSH private key that opens the archive")
 	cmd.Flags().StringVar(&caHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
 	cmd.Flags().StringVar(&bundlePath, "bundle", "", "the bundle of the archive's version (default: in the working directory, in build or beside the program)")
-	cmd.Flags().Int64Var(&quota, "quota-gib", spec.MaxEtcdQuota>>30, "quota of the cluster's etcd in GiB, if a flag raised it above the maximum of quota_gib; larger archives are refused")
+	cmd.Flags().Int64Var(&quota, "quota-gib", config.MaxEtcdQuota>>30, "quota of the cluster's etcd in GiB, if a flag raised it above the maximum of quota_gib; larger archives are refused")
 	cmd.Flags().StringVar(&scratch, "scratch", "", "folder to unpack in (default: the system's temporary folder)")
 	_ = cmd.MarkFlagFilename("identity") // fails only for a flag that does not exist
 	return cmd
@@ -149,7 +149,7 @@ func findSameMinor(self, version string) (string, error) {
 }
 
 // writeProof shows a report to people.
-func writeProof(o *ui.Output, w io.Writer, r *proof.Report) error {
+func writeProof(o *ui.Output, w io.Writer, r *verify.Report) error {
 	m := r.Manifest
 	fmt.Fprintf(w, "%s\ncluster %s (%s), Kubernetes %s, etcd %s, taken %s (%s ago) from %s at revision %d\n",
 		r.Path, m.Cluster.Name, m.Cluster.ID, m.Versions.Kubernetes, m.Versions.Etcd, m.Taken.Local().Format("2006-01-02 15:04:05 MST"),

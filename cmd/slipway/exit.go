@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -29,9 +29,9 @@ func verdict(begun bool, err error) (int, error) {
 	return exit.Failed, err
 }
 
-// report shows on stderr why the command failed, in the format that -o asks for; a format that is
+// reportError shows on stderr why the command failed, in the format that -o asks for; a format that is
 // itself the mistake is told of in text.
-func report(root *cobra.Command, begun bool, err error) {
+func reportError(root *cobra.Command, begun bool, err error) {
 	name, flagErr := root.PersistentFlags().GetString("output")
 	if !begun {
 		name, flagErr = askedFormat(os.Args[1:]), nil

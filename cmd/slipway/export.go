@@ -9,13 +9,13 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/join"
-	"github.com/slipway/slipway/bootstrap/takeover"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
-	"github.com/slipway/slipway/internal/userfile"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/step/takeover"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func newExport() *cobra.Command {
@@ -47,9 +47,9 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 				return err
 			}
 			write := func(text []byte) error {
-				text = fmt.Appendf(text, "\n%s", spec.WriteSSH(user, key, knownHosts))
+				text = fmt.Appendf(text, "\n%s", config.WriteSSH(user, key, knownHosts))
 				if out != "-" {
-					return userfile.Write(out, text)
+					return safefile.Write(out, text)
 				}
 				_, err := cmd.OutOrStdout().Write(text)
 				return err

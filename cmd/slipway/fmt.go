@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 func newFmt() *cobra.Command {

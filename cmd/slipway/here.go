@@ -8,15 +8,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // which is the cluster that -f names, or else the one that this machine itself keeps, and here then the machine's name in it.
-func (f *clusterFlags) which(cmd *cobra.Command) (c *spec.Cluster, here string, err error) {
+func (f *clusterFlags) which(cmd *cobra.Command) (c *config.Cluster, here string, err error) {
 	own, here, err := declaration.Own()
 	switch {
 	case cmd.Flags().Changed("file") || errors.Is(err, fs.ErrNotExist):
@@ -25,7 +25,7 @@ func (f *clusterFlags) which(cmd *cobra.Command) (c *spec.Cluster, here string, 
 	case err != nil:
 		return nil, "", err
 	}
-	if !slices.ContainsFunc(own.ControlPlanes(), func(n spec.Node) bool { return n.Name == here }) {
+	if !slices.ContainsFunc(own.ControlPlanes(), func(n config.Node) bool { return n.Name == here }) {
 		return nil, "", &exitError{exit.Input, fmt.Errorf("this machine is a worker, and holds no keys of the cluster: run this on %s, or name the cluster's file with -f", own.ControlPlanes()[0].Name)}
 	}
 	own.TrustedBundles = f.trusted.plus(own.TrustedBundles)
@@ -34,7 +34,7 @@ func (f *clusterFlags) which(cmd *cobra.Command) (c *spec.Cluster, here string, 
 
 // viewHere is fleet.View on the machine that here names, or on none.
 func viewHere(here string) opener {
-	return func(c *spec.Cluster, sink event.Sink) (*fleet.Fleet, error) {
+	return func(c *config.Cluster, sink event.Sink) (*fleet.Fleet, error) {
 		r, err := fleet.View(c, sink)
 		if err == nil {
 			r.Here = here

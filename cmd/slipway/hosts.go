@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/host"
+	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/ui"
 )
 

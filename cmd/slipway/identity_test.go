@@ -15,13 +15,13 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/journal"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
-	"github.com/slipway/slipway/internal/host/hosttest"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -117,7 +117,7 @@ func TestWrongIdentity(t *testing.T) {
 	for i, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
 		m := fleettest.Files{Root: t.TempDir()}
 		s := hosttest.ServeInProcess(t, fmt.Sprintf(readOnlyMachine, m.Root))
-		role := map[byte]spec.Role{'c': spec.ControlPlane, 'w': spec.Worker}[name[0]]
+		role := map[byte]config.Role{'c': config.ControlPlane, 'w': config.Worker}[name[0]]
 		text += fmt.Sprintf(identityNode, name, role, i+1, s.Key, hosttest.KnownHosts(t, s), s.Port)
 		machines[name], servers[name] = m, s
 	}
@@ -185,7 +185,7 @@ func operatorOf(t *testing.T, file, id string) (archive string, saveState func(r
 			t.Fatal(err)
 		}
 	}
-	c, err := spec.Read(file, spec.LoadOptions{})
+	c, err := config.Read(file, config.LoadOptions{})
 	must(err)
 	certs, err := pki.Create(c, time.Now())
 	must(err)
@@ -203,7 +203,7 @@ func operatorOf(t *testing.T, file, id string) (archive string, saveState func(r
 		must(dir.Save(certs))
 		must(dir.Drop(journal.RestoreFile))
 		if restoring {
-			must(dir.Put(journal.RestoreFile, journal.Restore{Begun: time.Now(), Members: (&components.Input{Cluster: c}).EtcdEntry(spec.Node{}).Initial}))
+			must(dir.Put(journal.RestoreFile, journal.Restore{Begun: time.Now(), Members: (&components.Input{Cluster: c}).EtcdEntry(config.Node{}).Initial}))
 		}
 	}
 }

@@ -14,13 +14,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/apply"
-	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/join"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -107,7 +107,7 @@ run slipway reset.`,
 	flags.TextVar(&b.Address, "address", netip.Addr{}, "this machine's address in the cluster (default: the one in the endpoint's network, or that of the default route)")
 	flags.StringVar(&b.Endpoint, "endpoint", "", "shared address of the API, such as 10.0.0.100:6443")
 	flags.StringVar(&balancer, "load-balancer", "", "vip, node-local or external (default: vip if there is an endpoint)")
-	network := spec.DefaultNetwork(4)
+	network := config.DefaultNetwork(4)
 	flags.TextVar(&b.Pods, "pods", netip.Prefix{}, fmt.Sprintf("pod range (default %s)", network.Pods))
 	flags.TextVar(&b.Services, "services", netip.Prefix{}, fmt.Sprintf("service range (default %s)", network.Services))
 	flags.StringVar(&b.Proxy, "proxy", "", "kube-proxy's mode: nftables, iptables or ipvs (default nftables)")
@@ -122,7 +122,7 @@ run slipway reset.`,
 }
 
 // warnOfAddresses tells of the addresses that were not taken, since nothing tells which network is the nodes'.
-func warnOfAddresses(o *ui.Output, n spec.Node) {
+func warnOfAddresses(o *ui.Output, n config.Node) {
 	var others []string
 	for _, a := range declaration.OtherAddresses(n.Address) {
 		others = append(others, a.String())
@@ -134,7 +134,7 @@ func warnOfAddresses(o *ui.Output, n spec.Node) {
 
 // inviteOnce prints how other machines join the cluster that was begun on this one, unless that was done before: what it
 // printed then is still good.
-func inviteOnce(ctx context.Context, w io.Writer, c *spec.Cluster, timeout time.Duration) error {
+func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout time.Duration) error {
 	here := viewHere(c.Nodes[0].Name)
 	asked, err := here(c, event.Discard)
 	if err != nil {
@@ -150,7 +150,7 @@ func inviteOnce(ctx context.Context, w io.Writer, c *spec.Cluster, timeout time.
 	}
 	defer r.Close()
 	r.Timeout = timeout
-	several := c.LoadBalancer.Kind != spec.Direct
+	several := c.LoadBalancer.Kind != config.Direct
 	t, err := join.CreateToken(ctx, r, join.TicketOptions{Description: "printed by slipway init", Lifetime: join.TokenLifetime, ControlPlane: several})
 	if err != nil {
 		return fmt.Errorf("the control plane is up, but no token could be made: %w; slipway join-command tries it again", err)
@@ -162,14 +162,14 @@ func inviteOnce(ctx context.Context, w io.Writer, c *spec.Cluster, timeout time.
 	return err
 }
 
-func balancerKind(name string) (spec.LBKind, error) {
+func balancerKind(name string) (config.LBKind, error) {
 	switch name {
 	case "":
 		return "", nil
 	case "vip", "external":
-		return spec.LBKind(name), nil
+		return config.LBKind(name), nil
 	case "node-local", "node_local":
-		return spec.NodeLocal, nil
+		return config.NodeLocal, nil
 	}
 	return "", &exitError{exit.Input, errors.New("--load-balancer is " + name + ": expected vip, node-local or external")}
 }

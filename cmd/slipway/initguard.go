@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/slipway/slipway/bootstrap/declaration"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // errFolderInit is init typed as in Terraform, where it prepares a folder. Here it would turn the operator's own machine into a control plane.

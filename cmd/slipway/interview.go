@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/scaffold"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/scaffold"
 )
 
 // question is one thing that slipway new has to know. A flag answers it, or a person on a terminal.

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
-	"github.com/slipway/slipway/bootstrap/join"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui/live"
 )
 
@@ -138,9 +138,9 @@ func readSecrets(j *join.Options, tokenFile, keyFile string, stdin io.Reader) (e
 }
 
 // parseTaints is nil where none is given, which leaves the node those that are usual for its role.
-func parseTaints(texts []string) (taints []spec.Taint, err error) {
+func parseTaints(texts []string) (taints []config.Taint, err error) {
 	for _, text := range texts {
-		t, err := spec.ParseTaint(text)
+		t, err := config.ParseTaint(text)
 		if err != nil {
 			return nil, fmt.Errorf("--taint: %w", err)
 		}
@@ -151,7 +151,7 @@ func parseTaints(texts []string) (taints []spec.Taint, err error) {
 
 // whole is an endpoint with its port.
 func whole(text string) (string, error) {
-	address, name, err := spec.ParseEndpoint(text)
+	address, name, err := config.ParseEndpoint(text)
 	if err != nil || name == "" {
 		return address.String(), err
 	}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/bootstrap/join"
+	"github.com/slipway/slipway/bootstrap/local/join"
 )
 
 // TestJoinCommandKeepsSecretsOutOfArguments pastes the printed command into shells, where slipway and sudo record what they get.

@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/access"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/bootstrap/kubeconfig"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/pki"
 )
@@ -56,13 +56,13 @@ stays. The context becomes the current one only if there is none yet.`,
 			}
 			return onCluster(cmd, &flags.clusterFlags, func(r *fleet.Fleet) error {
 				if flags.person.Name == "" {
-					text, err := access.Administrator(r)
+					text, err := kubeconfig.Administrator(r)
 					if err != nil {
 						return err
 					}
 					return flags.deliver(o, cmd.OutOrStdout(), text, r.Cluster.Name)
 				}
-				grant, err := access.Issue(r, flags.person, flags.lifetime)
+				grant, err := kubeconfig.Issue(r, flags.person, flags.lifetime)
 				if err != nil {
 					return err
 				}
@@ -105,11 +105,11 @@ func (f *kubeconfigFlags) check(cmd *cobra.Command) error {
 func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, context string) error {
 	switch {
 	case f.merge:
-		files := access.UsersFiles()
+		files := kubeconfig.UsersFiles()
 		if f.out != "" {
 			files = []string{f.out}
 		}
-		merged, err := access.Merge(files, text, context)
+		merged, err := kubeconfig.Merge(files, text, context)
 		if err != nil {
 			return err
 		}
@@ -126,14 +126,14 @@ func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, c
 			return err
 		})
 	case f.out != "":
-		return access.Save(f.out, text)
+		return kubeconfig.Save(f.out, text)
 	}
 	_, err := stdout.Write(text)
 	return err
 }
 
 // explain says what the person can do, and how that ends.
-func explain(o *ui.Output, p pki.Person, grant *access.Grant) {
+func explain(o *ui.Output, p pki.Person, grant *kubeconfig.Grant) {
 	who, why := p.Name, ""
 	if len(p.Groups) > 0 {
 		who += " (" + strings.Join(p.Groups, ", ") + ")"

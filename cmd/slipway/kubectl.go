@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/slipway/slipway/bootstrap/access"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/kubeconfig"
 )
 
 func newKubectl() *cobra.Command {
@@ -77,7 +77,7 @@ func kubectl(cmd *cobra.Command, flags *clusterFlags, args ...string) (run *exec
 		return nil, err
 	}
 	_, err = followOn(o, c, flags.timeout, "kubectl", true, viewHere(here), func(r *fleet.Fleet) error {
-		run, err = access.Kubectl(r, args...)
+		run, err = kubeconfig.Kubectl(r, args...)
 		return err
 	})
 	return run, err

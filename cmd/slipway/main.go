@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // exitError carries an exit code; with a nil err nothing is printed.
@@ -52,7 +52,7 @@ func run() int {
 	}
 	code, err := verdict(begun, err)
 	if err != nil {
-		report(root, begun, err)
+		reportError(root, begun, err)
 	}
 	logOf(root).end(code, err)
 	return code

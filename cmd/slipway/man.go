@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"github.com/slipway/slipway/internal/userfile"
+	"github.com/slipway/slipway/internal/base/safefile"
 )
 
 // newMan writes the man pages. It is hidden, since those who package Slipway need it, and nobody else.
@@ -43,7 +43,7 @@ func writeManPages(cmd *cobra.Command, dir string) error {
 	}
 	undated := bytes.Replace(page.Bytes(), []byte(`"Jan 0001"`), []byte(`""`), 1)
 	name := strings.ReplaceAll(cmd.CommandPath(), " ", "-") + ".1"
-	if err := userfile.Write(filepath.Join(dir, name), undated); err != nil {
+	if err := safefile.Write(filepath.Join(dir, name), undated); err != nil {
 		return err
 	}
 	for _, child := range cmd.Commands() {

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 // usageError is a command line that cannot be understood, with what to type instead.

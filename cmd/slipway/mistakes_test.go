@@ -13,7 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 )
 
 var update = flag.Bool("update", false, "write testdata/mistakes/answers.txt anew")

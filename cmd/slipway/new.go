@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/userfile"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
 )
 
 func newNew() *cobra.Command {
@@ -51,7 +51,7 @@ Nothing is connected to. The next step is slipway hosts scan.`,
 			if err := vacant(out, overwrite); err != nil { // questions take their time
 				return err
 			}
-			if err := userfile.Write(out, answers.File()); err != nil {
+			if err := safefile.Write(out, answers.File()); err != nil {
 				return err
 			}
 			named := ""

@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/lost"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
@@ -54,7 +54,7 @@ their data. With a bmc block, the cluster finds this out by itself.`,
 				if err != nil {
 					return err
 				}
-				if f.Cluster.Cloud != spec.OwnCloud {
+				if f.Cluster.Cloud != config.OwnCloud {
 					o.Note("When the machine has started again: kubectl taint node %s %s- %s-", name, corev1.TaintNodeOutOfService, lost.Taint)
 				}
 				return o.Value(loss, func(w io.Writer) error {

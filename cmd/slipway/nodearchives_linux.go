@@ -5,15 +5,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/backup"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/node/machine"
-	"github.com/slipway/slipway/internal/proof"
-	"github.com/slipway/slipway/internal/store"
 )
 
 func newNodeArchives() *cobra.Command {
-	return nodeQuestion("archives", "List the archives in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]backup.Listed, error) {
-		return backup.Catalogue(ctx, store.Dir(folder), true)
+	return nodeQuestion("archives", "List the archives in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]schedule.Listed, error) {
+		return schedule.Catalogue(ctx, store.Dir(folder), true)
 	})
 }
 
@@ -21,7 +21,7 @@ func newNodeReadArchive() *cobra.Command {
 	return &cobra.Command{
 		Use: "read-archive", Short: "Print the objects of the archive on standard input", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			found, err := proof.ReadSent(cmd.Context(), cmd.InOrStdin())
+			found, err := verify.ReadSent(cmd.Context(), cmd.InOrStdin())
 			if err != nil {
 				return err
 			}

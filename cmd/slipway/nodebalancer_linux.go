@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/join"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/inventory"

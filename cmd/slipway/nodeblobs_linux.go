@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/internal/node/machine"
-	"github.com/slipway/slipway/internal/relay"
+	"github.com/slipway/slipway/internal/node/relay"
 )
 
 func newNodeStore() *cobra.Command {

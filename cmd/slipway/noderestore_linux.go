@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/machine"

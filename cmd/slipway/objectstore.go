@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/scratch"
-	"github.com/slipway/slipway/internal/store"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/scratch"
 )
 
 // objectFlags say how an object store is reached, for verbs that take s3://BUCKET/… where others take a path.

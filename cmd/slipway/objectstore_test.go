@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/store"
-	"github.com/slipway/slipway/internal/store/storetest"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/backup/store/storetest"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // TestFetched: an object is copied to where only this user can look, for as long as it is needed.

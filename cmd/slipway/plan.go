@@ -11,9 +11,9 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/apply"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/plan"
-	"github.com/slipway/slipway/internal/userfile"
 )
 
 func newPlan() *cobra.Command {
@@ -112,7 +112,7 @@ func writePlan(path string, s storedPlan) error {
 	if err != nil {
 		return err
 	}
-	return userfile.WriteSecret(path, append(text, '\n'), 0o600)
+	return safefile.WriteSecret(path, append(text, '\n'), 0o600)
 }
 
 func readPlan(path string) (storedPlan, error) {

@@ -9,9 +9,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/power"
 	"github.com/slipway/slipway/distro/kube/bmc"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -63,7 +63,7 @@ func newPowerSwitch(verb string, to bmc.Power, short, long string) *cobra.Comman
 				return err
 			}
 			n := nodes[0]
-			if verb != "on" && n.Role != spec.Worker && !yes {
+			if verb != "on" && n.Role != config.Worker && !yes {
 				if err := agreed(cmd, n.Name, "%s is a %s node. The API stops unless enough others run; slipway status shows that. Cut its power? Type %s to go on: ", n.Name, n.Role, n.Name); err != nil {
 					return err
 				}
@@ -90,7 +90,7 @@ func newPowerSwitch(verb string, to bmc.Power, short, long string) *cobra.Comman
 }
 
 // withBMCs reads the cluster file, and finds the named nodes in it.
-func withBMCs(cmd *cobra.Command, flags *clusterFlags, names []string) (o *ui.Output, c *spec.Cluster, nodes []spec.Node, err error) {
+func withBMCs(cmd *cobra.Command, flags *clusterFlags, names []string) (o *ui.Output, c *config.Cluster, nodes []config.Node, err error) {
 	if o, err = output(cmd); err != nil {
 		return nil, nil, nil, err
 	}

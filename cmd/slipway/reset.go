@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/join"
+	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/internal/ui/live"
 )
 

@@ -10,10 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/restore"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -157,7 +157,7 @@ slipway restore and slipway etcd restore are the same command.`,
 	cmd.Flags().StringVar(&from.CAHash, "ca-hash", "", "hash of the certificate authority that must have signed the archive, sha256:…")
 	cmd.Flags().BoolVar(&from.Trust, "trust-archive", false, "restore an archive although nothing proves that it is your cluster's")
 	cmd.Flags().StringSliceVar(&from.Gone, "gone", nil, "old control planes that are dead for good: name,…")
-	flags.completeNames(cmd, "gone", func(c *spec.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })
+	flags.completeNames(cmd, "gone", func(c *config.Cluster) []string { return append(controlPlanes(c), formerNodes(c)...) })
 	cmd.Flags().BoolVar(&from.Anew, "anew", false, "start again with this archive although the restore of another one is unfinished")
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "forget an unfinished restore that another operator has replaced with --break-lock")
 	cmd.MarkFlagsMutuallyExclusive("abandon", "here")

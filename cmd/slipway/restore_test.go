@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/bootstrap/restore"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
 )
 
 func TestRestoreLoss(t *testing.T) {

@@ -8,11 +8,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/declaration"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/restore"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -33,7 +33,7 @@ func (h *hereFlags) add(cmd *cobra.Command) {
 }
 
 // target is the cluster of the file, or the one that this machine itself is to be alone, and how it is opened.
-func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*spec.Cluster, opener, error) {
+func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*config.Cluster, opener, error) {
 	if !h.on && !cmd.Flags().Changed("file") {
 		_, _, err := declaration.Own()
 		h.on = err == nil || !errors.Is(err, fs.ErrNotExist)

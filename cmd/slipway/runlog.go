@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/trust"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -49,7 +49,7 @@ func (l *runLog) open(cmd *cobra.Command) error {
 	if l.path == "" {
 		return nil
 	}
-	_, existing, err := trust.Destination(l.path)
+	_, existing, err := safefile.Destination(l.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // OpenFile names a missing folder better
 		return fmt.Errorf("the log: %w", err)
 	}

@@ -19,17 +19,17 @@ import (
 
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
-	"github.com/slipway/slipway/internal/host/hosttest"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/kubeversion/versiontest"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
 // releaseKey is the variable that the linker sets in a released program.
 //
-//go:linkname releaseKey github.com/slipway/slipway/internal/release.key
+//go:linkname releaseKey github.com/slipway/slipway/internal/bundle/release.key
 var releaseKey string
 
 // TestMain lets scripts run this very program as slipway. If $RELEASE_KEY holds a public key, it is a release of that key.
@@ -132,7 +132,7 @@ func makeState(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: applied FILE")
 	}
-	c, err := spec.Read(ts.MkAbs(args[0]), spec.LoadOptions{NoSSH: true})
+	c, err := config.Read(ts.MkAbs(args[0]), config.LoadOptions{NoSSH: true})
 	ts.Check(err)
 	certs, err := pki.Create(c, time.Now())
 	ts.Check(err)

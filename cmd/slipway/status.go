@@ -9,10 +9,10 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/doctor"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/health"
-	"github.com/slipway/slipway/internal/diagnose"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/status"
+	statuscmd "github.com/slipway/slipway/bootstrap/status"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -47,7 +47,7 @@ machine, and what the others show to the network.`,
 				return err
 			}
 			_, err = followOn(o, c, flags.timeout, "status", true, viewHere(here), func(r *fleet.Fleet) (err error) {
-				s, err = health.Status(cmd.Context(), r)
+				s, err = statuscmd.Status(cmd.Context(), r)
 				return err
 			})
 			if err != nil {

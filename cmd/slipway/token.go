@@ -4,7 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/join"
+	"github.com/slipway/slipway/bootstrap/local/join"
 )
 
 func newToken() *cobra.Command {

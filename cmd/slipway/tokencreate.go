@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/join"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // ticketFlags are those of the verbs that make what machines join with.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/bundle/release"
 )
 
 // trustFlag holds the values of --trust-bundle: digests of bundles and fingerprints of keys.

@@ -7,19 +7,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/backups"
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/backup"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/lock"
-	"github.com/slipway/slipway/bootstrap/quorum"
+	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kube"
+	"github.com/slipway/slipway/internal/backup/undelete"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
-	"github.com/slipway/slipway/internal/undelete"
 )
 
 type undeleteFlags struct {
@@ -63,7 +63,7 @@ Exit code 0 if all is back, 1 if something was refused, 2 if --plan shows someth
 
 func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) error {
 	ctx, name := cmd.Context(), f.reader.Fleet.Cluster.Name
-	if err := backups.Reach(ctx, f.reader.Fleet); fleet.IsForeign(err) { // readLive reports other errors
+	if err := backup.Reach(ctx, f.reader.Fleet); fleet.IsForeign(err) { // readLive reports other errors
 		return err
 	}
 	past, err := f.read(ctx, o, f.from)
@@ -138,7 +138,7 @@ func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kub
 		return err
 	}
 	return lock.Alone(ctx, r, "undelete", func(ctx context.Context) error {
-		if err := quorum.RequireSnapshot(ctx, r, quorum.BeforeUndelete); err != nil {
+		if err := admin.RequireSnapshot(ctx, r, admin.BeforeUndelete); err != nil {
 			return err
 		}
 		return write(ctx)

@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/klog/v2"
 
-	"github.com/slipway/slipway/bootstrap/declaration"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/upgrade"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/local/upgrade"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )
@@ -57,7 +57,7 @@ func (f *byHand) add(cmd *cobra.Command) {
 }
 
 // place is this machine's own cluster, with the bundle that was named.
-func (f *byHand) place(verb string) (c *spec.Cluster, here spec.Node, err error) {
+func (f *byHand) place(verb string) (c *config.Cluster, here config.Node, err error) {
 	if err := needRoot(verb); err != nil {
 		return nil, here, err
 	}
@@ -75,9 +75,9 @@ func (f *byHand) place(verb string) (c *spec.Cluster, here spec.Node, err error)
 }
 
 // controlPlane is place on a control plane.
-func (f *byHand) controlPlane(verb string) (c *spec.Cluster, here spec.Node, err error) {
+func (f *byHand) controlPlane(verb string) (c *config.Cluster, here config.Node, err error) {
 	c, here, err = f.place(verb)
-	if err == nil && here.Role != spec.ControlPlane {
+	if err == nil && here.Role != config.ControlPlane {
 		err = &exitError{exit.Input, fmt.Errorf("this machine is a worker: run slipway %s on %s; on a worker it is slipway upgrade node, after the control planes", verb, c.ControlPlanes()[0].Name)}
 	}
 	return c, here, err
@@ -145,7 +145,7 @@ again.`,
 				return err
 			}
 			var u upgrade.Progress
-			if here.Role == spec.ControlPlane {
+			if here.Role == config.ControlPlane {
 				feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.OpenHere(here.Name), func(r *fleet.Fleet) (err error) {
 					u, err = upgrade.New(r).Node(cmd.Context())
 					return err

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/bootstrap/upgrade"
+	"github.com/slipway/slipway/bootstrap/local/upgrade"
 )
 
 // TestNextSteps: at the end of each step stands what is to be done next, and where.

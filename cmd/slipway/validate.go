@@ -6,9 +6,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/manifests"
-	"github.com/slipway/slipway/internal/preflight"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func newValidate() *cobra.Command {
@@ -41,7 +41,7 @@ wrong.`,
 			if err != nil {
 				return coded(err)
 			}
-			found := validated{flags.file, c.Name, c.Kubernetes, map[spec.Role]int{}, len(objects)}
+			found := validated{flags.file, c.Name, c.Kubernetes, map[config.Role]int{}, len(objects)}
 			for _, n := range c.Nodes {
 				found.Nodes[n.Role]++
 			}
@@ -54,11 +54,11 @@ wrong.`,
 
 // validated is what a cluster file without mistakes declares.
 type validated struct {
-	File       string            `json:"file"`
-	Cluster    string            `json:"cluster"`
-	Kubernetes string            `json:"kubernetes"`
-	Nodes      map[spec.Role]int `json:"nodes"`             // by role
-	Objects    int               `json:"objects,omitempty"` // in manifests
+	File       string              `json:"file"`
+	Cluster    string              `json:"cluster"`
+	Kubernetes string              `json:"kubernetes"`
+	Nodes      map[config.Role]int `json:"nodes"`             // by role
+	Objects    int                 `json:"objects,omitempty"` // in manifests
 }
 
 func (v validated) print(w io.Writer) error {
@@ -67,6 +67,6 @@ func (v validated) print(w io.Writer) error {
 		objects = fmt.Sprintf(", objects in manifests: %d", v.Objects)
 	}
 	_, err := fmt.Fprintf(w, "%s is valid: cluster %s, Kubernetes %s, control planes: %d, workers: %d%s\n",
-		v.File, v.Cluster, v.Kubernetes, v.Nodes[spec.ControlPlane], v.Nodes[spec.Worker], objects)
+		v.File, v.Cluster, v.Kubernetes, v.Nodes[config.ControlPlane], v.Nodes[config.Worker], objects)
 	return err
 }

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/bundle/release"
 )
 
 // version is what "slipway version -o json" prints.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/slipway/slipway/internal/vulncheck"
+	"github.com/slipway/slipway/internal/bundle/vulncheck"
 )
 
 func main() {

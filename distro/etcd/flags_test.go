@@ -35,7 +35,7 @@ type config struct {
 
 // TestTable: the flags and feature gates by which plans are checked are those of the etcd that is compiled here.
 func TestTable(t *testing.T) {
-	const path = "../../internal/flags/etcd.json"
+	const path = "../../internal/config/kubeflags/etcd.json"
 	flags, gates := map[string]string{}, map[string]string{}
 	c := newConfig()
 	c.flags.VisitAll(func(f *flag.Flag) { flags[f.Name] = deprecation(f, c.flags) })

@@ -33,7 +33,7 @@ var update = flag.Bool("update", false, "write the table anew")
 // minor version: go test -modfile=MINOR.mod -run TestTable .
 func TestTable(t *testing.T) {
 	version := minorVersion(t, "k8s.io/kubernetes")
-	path := fmt.Sprintf("../../internal/flags/kubernetes-%s.json", version)
+	path := fmt.Sprintf("../../internal/config/kubeflags/kubernetes-%s.json", version)
 	programs := map[string]map[string]string{}
 	for name, set := range map[string]*pflag.FlagSet{
 		"kube-controller-manager": controllermanager.NewControllerManagerCommand().Flags(), // first: that of 1.34 changes a gate's default, which it may only as long as no set has gates

@@ -12,7 +12,7 @@ import (
 
 	digest "github.com/opencontainers/go-digest"
 
-	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/base/blob"
 )
 
 const manifestEntry = "manifest.json"

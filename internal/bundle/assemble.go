@@ -16,8 +16,8 @@ import (
 	digest "github.com/opencontainers/go-digest"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 

@@ -16,13 +16,13 @@ import (
 	"github.com/gofrs/flock"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/bundle/debian"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/release"
-	"github.com/slipway/slipway/internal/trust"
+	"github.com/slipway/slipway/internal/bundle/release"
 )
 
 // Options say what to build and where.
@@ -234,7 +234,7 @@ func writeFile(path string, write func(io.Writer) error) (err error) {
 	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	if _, _, err := trust.Destination(path); err != nil {
+	if _, _, err := safefile.Destination(path); err != nil {
 		return err
 	}
 	if err := durable.Remove(path + ".part"); err != nil {

@@ -11,7 +11,7 @@ import (
 
 	digest "github.com/opencontainers/go-digest"
 
-	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/base/blob"
 )
 
 // Program finds the binary of that name.

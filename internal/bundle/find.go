@@ -12,8 +12,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/trust"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // usualArch is that of a cluster's machines, whichever the operator's computer has. Releases have no other bundles.
@@ -90,7 +90,7 @@ func List(specDir, exePath string) (map[string]string, error) {
 func places(specDir, exePath string) ([]string, error) {
 	dirs := []string{specDir, ".", "build", filepath.Dir(exePath)}
 	tree := filepath.Dir(filepath.Dir(exePath)) // make writes bin/slipway and build/*.bundle
-	if trust.Check(filepath.Join(tree, "go.mod")) == nil {
+	if safefile.Check(filepath.Join(tree, "go.mod")) == nil {
 		dirs = append(dirs, filepath.Join(tree, "build"))
 	}
 	var unique []string

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/bundle/debian"
-	"github.com/slipway/slipway/internal/event"
 )
 
 // sharedCache is the build cache of all tests that are not about the cache. The tiny program is compiled and compressed once.

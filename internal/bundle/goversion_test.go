@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/bundle/release"
 )
 
 func TestBuildWarnsOfAFlawedGo(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/distribution/reference"
 
-	"github.com/slipway/slipway/internal/imagefile"
+	"github.com/slipway/slipway/internal/bundle/imagefile"
 )
 
 // AddImages writes the bundle b anew, with images of the user's for all machines that run pods. An image that was added before under the same name is

@@ -12,12 +12,12 @@ import (
 
 	digest "github.com/opencontainers/go-digest"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host/hosttest"
-	"github.com/slipway/slipway/internal/imagefile"
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/bundle/imagefile"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
 )
 
 // saved is an image as docker save writes it, with one layer that is compressed and one that is not.

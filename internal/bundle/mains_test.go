@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // withForeignModule makes the tiny program run the main package of another module, which also has CRDs.

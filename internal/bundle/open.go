@@ -10,9 +10,9 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
-	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/trust"
 )
 
 // maxManifest bounds what is read into memory before anything is known of a file.
@@ -35,11 +35,11 @@ type Bundle struct {
 type section struct{ offset, size int64 }
 
 // Open opens a bundle, and does not ask who built it: use [OpenTrusted] if its programs are to be run. One that other users may have
-// made or changed is a *trust.Error. Open reads the manifest, the index and the CRDs, but no other blob.
+// made or changed is a *safefile.Error. Open reads the manifest, the index and the CRDs, but no other blob.
 // A file that is no bundle, is of another format version, or lacks blobs
 // that its manifest names is an error that says so.
 func Open(path string) (*Bundle, error) {
-	f, err := trust.Open(path)
+	f, err := safefile.Open(path)
 	return opened(path, f, err)
 }
 

@@ -11,7 +11,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	digest "github.com/opencontainers/go-digest"
 
-	"github.com/slipway/slipway/internal/durable"
+	"github.com/slipway/slipway/internal/base/durable"
 )
 
 // packed is something compressed into the cache.

@@ -14,9 +14,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/bundle/debian"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/needtest"
 )
 
 // TestProgramsOfPackagesRun runs, in a root made of an image's Debian layer alone, what pods call

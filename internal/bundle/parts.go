@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/compile"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // Versions of the programs that are Slipway's own. All other versions come from the modfiles.

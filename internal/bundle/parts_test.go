@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/bundle/pin"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 const distroDir = "../../distro"

@@ -11,9 +11,9 @@ import (
 
 	"github.com/opencontainers/go-digest"
 
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/bundle/pin"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/quote"
 )
 
 // recordModules adds the modfiles of all parts to blobs, and returns their blob.
@@ -94,7 +94,7 @@ func (m Manifest) differences(again Manifest) string {
 		}
 	}
 	return fmt.Sprintf("It DIFFERS from the original in %s. The original was compiled with %s, and this one with %s.",
-		quote.Line(cmp.Or(strings.Join(names, ", "), "its manifest")), quote.Line(m.Go), again.Go)
+		sanitize.Line(cmp.Or(strings.Join(names, ", "), "its manifest")), sanitize.Line(m.Go), again.Go)
 }
 
 func sameFile(a, b string) bool {

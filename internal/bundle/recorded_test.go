@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/pin"
-	"github.com/slipway/slipway/internal/event"
 )
 
 // A bundle is built again from its recorded modfiles, although those of the source tree have changed.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/node"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/base/blob"
 )
 
 func TestSelectGivesEachRoleItsOwn(t *testing.T) {

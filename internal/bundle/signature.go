@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/bundle/release"
 )
 
 const (

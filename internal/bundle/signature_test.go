@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host/hosttest"
-	"github.com/slipway/slipway/internal/release"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
 )
 
 func newSigner(t *testing.T) *release.Signer {

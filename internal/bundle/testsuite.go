@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/compile"
 	"github.com/slipway/slipway/internal/bundle/debian"
-	"github.com/slipway/slipway/internal/event"
 )
 
 // BuildTestSuite makes what the end-to-end tests of Kubernetes are run with. The bundle holds the images of their pods, named as upstream's

@@ -10,8 +10,8 @@ import (
 
 	v1 "github.com/opencontainers/image-spec/specs-go/v1"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // testSuiteOf is the test suite of the newest Kubernetes, with files of upstream's that say only their names.

@@ -18,9 +18,9 @@ import (
 	digest "github.com/opencontainers/go-digest"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/blob"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // Verify reads the whole bundle and reports everything that is not as its manifest says: changed

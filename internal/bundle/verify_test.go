@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/blob"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // openAndVerify is what a user who verifies a file meets.

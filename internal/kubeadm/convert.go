@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // Finding is one thing of the cluster that Slipway does otherwise, or, refused, cannot follow.
@@ -23,7 +23,7 @@ type Finding struct {
 // reading is the cluster while it is being put into Slipway's words.
 type reading struct {
 	*Found
-	cluster  spec.Cluster
+	cluster  config.Cluster
 	findings []Finding
 	asked    bool // how people log in to one API server is in cluster
 }
@@ -44,7 +44,7 @@ func (r *reading) add(f Finding) {
 }
 
 // Spec is the cluster as Slipway's file would say it, and all that it cannot say.
-func (f *Found) Spec() (*spec.Cluster, []Finding) {
+func (f *Found) Spec() (*config.Cluster, []Finding) {
 	r := &reading{Found: f}
 	r.cluster.Name = cmp.Or(f.config.ClusterName, "kubernetes")
 	r.version()
@@ -116,19 +116,19 @@ func (r *reading) readNodes() {
 		}
 		// Kubelets with --cloud-provider=external and --node-ip set the annotation.
 		if n.Annotations["alpha.kubernetes.io/provided-node-ip"] != "" || n.Spec.ProviderID != "" && r.runsCloudController() {
-			r.cluster.Cloud = spec.ExternalCloud
+			r.cluster.Cloud = config.ExternalCloud
 		}
 		if len(n.Spec.PodCIDRs) > 1 {
 			r.refuse("Slipway's clusters are of one family so far", "%s has two ranges of pods", n.Name)
 		}
 	}
 	for _, l := range r.live {
-		n := spec.Node{Name: l.Name, Role: spec.Worker, Labels: l.Labels}
+		n := config.Node{Name: l.Name, Role: config.Worker, Labels: l.Labels}
 		if l.ControlPlane {
-			n.Role, n.Taints = spec.ControlPlane, []spec.Taint{}
+			n.Role, n.Taints = config.ControlPlane, []config.Taint{}
 		}
 		for _, t := range l.Taints {
-			n.Taints = append(n.Taints, spec.Taint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)})
+			n.Taints = append(n.Taints, config.Taint{Key: t.Key, Value: t.Value, Effect: string(t.Effect)})
 		}
 		var err error
 		if n.Address, err = netip.ParseAddr(l.Address); err != nil {

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"text/template"
 
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // kubeadmSource is the Go file with kubeadm's manifests of CoreDNS, in the default version of Kubernetes.

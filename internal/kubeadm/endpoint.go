@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // apiPort is the API server's own on each control plane.
@@ -12,7 +12,7 @@ const apiPort = 6443
 
 // endpoint finds out how clients reach the API. Whatever stands before the API servers is the owner's, and stays.
 func (r *reading) endpoint() {
-	r.cluster.LoadBalancer.Kind = spec.Direct
+	r.cluster.LoadBalancer.Kind = config.Direct
 	cps := 0
 	for _, l := range r.live {
 		if l.ControlPlane {
@@ -26,7 +26,7 @@ func (r *reading) endpoint() {
 		}
 		return
 	}
-	at, name, err := spec.ParseEndpoint(text)
+	at, name, err := config.ParseEndpoint(text)
 	if err != nil {
 		r.refuse("correct the ConfigMap kube-system/kubeadm-config", "its controlPlaneEndpoint: %v", err)
 		return
@@ -40,14 +40,14 @@ func (r *reading) endpoint() {
 		return
 	}
 	r.cluster.Endpoint, r.cluster.EndpointName = at, name
-	r.cluster.LoadBalancer.Kind = spec.External
+	r.cluster.LoadBalancer.Kind = config.External
 	r.tell("%s stays as it is: whatever holds it is yours to look after. When all is taken over, the endpoint can be given to Slipway: free the address, and write load_balancer \"vip\" {}", text)
 	r.noProxy(text)
 }
 
 // nodeLocal gives each node a balancer of its own, since there is none that could be kept.
 func (r *reading) nodeLocal(why string) {
-	r.cluster.LoadBalancer = spec.LoadBalancing{Kind: spec.NodeLocal, Port: 7443}
+	r.cluster.LoadBalancer = config.LoadBalancing{Kind: config.NodeLocal, Port: 7443}
 	r.tell("%s: each node gets a balancer of its own (load_balancer \"node_local\")", why)
 }
 

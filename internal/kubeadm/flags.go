@@ -7,8 +7,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/slipway/slipway/internal/flags"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config/kubeflags"
 )
 
 // hasKubeVIP reports whether the pod moves an address between the control planes.
@@ -145,7 +145,7 @@ func (r *reading) otherFlag(component, name, value string) {
 
 // keep makes a flag part of the file, where it can be.
 func (r *reading) keep(component, name, value string) {
-	if refusal := flags.Refusal(component, name, value); refusal != "" {
+	if refusal := kubeflags.Refusal(component, name, value); refusal != "" {
 		r.refuse("undo it in the cluster first, where that can be. "+refusal, "%s has --%s=%s, without which the cluster would not be the same", component, name, value)
 		return
 	}

@@ -15,9 +15,9 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/kubeversion/versiontest"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 )
 
 var update = flag.Bool("update", false, "write the golden files")
@@ -71,8 +71,8 @@ func TestExportedFiles(t *testing.T) {
 		for _, f := range findings {
 			text.WriteString("# " + f.What + "\n")
 		}
-		text.Write(spec.Write(c))
-		if _, err := spec.ReadStored(name, []byte(text.String()), spec.LoadOptions{Growing: true}); err != nil {
+		text.Write(config.Write(c))
+		if _, err := config.ReadStored(name, []byte(text.String()), config.LoadOptions{Growing: true}); err != nil {
 			t.Errorf("%s cannot be read: %v", name, err)
 		}
 		got, path := versiontest.Mask(text.String()), filepath.Join("testdata", name+".hcl")

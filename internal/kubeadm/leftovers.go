@@ -10,9 +10,9 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Leftover is an object of the cluster before that must not stay beside Slipway's.
@@ -37,7 +37,7 @@ func (l LeftoverList) Objects() (out []*unstructured.Unstructured) {
 
 // Leftovers finds them: flannel's agent if Slipway's takes its place, and the ConfigMap by which kubeadm would know
 // the cluster and write over Slipway's files. All else stays.
-func Leftovers(ctx context.Context, client *kube.Client, network spec.Network) (LeftoverList, error) {
+func Leftovers(ctx context.Context, client *kube.Client, network config.Network) (LeftoverList, error) {
 	var out LeftoverList
 	daemons, err := client.Typed.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{})
 	if err != nil {

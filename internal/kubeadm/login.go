@@ -5,7 +5,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // loginFlags are an API server's --oidc-* flags, without that prefix. One may be there several times.
@@ -20,8 +20,8 @@ func (f loginFlags) last(name string) string {
 
 // provider says the flags as an oidc block, under which people have the same names and groups. The authority is the path of its file on the control planes.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubeapiserver/options/authentication.go
-func (f loginFlags) provider() spec.OIDC {
-	p := spec.OIDC{
+func (f loginFlags) provider() config.OIDC {
+	p := config.OIDC{
 		Name: "oidc", Issuer: f.last("issuer-url"), ClientIDs: []string{f.last("client-id")}, CA: f.last("ca-file"),
 		UsernameClaim: cmp.Or(f.last("username-claim"), "sub"), UsernamePrefix: f.last("username-prefix"),
 		GroupsClaim: f.last("groups-claim"), GroupsPrefix: f.last("groups-prefix"),
@@ -44,7 +44,7 @@ func (f loginFlags) provider() spec.OIDC {
 
 // login takes over how people log in to the API server of that node, which must be as on the others.
 func (r *reading) login(node string, f loginFlags) {
-	var providers []spec.OIDC
+	var providers []config.OIDC
 	if f.last("issuer-url") != "" {
 		providers = append(providers, f.provider())
 	}

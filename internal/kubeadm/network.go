@@ -11,7 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // others are pod networks that Slipway does not run, by words in the names of their DaemonSets.
@@ -24,11 +24,11 @@ func others() map[string]string {
 func (r *reading) podNetwork() {
 	backend, other := r.flannelBackend()
 	if other != "" {
-		r.cluster.Network.Plugin = spec.None
+		r.cluster.Network.Plugin = config.None
 		r.tell("the pod network is %s: it stays as it is, and is yours to look after", other)
 		return
 	}
-	r.cluster.Network.Plugin, r.cluster.Network.Backend = spec.Flannel, backend
+	r.cluster.Network.Plugin, r.cluster.Network.Backend = config.Flannel, backend
 	d := Flannel(r.daemons)
 	r.tell("flannel: Slipway's own DaemonSet kube-system/flannel takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
 }

@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/client-go/kubernetes/fake"
 
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // TestOtherNetworksStay: the exported file leaves the network to the user, and says which it is.
@@ -30,7 +30,7 @@ func TestOtherNetworksStay(t *testing.T) {
 		if Refused(findings) != nil || !strings.Contains(fmt.Sprint(findings), told) {
 			t.Errorf("%s: %+v", told, findings)
 		}
-		read, err := spec.ReadStored(told, spec.Write(c), spec.LoadOptions{})
+		read, err := config.ReadStored(told, config.Write(c), config.LoadOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,8 +42,8 @@ func TestOtherNetworksStay(t *testing.T) {
 
 func TestTheUsersFlannelIsNoLeftover(t *testing.T) {
 	client := &kube.Client{Typed: fake.NewClientset(Flannel(found(t, "cluster").daemons))}
-	for plugin, want := range map[string]int{spec.Flannel: 1, spec.None: 0} {
-		if gone, err := Leftovers(t.Context(), client, spec.Network{Plugin: plugin}); err != nil || len(gone) != want {
+	for plugin, want := range map[string]int{config.Flannel: 1, config.None: 0} {
+		if gone, err := Leftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
 			t.Errorf("%s: %v, %v", plugin, gone, err)
 		}
 	}

@@ -9,8 +9,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // readKubelet takes over the settings that all kubelets share, of which kubeadm writes many empty.
@@ -28,7 +28,7 @@ func (r *reading) readKubelet() {
 		r.refuse("correct the ConfigMap kube-system/kubelet-config", "the kubelets' settings cannot be read: %v", err)
 		return
 	}
-	r.cluster.Kubelet = spec.Kubelet{
+	r.cluster.Kubelet = config.Kubelet{
 		MaxPods: known.MaxPods, EvictionHard: known.EvictionHard,
 		ImageGCHighThresholdPercent: known.ImageGCHighThresholdPercent, ImageGCLowThresholdPercent: known.ImageGCLowThresholdPercent,
 		PodPidsLimit: max(0, known.PodPidsLimit), // kubeadm's -1 is none
@@ -59,10 +59,10 @@ func (r *reading) readProxy() {
 	i := slices.IndexFunc(r.daemons, func(d appsv1.DaemonSet) bool { return d.Namespace == metav1.NamespaceSystem && d.Name == proxyName })
 	switch {
 	case i < 0: // its ConfigMap is often left behind
-		r.cluster.Network.Proxy = spec.None
+		r.cluster.Network.Proxy = config.None
 		return
 	case r.daemons[i].Status.ObservedGeneration > 0 && r.daemons[i].Status.DesiredNumberScheduled == 0: // as Calico's manual turns it off
-		r.cluster.Network.Proxy = spec.None
+		r.cluster.Network.Proxy = config.None
 		r.tell("kube-proxy runs on no node, and stays off: slipway status reports its DaemonSet until you delete it")
 		return
 	case len(r.proxy) == 0:

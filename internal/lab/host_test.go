@@ -15,9 +15,9 @@ import (
 
 	"github.com/vishvananda/netlink"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/lab/labtest"
-	"github.com/slipway/slipway/internal/needtest"
 )
 
 // The test binary stands in for slipway where a test needs a second process.

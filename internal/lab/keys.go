@@ -16,7 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
 
-	"github.com/slipway/slipway/internal/durable"
+	"github.com/slipway/slipway/internal/base/durable"
 )
 
 // ensureKey returns the public half of the SSH key at path, making the pair when it is not there.

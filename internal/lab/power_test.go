@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/lab/labtest"
-	"github.com/slipway/slipway/internal/needtest"
 )
 
 func testPowerLoss(t *testing.T, l *Lab) {

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // bootTimeout is how long a machine may take to boot; on two busy cores five take about four seconds.

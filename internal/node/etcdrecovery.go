@@ -3,7 +3,7 @@ package node
 import (
 	"time"
 
-	"github.com/slipway/slipway/internal/etcd"
+	"github.com/slipway/slipway/internal/client/etcd"
 )
 
 // EtcdCheck is what a machine's etcd data is good for, as a copy of it has shown that was started.

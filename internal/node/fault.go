@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // What drills do to machines. Whatever lasts ends by itself after its time, whether or not anybody comes back to end it.

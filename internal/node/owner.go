@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/quote"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
 // InventoryFile is where a machine keeps its inventory. The file has the fields of an [Owner].
@@ -50,7 +50,7 @@ func (o Owner) String() string {
 	case IsCopyID(o.Cluster):
 		id += ", a restored copy"
 	}
-	return quote.Line(fmt.Sprintf("node %s of %s (%s)", cmp.Or(o.Node, "(unnamed)"), cluster, id))
+	return sanitize.Line(fmt.Sprintf("node %s of %s (%s)", cmp.Or(o.Node, "(unnamed)"), cluster, id))
 }
 
 // ForeignError is a request for a machine that belongs to another cluster or is another node.

@@ -3,7 +3,7 @@ package node
 import (
 	"path/filepath"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // KeptDir is where a machine keeps the files of the tool that made the cluster with that id, after it was taken over.

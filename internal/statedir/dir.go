@@ -10,7 +10,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/slipway/slipway/internal/durable"
+	"github.com/slipway/slipway/internal/base/durable"
 )
 
 // Dir is an open state directory. Its methods are not safe for concurrent use.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
-	"github.com/slipway/slipway/internal/durable"
+	"github.com/slipway/slipway/internal/base/durable"
 )
 
 // A save first writes all that changes below journalDir, then commitFile, then moves each file into place.

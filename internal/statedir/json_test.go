@@ -8,19 +8,19 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 )
 
 func TestJSON(t *testing.T) {
 	d := open(t, private(t))
-	nodes := []spec.Node{{
-		Name: "cp-1", Role: spec.ControlPlane, Address: netip.MustParseAddr("10.0.0.11"), SSHAddress: "bastion",
-		SSH: spec.SSH{User: "debian", Port: 22, PrivateKey: "/k", Bastions: []spec.Bastion{{Address: "b", Port: 2222}}, Timeout: time.Second},
+	nodes := []config.Node{{
+		Name: "cp-1", Role: config.ControlPlane, Address: netip.MustParseAddr("10.0.0.11"), SSHAddress: "bastion",
+		SSH: config.SSH{User: "debian", Port: 22, PrivateKey: "/k", Bastions: []config.Bastion{{Address: "b", Port: 2222}}, Timeout: time.Second},
 	}}
 	if got, err := d.Nodes(); got != nil || err != nil {
 		t.Errorf("before any: %v, %v", got, err)
 	}
-	left := []Left{{spec.Node{Name: "w-1", Role: spec.Worker, Address: netip.MustParseAddr("10.0.0.21")}, "0123"}}
+	left := []Left{{config.Node{Name: "w-1", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.21")}, "0123"}}
 	if err := d.PutNodes(nodes, left...); err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/slipway/slipway/internal/trust"
+	"github.com/slipway/slipway/internal/base/safefile"
 )
 
 // checkModes refuses a state directory of another user's, and one of which anyone but its owner can read or write a part.
@@ -19,7 +19,7 @@ func checkModes(dir string) error {
 	if !info.IsDir() {
 		return fmt.Errorf("state directory %s is not a directory: name another by \"state\" in the cluster block, or move the file away", dir)
 	}
-	if err := trust.Owned(dir, info); err != nil {
+	if err := safefile.Owned(dir, info); err != nil {
 		return fmt.Errorf("the state directory holds the cluster's keys, which its owner can read and exchange: %w: if it is this cluster's, run chown -R %d %s", err, os.Geteuid(), dir)
 	}
 	var loose []string

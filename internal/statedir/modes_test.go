@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/slipway/slipway/internal/needtest"
+	"github.com/slipway/slipway/internal/base/needtest"
 )
 
 func TestModes(t *testing.T) {

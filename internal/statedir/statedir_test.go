@@ -14,24 +14,24 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
 
-func cluster(nodes ...string) *spec.Cluster {
-	c := &spec.Cluster{
+func cluster(nodes ...string) *config.Cluster {
+	c := &config.Cluster{
 		Name:     "test",
 		Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
-		Network:  spec.Network{Services: netip.MustParsePrefix("10.96.0.0/16"), DNS: "cluster.local"},
-		PKI:      spec.PKI{Algorithm: "ecdsa-p256", CALifetime: 87600 * time.Hour, Lifetime: 8760 * time.Hour},
+		Network:  config.Network{Services: netip.MustParsePrefix("10.96.0.0/16"), DNS: "cluster.local"},
+		PKI:      config.PKI{Algorithm: "ecdsa-p256", CALifetime: 87600 * time.Hour, Lifetime: 8760 * time.Hour},
 	}
 	addr := netip.MustParseAddr("10.0.0.11")
 	for _, name := range nodes {
-		role := spec.Worker
+		role := config.Worker
 		if strings.HasPrefix(name, "cp") {
-			role = spec.ControlPlane
+			role = config.ControlPlane
 		}
-		c.Nodes = append(c.Nodes, spec.Node{Name: name, Role: role, Address: addr})
+		c.Nodes = append(c.Nodes, config.Node{Name: name, Role: role, Address: addr})
 		addr = addr.Next()
 	}
 	return c

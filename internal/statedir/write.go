@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // writeAll writes new files below dir and does not return before the disk has them.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui/live"
 	"github.com/slipway/slipway/internal/ui/look"
 )

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 func TestWatchOfManyNodes(t *testing.T) {

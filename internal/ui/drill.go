@@ -6,12 +6,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/drill/report"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
 // Drill answers with a drill's report as tables, or as JSON.
-func (o *Output) Drill(r *drill.Report) error {
+func (o *Output) Drill(r *report.Report) error {
 	if o.format == JSON {
 		return o.document(r)
 	}
@@ -22,9 +22,9 @@ func (o *Output) Drill(r *drill.Report) error {
 // drillText is a drill's report as text.
 type drillText struct{ look.Look }
 
-func (s drillText) report(r *drill.Report) string {
-	api := func(st drill.Stage) drill.Figures { return st.API }
-	service := func(st drill.Stage) drill.Figures { return st.Service }
+func (s drillText) report(r *report.Report) string {
+	api := func(st report.Stage) report.Figures { return st.API }
+	service := func(st report.Stage) report.Figures { return st.Service }
 	parts := []string{
 		s.head(r),
 		s.Bold.Render("API") + s.Dim.Render(fmt.Sprintf("  %s from %s, %g requests per second, a new connection each", r.Endpoint, r.Via, r.Rate)) + "\n" +
@@ -42,7 +42,7 @@ func (s drillText) report(r *drill.Report) string {
 }
 
 // head is the drill in one line.
-func (s drillText) head(r *drill.Report) string {
+func (s drillText) head(r *report.Report) string {
 	verdict := s.Good.Render(s.OK + " every goal met")
 	if n := len(r.Missed()); n > 0 {
 		verdict = s.Bad.Render(s.Fail + " " + look.Plural(n, "goal") + " missed")
@@ -58,7 +58,7 @@ func (s drillText) head(r *drill.Report) string {
 }
 
 // stages is what was seen during each stage, and over all.
-func (s drillText) stages(r *drill.Report, total drill.Figures, of func(drill.Stage) drill.Figures) string {
+func (s drillText) stages(r *report.Report, total report.Figures, of func(report.Stage) report.Figures) string {
 	var rows [][]string
 	for _, st := range r.Stages {
 		if of(st).Requests == 0 {
@@ -74,7 +74,7 @@ func (s drillText) stages(r *drill.Report, total drill.Figures, of func(drill.St
 	return s.Table([]string{"stage", "node", "time", "requests", "failed", "twice", "slow", "outage", "p50", "p99", "max"}, rows)
 }
 
-func (s drillText) figures(row []string, f drill.Figures) []string {
+func (s drillText) figures(row []string, f report.Figures) []string {
 	bad := func(n int, style interface{ Render(...string) string }) string {
 		if n == 0 {
 			return s.Dim.Render(s.Rule)
@@ -104,7 +104,7 @@ func latency(seconds float64) string {
 }
 
 // recovery is how the cluster was broken and came back, most important last.
-func (s drillText) recovery(r *drill.Report) string {
+func (s drillText) recovery(r *report.Report) string {
 	broken := r.Recovery
 	rows := [][]string{{"broken", "+" + look.Seconds(broken.Broke), broken.What + " on " + strings.Join(broken.Nodes, ", ")}}
 	if broken.Mended > 0 {
@@ -140,7 +140,7 @@ func (s drillText) recovery(r *drill.Report) string {
 // mostOutages is how many are told of on a terminal; the report has all.
 const mostOutages = 8
 
-func (s drillText) outages(r *drill.Report) string {
+func (s drillText) outages(r *report.Report) string {
 	var rows [][]string
 	for _, o := range r.Outages[:min(mostOutages, len(r.Outages))] {
 		text := latency(o.Seconds)
@@ -158,7 +158,7 @@ func (s drillText) outages(r *drill.Report) string {
 	return out
 }
 
-func (s drillText) goals(r *drill.Report) string {
+func (s drillText) goals(r *report.Report) string {
 	var b strings.Builder
 	fmt.Fprintln(&b, s.Bold.Render("Goals"))
 	for _, g := range r.Goals {

@@ -6,22 +6,22 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/drill"
+	"github.com/slipway/slipway/internal/drill/report"
 )
 
 // drilled is a report as a drill wrote it.
-func drilled(t *testing.T) *drill.Report {
+func drilled(t *testing.T) *report.Report {
 	t.Helper()
 	return drilledOf(t, "report.json")
 }
 
-func drilledOf(t *testing.T, name string) *drill.Report {
+func drilledOf(t *testing.T, name string) *report.Report {
 	t.Helper()
-	text, err := os.ReadFile("../drill/testdata/" + name)
+	text, err := os.ReadFile("../drill/report/testdata/" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &drill.Report{}
+	r := &report.Report{}
 	if err := json.Unmarshal(text, r); err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestDrillJSON(t *testing.T) {
 	if err := o.Drill(r); err != nil {
 		t.Fatal(err)
 	}
-	var back drill.Report
+	var back report.Report
 	if err := json.Unmarshal(stdout.Bytes(), &back); err != nil {
 		t.Fatal(err)
 	}

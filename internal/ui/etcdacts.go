@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 

@@ -3,7 +3,7 @@ package ui
 import (
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/ui/live"
 )
 

@@ -12,7 +12,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/ui/live"
 	"github.com/slipway/slipway/internal/ui/look"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 // TestABackupInTheFutureIsNotOfNow: a clock that was ahead does not look like a backup of this minute, nor hide one that failed since.

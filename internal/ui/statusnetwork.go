@@ -3,7 +3,7 @@ package ui
 import (
 	"fmt"
 
-	"github.com/slipway/slipway/internal/status"
+	"github.com/slipway/slipway/internal/check/status"
 )
 
 // network is the pod network in one line.

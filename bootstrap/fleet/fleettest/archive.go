@@ -12,9 +12,9 @@ import (
 	"filippo.io/age"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/archive"
-	"github.com/slipway/slipway/internal/kubeversion/versiontest"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -57,7 +57,7 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 			Versions: archive.Versions{Kubernetes: versiontest.LaterPatch(), Etcd: "3.6.14"},
 			Etcd:     archive.Etcd{Revision: 4000, Members: []archive.Member{{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"}}},
 		},
-		Spec: spec.Write(r.Cluster), Secrets: LastingFiles(r.Certs), Snapshot: snapshot, Recipients: []archive.Recipient{recipient},
+		Spec: config.Write(r.Cluster), Secrets: LastingFiles(r.Certs), Snapshot: snapshot, Recipients: []archive.Recipient{recipient},
 	}
 	if c.Signer, err = r.Certs.Signer(); err != nil {
 		t.Fatal(err)

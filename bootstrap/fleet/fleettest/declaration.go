@@ -9,20 +9,20 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/kubeversion"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
 // Begun is a cluster of one control plane, with or without an address of its own.
-func Begun(t *testing.T, endpoint string) *spec.Cluster {
+func Begun(t *testing.T, endpoint string) *config.Cluster {
 	t.Helper()
-	c := &spec.Cluster{Name: "test", Kubernetes: kubeversion.Default(), Nodes: []spec.Node{Declare("cp-1", spec.ControlPlane, "10.0.0.11")}}
-	c.LoadBalancer.Kind = spec.Direct
+	c := &config.Cluster{Name: "test", Kubernetes: kubeversion.Default(), Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11")}}
+	c.LoadBalancer.Kind = config.Direct
 	if endpoint != "" {
-		c.Endpoint, c.LoadBalancer.Kind = netip.MustParseAddrPort(endpoint), spec.VIP
+		c.Endpoint, c.LoadBalancer.Kind = netip.MustParseAddrPort(endpoint), config.VIP
 	}
-	out, err := spec.Complete("flags", c, spec.LoadOptions{Growing: true, StateDir: "/var/lib/slipway/cluster/state"})
+	out, err := config.Complete("flags", c, config.LoadOptions{Growing: true, StateDir: "/var/lib/slipway/cluster/state"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func Declaring(t *testing.T, version string, more ...corev1.Node) *kube.Client {
 	declared.Kubernetes = version
 	m := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: components.DeclarationName, Namespace: metav1.NamespaceSystem},
-		Data:       map[string]string{components.DeclarationKey: string(spec.Write(declared))},
+		Data:       map[string]string{components.DeclarationKey: string(config.Write(declared))},
 	}
 	client := &kube.Client{Typed: fake.NewClientset(m)}
 	for _, n := range more {

@@ -23,8 +23,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/agent"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
@@ -32,7 +32,7 @@ import (
 // EtcdLab is a real etcd of three members on addresses of the loopback interface, each with the certificates of its control plane.
 type EtcdLab struct {
 	T       *testing.T
-	Cluster *spec.Cluster
+	Cluster *config.Cluster
 	Certs   *pki.Set
 	Running map[string]*embed.Etcd
 	quota   int64
@@ -46,7 +46,7 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	subnet := reserveSubnet(t)
 	c.Nodes = nil
 	for i := 1; i <= 3; i++ {
-		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), spec.ControlPlane, fmt.Sprintf("%s.%d", subnet, 10+i)))
+		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), config.ControlPlane, fmt.Sprintf("%s.%d", subnet, 10+i)))
 	}
 	c.StateDir = filepath.Join(t.TempDir(), "state")
 	l := &EtcdLab{T: t, Cluster: &c, Running: map[string]*embed.Etcd{}, quota: quota}
@@ -118,7 +118,7 @@ func at(t *testing.T, a netip.Addr, port uint16) []url.URL {
 	return []url.URL{*u}
 }
 
-func (l *EtcdLab) start(n spec.Node) *embed.Etcd {
+func (l *EtcdLab) start(n config.Node) *embed.Etcd {
 	l.T.Helper()
 	dir := l.T.TempDir()
 	file := func(name string, text []byte) string {

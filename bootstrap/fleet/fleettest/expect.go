@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/hclfile"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 // Objections are what err refuses, each as "summary: detail", without the wrapping.

@@ -24,35 +24,35 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/agent"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/host/hosttest"
-	"github.com/slipway/slipway/internal/kubeversion"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/spec"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
-func Declare(name string, role spec.Role, address string) spec.Node {
-	return spec.Node{Name: name, Role: role, Address: netip.MustParseAddr(address)}
+func Declare(name string, role config.Role, address string) config.Node {
+	return config.Node{Name: name, Role: role, Address: netip.MustParseAddr(address)}
 }
 
 // New is a run over three machines that were looked at already, with a state directory and a bundle.
 func New(t *testing.T) *fleet.Fleet {
 	t.Helper()
-	c := &spec.Cluster{
+	c := &config.Cluster{
 		Name: "test", Kubernetes: kubeversion.Default(), File: "cluster.hcl", Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
-		LoadBalancer: spec.LoadBalancing{Kind: spec.VIP, RouterID: 51},
-		Network: spec.Network{
+		LoadBalancer: config.LoadBalancing{Kind: config.VIP, RouterID: 51},
+		Network: config.Network{
 			Pods: netip.MustParsePrefix("10.244.0.0/16"), Services: netip.MustParsePrefix("10.96.0.0/16"), Proxy: "nftables", Backend: "vxlan",
 			DNS: "cluster.local", NodePorts: "30000-32767",
 		},
-		PKI:   spec.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * 365 * time.Hour, Lifetime: 24 * 90 * time.Hour},
-		Nodes: []spec.Node{Declare("cp-1", spec.ControlPlane, "10.0.0.11"), Declare("w-1", spec.Worker, "10.0.0.21"), Declare("lb-1", spec.LoadBalancer, "10.0.0.31")},
+		PKI:   config.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * 365 * time.Hour, Lifetime: 24 * 90 * time.Hour},
+		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11"), Declare("w-1", config.Worker, "10.0.0.21"), Declare("lb-1", config.LoadBalancer, "10.0.0.31")},
 	}
 	path := filepath.Join(t.TempDir(), "b.bundle")
 	bundletest.Write(t, path, c.Kubernetes, "one", "two")
@@ -102,10 +102,10 @@ func (u Unprivileged) Run(ctx context.Context, c host.Command) error {
 }
 
 // Reachable is how an SSH server on this machine is reached; silent is a port where none is.
-func Reachable(t *testing.T) (reachable, silent spec.SSH) {
+func Reachable(t *testing.T) (reachable, silent config.SSH) {
 	t.Helper()
 	server := hosttest.ServeInProcess(t, "")
-	reachable = spec.SSH{User: "root", Port: server.Port, PrivateKey: server.Key, KnownHosts: hosttest.KnownHosts(t, server), Timeout: 5 * time.Second}
+	reachable = config.SSH{User: "root", Port: server.Port, PrivateKey: server.Key, KnownHosts: hosttest.KnownHosts(t, server), Timeout: 5 * time.Second}
 	silent = reachable
 	silent.Port = 1
 	return reachable, silent

@@ -5,14 +5,14 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/host"
-	"github.com/slipway/slipway/internal/spec"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
 )
 
 // Plane is a control plane of the subnet 10.0.0.
 func Plane(n int) *fleet.Machine {
-	return &fleet.Machine{Node: Declare(fmt.Sprintf("cp-%d", n), spec.ControlPlane, fmt.Sprintf("10.0.0.%d", 10+n)), Host: Unprivileged{host.NewLocal()}}
+	return &fleet.Machine{Node: Declare(fmt.Sprintf("cp-%d", n), config.ControlPlane, fmt.Sprintf("10.0.0.%d", 10+n)), Host: Unprivileged{host.NewLocal()}}
 }
 
 // Members are those of control planes that have started.

@@ -15,7 +15,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	digest "github.com/opencontainers/go-digest"
 
-	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/node"
 )

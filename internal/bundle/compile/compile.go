@@ -15,9 +15,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle/pin"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
 )
 
 // Compiler turns parts into executables, and keeps them.

@@ -16,8 +16,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // Unpacker unpacks Debian packages into root filesystems, and keeps them.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/durable"
+	"github.com/slipway/slipway/internal/base/durable"
 )
 
 // Suite is the Debian release whose packages go into images. mmdebstrap adds its updates and

@@ -11,7 +11,7 @@ import (
 
 	"github.com/gofrs/flock"
 
-	"github.com/slipway/slipway/internal/trust"
+	"github.com/slipway/slipway/internal/base/safefile"
 )
 
 // Dir names the folder for a new lab. The folder above it is the test's own. Both go when the test ends.
@@ -81,7 +81,7 @@ func (f folders) makeParent() error {
 	if !info.IsDir() || info.Mode().Perm()&0o077 != 0 {
 		return fmt.Errorf("%s has the mode %s, expected a folder that is closed to other users: remove it", f.parent, info.Mode())
 	}
-	return trust.Owned(f.parent, info)
+	return safefile.Owned(f.parent, info)
 }
 
 // release keeps the folder of a lab that cannot be removed: it may still have mounts, and the next test tries again.

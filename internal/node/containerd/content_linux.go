@@ -16,9 +16,9 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/slipway/slipway/internal/blob"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )

@@ -17,9 +17,9 @@ import (
 	"golang.org/x/sys/unix"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
-	"github.com/slipway/slipway/internal/blob"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/converge/convergetest"

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/slipway/slipway/internal/host/hosttest"
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/needtest"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/needtest"
+	"github.com/slipway/slipway/internal/client/host/hosttest"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 

@@ -7,11 +7,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
-	"github.com/slipway/slipway/internal/scratch"
 )
 
 // trialPrefix begins the names of folders with copies, beside the data, where there is room for it. The next one deletes what one that was

@@ -7,7 +7,7 @@ import (
 	"regexp"
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 )

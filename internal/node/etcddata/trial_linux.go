@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/slipway/slipway/internal/etcd"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 

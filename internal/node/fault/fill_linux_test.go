@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/needtest"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/nodetest"

@@ -6,7 +6,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/slipway/slipway/internal/durable"
+	"github.com/slipway/slipway/internal/base/durable"
 )
 
 // Attributes is mode and owner as a reader sees them, and as the inventory keeps them.

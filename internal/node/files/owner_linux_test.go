@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/needtest"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/nodetest"
 )

@@ -10,9 +10,9 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/distro/addons/rmtree"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"

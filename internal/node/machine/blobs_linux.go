@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/slipway/slipway/internal/blob"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // BlobsBeside is the blob store's name below layout.Containerd, where it lies there.

@@ -4,7 +4,7 @@ package machine
 import (
 	"path/filepath"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // Machine is the machine that this process runs on. The zero Machine is the real one.

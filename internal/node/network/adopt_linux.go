@@ -13,9 +13,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 )

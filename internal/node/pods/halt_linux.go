@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/status"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/files"

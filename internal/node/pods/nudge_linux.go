@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"

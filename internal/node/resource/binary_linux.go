@@ -12,7 +12,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/slipway/slipway/internal/blob"
+	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"

@@ -15,9 +15,9 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"golang.org/x/sys/unix"
 
-	"github.com/slipway/slipway/internal/blob"
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"

@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"

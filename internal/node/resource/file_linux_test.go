@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/slipway/slipway/internal/layout"
-	"github.com/slipway/slipway/internal/needtest"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/redact"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/redact"
 )
 
 // digest stands for content that is not shown. It is keyed, so that a reader cannot test guesses of a password against it.

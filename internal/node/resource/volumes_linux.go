@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/slipway/slipway/internal/durable"
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"

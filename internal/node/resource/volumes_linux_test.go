@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge/convergetest"
 	"github.com/slipway/slipway/internal/node/inventory"

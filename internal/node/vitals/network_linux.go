@@ -18,8 +18,8 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/facts"
 	"github.com/slipway/slipway/internal/node/machine"

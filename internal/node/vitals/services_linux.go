@@ -13,10 +13,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
-	"github.com/slipway/slipway/internal/quote"
 )
 
 // services asks systemd about containerd and the kubelet, and then the programs themselves: one that hangs is still active.
@@ -59,7 +59,7 @@ func service(ctx context.Context, name string, answers func() error) (node.Progr
 		}
 	}
 	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30", "_SYSTEMD_UNIT="+name+".service")
-	p.Said = quote.LastError(said)
+	p.Said = sanitize.LastError(said)
 	return p, err
 }
 

@@ -18,14 +18,14 @@ import (
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/slipway/slipway/internal/exit"
-	"github.com/slipway/slipway/internal/kube"
-	"github.com/slipway/slipway/internal/layout"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/pods"
-	"github.com/slipway/slipway/internal/quote"
 )
 
 // lately is for how long a restart is worth telling.
@@ -97,7 +97,7 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 		if err != nil {
 			said = err.Error()
 		}
-		p.Said = quote.LastError(said)
+		p.Said = sanitize.LastError(said)
 	}
 	return p
 }

@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
-	"github.com/slipway/slipway/internal/exit"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 

@@ -21,7 +21,7 @@ import (
 	"github.com/hinshun/vt10x"
 	"golang.org/x/term"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 )
 
 // record is a tracker behind a lock: what every Feed keeps.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/internal/event"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
 	"github.com/slipway/slipway/internal/node/machine"

@@ -1,0 +1,74 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/drill/traffic"
+)
+
+// canary is a Deployment with a Service that the drill sends requests to.
+type canary struct{ url, image string }
+
+// dnsDeployment is the cluster's DNS. Every node has its image, so the canary uses the same one.
+const dnsDeployment = "coredns"
+
+// canaryImage reads the image of the cluster's DNS.
+func canaryImage(ctx context.Context, client *kube.Client) (string, error) {
+	var dns *appsv1.Deployment
+	dns, err := client.Typed.AppsV1().Deployments(metav1.NamespaceSystem).Get(ctx, dnsDeployment, metav1.GetOptions{})
+	if err != nil {
+		return "", fmt.Errorf("find an image that every node has: %w", err)
+	}
+	return dns.Spec.Template.Spec.Containers[0].Image, nil
+}
+
+// updateCanary is called for every event. As soon as all nodes have the new bundle's images, it gives the canary the new one: upgraded nodes
+// delete the old one.
+func (d *drilling) updateCanary(ctx context.Context, e event.Event) {
+	if e.Stage != "images" || e.Node != "" || e.Subject != "" || e.Kind != event.Done || d.Bundle == nil {
+		return
+	}
+	image := fleet.Payload(d.Bundle.Manifest()).Images[dnsDeployment].Ref
+	if image == "" || image == d.canary.image {
+		return
+	}
+	d.watchers.Go(func() { // the sender of the event must not wait
+		defer exit.OnPanic()
+		client, err := d.AnyAPI(ctx)
+		if err == nil {
+			err = traffic.UseImage(ctx, client.Typed, image)
+		}
+		if err != nil {
+			d.Sink.Emit(event.Event{Kind: event.Warning, Message: "the canary keeps its old image, and may not start again on upgraded nodes: " + err.Error()})
+		}
+	})
+}
+
+// avoidedNodes lists the nodes where the canary must not run.
+func (d *drilling) avoidedNodes() []string {
+	if !d.scenario.away {
+		return nil
+	}
+	return fleet.Names(d.victims)
+}
+
+// ways lists how to reach the canary's Service: through every node that runs kube-proxy.
+func (d *drilling) ways() []traffic.Way {
+	var out []traffic.Way
+	for _, c := range d.connections {
+		if c.m.Node.Role != config.LoadBalancer {
+			out = append(out, traffic.Way{Node: c.m.Node.Name, Dial: c.Dial, Open: c.Open})
+		}
+	}
+	return slices.Clip(out)
+}

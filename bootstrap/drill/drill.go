@@ -1,0 +1,128 @@
+// Package drill breaks clusters on purpose while load runs, and reports what clients saw.
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// Options sets the load of a drill, and what it breaks for how long.
+type Options struct {
+	Rate     float64       // API requests per second
+	PollRate float64       // polls of the canary's Service, per second and node
+	Calm     time.Duration // load before and after the scenario, for comparison
+
+	Node string        // the machine to break, if the drill lets one choose; "" for the one whose loss hurts most
+	For  time.Duration // how long it stays broken; for EtcdRestore, how long clients write after the snapshot
+}
+
+// Upgrade upgrades the cluster to the version of f.Cluster, as slipway apply does, while load runs, and reports what clients saw. Once
+// load has begun there is a report, also beside an error or after an interruption: it shows what was seen until then.
+func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	if _, err := record.Sync(ctx, f); err != nil {
+		return nil, err
+	}
+	if err := guardTarget(f); err != nil {
+		return nil, err
+	}
+	a := apply.New(f, apply.Options{})
+	p, err := a.Plan(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if a.Change == nil {
+		return nil, nothingToUpgrade(f.Cluster.Kubernetes)
+	}
+	others := *p
+	others.Programs = nil // the operator has agreed to the restarts
+	if risks := a.Risks(&others); len(risks) > 0 {
+		return nil, fmt.Errorf("the drill would do more than upgrade, so nothing was changed: %s. Apply these changes first",
+			strings.Join(risks, "; "))
+	}
+	about := report.Report{Drill: "upgrade", From: a.Change.From, To: a.Change.To}
+	return underLoad(ctx, f, o, about, scenario{run: func(ctx context.Context, _ *drilling) error { return a.Run(ctx, p) }})
+}
+
+// Watch runs load for that time and reports what clients saw. It breaks nothing.
+func Watch(ctx context.Context, f *fleet.Fleet, o Options, long time.Duration) (*report.Report, error) {
+	if err := connect(ctx, f); err != nil {
+		return nil, err
+	}
+	return underLoad(ctx, f, o, report.Report{Drill: "watch"}, scenario{run: func(ctx context.Context, _ *drilling) error { return passTime(ctx, f, "watch", long) }})
+}
+
+// connect connects to the machines. It refuses a cluster that was never made, and machines of another one.
+func connect(ctx context.Context, f *fleet.Fleet) error {
+	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
+		return fmt.Errorf("there is no cluster to drill: slipway apply -f %s makes one", f.Cluster.File)
+	} else if err != nil {
+		return err
+	}
+	if err := f.Connect(ctx); err != nil {
+		return err
+	}
+	if err := fleet.Each(f.WithRole(config.Worker, config.LoadBalancer), func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
+		return err
+	}
+	return fleet.GuardOwners(f.Machines)
+}
+
+// guardTarget refuses a version that the cluster cannot be upgraded to. The error names the flag --to, since the version comes from there.
+func guardTarget(f *fleet.Fleet) error {
+	var was journal.Applied
+	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
+		return err
+	}
+	var last journal.VersionChange
+	if _, err := f.Dir.Get(journal.VersionChangeFile, &last); err != nil {
+		return err
+	}
+	to := f.Cluster.Kubernetes
+	switch {
+	case last.Unfinished() && last.Back:
+		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the change from %s to %s is being taken back, and that is unfinished: slipway rollback finishes it", last.From, last.To)}
+	case last.Unfinished() && last.To != to:
+		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("a change from %s to %s is unfinished: --to %s finishes it", last.From, last.To, last.To)}
+	case !last.Unfinished() && was.Kubernetes == to:
+		return nothingToUpgrade(to)
+	case !last.Unfinished() && was.Kubernetes != "" && preflight.Hop(was.Kubernetes, to) != "":
+		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the cluster runs %s, and goes up one minor version at a time and never back: from there it cannot go to %s", was.Kubernetes, to)}
+	}
+	return nil
+}
+
+func nothingToUpgrade(to string) error {
+	return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the cluster runs %s already, so there is nothing to upgrade; slipway drill watch shows what clients see while you do something else", to)}
+}
+
+// passTime waits in a stage of its own, so that the report shows what clients saw meanwhile.
+func passTime(ctx context.Context, f *fleet.Fleet, name string, long time.Duration) error {
+	return f.Stage(name, func(sink event.Sink) error {
+		timer, tick := time.NewTimer(long), time.NewTicker(time.Second)
+		defer timer.Stop()
+		defer tick.Stop()
+		for gone := int64(0); ; gone++ {
+			select {
+			case <-ctx.Done():
+				return ctx.Err()
+			case <-timer.C:
+				return nil
+			case <-tick.C:
+				sink.Emit(event.Event{Kind: event.Progress, Subject: "seconds under load", Done: gone + 1, Total: int64(long / time.Second)})
+			}
+		}
+	})
+}

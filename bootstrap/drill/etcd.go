@@ -1,0 +1,105 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/drill/report"
+)
+
+// drillEtcd runs a drill that breaks etcd. It needs at least so many control planes.
+func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Options, s scenario) (*report.Report, error) {
+	if n := len(f.Cluster.ControlPlanes()); n < least {
+		return nil, f.Cluster.Refuse(config.Objection{At: f.Cluster.Places.Cluster, Summary: "Too few control planes",
+			Detail: fmt.Sprintf("The drill %s takes %d control planes, and the file declares %d: with fewer, etcd does not survive it.", name, least, n)})
+	}
+	if o.Node != "" && !slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == o.Node }) {
+		return nil, &fleet.FlagError{Flag: "node", Err: fmt.Errorf("%q is none of the control planes: %s", o.Node, fleet.NodeNames(f.Cluster.ControlPlanes()))}
+	}
+	return breakCluster(ctx, f, name, o, s)
+}
+
+// breakCluster runs a drill that breaks something. All control planes must be healthy. Before and after the drill it mends what drills do
+// to them, also when this one fails or is interrupted.
+func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s scenario) (rep *report.Report, err error) {
+	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f), guardVersionChange(f)); err != nil {
+		return nil, err
+	}
+	if err := connect(ctx, f); err != nil {
+		return nil, admin.ExplainUnreached(ctx, f, err)
+	}
+	if err := mend(ctx, f); err != nil {
+		return nil, err
+	}
+	if err := guardHealthy(ctx, f); err != nil {
+		return nil, err
+	}
+	defer func() {
+		late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
+		defer cancel()
+		err = errors.Join(err, mend(late, f))
+	}()
+	err = lock.Alone(ctx, f, "drill "+name, func(ctx context.Context) (err error) {
+		rep, err = underLoad(ctx, f, o, report.Report{Drill: name}, s)
+		return err
+	})
+	return rep, err
+}
+
+// mend undoes what drills do to control planes. It does nothing on healthy ones.
+func mend(ctx context.Context, f *fleet.Fleet) error {
+	return f.EachStage("mend", f.ControlPlanes(), func(m *fleet.Machine, _ event.Sink) error { return m.Agent.Mend(ctx) })
+}
+
+// etcdLeader finds the machine whose etcd member is the leader.
+func etcdLeader(ctx context.Context, f *fleet.Fleet) (*fleet.Machine, error) {
+	var reasons []error
+	for _, m := range f.ControlPlanes() {
+		client, err := m.Etcd()
+		if err != nil {
+			return nil, err
+		}
+		s, err := client.Status(ctx)
+		if err == nil && s.ID == s.Leader {
+			return m, client.Close()
+		}
+		reasons = append(reasons, err, client.Close())
+	}
+	return nil, errors.Join(append([]error{errors.New("no etcd member leads")}, reasons...)...)
+}
+
+// mendVictims undoes what was done to the victims, also after an interruption, and waits until they are healthy. fault is the error of the
+// scenario so far: it is returned after mending.
+func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) error {
+	after := context.WithoutCancel(ctx)
+	mended := d.EachStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.Mend(after) })
+	d.rec.Mended()
+	if err := errors.Join(fault, mended); err != nil {
+		return err
+	}
+	return d.waitHealthy(ctx, d.victims)
+}
+
+// waitHealthy waits until these machines are healthy and their nodes Ready, and notes it in the report.
+func (d *drilling) waitHealthy(ctx context.Context, machines []*fleet.Machine) error {
+	err := d.EachStage("come back", machines, func(m *fleet.Machine, sink event.Sink) error {
+		ctx, cancel := d.Within(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, append(m.ReadyConditions(), wait.Condition{
+			Name: "the node is Ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.NodeReady(ctx) },
+		})...)
+	})
+	if err == nil {
+		d.rec.Whole()
+	}
+	return err
+}

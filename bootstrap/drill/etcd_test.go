@@ -1,0 +1,83 @@
+package drill
+
+import (
+	"errors"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// TestPeer: without a way back a machine is not cut off.
+func TestPeer(t *testing.T) {
+	for text, want := range map[string]string{
+		"10.0.0.1 51522 10.0.0.11 22\n":             "10.0.0.1:22",
+		"::ffff:10.0.0.1 51522 10.0.0.11 2222":      "10.0.0.1:2222",
+		"fe80::1%eth0 51522 fe80::2%eth0 22":        "[fe80::1]:22",
+		"":                                          "",
+		"10.0.0.1 51522":                            "",
+		"somewhere 51522 10.0.0.11 22":              "",
+		"10.0.0.1 51522 10.0.0.11 none":             "",
+		"10.0.0.1 51522 10.0.0.11 22 and something": "",
+	} {
+		from, port, err := parsePeer(text)
+		got := ""
+		if err == nil {
+			got = netip.AddrPortFrom(from, port).String()
+		}
+		if got != want {
+			t.Errorf("%q: %q %v, want %q", text, got, err, want)
+		}
+	}
+}
+
+// TestEtcdDrillRefuses: what could not come through is refused before anything is connected to.
+func TestEtcdDrillRefuses(t *testing.T) {
+	three := func(f *fleet.Fleet) {
+		f.Cluster.Nodes = nil
+		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+			f.Cluster.Nodes = append(f.Cluster.Nodes, config.Node{Name: name, Role: config.ControlPlane})
+		}
+	}
+	began := time.Date(2026, 3, 14, 9, 0, 0, 0, time.UTC)
+	for name, c := range map[string]struct {
+		set  func(*fleet.Fleet, *Options) error
+		want string
+	}{
+		"one control plane": {func(f *fleet.Fleet, _ *Options) error { f.Cluster.Nodes = f.Cluster.Nodes[:1]; return nil }, "takes 3 control planes, and the file declares"},
+		"a stranger":        {func(f *fleet.Fleet, o *Options) error { three(f); o.Node = "cp-9"; return nil }, `--node: "cp-9" is none of the control planes: cp-1, cp-2, cp-3`},
+		"a restore half way": {func(f *fleet.Fleet, _ *Options) error {
+			three(f)
+			return f.Dir.Put(journal.RestoreFile, journal.Restore{File: "a.slipway", Begun: began})
+		}, "is unfinished"},
+		"a recovery half way": {func(f *fleet.Fleet, _ *Options) error {
+			three(f)
+			return f.Dir.Put(journal.RecoveryFile, journal.Recovery{Survivor: "cp-1", Begun: began})
+		},
+			"the recovery of etcd from cp-1 is unfinished"},
+		"a change half way": {func(f *fleet.Fleet, _ *Options) error {
+			three(f)
+			return f.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began})
+		}, "a change from 1.29.4 to 1.30.3 is unfinished"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := fleettest.New(t)
+			var o Options
+			if err := c.set(f, &o); err != nil {
+				t.Fatal(err)
+			}
+			report, err := drillEtcd(t.Context(), f, "node-loss", 3, o, scenario{})
+			if report != nil || err == nil || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), c.want) {
+				t.Errorf("%+v, %v", report, err)
+			}
+		})
+	}
+	if !isUnfit(errors.Join(fleet.Unfit("cp-1", "what", "remedy"))) || isUnfit(errors.New("other")) {
+		t.Error("a disk that is refused is not told from one that cannot be asked about")
+	}
+}

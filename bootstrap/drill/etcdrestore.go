@@ -1,0 +1,53 @@
+package drill
+
+import (
+	"context"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/restore"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/drill/report"
+)
+
+// EtcdRestore takes a snapshot under load, lets clients write for o.For, and restores it. The snapshot stays in the state directory:
+// if the drill is killed while it restores, slipway restore finishes with it.
+func EtcdRestore(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	return drillEtcd(ctx, f, "etcd-restore", 1, o, scenario{run: restoreSnapshot})
+}
+
+func restoreSnapshot(ctx context.Context, d *drilling) error {
+	// The member that gives the snapshot answers a linearizable read first: it has everything that was acknowledged until now.
+	kept := time.Now()
+	source := d.Beside(d.Sink)
+	defer source.Disconnect()
+	taken, err := admin.Snapshot(ctx, source, admin.SnapshotOptions{})
+	if err != nil {
+		return err
+	}
+	if err := passTime(ctx, d.Fleet, "write on", d.For); err != nil {
+		return err
+	}
+	target := d.Beside(event.SinkFunc(func(e event.Event) {
+		switch {
+		case e.Node != "" || e.Subject != "":
+		case e.Stage == "stop" && e.Kind == event.Started:
+			d.rec.Broke("etcd went back to a snapshot", false, fleet.Names(d.ControlPlanes())...)
+		case e.Stage == "stop-etcd" && e.Kind == event.Done:
+			d.api.Rewind(kept) // no API server answers now
+		}
+		d.Sink.Emit(e)
+	}))
+	defer target.Disconnect()
+	restorer := restore.New(target, restore.Options{Path: taken.Path})
+	if _, err := restorer.Plan(ctx); err != nil {
+		return err
+	}
+	// An interruption from here on would leave the cluster half restored: finish first.
+	after := context.WithoutCancel(ctx)
+	if err := restorer.Run(after); err != nil {
+		return err
+	}
+	return d.waitHealthy(after, d.ControlPlanes())
+}

@@ -1,0 +1,37 @@
+package drill
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+)
+
+// guardVersionChange refuses while a change of version is unfinished.
+func guardVersionChange(f *fleet.Fleet) error {
+	var j journal.VersionChange
+	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
+		return err
+	}
+	return fmt.Errorf("a change from %s to %s is unfinished, and a drill breaks only what is whole: slipway apply finishes it", j.From, j.To)
+}
+
+// guardHealthy refuses an unhealthy cluster: it might not survive the drill, and the report would blame the drill for earlier faults.
+func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
+	if err := admin.Guard(ctx, f, admin.ElectionTimeout); err != nil {
+		return err
+	}
+	return f.EachStage("health", f.ControlPlanes(), func(m *fleet.Machine, sink event.Sink) error {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute) // one that an earlier drill cut off needs a moment
+		defer cancel()
+		if err := wait.Wait(ctx, sink, m.ReadyConditions()...); err != nil {
+			return fleet.Unfit(m.Node.Name, err.Error(), "a drill breaks only what is whole: slipway status tells what is wrong")
+		}
+		return nil
+	})
+}

@@ -1,0 +1,29 @@
+package drill
+
+import (
+	"context"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/drill/report"
+)
+
+// LeaderLoss kills etcd on the machine where it leads, as a crash would, and waits until the kubelet has started it again.
+func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	return drillEtcd(ctx, f, "leader-loss", 3, o, scenario{run: func(ctx context.Context, d *drilling) error {
+		// Looked up only now: the leader may have changed since the load began.
+		m, err := etcdLeader(ctx, d.Fleet)
+		if err != nil {
+			return err
+		}
+		only := []*fleet.Machine{m}
+		err = d.EachStage("kill", only, func(m *fleet.Machine, _ event.Sink) error {
+			d.rec.Broke("etcd's leader was killed", false, m.Node.Name)
+			return m.Agent.Kill(ctx, "etcd")
+		})
+		if err != nil {
+			return err
+		}
+		return d.waitHealthy(ctx, only)
+	}})
+}

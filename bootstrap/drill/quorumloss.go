@@ -1,0 +1,103 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/etcd/recovery"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// survivorLag is how far the surviving member may be behind the lost ones: newer writes are lost with them.
+const survivorLag = time.Second
+
+// QuorumLoss removes etcd from a majority of the control planes: their manifests and data are moved aside, so that the cluster cannot get
+// them back. Then it recovers etcd from a surviving member, and the others join again.
+func QuorumLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
+	return drillEtcd(ctx, f, "quorum-loss", 3, o, scenario{choose: chooseMajority, run: loseQuorum})
+}
+
+// chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its file: the lost members
+// join again by an apply, which would make those changes, too.
+func chooseMajority(ctx context.Context, d *drilling) error {
+	planner := d.Beside(d.Sink)
+	defer planner.Disconnect()
+	p, err := apply.New(planner, apply.Options{}).Plan(ctx)
+	if err != nil {
+		return err
+	}
+	if !p.Empty() {
+		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: slipway plan shows how they differ, slipway apply makes them agree")
+	}
+	leader, err := etcdLeader(ctx, d.Fleet)
+	if err != nil {
+		return err
+	}
+	planes := d.ControlPlanes()
+	d.victims = []*fleet.Machine{leader}
+	for _, m := range slices.Backward(planes) {
+		if m != leader && len(d.victims) < len(planes)/2+1 {
+			d.victims = append(d.victims, m)
+		}
+	}
+	return nil
+}
+
+func loseQuorum(ctx context.Context, d *drilling) error {
+	kept := time.Now().Add(-survivorLag)
+	d.rec.Broke("etcd and its data were taken away", false, fleet.Names(d.victims)...)
+	aside := "drill-" + kept.UTC().Format("20060102T150405Z")
+	// An interruption from here on would leave the cluster without quorum: recover it first.
+	after := context.WithoutCancel(ctx)
+	err := d.EachStage("take away", d.victims, func(m *fleet.Machine, sink event.Sink) error {
+		if err := m.Agent.Kill(after, "etcd"); err != nil {
+			return err
+		}
+		if err := m.Agent.Halt(after, node.Halt{Pods: []string{"etcd", fleet.APIServerPod}, Aside: aside, Grace: fleet.StopGrace}, sink); err != nil {
+			return err
+		}
+		return admin.MoveDataAside(after, d.Fleet, m, sink)
+	})
+	if err != nil {
+		return err
+	}
+	d.api.Rewind(kept) // no majority is left that could acknowledge writes
+	if err := d.recoverEtcd(after); err != nil {
+		return err
+	}
+	if err := d.rejoin(after); err != nil {
+		return err
+	}
+	return d.waitHealthy(after, d.ControlPlanes())
+}
+
+// recoverEtcd recovers etcd from a surviving member, as slipway etcd recover does.
+func (d *drilling) recoverEtcd(ctx context.Context) error {
+	f := d.Beside(d.Sink)
+	defer f.Disconnect()
+	p, err := recovery.Plan(ctx, f, recovery.Options{})
+	if err != nil {
+		return err
+	}
+	return recovery.Recover(ctx, f, p)
+}
+
+// rejoin lets the lost members join again, as slipway apply does.
+func (d *drilling) rejoin(ctx context.Context) error {
+	d.rec.Mended()
+	f := d.Beside(d.Sink)
+	defer f.Disconnect()
+	a := apply.New(f, apply.Options{})
+	p, err := a.Plan(ctx)
+	if err != nil {
+		return err
+	}
+	return a.Run(ctx, p)
+}

@@ -1,0 +1,190 @@
+package drill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/drill/report"
+	"github.com/slipway/slipway/internal/drill/traffic"
+)
+
+// scenario is what a drill does to the cluster while load runs.
+type scenario struct {
+	choose func(context.Context, *drilling) error // chooses the victims before the load starts, or refuses; may be nil
+	run    func(context.Context, *drilling) error
+	weight int  // extra bytes in each write
+	away   bool // nobody reaches the victims meanwhile: the canary must not run there
+}
+
+// drilling is a drill under way.
+type drilling struct {
+	*fleet.Fleet
+	Options
+	scenario    scenario
+	victims     []*fleet.Machine // machines that the scenario breaks
+	rec         *report.Recorder
+	connections []*connection // the drill's own, one for each machine, in the order of the file
+	api         *traffic.API  // writes to the cluster
+	access      traffic.Access
+	canary      canary
+	objects     objects
+	watchers    sync.WaitGroup // goroutines that watch the cluster beside the load
+}
+
+// cleanUpTimeout limits how long a drill checks its writes and removes what it made, also after an interruption.
+const cleanUpTimeout = 3 * time.Minute
+
+// underLoad runs a scenario while clients send load, and reports what they saw. Once load has begun there is a report, also beside an error.
+// It removes its own objects from the cluster, also when it is interrupted.
+func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Report, s scenario) (*report.Report, error) {
+	d := &drilling{Fleet: f, Options: o, scenario: s}
+	for _, m := range f.Machines {
+		d.connections = append(d.connections, &connection{m: m, connect: f.Dial})
+		about.Nodes = append(about.Nodes, report.Machine{Name: m.Node.Name, Role: string(m.Node.Role)})
+	}
+	defer d.closeConnections()
+	if err := d.cleanUp(ctx); err != nil {
+		return nil, err
+	}
+	if err := d.prepare(ctx, &about); err != nil {
+		return nil, errors.Join(err, d.cleanUp(context.WithoutCancel(ctx)))
+	}
+	shown := f.Sink
+	defer func() { f.Sink = shown }()
+	f.Sink = event.SinkFunc(func(e event.Event) {
+		d.rec.Emit(e)
+		d.updateCanary(ctx, e)
+		shown.Emit(e)
+	})
+
+	running, stop := context.WithCancel(context.WithoutCancel(ctx))
+	defer stop()
+	watching, unwatch := context.WithCancel(context.WithoutCancel(ctx))
+	defer unwatch()
+	if err := d.api.Watch(watching); err != nil {
+		return nil, errors.Join(err, d.cleanUp(context.WithoutCancel(ctx)))
+	}
+	var requests sync.WaitGroup
+	d.startLoad(running, &requests)
+	d.startWatching(watching)
+
+	err := d.calm(ctx, "calm before")
+	if err == nil {
+		err = d.scenario.run(ctx, d)
+	}
+	if ctx.Err() == nil {
+		err = errors.Join(err, d.calm(ctx, "calm after"))
+	}
+	stop()
+	requests.Wait()
+	late, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTimeout)
+	defer cancel()
+	d.verify(late, &about)
+	unwatch()
+	d.watchers.Wait()
+	if about.Interrupted = ctx.Err() != nil; about.Interrupted {
+		err = fmt.Errorf("interrupted: the load has stopped, and the report is of what was seen until then: %w", ctx.Err())
+	}
+	if err != nil {
+		about.Failure = strings.Join(strings.Fields(err.Error()), " ")
+	}
+	report := d.rec.Report(about)
+	return report, errors.Join(err, d.cleanUp(late))
+}
+
+// prepare chooses the victims, lists the cluster's objects, and starts the canary in the drill's own namespace.
+func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
+	return d.Stage("prepare", func(sink event.Sink) error {
+		ctx, cancel := d.Within(ctx)
+		defer cancel()
+		client, err := d.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		if d.scenario.choose != nil {
+			if err := d.scenario.choose(ctx, d); err != nil {
+				return err
+			}
+		}
+		if d.objects.owned, err = d.ownObjects(); err != nil {
+			return err
+		}
+		if d.objects.before, err = traffic.Take(ctx, client.Typed, d.objects.owned); err != nil {
+			return err
+		}
+		if d.canary.image, err = canaryImage(ctx, client); err != nil {
+			return err
+		}
+		d.canary.url, err = traffic.Settle(ctx, client.Typed, traffic.Canary{Image: d.canary.image, Replicas: traffic.CanaryReplicas, Anywhere: len(d.Cluster.Workers()) < 2, Not: d.avoidedNodes()})
+		if err != nil {
+			return err
+		}
+		conditions := []wait.Condition{{Name: "the canary runs", Test: func(ctx context.Context) error { return traffic.Running(ctx, client.Typed) }}}
+		for _, w := range d.ways() {
+			conditions = append(conditions, wait.Condition{Name: "its Service answers", Node: w.Node, Test: func(ctx context.Context) error { return w.Answers(ctx, d.canary.url) }})
+		}
+		if err := wait.Wait(ctx, sink, conditions...); err != nil {
+			return err
+		}
+		if err := d.findEndpoint(ctx, about); err != nil {
+			return err
+		}
+		d.rec = report.NewRecorder()
+		if d.api, err = traffic.NewAPI(d.access, d.rec); err != nil {
+			return err
+		}
+		d.api.Weight = d.scenario.weight
+		return nil
+	})
+}
+
+// cleanUp removes the objects that drills create in the cluster, also those of an earlier drill that was killed.
+func (d *drilling) cleanUp(ctx context.Context) error {
+	return d.Stage("clear", func(sink event.Sink) error {
+		ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
+		defer cancel()
+		var strange *traffic.StrangeError
+		err := wait.Wait(ctx, sink, wait.Condition{Name: "nothing of a drill is in the cluster", Test: func(ctx context.Context) error {
+			client, err := d.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			if err = traffic.Clear(ctx, client.Typed); errors.As(err, &strange) {
+				return nil // waiting would not help
+			}
+			return err
+		}})
+		if strange != nil {
+			return strange
+		}
+		return err
+	})
+}
+
+// calm lets d.Calm pass under load, for comparison: the scenario has not begun, or has ended.
+func (d *drilling) calm(ctx context.Context, name string) error {
+	if d.Calm == 0 {
+		return nil
+	}
+	return passTime(ctx, d.Fleet, name, d.Calm)
+}
+
+// startLoad sends requests to the API and polls the canary, until ctx ends.
+func (d *drilling) startLoad(ctx context.Context, all *sync.WaitGroup) {
+	all.Go(func() {
+		defer exit.OnPanic()
+		d.api.Run(ctx, d.Rate)
+	})
+	all.Go(func() {
+		defer exit.OnPanic()
+		traffic.Poll(ctx, d.rec, d.ways(), d.canary.url, d.PollRate)
+	})
+}

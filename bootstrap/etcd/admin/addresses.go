@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"fmt"
+	"net/netip"
+	"net/url"
+	"slices"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki"
+)
+
+// MemberNodes returns the nodes of the given members, by their peer URLs.
+func MemberNodes(members []etcd.Member) (out []config.Node, err error) {
+	for _, v := range members {
+		address, err := peerAddress(v.Peer)
+		if err != nil {
+			return nil, fmt.Errorf("member %s: %w", v.Name, err)
+		}
+		out = append(out, config.Node{Name: v.Name, Role: config.ControlPlane, Address: address})
+	}
+	return out, nil
+}
+
+// peerAddress returns the address in the peer URL of an etcd member.
+func peerAddress(peer string) (netip.Addr, error) {
+	u, err := url.Parse(peer)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	at, err := netip.ParseAddrPort(u.Host)
+	return at.Addr(), err
+}
+
+// MemberAddress returns the address in the named member's own certificate.
+func MemberAddress(certs *pki.Set, name string) (netip.Addr, error) {
+	address, err := certs.Node(name)[pki.EtcdPeer].Address()
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("find out this machine's address among the nodes: %w", err)
+	}
+	return address, nil
+}
+
+// MemberNode returns the node of the etcd member with that name and peer URL; false if the URL has no address or the name is empty.
+func MemberNode(name, peer string) (config.Node, bool) {
+	address, err := peerAddress(peer)
+	return config.Node{Name: name, Role: config.ControlPlane, Address: address}, err == nil && name != ""
+}
+
+// FindMember returns the member at the address of n.
+func FindMember(members []etcd.Member, n config.Node) (etcd.Member, bool) {
+	i := slices.IndexFunc(members, func(m etcd.Member) bool { return m.Peer == components.PeerURL(n) })
+	if i < 0 {
+		return etcd.Member{}, false
+	}
+	return members[i], true
+}

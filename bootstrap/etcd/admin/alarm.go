@@ -1,0 +1,151 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+const (
+	nospace = "NOSPACE"
+	corrupt = "CORRUPT"
+)
+
+func alarmRemedy(kind string) string {
+	switch kind {
+	case nospace:
+		return "slipway etcd alarm recover makes room and takes it back"
+	case corrupt:
+		return "slipway etcd status compares the members' data; one that differs has to be replaced before slipway etcd alarm disarm"
+	}
+	return "slipway etcd alarm disarm takes it back once its cause is mended"
+}
+
+// alarms asks a healthy member for the alarms of all. Without quorum it collects what each member remembers.
+func (q *Members) alarms(ctx context.Context) ([]etcd.Alarm, error) {
+	if well := q.HealthyVoters(); q.hasQuorum() && len(well) > 0 {
+		return well[0].Conn.Alarms(ctx)
+	}
+	var out []etcd.Alarm
+	for _, e := range q.All {
+		for _, kind := range []string{nospace, corrupt} {
+			if strings.Contains(strings.Join(e.seen.Alarms, "\n"), "alarm:"+kind) {
+				out = append(out, etcd.Alarm{Member: e.ID, Kind: kind})
+			}
+		}
+	}
+	return out, nil
+}
+
+// Alarms lists the alarms of etcd's members. It needs quorum.
+func Alarms(ctx context.Context, f *fleet.Fleet) ([]status.Alarm, error) {
+	q, err := openQuorum(ctx, f, "list alarms")
+	if err != nil {
+		return nil, err
+	}
+	return q.listAlarms(ctx)
+}
+
+func (q *Members) listAlarms(ctx context.Context) ([]status.Alarm, error) {
+	alarms, err := q.alarms(ctx)
+	out := []status.Alarm{} // none is an empty list in JSON, too
+	for _, a := range alarms {
+		out = append(out, status.Alarm{Kind: a.Kind, Member: q.nameOf(a.Member), ID: fmt.Sprintf("%x", a.Member)})
+	}
+	return out, err
+}
+
+func (q *Members) nameOf(id uint64) string {
+	for _, e := range q.All {
+		if e.ID == id {
+			return e.name()
+		}
+	}
+	return fmt.Sprintf("%x", id)
+}
+
+// corruptError is a CORRUPT alarm that cannot be disarmed yet, or that forbids to defragment.
+type corruptError struct{ what, hint string }
+
+func (e *corruptError) Error() string { return e.what }
+
+// Remedy is the way on.
+func (e *corruptError) Remedy() string {
+	return cmp.Or(e.hint, "replace the member that differs from the majority first; --force takes the alarm back all the same")
+}
+
+// Disarm clears all alarms, and returns those that there were. It keeps a CORRUPT alarm while the members' data differs or cannot be
+// compared, unless force is set.
+func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, error) {
+	q, err := openQuorum(ctx, f, "disarm alarms")
+	if err != nil {
+		return nil, err
+	}
+	were, err := q.listAlarms(ctx)
+	if err != nil || len(were) == 0 {
+		return were, err
+	}
+	for _, a := range were {
+		if a.Kind == corrupt && !force {
+			if err := mayDisarmCorrupt(ctx, q); err != nil {
+				return nil, err
+			}
+			break
+		}
+	}
+	return were, f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) })
+}
+
+func mayDisarmCorrupt(ctx context.Context, q *Members) error {
+	s := &status.Etcd{}
+	for _, e := range q.All {
+		s.Members = append(s.Members, e.status(q))
+	}
+	compareData(ctx, q, s)
+	left := uncompared(q, s)
+	switch {
+	case s.Compared.Why != "":
+		return &corruptError{what: "alarm CORRUPT: whether members hold the same could not be found out: " + s.Compared.Why}
+	case !s.Compared.Agree:
+		return &corruptError{what: fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision, differing(s))}
+	case len(left) > 0:
+		return &corruptError{fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, since it does not answer", s.Compared.Revision, fleet.List(left)),
+			"bring " + fleet.List(left) + " back, or replace it if it is gone for good; --force takes the alarm back all the same"}
+	}
+	return nil
+}
+
+// uncompared names the voters whose data was not compared. Even if the others agree, one of these may hold different data.
+func uncompared(q *Members, s *status.Etcd) (names []string) {
+	for i, e := range q.All {
+		if e.ID != 0 && !e.Learner && s.Members[i].Hash == "" {
+			names = append(names, e.name())
+		}
+	}
+	return names
+}
+
+// disarm clears all alarms. It returns an error if etcd raises one again at once.
+func (q *Members) disarm(ctx context.Context, sink event.Sink) error {
+	client := q.HealthyVoters()[0].Conn
+	alarms, err := client.Alarms(ctx)
+	if err != nil {
+		return err
+	}
+	for _, a := range alarms {
+		if err := client.Disarm(ctx, a); err != nil {
+			return err
+		}
+		sink.Emit(event.Event{Kind: event.Changed, Node: q.nameOf(a.Member), Subject: "alarm " + a.Kind, Message: "taken back"})
+	}
+	if alarms, err = client.Alarms(ctx); err == nil && len(alarms) > 0 {
+		err = fmt.Errorf("alarm %s of %s is raised again at once: its cause is not mended", alarms[0].Kind, q.nameOf(alarms[0].Member))
+	}
+	return err
+}

@@ -1,0 +1,180 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/status"
+)
+
+// Which databases are worth it, unless flags say otherwise.
+const (
+	DefragmentThreshold = 0.3 // unused share of the database
+	DefragmentLeastMiB  = 100 // unused space
+)
+
+// DefragmentOptions says which members are defragmented.
+type DefragmentOptions struct {
+	Threshold float64 // share of its database that can be freed, 0 to 1
+	Least     int64   // bytes that can be freed
+	All       bool    // every member, however little can be freed
+
+	NoSnapshot bool // skip the snapshot before it
+}
+
+// worthIt reports whether a defragmentation would free enough space.
+func (d DefragmentOptions) worthIt(size, used int64) bool {
+	free := size - used
+	return d.All || free >= d.Least && float64(free) >= d.Threshold*float64(size)
+}
+
+// unhealthyError is a member that is not healthy, although it has to be.
+type unhealthyError struct {
+	name string
+	err  error
+}
+
+func (e *unhealthyError) Error() string {
+	return e.name + ": etcd's member is not healthy: " + e.err.Error()
+}
+
+// Node is the member's.
+func (e *unhealthyError) Node() string { return e.name }
+
+func (e *unhealthyError) Unwrap() error { return e.err }
+
+// Remedy is the way on.
+func (e *unhealthyError) Remedy() string {
+	return "a member does not answer while it is defragmented, so the others must be well: slipway etcd status shows more"
+}
+
+// Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it has handed over its
+// leadership. It refuses unless all voters are healthy. If it is interrupted, it can be run again.
+func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) ([]status.Defragmented, error) {
+	q, err := openQuorum(ctx, f, "defragment")
+	if err != nil {
+		return nil, err
+	}
+	alarms, err := q.alarms(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, a := range alarms {
+		if a.Kind == corrupt {
+			return nil, &corruptError{what: "alarm CORRUPT of " + q.nameOf(a.Member) + ": nothing is rewritten before that is mended"}
+		}
+	}
+	return defragmentAll(ctx, f, q, how)
+}
+
+func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how DefragmentOptions) ([]status.Defragmented, error) {
+	if err := q.allHealthy(); err != nil {
+		return nil, err
+	}
+	order, done := q.HealthyVoters(), []status.Defragmented{}
+	worth := func(e *Member) bool { return how.worthIt(e.seen.DBSize, e.seen.DBSizeInUse) }
+	if !how.NoSnapshot && slices.ContainsFunc(order, worth) { // it rewrites the only copy that a member has
+		if _, err := SnapshotFirstFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
+			return nil, err
+		}
+	}
+	err := lock.Alone(ctx, f, "etcd defrag", func(ctx context.Context) error {
+		return f.Stage("defragment", func(sink event.Sink) error {
+			for _, e := range order {
+				one, err := defragmentOne(ctx, f, q, e, how, event.On(sink, e.name(), "defragment"))
+				if err != nil {
+					return &fleet.NodeError{Name: e.name(), Err: err}
+				}
+				done = append(done, one)
+			}
+			return nil
+		})
+	})
+	return done, err
+}
+
+// allHealthy returns an error for each voter that is not healthy.
+func (q *Members) allHealthy() error {
+	var sick []error
+	for _, e := range q.All {
+		if !e.healthy() && !e.Learner && e.ID != 0 {
+			sick = append(sick, &unhealthyError{e.name(), e.err})
+		}
+	}
+	return errors.Join(sick...)
+}
+
+func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, how DefragmentOptions, sink event.Sink) (out status.Defragmented, err error) {
+	if err := waitHealthy(ctx, f, q, sink); err != nil {
+		return out, err
+	}
+	seen, err := e.Conn.Status(ctx)
+	if err != nil {
+		return out, err
+	}
+	out = status.Defragmented{Member: e.name(), Before: seen.DBSize, After: seen.DBSize}
+	if !how.worthIt(seen.DBSize, seen.DBSizeInUse) {
+		out.Skipped = fmt.Sprintf("%d of %d MiB could be freed, which is not worth it", (seen.DBSize-seen.DBSizeInUse)>>20, seen.DBSize>>20)
+		return out, nil
+	}
+	if err := e.Conn.MoveLeader(ctx); err != nil {
+		return out, err
+	}
+	sink.Emit(event.Event{Kind: event.Started, Subject: "database"})
+	began := time.Now()
+	if err := e.Conn.Defragment(ctx); err != nil {
+		return out, err
+	}
+	out.Seconds = time.Since(began).Seconds()
+	if err := waitHealthy(ctx, f, q, sink); err != nil {
+		return out, err
+	}
+	if seen, err = e.Conn.Status(ctx); err != nil {
+		return out, err
+	}
+	out.After, out.Freed = seen.DBSize, out.Before-seen.DBSize
+	sink.Emit(event.Event{Kind: event.Changed, Subject: "database", Message: fmt.Sprintf("from %d to %d MiB in %.1f s", out.Before>>20, out.After>>20, out.Seconds)})
+	return out, nil
+}
+
+// waitHealthy waits until every voter is healthy and has caught up with the others.
+func waitHealthy(ctx context.Context, f *fleet.Fleet, q *Members, sink event.Sink) error {
+	ctx, cancel := f.Within(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, wait.Condition{Name: "every member is healthy and up to date", Test: func(ctx context.Context) error {
+		var newest uint64
+		for _, e := range q.HealthyVoters() {
+			e.look(ctx)
+			newest = max(newest, e.seen.RaftIndex)
+		}
+		if err := q.allHealthy(); err != nil {
+			q.lookAgain(ctx)
+			return err
+		}
+		for _, e := range q.HealthyVoters() {
+			if behind := newest - min(newest, e.seen.Applied); behind > caughtUp {
+				return fmt.Errorf("%s is %d entries behind", e.name(), behind)
+			}
+		}
+		return nil
+	}})
+}
+
+// caughtUp is how many entries a member may be behind and still count as up to date: the others keep writing.
+const caughtUp = 500
+
+// lookAgain asks the unhealthy voters for their state again.
+func (q *Members) lookAgain(ctx context.Context) {
+	for _, e := range q.All {
+		if !e.healthy() && !e.Learner && e.ID != 0 {
+			e.look(ctx)
+		}
+	}
+}

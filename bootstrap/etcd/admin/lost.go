@@ -1,0 +1,157 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+// LostError is an etcd that has lost so many members that the others have no quorum.
+type LostError struct {
+	File  string
+	Left  []string // that can start
+	Gone  []string // with what became of each
+	Total int
+}
+
+func (e *LostError) Error() string {
+	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total, strings.Join(e.Gone, ", "), fleet.List(e.Left))
+}
+
+// ExitCode is for exit.Code.
+func (*LostError) ExitCode() int { return exit.Quorum }
+
+// Remedy is the way on.
+func (e *LostError) Remedy() string {
+	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. If they are gone for good, slipway etcd recover -f " + e.File + " makes a cluster of what is left"
+}
+
+// ElectionTimeout is how long members may have no leader before quorum counts as lost. An election takes a second or two.
+const ElectionTimeout = 10 * time.Second
+
+// Guard returns a *LostError if the cluster has lost its quorum for good: too few voters have a machine that answers and data that they
+// can start from. Voters that are merely stopped do not count as lost, since apply starts them. It waits up to patience, because an
+// election may be under way. givenUp names the members that the user has declared lost.
+func Guard(ctx context.Context, f *fleet.Fleet, patience time.Duration, givenUp ...string) error {
+	without := func(ctx context.Context, m *fleet.Machine) (string, error) { return Unusable(ctx, f, m, givenUp) }
+	within, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for {
+		err := Lost(ctx, f, without)
+		if lost := new(LostError); !errors.As(err, &lost) {
+			return err
+		}
+		select {
+		case <-within.Done():
+			return err
+		case <-time.After(time.Second):
+		}
+	}
+}
+
+// Lost returns a *LostError if quorum is lost right now. It returns nil if no member answers, since nobody knows then. For a machine that
+// answers, without says why no member can start there.
+func Lost(ctx context.Context, f *fleet.Fleet, without func(context.Context, *fleet.Machine) (why string, err error)) error {
+	machines := f.AllControlPlanes()
+	members, err := leaderless(ctx, f, machines)
+	if members == nil || err != nil {
+		return err
+	}
+	lost := &LostError{File: f.Cluster.File}
+	for _, member := range members {
+		if member.Learner {
+			continue
+		}
+		lost.Total++
+		at := slices.IndexFunc(machines, func(m *fleet.Machine) bool { return components.PeerURL(m.Node) == member.Peer })
+		name := member.Name
+		switch {
+		case at < 0:
+			lost.Gone = append(lost.Gone, name+" is not known here")
+		case machines[at].Host == nil:
+			lost.Gone = append(lost.Gone, machines[at].Node.Name+" does not answer")
+		default:
+			why, err := without(ctx, machines[at])
+			if err != nil {
+				return &fleet.NodeError{Name: machines[at].Node.Name, Err: err}
+			}
+			if why != "" {
+				lost.Gone = append(lost.Gone, machines[at].Node.Name+" "+why)
+			} else {
+				lost.Left = append(lost.Left, machines[at].Node.Name)
+			}
+		}
+	}
+	if len(lost.Left) > lost.Total/2 {
+		return nil
+	}
+	return lost
+}
+
+// leaderless returns the members of a cluster that has no leader now, as one of them knows it. There are none if a leader exists, if no
+// member answers, or if the cluster never had a quorum: then no member has published its client URL yet.
+func leaderless(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (members []etcd.Member, err error) {
+	for _, m := range machines {
+		if m.Host == nil {
+			continue
+		}
+		known, leader, err := AskMember(ctx, f, m)
+		switch {
+		case err != nil: // it has none that runs
+		case leader:
+			return nil, nil
+		case slices.ContainsFunc(known, func(o etcd.Member) bool { return o.Client != "" }):
+			members = known
+		}
+	}
+	return members, nil
+}
+
+// AskMember asks m's member for the members that it knows, and whether it knows a leader. A member that started without quorum answers
+// only its peers, so it is asked as a peer.
+func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members []etcd.Member, leader bool, err error) {
+	client, err := m.Etcd()
+	if err != nil {
+		return nil, false, err
+	}
+	s, err := client.Status(ctx)
+	if err == nil {
+		members, err = client.KnownMembers(ctx)
+		return members, s.Leader != 0, errors.Join(err, client.Close())
+	}
+	a := m.MemberAccess()
+	a.Endpoint = components.PeerURL(m.Node)
+	members, peerErr := etcd.AskPeer(ctx, a)
+	if peerErr != nil {
+		return nil, false, errors.Join(err, peerErr, client.Close())
+	}
+	return members, false, client.Close()
+}
+
+// ExplainUnreached adds to err, which says that machines do not answer, that etcd has lost its quorum without them, if it has.
+func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
+	if f.Certs == nil || fleet.IsForeign(err) {
+		return err
+	}
+	var lost *LostError
+	found := f.Stage("quorum", func(event.Sink) error {
+		if err := fleet.ReachFormer(ctx, f); err != nil {
+			return nil // what cannot be found out is no news
+		}
+		err := Guard(ctx, f, ElectionTimeout)
+		if errors.As(err, &lost) {
+			return err
+		}
+		return nil
+	})
+	return errors.Join(found, err)
+}

@@ -1,0 +1,184 @@
+// Package admin inspects and maintains the members of etcd. It implements the verbs of "slipway etcd", and the snapshots that are taken before
+// risky changes.
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+// Member is one entry of etcd's membership, or a control plane that should have one, with the way to it.
+type Member struct {
+	etcd.Member
+	M    *fleet.Machine // of the declared node; nil where none is at its address
+	Conn *etcd.Client
+	seen etcd.Status
+	err  error // why it is not healthy
+}
+
+// name is the name of the member's node, or else its own name or URL.
+func (e *Member) name() string {
+	if e.M != nil {
+		return e.M.Node.Name
+	}
+	return cmp.Or(e.Name, e.Peer)
+}
+
+func (e *Member) answers() bool { return e.seen.ID != 0 }
+
+func (e *Member) healthy() bool { return e.err == nil }
+
+func (e *Member) leads() bool { return e.answers() && e.seen.Leader == e.seen.ID }
+
+// Members are all members of etcd, with the state in which they were found.
+type Members struct {
+	All  []*Member
+	from *Member // the member that the list comes from; nil if none answers and All holds the declared nodes
+}
+
+// majority counts the voters and the healthy ones.
+func (q *Members) majority() status.Majority {
+	voters, healthy := 0, 0
+	for _, e := range q.All {
+		if e.ID == 0 && q.from != nil || e.Learner {
+			continue
+		}
+		voters++
+		if e.healthy() {
+			healthy++
+		}
+	}
+	return status.Count(voters, healthy)
+}
+
+func (q *Members) hasQuorum() bool {
+	m := q.majority()
+	return m.Quorum > 0 && m.Voting >= m.Quorum
+}
+
+// leader is the member that leads; nil where none says so.
+func (q *Members) leader() *Member {
+	for _, e := range q.All {
+		if e.healthy() && e.leads() {
+			return e
+		}
+	}
+	return nil
+}
+
+// HealthyVoters returns the healthy voters, the leader last.
+func (q *Members) HealthyVoters() (out []*Member) {
+	for _, e := range q.All {
+		if e.healthy() && !e.Learner && e.ID != 0 {
+			out = append(out, e)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b *Member) int {
+		switch {
+		case a.leads() == b.leads():
+			return 0
+		case a.leads():
+			return 1
+		}
+		return -1
+	})
+	return out
+}
+
+// noQuorumError is an action that needs a quorum, while there is none.
+type noQuorumError struct {
+	act string
+	q   *Members
+}
+
+func (e *noQuorumError) Error() string { return e.act + ": " + e.q.lost() }
+
+// ExitCode is for exit.Code.
+func (*noQuorumError) ExitCode() int { return exit.Quorum }
+
+// Remedy is the way on.
+func (e *noQuorumError) Remedy() string { return e.q.lostRemedy() }
+
+// lost tells how far the quorum is away: those that answer would vote if there were enough of them.
+func (q *Members) lost() string {
+	is := q.majority()
+	_, answering := q.silent()
+	return fmt.Sprintf("etcd has lost its quorum: %d of %d members answer, and %d must", answering, is.Voters, is.Quorum)
+}
+
+func (q *Members) lostRemedy() string {
+	silent, answering := q.silent()
+	missing := q.majority().Quorum - answering
+	who := strings.Join(silent, ", ")
+	switch {
+	case missing <= 0:
+		return "enough of them answer, and they find no leader: see whether they reach each other at port 2380, and ask again in a minute"
+	case missing < len(silent):
+		who = fmt.Sprintf("%d of %s", missing, who)
+	}
+	return "bring back " + who + ": etcd goes on by itself then, and nothing is lost. Only if that cannot be: slipway etcd snapshot keeps what a member that is left holds"
+}
+
+// silent names the voters that do not answer, and counts those that do.
+func (q *Members) silent() (names []string, answering int) {
+	for _, e := range q.All {
+		switch {
+		case e.Learner || e.ID == 0 && q.from != nil:
+		case e.answers():
+			answering++
+		default:
+			names = append(names, e.name())
+		}
+	}
+	return names, answering
+}
+
+// needQuorum returns an error if there is no quorum for the action.
+func (q *Members) needQuorum(act string) error {
+	if q.hasQuorum() {
+		return nil
+	}
+	return &noQuorumError{act, q}
+}
+
+// find returns the member with that name or ID. The name may be its own or that of its node.
+func (q *Members) find(called string) (*Member, error) {
+	var names []string
+	for _, e := range q.All {
+		if e.ID == 0 {
+			continue
+		}
+		if called == e.name() || called == e.Name || strings.EqualFold(strings.TrimPrefix(called, "0x"), fmt.Sprintf("%x", e.ID)) {
+			return e, nil
+		}
+		names = append(names, fmt.Sprintf("%s (%x)", e.name(), e.ID))
+	}
+	return nil, &memberError{called, "no such member: there are " + strings.Join(names, ", ")}
+}
+
+// memberError is a member that was named on the command line and does not fit the action.
+type memberError struct{ name, why string }
+
+func (e *memberError) Error() string { return e.name + ": " + e.why }
+
+// ExitCode is for exit.Code.
+func (*memberError) ExitCode() int { return exit.Input }
+
+// noStateError is a cluster without a state directory here. The keys to its etcd are kept there.
+type noStateError struct{ dir, file string }
+
+func (e *noStateError) Error() string {
+	return e.dir + ": there is no state directory of this cluster, and no control plane that answers has its keys"
+}
+
+// Remedy is the way on.
+func (e *noStateError) Remedy() string {
+	return fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster", e.file)
+}

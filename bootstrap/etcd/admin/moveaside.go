@@ -1,0 +1,25 @@
+package admin
+
+import (
+	"context"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+)
+
+// MountHint is the first advice when etcd data is missing.
+const MountHint = "mount the disk that belongs at " + layout.Etcd + "; etcd then starts by itself within minutes. "
+
+// MoveDataAside stops etcd and the API server on m, and moves the data of its removed member to another directory: etcd refuses to start
+// from it. Nothing is deleted.
+func MoveDataAside(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	if err := m.StopPods(ctx, sink, "etcd", fleet.APIServerPod); err != nil {
+		return err
+	}
+	to, err := fleet.Shell(ctx, m, `test ! -d "$1" || { to=$(dirname "$1")/removed-$(date -u +%Y%m%dT%H%M%SZ); mv -T "$1" "$to" && sync && echo "$to"; }`, layout.EtcdMember)
+	if err == nil && to != "" {
+		fleet.Warn(sink, "the data that its etcd member had was moved to "+to+": delete it when it is not wanted any more")
+	}
+	return err
+}

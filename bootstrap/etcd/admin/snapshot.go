@@ -1,0 +1,128 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+// SnapshotOptions says where a snapshot is written.
+type SnapshotOptions struct {
+	Path  string // "" for one in the state directory, named by the time
+	Force bool   // replace what is there
+}
+
+// snapshotTries is how often a snapshot is taken if the member is compacted before its data can be compared.
+const snapshotTries = 3
+
+// Snapshot writes a snapshot of etcd to a file of mode 0600, which appears only when it is complete. It asks a healthy follower first,
+// since the leader has more to do. Without quorum it reads the files of the member with the latest data. The file's checksum is verified,
+// and its data is compared with the member's by hash.
+func Snapshot(ctx context.Context, f *fleet.Fleet, how SnapshotOptions) (*status.Snapshot, error) {
+	began := time.Now()
+	q, err := open(ctx, f)
+	if err != nil {
+		return nil, err
+	}
+	path, err := fleet.KeptPath(f, how.Path, "snapshots", timeName(began), how.Force)
+	if err != nil {
+		return nil, err
+	}
+	var taken *status.Snapshot
+	err = f.Stage("snapshot", func(sink event.Sink) error {
+		if q.hasQuorum() {
+			taken, err = TakeSnapshot(ctx, q.HealthyVoters(), path, sink)
+			return err
+		}
+		fleet.Warn(sink, "etcd has no quorum: what only members that do not answer had written is not in the snapshot")
+		taken, err = snapshotLatest(ctx, f, q, path, sink)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	taken.Quorum, taken.Seconds = q.hasQuorum(), time.Since(began).Seconds()
+	return taken, nil
+}
+
+// TakeSnapshot writes a snapshot to path, from the first member that gives one.
+func TakeSnapshot(ctx context.Context, from []*Member, path string, sink event.Sink) (*status.Snapshot, error) {
+	var reasons []error
+	for _, e := range from {
+		taken, err := e.snapshot(ctx, path, sink)
+		if err == nil {
+			return taken, nil
+		}
+		if ctx.Err() != nil {
+			return nil, err
+		}
+		reasons = append(reasons, &fleet.NodeError{Name: e.name(), Err: err})
+	}
+	return nil, errors.Join(reasons...)
+}
+
+// snapshot takes one from this member and compares its data. If the member was compacted meanwhile, they cannot be compared, and the
+// snapshot is taken again.
+func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*status.Snapshot, error) {
+	out := &status.Snapshot{Path: path, Member: e.name()}
+	for try := 1; ; try++ {
+		var stale error
+		var told time.Time
+		came := func(bytes int64) {
+			if time.Since(told) > 200*time.Millisecond {
+				told = time.Now()
+				sink.Emit(event.Event{Kind: event.Progress, Node: e.name(), Subject: "snapshot", Done: bytes, Total: max(bytes, e.seen.DBSize)})
+			}
+		}
+		size, err := e.Conn.SnapshotChecked(ctx, path, came, func(draft string) error {
+			found, err := etcd.HashFile(draft)
+			if err != nil {
+				return err
+			}
+			out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, sum(found)
+			out.Compared, stale, err = e.holds(ctx, found)
+			if stale != nil && try < snapshotTries {
+				return stale
+			}
+			return err
+		})
+		if err != nil && stale != nil && errors.Is(err, stale) {
+			sink.Emit(event.Event{Kind: event.Waiting, Node: e.name(), Subject: "snapshot", Message: "taken again: " + stale.Error()})
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		if stale != nil {
+			sink.Emit(event.Event{Kind: event.Warning, Node: e.name(), Message: "the snapshot is whole by its sum; its data could not be compared with the member's: " + stale.Error()})
+		}
+		out.Bytes = size
+		return out, nil
+	}
+}
+
+// holds compares a snapshot's data with the member's at the same revision. stale says why that is impossible: the member was compacted
+// since.
+func (e *Member) holds(ctx context.Context, found etcd.Hash) (compared bool, stale, err error) {
+	own, err := e.Conn.HashKV(ctx, found.Revision)
+	switch {
+	case errors.Is(err, etcd.ErrCompacted):
+		return false, err, nil
+	case err != nil:
+		return false, nil, err
+	case !own.Comparable(found):
+		return false, fmt.Errorf("the member is compacted at revision %d, the snapshot at %d", own.Compacted, found.Compacted), nil
+	case own.Sum != found.Sum:
+		return false, nil, fmt.Errorf("the snapshot's data is not what the member holds at revision %d: hash %s, and the member's is %s", found.Revision, sum(found), sum(own))
+	}
+	return true, nil, nil
+}
+
+// timeName returns the file name of a snapshot that a user asked for.
+func timeName(at time.Time) string { return at.UTC().Format("20060102T150405Z") + ".db" }

@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/event"
+)
+
+// takenBefore are the snapshots that were taken before that.
+func takenBefore(l *fleettest.EtcdLab, what string) []string {
+	found, err := filepath.Glob(filepath.Join(l.Cluster.StateDir, "snapshots", "*-before-"+what+".db"))
+	if err != nil {
+		l.T.Fatal(err)
+	}
+	return found
+}
+
+// keptOne is the only one that was taken before that: whole, and nobody else's to read.
+func keptOne(l *fleettest.EtcdLab, what string) string {
+	l.T.Helper()
+	found := takenBefore(l, what)
+	if len(found) != 1 {
+		l.T.Fatalf("taken before %s: %v", what, found)
+	}
+	file, err := os.Stat(found[0])
+	if err != nil || file.Mode().Perm() != 0o600 || !isWhole(found[0]) {
+		l.T.Errorf("%s: %v, %v", found[0], file, err)
+	}
+	if dir, err := os.Stat(filepath.Dir(found[0])); err != nil || dir.Mode().Perm() != 0o700 {
+		l.T.Errorf("%v, %v", dir, err)
+	}
+	return found[0]
+}
+
+// keeps takes a snapshot before members are rewritten, or others, and one only within a run.
+func keeps(ctx context.Context, l *fleettest.EtcdLab) {
+	t := l.T
+	if _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true, NoSnapshot: true}); err != nil || len(takenBefore(l, beforeDefrag)) > 0 {
+		t.Errorf("without: %v, %v", err, takenBefore(l, beforeDefrag))
+	}
+	r := l.On()
+	if _, err := Defragment(ctx, r, DefragmentOptions{All: true}); err != nil || r.Snapshot != keptOne(l, beforeDefrag) {
+		t.Errorf("%q, %v", r.Snapshot, err)
+	}
+	if !fleettest.Told(r.Sink.(*fleettest.Log), event.Changed, r.Snapshot) {
+		t.Error("nobody was told where it is")
+	}
+
+	r = l.On()
+	if _, err := open(ctx, r); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if _, err := SnapshotFirst(ctx, r, BeforeMembers); err != nil || r.Snapshot != keptOne(l, BeforeMembers) {
+			t.Errorf("%q, %v", r.Snapshot, err)
+		}
+	}
+	if path, err := SnapshotFirst(ctx, r, BeforeRestore); err != nil || path != r.Snapshot || len(takenBefore(l, BeforeRestore)) > 0 {
+		t.Errorf("a second within one run: %q, %v", path, err)
+	}
+}
+
+// keepsNothing goes on, and says so, where there is no quorum.
+func keepsNothing(ctx context.Context, l *fleettest.EtcdLab) {
+	r := l.On()
+	if _, err := open(ctx, r); err != nil {
+		l.T.Fatal(err)
+	}
+	path, err := SnapshotFirst(ctx, r, BeforeRestore)
+	if err != nil || path != "" || len(takenBefore(l, BeforeRestore)) > 0 || !fleettest.Told(r.Sink.(*fleettest.Log), event.Warning, "no snapshot of etcd is taken before the change (restore), since no member has a quorum: cp-1") {
+		l.T.Errorf("%q, %v, %+v", path, err, r.Sink.(*fleettest.Log).Events)
+	}
+}
+
+// TestSnapshotFirstWithoutMachines: where no control plane answers there is nobody to ask, and that is no error.
+func TestSnapshotFirstWithoutMachines(t *testing.T) {
+	r := fleettest.New(t)
+	r.Sink = &fleettest.Log{}
+	path, err := SnapshotFirst(t.Context(), r, BeforeRestore)
+	if err != nil || path != "" || !fleettest.Told(r.Sink.(*fleettest.Log), event.Warning, "no control plane of this cluster answers") {
+		t.Errorf("%q, %v", path, err)
+	}
+}

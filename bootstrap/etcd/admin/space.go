@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check/status"
+)
+
+// RecoverSpace makes an etcd that ran out of space accept writes again. It takes a snapshot unless noSnapshot is set, compacts the
+// history, defragments the members one by one, clears the alarms and tries a write. If it is interrupted, it can be run again. See
+// https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota
+func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) ([]status.Defragmented, error) {
+	q, err := openQuorum(ctx, f, "recover space")
+	if err != nil {
+		return nil, err
+	}
+	if err := q.allHealthy(); err != nil { // or members could not be defragmented, after history is gone
+		return nil, err
+	}
+	if !noSnapshot {
+		if _, err := SnapshotFirstFrom(ctx, f, q, beforeSpace, noSnapshotHint); err != nil {
+			return nil, err
+		}
+	}
+	var done []status.Defragmented
+	err = lock.Alone(ctx, f, "etcd alarm recover", func(ctx context.Context) (err error) {
+		done, err = makeRoom(ctx, f, q)
+		return err
+	})
+	return done, err
+}
+
+func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.Defragmented, error) {
+	err := f.Stage("compact", func(sink event.Sink) error { return q.compact(ctx, sink) })
+	if err != nil {
+		return nil, err
+	}
+	done, err := defragmentAll(ctx, f, q, DefragmentOptions{All: true, NoSnapshot: true})
+	if err != nil {
+		return done, err
+	}
+	if err := q.hasRoom(ctx); err != nil {
+		return done, err
+	}
+	if err := f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) }); err != nil {
+		return done, err
+	}
+	return done, f.Stage("write", func(sink event.Sink) error {
+		within, cancel := f.Within(ctx)
+		defer cancel()
+		return wait.Wait(within, sink, wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.TryWrite})
+	})
+}
+
+// compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision start again, as
+// after every regular compaction.
+func (q *Members) compact(ctx context.Context, sink event.Sink) error {
+	client := q.HealthyVoters()[0].Conn
+	seen, err := client.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if err := client.Compact(ctx, seen.Revision); err != nil {
+		return err
+	}
+	sink.Emit(event.Event{Kind: event.Changed, Subject: "history", Message: fmt.Sprintf("forgotten before revision %d", seen.Revision)})
+	return nil
+}
+
+// fullError is a member whose database fills its quota even after defragmentation.
+type fullError struct{ name, what string }
+
+func (e *fullError) Error() string { return e.name + ": " + e.what }
+
+// Node is the member's.
+func (e *fullError) Node() string { return e.name }
+
+// Remedy is the way on.
+func (e *fullError) Remedy() string {
+	return "raise the quota (etcd { quota_gib = … } in the cluster's file, then slipway apply), or delete objects through the API once alarms are disarmed: deleting takes no room"
+}
+
+// hasRoom returns an error for each member that is still full: its alarm would be raised again at the next write.
+func (q *Members) hasRoom(ctx context.Context) error {
+	var full []error
+	for _, e := range q.HealthyVoters() {
+		seen, err := e.Conn.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if seen.Quota > 0 && seen.DBSize >= seen.Quota {
+			full = append(full, &fullError{e.name(), fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20, seen.Quota>>20)})
+		}
+	}
+	return errors.Join(full...)
+}

@@ -1,0 +1,224 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+// StatusOptions says what Status measures beyond the members' own answers.
+type StatusOptions struct {
+	Disks bool // how fast the members' disks are
+	Data  bool // whether members hold the same; each reads its whole database for it
+}
+
+const (
+	// maxLag is by how many entries a member may be behind before etcd itself holds writes back for it.
+	// https://github.com/etcd-io/etcd/blob/v3.6.0/server/etcdserver/v3_server.go (maxGapBetweenApplyAndCommitIndex)
+	maxLag = 5000
+	// fullQuota is the share of the quota from which somebody should look after it.
+	fullQuota = 0.8
+)
+
+// Status reports the state of etcd's members and changes nothing. It works without quorum. It returns an error only if no member can be
+// asked; a problem of one member is part of the result.
+func Status(ctx context.Context, f *fleet.Fleet, how StatusOptions) (*status.Etcd, error) {
+	var q *Members
+	s := &status.Etcd{Cluster: f.Cluster.Name, Time: time.Now()}
+	err := f.Stage("members", func(event.Sink) (err error) {
+		q, err = open(ctx, f)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	is := q.majority()
+	s.Voters, s.Voting, s.Quorum, s.Tolerates = is.Voters, is.Voting, is.Quorum, is.Tolerates
+	if q.from != nil {
+		s.KnownFrom, s.ID = q.from.name(), fmt.Sprintf("%x", q.from.seen.ClusterID)
+	}
+	for _, e := range q.All {
+		s.Members = append(s.Members, e.status(q))
+	}
+	if how.Disks {
+		_ = f.Stage("disks", func(event.Sink) error { measureDisks(ctx, q, s); return nil })
+	}
+	if how.Data {
+		_ = f.Stage("data", func(event.Sink) error { compareData(ctx, q, s); return nil })
+	}
+	if err := fillAlarms(ctx, q, s); err != nil {
+		return nil, err
+	}
+	findProblems(q, s)
+	switch {
+	case !q.hasQuorum():
+		s.Health = status.Down
+	case len(s.Problems) > 0:
+		s.Health = status.Degraded
+	default:
+		s.Health = status.Healthy
+	}
+	return s, ctx.Err()
+}
+
+// status converts the member for output.
+func (e *Member) status(q *Members) status.EtcdMember {
+	out := status.EtcdMember{Name: e.name(), Peer: e.Peer, Client: e.Client, Learner: e.Learner, Answers: e.answers(), Healthy: e.healthy()}
+	if e.M != nil {
+		out.Node = e.M.Node.Name
+	}
+	if e.ID != 0 {
+		out.ID = fmt.Sprintf("%x", e.ID)
+	}
+	if e.err != nil {
+		out.Error = e.err.Error()
+	}
+	if !e.answers() {
+		return out
+	}
+	s := e.seen
+	out.Leader, out.Version, out.Storage, out.Term, out.Index, out.Revision = e.leads(), s.Version, s.Storage, s.RaftTerm, s.RaftIndex, s.Revision
+	out.DBBytes, out.InUse, out.Quota = s.DBSize, s.DBSizeInUse, s.Quota
+	if s.DBSize > 0 {
+		out.Free = 1 - float64(s.DBSizeInUse)/float64(s.DBSize)
+	}
+	if s.Quota > 0 {
+		out.Used = float64(s.DBSize) / float64(s.Quota)
+	}
+	if l := q.leader(); l != nil && l.seen.RaftIndex > s.Applied { // they were asked at the same time, but not quite
+		out.Lag = l.seen.RaftIndex - s.Applied
+	}
+	return out
+}
+
+// measureDisks fills in how long the members' disk writes take. etcd tells this only on the machine's loopback address, so only reached
+// machines can be asked.
+func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
+	var wg sync.WaitGroup
+	for i, e := range q.All {
+		if e.M == nil || e.M.Host == nil || !e.answers() {
+			continue
+		}
+		wg.Go(func() {
+			defer exit.OnPanic()
+			if l, err := etcd.FetchMetrics(ctx, "127.0.0.1:2381", e.M.Host.Dial); err == nil {
+				fsync, commit := l.Fsync.Seconds(), l.Commit.Seconds()
+				s.Members[i].Fsync, s.Members[i].Commit = &fsync, &commit
+			} else {
+				s.Members[i].Error = cmp.Or(s.Members[i].Error, err.Error())
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// fillAlarms fills in each member's alarms. Without quorum these are only the alarms that members remember.
+func fillAlarms(ctx context.Context, q *Members, s *status.Etcd) error {
+	alarms, err := q.alarms(ctx)
+	if err != nil {
+		return err
+	}
+	for i, e := range q.All {
+		for _, a := range alarms {
+			if a.Member == e.ID {
+				s.Members[i].Alarms = append(s.Members[i].Alarms, a.Kind)
+			}
+		}
+	}
+	return nil
+}
+
+// findProblems adds the problems that need a human, the gravest first.
+func findProblems(q *Members, s *status.Etcd) {
+	tell := func(node, remedy, what string, args ...any) {
+		s.Problems = append(s.Problems, status.Problem{Node: node, What: fmt.Sprintf(what, args...), Remedy: remedy})
+	}
+	if !q.hasQuorum() {
+		tell("", q.lostRemedy(), "%s; it takes no writes, and the API servers do not answer", q.lost())
+	}
+	versions := map[string][]string{}
+	for i, e := range q.All {
+		m, name := s.Members[i], e.name()
+		switch {
+		case e.ID == 0 && q.from != nil:
+			tell(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too", "declared as a control plane, and no member of etcd: %v", e.err)
+		case e.err != nil && e.M != nil && e.M.Unreached != nil:
+			tell(name, q.unhealthyRemedy(e), "%v", e.M.Unreached)
+		case e.err != nil:
+			tell(name, q.unhealthyRemedy(e), "%v", e.err)
+		case e.Learner:
+			tell(name, "slipway etcd promote "+name+" gives it its vote once it has caught up", "a learner, which has no vote: a join that has not finished")
+		}
+		if e.ID != 0 && e.M == nil {
+			tell(name, "if nobody knows it, slipway etcd remove "+called(e), "a member at %s, where no control plane is declared", e.Peer)
+		}
+		if !e.answers() {
+			continue
+		}
+		versions[e.seen.Version] = append(versions[e.seen.Version], name)
+		if q.from != nil && e.seen.ClusterID != q.from.seen.ClusterID {
+			tell(name, "it was begun anew beside the cluster: take it away before it is taken for a member", "its etcd is another cluster's: %x", e.seen.ClusterID)
+		}
+		if m.Lag > maxLag {
+			tell(name, "a slow disk, or a slow way to the others: compare the figures of its disk", "%d entries behind the leader", m.Lag)
+		}
+		if m.Used > fullQuota && !slices.Contains(m.Alarms, nospace) {
+			tell(name, "slipway etcd defrag gives back what is free; etcd { quota_gib = … } in the cluster's file allows more", "its database takes %.0f %% of the quota, at which etcd takes no more writes", 100*m.Used)
+		}
+		for _, kind := range m.Alarms {
+			tell(name, alarmRemedy(kind), "alarm %s", kind)
+		}
+	}
+	if len(versions) > 1 {
+		var told []string
+		for v, names := range versions {
+			told = append(told, v+" on "+strings.Join(names, ", "))
+		}
+		slices.Sort(told)
+		tell("", "slipway apply brings all to the bundle's", "members are of different versions: %s", strings.Join(told, "; "))
+	}
+	if c := s.Compared; c != nil && !c.Agree && c.Why == "" {
+		tell("", "keep a snapshot of every member, and write nothing more than you must; the one that differs from the majority has to be replaced", "members hold different data at revision %d: %s", c.Revision, differing(s))
+	}
+}
+
+// called returns the name of the member for the command line.
+func called(e *Member) string {
+	if e.M != nil || e.Name != "" {
+		return e.name()
+	}
+	return fmt.Sprintf("%x", e.ID)
+}
+
+// unhealthyRemedy is what to do about a member that is not well. Without quorum none can be removed, and those that answer wait for the others.
+func (q *Members) unhealthyRemedy(e *Member) string {
+	const look = "/var/log/pods/kube-system_etcd-* on the machine shows why"
+	switch {
+	case q.hasQuorum():
+		return look + "; if it is gone for good, slipway etcd remove " + called(e)
+	case e.answers():
+		return ""
+	}
+	return look
+}
+
+// differing lists each member with the hash of its data.
+func differing(s *status.Etcd) string {
+	var told []string
+	for _, m := range s.Members {
+		if m.Hash != "" {
+			told = append(told, m.Name+" "+m.Hash)
+		}
+	}
+	return strings.Join(told, ", ")
+}

@@ -1,0 +1,104 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
+)
+
+// Fetch finds an archive among those of List, and puts it into dir if it lies elsewhere. Without a name it takes the one that was proven
+// last, or else the newest.
+func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (file string, listed *archive.Manifest, err error) {
+	if err := loadKeys(ctx, f); err != nil {
+		return "", nil, err
+	}
+	certs := f.Certs
+	f = f.Beside(f.Sink)
+	f.Certs = certs
+	defer f.Disconnect()
+	list, err := List(ctx, f, false)
+	if err != nil {
+		return "", nil, err
+	}
+	for _, u := range list.Unread {
+		fleet.Warn(f.Sink, "archives in "+u.Place+" could not be listed: "+u.Error)
+	}
+	sound := slices.DeleteFunc(list.Archives, func(a KeptArchive) bool { return a.Error != "" || a.Foreign || a.Manifest == nil })
+	if name == "" {
+		if name, sound, err = newest(ctx, f, sound); err != nil {
+			return "", nil, err
+		}
+	}
+	var failures []error
+	for _, a := range sound {
+		if a.Name == name {
+			if file, err = fetch(ctx, f, a, dir); err == nil {
+				return file, a.Manifest, nil
+			}
+			failures = append(failures, fmt.Errorf("fetch %s: %w", a.Path, err))
+		}
+	}
+	return "", nil, cmp.Or[error](errors.Join(failures...), &ArchiveError{"there is no file and no sound backup called " + name, "slipway etcd backups lists the backups"})
+}
+
+// newest leaves out the archives of the cluster's copies, which have the same keys.
+func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (name string, own []KeptArchive, _ error) {
+	var history schedule.History
+	if f.Cluster.Backup != nil {
+		err := owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) (err error) {
+			archives = slices.DeleteFunc(slices.Clone(archives), func(a KeptArchive) bool { return !owner.Owns(a.Manifest) || a.Ahead })
+			history, err = schedule.Recall(ctx, member)
+			return err
+		})
+		if err != nil {
+			return "", nil, err
+		}
+	}
+	if len(archives) == 0 {
+		return "", nil, &ArchiveError{"no backup of this cluster was found", "name an archive with --from"}
+	}
+	latest := archives[0].Name
+	if p := history.Proven; p != nil && slices.ContainsFunc(archives, func(a KeptArchive) bool { return a.Name == p.Archive }) {
+		if p.Archive != latest {
+			fleet.Warn(f.Sink, "a newer backup is not proven yet; to use it: --from "+latest)
+		}
+		return p.Archive, archives, nil
+	}
+	fleet.Warn(f.Sink, "no backup has been proven, so the newest is used")
+	return latest, archives, nil
+}
+
+func fetch(ctx context.Context, f *fleet.Fleet, a KeptArchive, dir *scratch.Dir) (string, error) {
+	name := filepath.Base(a.Name)
+	if i := slices.Index(fleet.Names(f.Machines), a.Node); i >= 0 {
+		r, w := io.Pipe()
+		defer r.Close()
+		go func() {
+			defer exit.OnPanic()
+			w.CloseWithError(f.Machines[i].Host.Run(ctx, host.Command{Args: []string{"cat", "--", a.Path}, Stdout: w, Root: true}))
+		}()
+		return dir.Path(name), dir.Receive(name, r)
+	}
+	if !strings.HasPrefix(a.Path, "s3://") {
+		return a.Path, nil
+	}
+	objects, err := bucket(f)
+	if err = errors.Join(err, scratch.Room(dir.Path(""), "the archive", a.Bytes, scratch.Free)); err != nil {
+		return "", err
+	}
+	return dir.Path(name), store.Fetch(ctx, objects, a.Name, dir.Path(name), a.Bytes)
+}

@@ -1,0 +1,115 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/pki"
+)
+
+// CreateHere makes an archive on this control plane if it is its turn; the result is nil if it is not. Timers call it. The result is also
+// recorded for slipway status, even if there is an error.
+func CreateHere(ctx context.Context, slipway string) (*schedule.Turn, error) {
+	return turnFilesHere().inTurn(ctx, schedule.Making, func(m *schedule.Maker) (*schedule.Turn, error) {
+		m.Slipway = slipway
+		return m.Make(ctx)
+	})
+}
+
+// VerifyHere verifies the newest archive on this control plane if it is its turn, by calling prove: see backup.Maker.
+func VerifyHere(ctx context.Context, prove func(ctx context.Context, path string, keys map[string][]byte, quota int64) (schedule.Proof, error)) (*schedule.Turn, error) {
+	return turnFilesHere().inTurn(ctx, schedule.Proving, func(m *schedule.Maker) (*schedule.Turn, error) {
+		m.Prove = prove
+		return m.Check(ctx)
+	})
+}
+
+// turnFiles are the paths of the files that a control plane needs for its turn.
+type turnFiles struct{ settings, history, credentials string }
+
+func turnFilesHere() turnFiles {
+	return turnFiles{schedule.SettingsPath, schedule.HistoryPath, schedule.CredentialsPath}
+}
+
+// inTurn runs work with this machine's files. If a file is missing, that is recorded for slipway status, too: nobody reads the output of
+// a timer, and the other machines' turns do not show that this one fails.
+func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*schedule.Maker) (*schedule.Turn, error)) (_ *schedule.Turn, err error) {
+	s, err := schedule.ReadSettings(f.settings)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: this machine makes no archives by schedule; the backup block of the cluster's file says when it is to", err)
+	}
+	var m *schedule.Maker
+	if err == nil {
+		m, err = f.maker(ctx, s)
+	}
+	if err != nil {
+		if s.Node == "" { // nothing of the settings can be relied upon
+			s.Node, _ = os.Hostname() // a machine without a name is told of without one
+		}
+		t, unkept := kind.NotBegun(f.history, s.Node, err)
+		return t, errors.Join(err, unkept)
+	}
+	defer func() { err = errors.Join(err, m.Member.Close()) }()
+	return work(m)
+}
+
+// maker returns the backup.Maker of this machine. The caller closes its Member.
+func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Maker, error) {
+	files, err := readFiles(append(pki.LastingPaths(), etcdClientPaths()...))
+	if err != nil {
+		return nil, fmt.Errorf("%w: apply the cluster's file again", err)
+	}
+	paths := etcdClientPaths()
+	member, err := etcd.Connect(etcd.Access{Endpoint: s.Etcd, CA: files[paths[0]], Cert: files[paths[1]], Key: files[paths[2]]})
+	if err != nil {
+		return nil, err
+	}
+	lasting := map[string][]byte{}
+	for _, path := range pki.LastingPaths() {
+		lasting[path] = files[path]
+	}
+	return &schedule.Maker{
+		Settings: s, Member: member, Files: lasting, Kubernetes: runningHere(ctx, s), Credentials: f.credentials, History: f.history,
+		Due: schedule.Due, Free: scratch.Free,
+	}, nil
+}
+
+// etcdClientPaths returns the paths of etcd's CA, and of a client certificate and its key, on a control plane.
+func etcdClientPaths() []string {
+	const dir = layout.EtcdPKI + "/"
+	return []string{dir + "ca.crt", dir + "healthcheck-client.crt", dir + "healthcheck-client.key"}
+}
+
+func readFiles(paths []string) (map[string][]byte, error) {
+	files := map[string][]byte{}
+	for _, path := range paths {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, err
+		}
+		files[path] = text
+	}
+	return files, nil
+}
+
+// runningHere returns the version of the running API server. The declared version stands in if it does not answer: a backup is made all
+// the same.
+func runningHere(ctx context.Context, s schedule.Settings) string {
+	client, err := kube.ConnectAs(layout.AdminConf)
+	if err != nil {
+		return s.Kubernetes
+	}
+	version, err := client.Version(ctx)
+	if err != nil {
+		return s.Kubernetes
+	}
+	return version
+}

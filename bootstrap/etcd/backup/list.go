@@ -1,0 +1,120 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// ArchiveList lists the archives that were found, newest first, as "slipway etcd backups -o json" prints it.
+type ArchiveList struct {
+	Archives []KeptArchive   `json:"archives"`
+	Others   []OtherWriter   `json:"others,omitempty"` // who has written archives of them that the cluster's backups do not delete
+	Unread   []UnreadArchive `json:"unread,omitempty"` // places that could not be looked at
+	signer   string          // hash of the cluster's authority; "" where it is not known
+}
+
+// KeptArchive is one file whose name is that of an archive.
+type KeptArchive struct {
+	Node string `json:"node,omitempty"` // the machine that it lies on; "" for this one, and for object stores
+	schedule.Listed
+	Foreign bool `json:"foreign,omitempty"` // it bears the signature of another authority than the cluster's
+}
+
+// UnreadArchive is a place that could not be looked at.
+type UnreadArchive struct {
+	Node  string `json:"node,omitempty"`
+	Place string `json:"place"`
+	Error string `json:"error"`
+}
+
+// Add adds what was found in one place, or why nothing was.
+func (l *ArchiveList) Add(node, place string, found []schedule.Listed, err error) {
+	if err != nil {
+		l.Unread = append(l.Unread, UnreadArchive{node, place, err.Error()})
+	}
+	for _, a := range found {
+		foreign := l.signer != "" && a.Manifest != nil && a.Manifest.SignedBy() != "" && a.Manifest.SignedBy() != l.signer
+		l.Archives = append(l.Archives, KeptArchive{node, a, foreign})
+	}
+	slices.SortStableFunc(l.Archives, func(a, b KeptArchive) int { return schedule.NewestFirst(a.Listed, b.Listed) })
+}
+
+// List finds the archives in the state directory, in the backup block's directory on every control plane, and in its object store. A
+// place that cannot be read is part of the list. It fails only if ctx ends, or a control plane belongs to another cluster. Archives in the
+// object store are read to their end only if whole is set.
+func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error) {
+	list := &ArchiveList{Archives: []KeptArchive{}}
+	b := f.Cluster.Backup
+	var err error
+	if b == nil {
+		err = f.LoadCerts()
+	} else if err = fleet.ReachControlPlanes(ctx, f); fleet.IsForeign(err) {
+		return nil, err
+	}
+	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		list.Add("", f.Cluster.StateDir, nil, err)
+	}
+	list.signer = f.Certs.CAHash()
+	own := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
+	found, err := schedule.Catalogue(ctx, own, whole)
+	list.Add("", own.Path(""), found, err)
+	if b == nil {
+		return list, nil
+	}
+	f.Machines = slices.DeleteFunc(f.Machines, (*fleet.Machine).Elsewhere)
+	var mu sync.Mutex
+	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told in the list
+		var found []schedule.Listed
+		err := m.Unreached
+		if err == nil {
+			err = m.Agent.Archives(ctx, b.Directory, &found)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		list.Add(m.Node.Name, b.Directory, found, err)
+		return nil
+	})
+	if b.S3 != nil {
+		list.addObjects(ctx, f, whole)
+	}
+	if len(list.Archives) > 0 {
+		if err := list.others(ctx, f); err != nil {
+			list.Add("", "etcd", nil, err)
+		}
+	}
+	return list, ctx.Err()
+}
+
+func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, whole bool) {
+	s3 := f.Cluster.Backup.S3
+	place := "s3://" + s3.Bucket + "/" + s3.Prefix
+	objects, err := bucket(f)
+	if err != nil {
+		l.Add("", place, nil, err)
+		return
+	}
+	found, err := schedule.Catalogue(ctx, objects, whole)
+	l.Add("", place, found, err)
+}
+
+// bucket is the object store of the backup block.
+func bucket(f *fleet.Fleet) (store.Store, error) {
+	s3 := f.Cluster.Backup.S3
+	known, err := f.ObjectStore()
+	if err != nil {
+		return nil, err
+	}
+	path := s3.Credentials
+	if path == "" {
+		path = schedule.CredentialsPath
+	}
+	return store.S3(store.Bucket{Endpoint: s3.Endpoint, Name: s3.Bucket, Prefix: s3.Prefix, Region: s3.Region, Insecure: s3.Insecure, CA: known.CA}, path)
+}

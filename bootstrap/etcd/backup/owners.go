@@ -1,0 +1,78 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+// OtherWriter is another cluster with the same CA that has written archives: the one that this cluster was restored from, or a copy of
+// it.
+type OtherWriter struct {
+	Writer   string `json:"writer"` // ID of its etcd
+	Archives int    `json:"archives"`
+}
+
+// others counts the archives that this cluster's backups never delete, because another cluster wrote them.
+func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
+	return owned(ctx, f, func(owner schedule.Owner, _ *etcd.Client) error {
+		for _, a := range l.Archives {
+			if !owner.Related(a.Manifest) || owner.Owns(a.Manifest) {
+				continue
+			}
+			i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == a.Manifest.Etcd.Cluster })
+			if i < 0 {
+				i, l.Others = len(l.Others), append(l.Others, OtherWriter{Writer: a.Manifest.Etcd.Cluster})
+			}
+			l.Others[i].Archives++
+		}
+		return nil
+	})
+}
+
+// Replace records in etcd that this cluster has replaced another writer of the list for good. That writer's archives then count as its
+// own, and retention deletes the oldest of them.
+func Replace(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string) error {
+	i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
+	if i < 0 {
+		return &fleet.FlagError{Flag: "replaces", Err: fmt.Errorf("no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are", writer)}
+	}
+	err := lock.Alone(ctx, f, "etcd backups --replaces", func(ctx context.Context) error {
+		return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Replace(ctx, member, writer) })
+	})
+	if err == nil {
+		l.Others = slices.Delete(l.Others, i, i+1)
+	}
+	return err
+}
+
+// owned calls work with the owner that the first answering member gives.
+func owned(ctx context.Context, f *fleet.Fleet, work func(schedule.Owner, *etcd.Client) error) (err error) {
+	if f.Certs == nil {
+		if err := f.LoadCerts(); err != nil {
+			return err
+		}
+	}
+	reasons := []error{errors.New("no member says which archives are the cluster's own")}
+	for _, m := range f.Machines {
+		if m.Host == nil { // which was told of where it was to be reached
+			continue
+		}
+		member, err := m.Etcd()
+		if err != nil {
+			return err
+		}
+		owner, err := schedule.OwnerOf(ctx, member, f.Certs)
+		if err == nil {
+			return errors.Join(work(owner, member), member.Close())
+		}
+		reasons = append(reasons, &fleet.NodeError{Name: m.Node.Name, Err: err}, member.Close())
+	}
+	return errors.Join(reasons...)
+}

@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// ArchiveError is an archive that is not there, or must not be used.
+type ArchiveError struct{ what, remedy string }
+
+func (e *ArchiveError) Error() string { return e.what }
+
+// Remedy is what to do.
+func (e *ArchiveError) Remedy() string { return e.remedy }
+
+// ExitCode is for exit.Code.
+func (*ArchiveError) ExitCode() int { return exit.Input }
+
+// Reader reads the objects in archives.
+type Reader struct {
+	verify.Options
+	Namespace string
+	Listed    *archive.Manifest // by which the archive was chosen; nil if the user named the file
+	Trust     bool              // the archive needs no known signature
+	Fleet     *fleet.Fleet      // gives the keys, and a control plane to read on; nil for none
+}
+
+// Past is what a cluster held when an archive was taken.
+type Past struct {
+	Archive  string // its name
+	Taken    time.Time
+	Contents []kube.Collection
+}
+
+// Read runs servers over the archive: on this machine if it has a bundle and Linux, and else on a control plane.
+func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
+	query := verify.Query{Namespace: r.Namespace}
+	if r.Fleet != nil {
+		if err := loadKeys(ctx, r.Fleet); err != nil {
+			return nil, err
+		}
+		r.CAHash = cmp.Or(r.CAHash, r.Fleet.Certs.CAHash())
+		if query.Encryption, err = (&components.Input{Certs: r.Fleet.Certs}).EncryptionFile(); err != nil {
+			return nil, err
+		}
+	}
+	a, err := archive.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	m := a.Manifest()
+	query.Sum = a.Sum()
+	if err := errors.Join(r.trusted(m, filepath.Base(file)), a.Close()); err != nil {
+		return nil, err
+	}
+	past := &Past{Archive: filepath.Base(file), Taken: m.Taken}
+	r.Path, r.Quota = file, config.MaxEtcdQuota
+	past.Contents, err = verify.Read(ctx, r.Options, query)
+	switch {
+	case errors.As(err, new(*release.UntrustedError)) && r.Fleet != nil && verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+		// A control plane reads the archive with the programs that it runs already.
+	case !errors.Is(err, verify.ErrNoPrograms):
+		return past, err
+	case r.Fleet == nil || !verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+		return nil, &ArchiveError{err.Error(), "on a Linux machine, name a bundle of Kubernetes " + m.Versions.Kubernetes + " or of the next minor version with --bundle"}
+	}
+	if err := Reach(ctx, r.Fleet); err != nil {
+		return nil, err
+	}
+	return past, r.Fleet.EachStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
+		return on.Agent.ReadArchive(ctx, query, file, &past.Contents)
+	})
+}
+
+// trusted refuses what the cluster's authority has not signed: whoever can write to the store could bring his own RoleBindings.
+func (r Reader) trusted(m archive.Manifest, name string) error {
+	called, dated := schedule.TimeOf(name)
+	switch by := m.SignedBy(); {
+	case by != "" && r.CAHash != "" && by != r.CAHash:
+		return &ArchiveError{name + " is of another cluster, or forged: this cluster's authority has not signed it", "use another archive"}
+	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
+		return &ArchiveError{name + " is not the archive that its store has listed", "find out who can write there"}
+	case r.Trust:
+	case by == "" || r.CAHash == "":
+		return &ArchiveError{"nothing proves who made " + name, "use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive"}
+	case dated && m.Taken.Sub(called).Abs() > schedule.TurnWithin:
+		return &ArchiveError{name + " was taken at another time than its name says: " + m.Taken.Local().Format(time.DateTime), "if it is the one that you want: --trust-archive"}
+	}
+	return nil
+}
+
+// Reach sets f.Certs, and makes the control planes that answer the fleet's machines. It does nothing if there are some.
+func Reach(ctx context.Context, f *fleet.Fleet) error {
+	if len(f.Machines) > 0 {
+		return nil
+	}
+	err := fleet.ReachControlPlanes(ctx, f)
+	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	unreached := fleet.Unreached(f)
+	if f.Machines = slices.DeleteFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) == 0 {
+		return unreached
+	}
+	if err != nil {
+		return &ArchiveError{"there is no cluster on these machines", "slipway restore makes one from an archive"}
+	}
+	return nil
+}
+
+// loadKeys reads the cluster's keys from the state directory, or else from the control planes. It saves nothing.
+func loadKeys(ctx context.Context, f *fleet.Fleet) error {
+	if f.Certs != nil {
+		return nil
+	}
+	if err := f.LoadCerts(); !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	return Reach(ctx, f)
+}

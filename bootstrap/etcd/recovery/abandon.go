@@ -1,0 +1,115 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// PlanAbandon returns the unfinished recovery, if it can be cancelled without loss: the survivor's data is unchanged, or the other members are
+// a majority with data, or another operator has taken the cluster over, and it serves. It changes nothing in the cluster.
+func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error) {
+	p, found, err := openRecovery(ctx, f, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !found { // one that was cut off before it changed anything is known to the control planes alone, until the next operation ends
+		err := lock.Alone(ctx, f, "etcd recover --abandon", func(context.Context) error { return nil })
+		return nil, errors.Join(err, &journal.RecoveryError{What: "no recovery is unfinished", Hint: "there is nothing to call off", Half: false})
+	}
+	if err := mayGoOn(ctx, f, p, ""); err != nil {
+		return p, err
+	}
+	if p.Replaced, err = replaced(ctx, f, planeOf(f, p.Survivor)); err != nil || p.Replaced || !p.Forced {
+		return p, err
+	}
+	back, err := backWithData(ctx, f, p)
+	if err == nil && !p.Needless(back) {
+		err = &journal.RecoveryError{What: p.Survivor + " is a cluster of its own already, and the others are no majority that has its data", Hint: "finish the recovery: " + journal.RecoverCommand(f), Half: true}
+	}
+	return p, err
+}
+
+// replaced reports whether another operator has taken the recovery's place and finished: the survivor does not keep it any more, and votes beside
+// others. A state directory that is older than the cluster is refused.
+func replaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (bool, error) {
+	if survivor.Facts.Operation != nil || survivor.Voting(ctx) != nil {
+		return false, nil
+	}
+	members, _, err := admin.AskMember(ctx, f, survivor)
+	if err != nil || len(members) < 2 {
+		return false, err
+	}
+	api, err := f.AnyAPI(ctx)
+	if err != nil {
+		return false, err
+	}
+	old, err := journal.Outdated(ctx, f, api)
+	if err == nil && old != "" {
+		err = &journal.RecoveryError{What: old, Hint: journal.ReadBack(f), Half: true}
+	}
+	return err == nil, err
+}
+
+// Abandon cancels the recovery that PlanAbandon returned. If another operator has replaced it, only its journal is deleted. Otherwise the
+// survivor gets its manifests back. If it is a cluster of its own already, its data is moved to another directory instead, and the next apply
+// joins it again. If it is interrupted, it can be run again.
+func Abandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	return lock.Alone(ctx, f, "etcd recover --abandon", func(ctx context.Context) error { return callOff(ctx, f, p) })
+}
+
+func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	if p.Replaced { // how members entered since, the next apply learns from them
+		if err := f.Dir.Drop(journal.MembersFile); err != nil {
+			return err
+		}
+		return f.Dir.Drop(journal.RecoveryFile)
+	}
+	err := f.EachStage("abandon", []*fleet.Machine{planeOf(f, p.Survivor)}, func(m *fleet.Machine, sink event.Sink) error {
+		// A copy that was not used goes first: once the member runs again, it has more than the copy.
+		if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecovery{Abandon: true}, sink); err != nil {
+			return err
+		}
+		if p.Forced {
+			return admin.MoveDataAside(ctx, f, m, sink)
+		}
+		if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
+			return err
+		}
+		return putManifest(ctx, f, m, fleet.APIServerPod, p.APIServer, sink)
+	})
+	if err != nil {
+		return err
+	}
+	if p.Forced {
+		if err := f.Stage("quorum", func(sink event.Sink) error { return waitWithout(ctx, f, p, sink) }); err != nil {
+			return err
+		}
+	}
+	return f.Dir.Drop(journal.RecoveryFile)
+}
+
+// waitWithout waits until the other members have a leader again. They had stopped, because the survivor told them that they were removed.
+func waitWithout(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, sink event.Sink) error {
+	ctx, cancel := f.Within(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, wait.Condition{Name: "the others have a leader", Test: func(ctx context.Context) error {
+		back, err := backWithData(ctx, f, p)
+		for _, m := range back {
+			_, leader, knownErr := admin.AskMember(ctx, f, m)
+			if knownErr == nil && leader {
+				return nil
+			}
+			err = errors.Join(err, knownErr)
+		}
+		return cmp.Or(err, errors.New("none of them has"))
+	}})
+}

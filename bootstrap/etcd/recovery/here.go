@@ -1,0 +1,84 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// A cluster that is made by hand is recovered on the machine that is left. It cannot ask the others, nor stop them: whether they are
+// dead or this machine is cut off from them is for people to say, as far as it cannot be seen.
+
+// reachHere connects to this machine, and finds the other control planes in its member's list or in the unfinished recovery. The
+// declaration on this machine may be older than both.
+func reachHere(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) error {
+	return f.Stage("connect", func(event.Sink) error {
+		self, err := fleet.ReachHere(ctx, f)
+		if err != nil {
+			return err
+		}
+		if err := self.Look(ctx); err != nil {
+			return err
+		}
+		others, err := othersHere(ctx, f, self, kept)
+		for _, n := range others {
+			if n.Address != self.Node.Address {
+				f.Former = append(f.Former, f.NewMachine(n))
+			}
+		}
+		return err
+	})
+}
+
+// othersHere returns the nodes in the unfinished recovery, or else those of all members that this machine's member knows.
+func othersHere(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *journal.Recovery) (out []config.Node, err error) {
+	if len(kept.Others) == 0 {
+		members, _, err := admin.AskMember(ctx, f, self)
+		if err != nil {
+			return nil, &journal.RecoveryError{What: "this machine's member of etcd does not answer: " + err.Error(), Hint: "start it: systemctl start containerd kubelet", Half: false}
+		}
+		return admin.MemberNodes(members)
+	}
+	for _, o := range kept.Others {
+		address, err := netip.ParseAddr(o.Address)
+		if err != nil {
+			return nil, err
+		}
+		out = append(out, config.Node{Name: o.Name, Role: config.ControlPlane, Address: address})
+	}
+	return out, nil
+}
+
+// guardHere refuses to recover on this machine while another control plane accepts connections, or is not named with --gone.
+func guardHere(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []string) error {
+	if f.Here == "" {
+		return nil // the machines were asked themselves
+	}
+	var unsaid []string
+	for _, m := range f.Former {
+		if port := fleet.Lives(ctx, f, m, slices.Contains(gone, m.Node.Name)); port != 0 {
+			return &journal.RecoveryError{What: fmt.Sprintf("%s takes connections at %s, port %d", m.Node.Name, m.Node.Address, port),
+				Hint: "if it can be mended, mend it: nothing else is needed. If not, switch it off, or slipway reset on it, or it would be a second cluster", Half: p.GoesOn}
+		}
+		if !slices.Contains(gone, m.Node.Name) {
+			unsaid = append(unsaid, m.Node.Name)
+		}
+	}
+	for _, name := range gone {
+		if !slices.ContainsFunc(f.Former, func(m *fleet.Machine) bool { return m.Node.Name == name }) {
+			return &journal.RecoveryError{What: "--gone names " + name + ", which is no other member of etcd", Hint: "expected of " + fleet.List(fleet.Names(f.Former)), Half: p.GoesOn}
+		}
+	}
+	if len(unsaid) > 0 {
+		return &journal.RecoveryError{What: fmt.Sprintf("whether %s are dead or this machine is cut off from them cannot be told from here", fleet.List(unsaid)),
+			Hint: "where they go on without this machine, they are the cluster. See to it that they are off for good, and say so with --gone, for each", Half: p.GoesOn}
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+// Package recovery makes a cluster of the one etcd member that is left of a lost quorum.
+package recovery
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// Options says what the user knows about the lost members.
+type Options struct {
+	From string   // the control plane whose member survives; "" for the one with the latest data
+	Gone []string // control planes whose members are lost for good; on a machine of a cluster that is made by hand, all others
+	// Shown is when a run before found that quorum is lost, having waited for an election; zero for never. Soon after, one look will do.
+	Shown time.Time
+}
+
+// patience returns how long to wait for an election.
+func (how Options) patience() time.Duration {
+	if !how.Shown.IsZero() && time.Since(how.Shown) < time.Minute {
+		return 0
+	}
+	return admin.ElectionTimeout
+}
+
+// Plan checks whether etcd has lost its quorum for good, and chooses the member to recover from. It changes nothing. An unfinished
+// recovery is returned with GoesOn set.
+func Plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
+	p, err := plan(ctx, f, how)
+	if err != nil {
+		return nil, err
+	}
+	return p, guardHere(ctx, f, p, how.Gone)
+}
+
+func plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
+	kept, begun, err := openRecovery(ctx, f, how.Gone)
+	if err != nil {
+		return nil, err
+	}
+	if err := guardGivenUp(ctx, f, how.Gone); err != nil {
+		return nil, err
+	}
+	if begun {
+		return goOn(ctx, f, kept, how.From, slices.Concat(how.Gone, kept.GivenUp))
+	}
+	err = f.Stage("quorum", func(event.Sink) error { return admin.Guard(ctx, f, how.patience(), how.Gone...) })
+	lost := new(admin.LostError)
+	if err == nil {
+		err = needsNone(ctx, f)
+	}
+	if !errors.As(err, &lost) {
+		return nil, err
+	}
+	if err := guardMounted(f, how.Gone, false); err != nil {
+		return nil, err
+	}
+	if err := f.Stage("data", func(event.Sink) error { return checkAll(ctx, f, "") }); err != nil {
+		return nil, err
+	}
+	p, err := choose(f, lost.Left, how.From)
+	if err == nil {
+		p.Voters, p.GivenUp = lost.Total, how.Gone
+	}
+	return p, err
+}
+
+// needsNone returns an error that says why a cluster is not recovered although it has no leader, or that it has one.
+func needsNone(ctx context.Context, f *fleet.Fleet) error {
+	answers, err := guardLeader(ctx, f)
+	if err != nil {
+		return err
+	}
+	if !answers {
+		return &journal.RecoveryError{What: "no etcd member answers on any control plane that does", Hint: "start one: systemctl start containerd kubelet on a machine that has /var/lib/etcd/member; slipway restore makes a cluster of a backup where no data is left", Half: false}
+	}
+	return &journal.RecoveryError{What: "etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
+		Hint: "they come to a quorum by themselves once they run and reach each other: see to ports 2379 and 2380 between them, and slipway apply starts what does not run. A member that is lost all the same is named with --gone", Half: false}
+}
+
+// guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
+func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) {
+	for _, m := range f.AllControlPlanes() {
+		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+			continue
+		}
+		_, leader, err := admin.AskMember(ctx, f, m)
+		if err == nil && leader {
+			return true, &journal.RecoveryError{What: "etcd has its quorum: there is nothing to recover", Hint: "slipway status shows what is wrong; slipway apply mends it, and replaces control planes that are gone", Half: false}
+		}
+		answers = answers || err == nil
+	}
+	return answers, nil
+}
+
+// guardGivenUp refuses names in --gone whose member runs, or that are no control plane.
+func guardGivenUp(ctx context.Context, f *fleet.Fleet, names []string) error {
+	if f.Here != "" { // where guardHere looks at the others
+		return nil
+	}
+	for _, name := range names {
+		m := planeOf(f, name)
+		if m == nil {
+			return &journal.RecoveryError{What: "--gone names " + name + ", which is no control plane", Hint: "expected of " + fleet.List(fleet.Names(f.AllControlPlanes())), Half: false}
+		}
+		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+			continue
+		}
+		if _, _, err := admin.AskMember(ctx, f, m); err == nil {
+			return &journal.RecoveryError{What: "--gone names " + name + ", whose etcd member runs", Hint: "leave it out; if its data is no good all the same, stop it there first: mv /etc/kubernetes/manifests/etcd.yaml /root/", Half: false}
+		}
+	}
+	return nil
+}
+
+// openRecovery connects to the control planes, and loads the unfinished recovery, if there is one.
+// It refuses a control plane of another cluster, unless gone names it.
+func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (kept *journal.Recovery, begun bool, err error) {
+	if err := journal.GuardRestore(f); err != nil { // the data of all control planes is about to be another
+		return nil, false, err
+	}
+	kept = new(journal.Recovery)
+	if begun, err = f.Dir.Get(journal.RecoveryFile, kept); err != nil {
+		return nil, false, err
+	}
+	if f.Here == "" {
+		err = reachPlanes(ctx, f, slices.Concat(gone, kept.GivenUp))
+	} else if err = f.LoadCerts(); err == nil {
+		err = reachHere(ctx, f, kept)
+	}
+	if errors.Is(err, statedir.ErrEmpty) {
+		err = &journal.RecoveryError{What: f.Cluster.StateDir + " knows no cluster, and no control plane that answers has its keys",
+			Hint: "run it where the cluster is applied from: its state directory holds the keys to etcd"}
+	}
+	return kept, begun, err
+}
+
+// reachPlanes connects to all declared and former control planes. Those that do not answer are skipped.
+func reachPlanes(ctx context.Context, f *fleet.Fleet, gone []string) error {
+	return f.Stage("connect", func(event.Sink) error {
+		if err := fleet.ReachControlPlanes(ctx, f, gone...); err != nil {
+			return err
+		}
+		log, err := record.Read(ctx, f) // it may know more control planes than the file
+		if err != nil {
+			return err
+		}
+		if err := log.UpdateCache(); err != nil {
+			return err
+		}
+		if err := fleet.FindFormer(f); err != nil {
+			return err
+		}
+		return fleet.ReachSome(ctx, f, f.AllControlPlanes())
+	})
+}
+
+func planeOf(f *fleet.Fleet, name string) *fleet.Machine {
+	for _, m := range f.AllControlPlanes() {
+		if m.Node.Name == name {
+			return m
+		}
+	}
+	return nil
+}
+
+// guardMounted refuses to count a member as lost because its data is missing, unless the user has named it with --gone: its disk may only
+// be unmounted, and may hold the latest writes. half is whether a recovery is unfinished.
+func guardMounted(f *fleet.Fleet, givenUp []string, half bool) error {
+	var missing []string
+	for _, m := range f.AllControlPlanes() {
+		if m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing && !slices.Contains(givenUp, m.Node.Name) {
+			missing = append(missing, m.Node.Name)
+		}
+	}
+	if len(missing) == 0 {
+		return nil
+	}
+	return &journal.RecoveryError{What: "the etcd data of " + fleet.List(missing) + " is missing: is the disk mounted?",
+		Hint: admin.MountHint + "If it is lost for good, say so with --gone " + strings.Join(missing, ","), Half: half}
+}

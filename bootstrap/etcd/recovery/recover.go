@@ -1,0 +1,176 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Recover makes a cluster from the one surviving member that Plan chose. It keeps a snapshot of the survivor's data, stops the other
+// control planes that answer, and replaces the data by a copy in which the survivor is the only member. Then it starts etcd and the API
+// server there. The cluster keeps its identity. Its data says that the others were removed, so an old member that starts again learns
+// this and stops. If it is interrupted, it continues when it is run again.
+func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	return lock.Alone(ctx, f, "etcd recover", func(ctx context.Context) error { return recoverFrom(ctx, f, p) })
+}
+
+func recoverFrom(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	if err := lock.KeepOnMachines(ctx, f); err != nil {
+		return err
+	}
+	m := planeOf(f, p.Survivor)
+	if err := keepSurvivor(ctx, f, m, p); err != nil {
+		return err
+	}
+	if err := guardLost(ctx, f, p); err != nil {
+		return err
+	}
+	if err := keepManifests(ctx, f, m, p); err != nil {
+		return err
+	}
+	var others []*fleet.Machine
+	for _, o := range f.AllControlPlanes() {
+		if o != m && o.Host != nil && o.Facts.Cluster == f.Certs.ClusterID() {
+			others = append(others, o)
+		}
+	}
+	err := f.EachStage("fence", others, func(o *fleet.Machine, sink event.Sink) error { return admin.MoveDataAside(ctx, f, o, sink) })
+	if err != nil {
+		return err
+	}
+	only := []*fleet.Machine{m}
+	if err := f.EachStage("stop", only, func(m *fleet.Machine, sink event.Sink) error {
+		return m.StopPods(ctx, sink, fleet.APIServerPod, "etcd")
+	}); err != nil {
+		return err
+	}
+	if err := f.EachStage("recover", only, func(m *fleet.Machine, sink event.Sink) error { return makeOnly(ctx, f, m, p, sink) }); err != nil {
+		return err
+	}
+	if err := f.EachStage("start", only, func(m *fleet.Machine, sink event.Sink) error { return startAlone(ctx, f, m, p, sink) }); err != nil {
+		return err
+	}
+	return finishRecovery(ctx, f, p)
+}
+
+// guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken minutes.
+func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	if p.GoesOn { // without a snapshot
+		return nil
+	}
+	return f.Stage("quorum", func(event.Sink) error {
+		if _, err := guardLeader(ctx, f); err != nil {
+			return err
+		}
+		if f.Here != "" {
+			return guardHere(ctx, f, p, p.GivenUp)
+		}
+		silent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
+		return fleet.Each(silent, func(m *fleet.Machine) error {
+			if m.Reach(ctx) != nil { // as before
+				return ctx.Err()
+			}
+			return &journal.RecoveryError{What: "it answers again", Hint: "its etcd may come back with its data: run this again, which looks at it", Half: false}
+		})
+	})
+}
+
+// keepManifests records the recovery together with the survivor's manifests, before they are removed.
+func keepManifests(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
+	if p.GoesOn {
+		return nil
+	}
+	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
+	if err != nil {
+		return &fleet.NodeError{Name: m.Node.Name, Err: err}
+	}
+	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 || len(p.APIServer) == 0 {
+		return fleet.Unfit(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest, "it was no whole control plane; --from names another")
+	}
+	return f.Dir.Put(journal.RecoveryFile, p)
+}
+
+// makeOnly changes the survivor's data so that it is the only member. Revisions continue far above any that a client can have seen:
+// nobody knows how far ahead the lost members were.
+func makeOnly(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+	if p.Base == 0 {
+		p.Base = journal.RevisionBeyond(max(p.Revision, p.Reached), time.Now())
+	}
+	p.Forced = true // from here on the others' cluster is not the survivor's
+	if err := f.Dir.Put(journal.RecoveryFile, p); err != nil {
+		return err
+	}
+	return m.Agent.RecoverEtcd(ctx, node.EtcdRecovery{ID: p.Id(), Member: m.Node.Name, Revision: p.Base}, sink)
+}
+
+// startAlone starts the survivor's etcd with its old manifest, and then its API server.
+func startAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+	if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
+		return err
+	}
+	if err := waitAlone(ctx, f, m, sink); err != nil {
+		return err
+	}
+	if err := putManifest(ctx, f, m, fleet.APIServerPod, p.APIServer, sink); err != nil {
+		return err
+	}
+	return install.WaitWhole(ctx, f, m, sink)
+}
+
+// putManifest writes the old manifest of a static pod back to the survivor.
+func putManifest(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, pod string, manifest []byte, sink event.Sink) error {
+	return m.Agent.Converge(ctx, components.Manifest(f.Certs.ClusterID(), m.Node.Name, pod, manifest), sink)
+}
+
+// waitAlone waits until m's member votes and is the only member.
+func waitAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	ctx, cancel := f.Within(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd member is the only one, and votes", Node: m.Node.Name, Test: func(ctx context.Context) error {
+		client, err := m.Etcd()
+		if err != nil {
+			return err
+		}
+		err = client.Voting(ctx)
+		if err == nil {
+			members, listErr := client.Members(ctx)
+			if err = listErr; err == nil && len(members) != 1 {
+				err = fmt.Errorf("there are %d members", len(members))
+			}
+		}
+		return errors.Join(err, client.Close())
+	}})
+}
+
+// finishRecovery deletes the entries of the other members, which will join as new ones, and the record of the recovery.
+func finishRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	if _, err := f.Dir.Get(journal.MembersFile, &f.Entries); err != nil {
+		return err
+	}
+	kept, known := f.Entries[p.Survivor]
+	f.Entries = map[string]components.EtcdEntry{}
+	if known {
+		f.Entries[p.Survivor] = kept
+	}
+	if err := membership.SaveEntries(f); err != nil {
+		return err
+	}
+	if err := record.Amend(ctx, f, nil, "etcd recover", record.Amendment{Members: f.Entries}); err != nil {
+		fleet.Warn(f.Sink, err.Error()) // the cluster serves, and an unfinished recovery would block its repair
+	}
+	return f.Dir.Drop(journal.RecoveryFile)
+}

@@ -1,0 +1,93 @@
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+)
+
+// A recovery that is unfinished is gone on with, unless the cluster has come back meanwhile: then it can be called off.
+
+// goOn returns the unfinished recovery, with the present state of the other control planes.
+func goOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string, givenUp []string) (*journal.Recovery, error) {
+	p.GoesOn = true
+	if err := mayGoOn(ctx, f, p, from); err != nil {
+		return nil, err
+	}
+	if err := guardMounted(f, givenUp, true); err != nil {
+		return nil, err
+	}
+	if err := f.Stage("quorum", func(event.Sink) error { return guardLiving(ctx, f, p, givenUp) }); err != nil {
+		return nil, err
+	}
+	if err := f.Stage("data", func(event.Sink) error { return checkAll(ctx, f, p.Survivor) }); err != nil {
+		return nil, err
+	}
+	p.Reached, p.Others = reached(f, p.Reached), others(f, p.Survivor)
+	return p, nil
+}
+
+// mayGoOn refuses to continue from another member than the one that the recovery began with. It also corrects p.Forced: copying the data
+// takes minutes, and an interruption may have left the survivor's old member in place.
+func mayGoOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string) error {
+	if from != "" && from != p.Survivor {
+		return &journal.RecoveryError{What: "the recovery was begun from " + p.Survivor + ", and must be finished from there", Hint: "leave --from out", Half: true}
+	}
+	m := planeOf(f, p.Survivor)
+	if m == nil || m.Host == nil {
+		return &journal.RecoveryError{What: "the recovery was begun from " + p.Survivor + ", which does not answer", Hint: "bring it back: what its etcd had before lies aside there", Half: true}
+	}
+	if !p.Forced {
+		return nil
+	}
+	has, err := m.Agent.EtcdOrigin(ctx)
+	if err != nil {
+		return &fleet.NodeError{Name: p.Survivor, Err: err}
+	}
+	p.Forced = !has.Member || has.ID == p.Id()
+	return nil
+}
+
+// guardLiving refuses to continue if enough of the others have come back with their data. A majority holds every acknowledged write, and
+// may have accepted more since.
+func guardLiving(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp []string) error {
+	back, err := backWithData(ctx, f, p, givenUp...)
+	if err != nil || !p.Needless(back) {
+		return err
+	}
+	names := fleet.List(fleet.Names(back))
+	what := fmt.Sprintf("%s came back with data: with %s that is a majority of etcd's %d voters, and nothing needs to be recovered", names, p.Survivor, p.Electorate())
+	if p.Forced {
+		what = fmt.Sprintf("%s came back with data and are a majority of etcd's %d voters, while %s is a cluster of its own by now", names, p.Electorate(), p.Survivor)
+	}
+	return &journal.RecoveryError{What: what, Hint: fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s", journal.RecoverCommand(f), names), Half: true}
+}
+
+// backWithData returns the other control planes of the cluster that answer and have data from which etcd can start.
+func backWithData(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string) (back []*fleet.Machine, err error) {
+	var mu sync.Mutex
+	err = fleet.Each(f.AllControlPlanes(), func(m *fleet.Machine) error {
+		if m.Node.Name == p.Survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+			return nil
+		}
+		why, err := admin.Unusable(ctx, f, m, givenUp)
+		if err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if why == "" {
+			back = append(back, m)
+		}
+		return nil
+	})
+	slices.SortFunc(back, func(a, b *fleet.Machine) int { return strings.Compare(a.Node.Name, b.Node.Name) })
+	return back, err
+}

@@ -1,0 +1,160 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// holder is a machine on which whatever is looked for is there. Its agent answers verbs as it is told.
+type holder struct {
+	host.Host
+	says map[string]string
+}
+
+func (h holder) Run(_ context.Context, c host.Command) error {
+	if c.Stdout == nil {
+		return nil
+	}
+	_, err := io.WriteString(c.Stdout, cmp.Or(h.says[c.Args[len(c.Args)-1]], "yes\n"))
+	return err
+}
+
+// Dial finds no etcd at work there.
+func (holder) Dial(context.Context, string, string) (net.Conn, error) {
+	return nil, syscall.ECONNREFUSED
+}
+
+// makeHolder makes m such a machine.
+func makeHolder(m *fleet.Machine, says map[string]string) {
+	m.Host = holder{m.Host, says}
+	m.Agent = agent.New(m.Host, agent.Known(strings.Repeat("0", 64)))
+}
+
+// TestGuardLiving: a recovery is not gone on with while those that were lost are back with their data and may be the cluster.
+func TestGuardLiving(t *testing.T) {
+	for name, c := range map[string]struct {
+		back   bool
+		broken string // what it came back with
+		p      journal.Recovery
+		refuse string
+	}{
+		"nobody came back":             {false, "", journal.Recovery{Voters: 3}, ""},
+		"one did, with the survivor 2": {true, "", journal.Recovery{Voters: 3}, "cp-2 came back with data: with cp-1 that is a majority of etcd's 3 voters"},
+		"one did, with broken data":    {true, "checksum error", journal.Recovery{Voters: 3}, ""},
+		"one is given up":              {true, "", journal.Recovery{Voters: 3, GivenUp: []string{"cp-2"}}, ""},
+		"voters are not known":         {true, "", journal.Recovery{Others: make([]journal.Other, 2)}, "3 voters"},
+		"no majority yet":              {true, "", journal.Recovery{Voters: 5}, ""},
+		"one, which is no majority":    {true, "", journal.Recovery{Voters: 3, Forced: true}, ""},
+		"one that was the only voter":  {true, "", journal.Recovery{Voters: 1, Forced: true}, "while cp-1 is a cluster of its own"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := threePlanes(t)
+			if c.back {
+				makeHolder(r.Machines[1], nil)
+				r.Machines[1].DataCheck = &node.EtcdCheck{Data: true, Broken: c.broken}
+			}
+			c.p.Survivor = "cp-1"
+			err := guardLiving(t.Context(), r, &c.p, c.p.GivenUp)
+			half := new(journal.RecoveryError)
+			switch {
+			case c.refuse == "" && err != nil:
+				t.Error(err)
+			case c.refuse != "" && (!errors.As(err, &half) || !half.Half || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(half.Remedy(), "--abandon calls")):
+				t.Errorf("%v", err)
+			}
+		})
+	}
+}
+
+// TestCutOffBeforeItsData: until the survivor has the data of the only member it is still one of the old, whatever was about to be done. What
+// came back meanwhile is looked into before anybody is asked.
+func TestCutOffBeforeItsData(t *testing.T) {
+	begun := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
+	for has, forced := range map[string]bool{
+		`{"member": true}`: false,
+		`{"member": true, "id": "20250101T000000Z-recover"}`: false, // of one before
+		`{"member": true, "id": "20260304T050607Z-recover"}`: true,
+		`{"member": false}`: true, // it is being exchanged
+	} {
+		r := threePlanes(t)
+		makeHolder(r.Machines[0], map[string]string{"etcd-origin": has})
+		makeHolder(r.Machines[1], map[string]string{"etcd-check": `{"data": true, "revision": 900}`})
+		p, err := goOn(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, "", nil)
+		if !forced {
+			if err == nil || !strings.Contains(err.Error(), "with cp-1 that is a majority") {
+				t.Errorf("%s: %v", has, err)
+			}
+			continue
+		}
+		if err != nil || p.Reached != 900 || !strings.Contains(p.Others[0].Is, "its data reaches revision 900") {
+			t.Errorf("%s: %+v, %v", has, p, err)
+		}
+	}
+}
+
+// TestGuardMounted: a disk that is not mounted is lost only if people say so.
+func TestGuardMounted(t *testing.T) {
+	r := threePlanes(t)
+	if err := guardMounted(r, nil, false); err != nil {
+		t.Error(err)
+	}
+	r.Machines[0].Facts.EtcdData, r.Machines[1].Facts.EtcdData = node.EtcdDataMissing, node.EtcdDataMissing
+	refused := new(journal.RecoveryError)
+	if err := guardMounted(r, nil, false); !errors.As(err, &refused) || !strings.Contains(err.Error(), "cp-1 and cp-2 is missing") || !strings.Contains(refused.Remedy(), "--gone cp-1,cp-2") {
+		t.Errorf("%v", err)
+	}
+	if err := guardMounted(r, []string{"cp-1", "cp-2"}, false); err != nil {
+		t.Errorf("they are given up: %v", err)
+	}
+}
+
+// TestGuardLost: while the snapshot was taken, a machine may have come back, or the quorum.
+func TestGuardLost(t *testing.T) {
+	r := threePlanes(t)
+	makeHolder(r.Machines[0], nil)
+	makeHolder(r.Machines[1], nil)
+	reachable, silent := fleettest.Reachable(t)
+	cp3 := r.Machines[2]
+	cp3.Node.SSHAddress, cp3.Node.SSH = "127.0.0.1", silent
+	if err := guardLost(t.Context(), r, &journal.Recovery{}); err != nil {
+		t.Errorf("nothing has changed: %v", err)
+	}
+	cp3.Node.SSH = reachable
+	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers again") {
+		t.Errorf("one is back: %v", err)
+	}
+	l := fleettest.NewEtcdLab(t, 0)
+	r = l.On()
+	m := r.NewMachine(l.Cluster.Nodes[0])
+	m.Host = host.NewLocal()
+	r.Certs, r.Machines, m.Facts.Cluster = l.Certs, []*fleet.Machine{m}, l.Certs.ClusterID()
+	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
+		t.Errorf("all are back: %v", err)
+	}
+}
+
+// TestRestoreComesFirst: while a restore is unfinished, nothing is recovered.
+func TestRestoreComesFirst(t *testing.T) {
+	r := threePlanes(t)
+	if err := errors.Join(r.Dir.Save(r.Certs), r.Dir.Put(journal.RestoreFile, &journal.Restore{Begun: time.Now()})); err != nil {
+		t.Fatal(err)
+	}
+	restored := new(journal.RestoreError)
+	if _, err := Plan(t.Context(), r, Options{}); !errors.As(err, &restored) {
+		t.Errorf("during a restore: %v", err)
+	}
+}

@@ -1,0 +1,103 @@
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// checkAll examines the etcd data on all control planes of the cluster that answer, except the named one.
+func checkAll(ctx context.Context, f *fleet.Fleet, but string) error {
+	return fleet.Each(f.AllControlPlanes(), func(m *fleet.Machine) error {
+		if m.Node.Name == but || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+			return nil
+		}
+		_, err := admin.CheckData(ctx, m)
+		return err
+	})
+}
+
+// choose plans the recovery from the member with the latest data, or from the one named by from. left names the members that can start;
+// all must have been checked.
+func choose(f *fleet.Fleet, left []string, from string) (*journal.Recovery, error) {
+	var members []*fleet.Machine
+	for _, m := range f.AllControlPlanes() {
+		if !slices.Contains(left, m.Node.Name) || from != "" && from != m.Node.Name {
+			continue
+		}
+		switch s := m.DataCheck; {
+		case s.Untried != "" && (from != "" || len(left) == 1):
+			return nil, &journal.RecoveryError{What: "the etcd data of " + m.Node.Name + " could not be looked into: " + s.Untried, Hint: "nothing is done without a copy of it: see to that, and run this again", Half: false}
+		case s.Untried != "":
+			return nil, &journal.RecoveryError{What: "whether " + m.Node.Name + " has the latest data cannot be told: " + s.Untried, Hint: "see to that, or name the survivor with --from; what the others have is moved aside, not deleted", Half: false}
+		case s.Data && s.Broken == "":
+			members = append(members, m)
+		}
+	}
+	if len(members) == 0 {
+		return nil, &journal.RecoveryError{What: "no member on " + cmp.Or(from, "any control plane") + " can start", Hint: "name one of " + fleet.List(left) + ", or leave --from out; slipway restore makes a cluster of a backup where no data is left", Half: false}
+	}
+	best := admin.Latest(members)
+	out := &journal.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision, Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
+	if !f.Declares(out.Survivor) {
+		return nil, &journal.RecoveryError{What: out.Survivor + " has the data, and is not in the file", Hint: "put it back into the file until another has joined", Half: false}
+	}
+	out.Reached, out.Others = reached(f, 0), others(f, out.Survivor)
+	return out, nil
+}
+
+// reached returns the highest revision that any member has, at least before.
+func reached(f *fleet.Fleet, before int64) int64 {
+	for _, m := range f.AllControlPlanes() {
+		if m.DataCheck != nil {
+			before = max(before, m.DataCheck.Revision)
+		}
+	}
+	return before
+}
+
+// others lists the control planes except the survivor, and says what happens to each.
+func others(f *fleet.Fleet, survivor string) (out []journal.Other) {
+	for _, m := range f.AllControlPlanes() {
+		if m.Node.Name == survivor {
+			continue
+		}
+		other := journal.Other{Name: m.Node.Name, Address: m.Node.Address.String()}
+		switch {
+		case m.Host == nil:
+			other.Is, other.Silent = "does not answer", true
+		case m.Facts.Cluster != f.Certs.ClusterID():
+			other.Is = "is in no cluster, and stays as it is"
+		case m.DataCheck != nil && m.DataCheck.Data:
+			other.Is = holds(m.DataCheck) + ": its etcd and API server are stopped, and the data moved aside"
+		default:
+			other.Is = "its etcd and API server are stopped, and what data it has is moved aside"
+		}
+		out = append(out, other)
+	}
+	return out
+}
+
+// holds describes the data of a member that does not survive.
+func holds(s *node.EtcdCheck) string {
+	said := "its data cannot be read"
+	if s.Revision > 0 {
+		said = fmt.Sprintf("its data reaches revision %d", s.Revision)
+	}
+	switch {
+	case s.Broken != "":
+		said += ", and etcd cannot start from it (" + s.Broken + ")"
+	case s.Untried != "":
+		said = "its data could not be looked into (" + s.Untried + ")"
+	case !s.Written.IsZero():
+		said += ", last written to at " + s.Written.Format("2006-01-02 15:04:05 MST")
+	}
+	return said
+}

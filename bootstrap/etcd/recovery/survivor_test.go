@@ -1,0 +1,112 @@
+package recovery
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// threePlanes is a run over three control planes of this cluster, of which the third does not answer.
+func threePlanes(t *testing.T) *fleet.Fleet {
+	t.Helper()
+	r := fleettest.New(t)
+	r.Cluster.Nodes, r.Machines = nil, nil
+	for n := 1; n <= 3; n++ {
+		m := r.NewMachine(fleettest.Plane(n).Node)
+		m.Host = fleettest.Unprivileged{Local: host.NewLocal()}
+		m.Facts.Cluster = r.Certs.ClusterID()
+		r.Cluster.Nodes, r.Machines = append(r.Cluster.Nodes, m.Node), append(r.Machines, m)
+	}
+	r.Machines[2].Host = nil
+	return r
+}
+
+func TestChooseSurvivor(t *testing.T) {
+	r := threePlanes(t)
+	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
+	r.Machines[0].DataCheck = &node.EtcdCheck{Data: true, Last: etcd.Entry{Term: 2, Index: 900}, Revision: 800, Written: at}
+	r.Machines[1].DataCheck = &node.EtcdCheck{Data: true, Last: etcd.Entry{Term: 3, Index: 90}, Revision: 80, Written: at.Add(time.Minute)} // longer logs of earlier terms were never decided
+	both := []string{"cp-1", "cp-2"}
+	p, err := choose(r, both, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want := []journal.Other{
+		{Name: "cp-1", Address: "10.0.0.11", Is: "its data reaches revision 800, last written to at 2026-03-04 05:06:07 UTC: its etcd and API server are stopped, and the data moved aside"},
+		{Name: "cp-3", Address: "10.0.0.13", Is: "does not answer", Silent: true},
+	}
+	if diff := cmp.Diff(want, p.Others); diff != "" || p.Survivor != "cp-2" || p.Revision != 80 || p.Reached != 800 || !p.Written.Equal(at.Add(time.Minute)) {
+		t.Errorf("%+v\n%s", p, diff)
+	}
+	if p, err := choose(r, both, "cp-1"); err != nil || p.Survivor != "cp-1" {
+		t.Errorf("named: %+v, %v", p, err)
+	}
+	if _, err := choose(r, both, "cp-3"); err == nil || !strings.Contains(err.Error(), "no member on cp-3 can start") {
+		t.Errorf("one that does not answer: %v", err)
+	}
+	r.Machines[0].DataCheck.Untried = "no room"
+	if _, err := choose(r, both, ""); err == nil || !strings.Contains(err.Error(), "whether cp-1 has the latest data cannot be told: no room") {
+		t.Errorf("one that could not be looked into: %v", err)
+	}
+	if p, err := choose(r, both, "cp-2"); err != nil || p.Survivor != "cp-2" {
+		t.Errorf("another is named: %+v, %v", p, err)
+	}
+	r.Machines[0].DataCheck.Untried, r.Machines[0].DataCheck.Broken = "", "checksum error"
+	if p, err := choose(r, both, ""); err != nil || p.Survivor != "cp-2" || !strings.Contains(p.Others[0].Is, "cannot start from it (checksum error)") {
+		t.Errorf("the other is damaged: %+v, %v", p, err)
+	}
+	r.Cluster.Nodes = r.Cluster.Nodes[:1]
+	if _, err := choose(r, both, ""); err == nil || !strings.Contains(err.Error(), "not in the file") {
+		t.Errorf("one that left the file: %v", err)
+	}
+}
+
+// TestHalfRecovered: until it is finished, nothing else may be done to the cluster, nor by another member.
+func TestHalfRecovered(t *testing.T) {
+	r := threePlanes(t)
+	if err := journal.GuardRecovery(r); err != nil {
+		t.Fatal(err)
+	}
+	p := &journal.Recovery{Survivor: "cp-1", Begun: time.Now().UTC()}
+	if err := r.Dir.Put(journal.RecoveryFile, p); err != nil {
+		t.Fatal(err)
+	}
+	half := new(journal.RecoveryError)
+	if err := journal.GuardRecovery(r); !errors.As(err, &half) || !half.Half {
+		t.Errorf("it is unfinished: %v", err)
+	}
+	for from, want := range map[string]string{"": "", "cp-1": "", "cp-2": "was begun from cp-1"} {
+		err := mayGoOn(t.Context(), r, p, from)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("from %q: %v", from, err)
+		}
+	}
+	r.Machines[0].Host = nil
+	if err := mayGoOn(t.Context(), r, p, ""); err == nil || !strings.Contains(err.Error(), "does not answer") {
+		t.Errorf("the survivor is away: %v", err)
+	}
+	first, second := components.EtcdEntry{Initial: "one"}, components.EtcdEntry{Initial: "two", Existing: true}
+	if err := r.Dir.Put(journal.MembersFile, map[string]components.EtcdEntry{"cp-1": first, "cp-2": second}); err != nil {
+		t.Fatal(err)
+	}
+	if err := finishRecovery(t.Context(), r, p); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(map[string]components.EtcdEntry{"cp-1": first}, r.Entries); diff != "" {
+		t.Error(diff)
+	}
+	if err := journal.GuardRecovery(r); err != nil {
+		t.Errorf("it is finished: %v", err)
+	}
+}

@@ -1,0 +1,38 @@
+package restore
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// sendAhead sends machines what they will need while the cluster still runs, so that it stands still for a shorter time.
+func sendAhead(ctx context.Context, f *fleet.Fleet) error {
+	changed := fleet.Changed(f.Machines)
+	if err := install.Send(ctx, f, changed); err != nil {
+		return err
+	}
+	ready := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool { return m.Node.Role == config.Worker && m.Facts.Cluster == "" })
+	return install.TakeImages(ctx, f, ready, ahead)
+}
+
+// ahead is the part of m's State that can be installed without disturbing anything. On a machine in use, these are images and etcd's tools,
+// which restore the data. On a new machine it is everything but the kubelet and its static pods.
+func ahead(m *fleet.Machine) node.State {
+	s := install.Part(m.State)
+	fresh := slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == install.KubeletUnit && c.Action != node.Restart })
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {
+		if fresh {
+			return res.ID() == install.KubeletUnit || res.File != nil && path.Dir(res.File.Path) == layout.Manifests
+		}
+		return res.Image == nil && (res.Binary == nil || !strings.HasPrefix(path.Base(res.Binary.Path), "etcd"))
+	})
+	return s
+}

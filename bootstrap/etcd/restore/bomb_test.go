@@ -1,0 +1,54 @@
+package restore
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// TestRestoreRefusesBombs: what an archive unpacks to is bounded by the quota in the cluster's own file.
+func TestRestoreRefusesBombs(t *testing.T) {
+	r := fleettest.New(t)
+	db := make([]byte, 16<<20)
+	sum := sha256.Sum256(db)
+	snapshot := filepath.Join(t.TempDir(), "zeros.db")
+	if err := os.WriteFile(snapshot, append(db, sum[:]...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	path, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
+		c.Snapshot = snapshot
+		c.Spec = []byte("component \"etcd\" {\n  flags = { \"quota-backend-bytes\" = \"-1\" }\n}\n" + string(c.Spec))
+	})
+	r.Cluster.Flags = map[string]map[string]string{"etcd": {"quota-backend-bytes": "8388608"}}
+	_, err := New(r, Options{Path: path}).Plan(context.Background())
+	fleettest.Says(t, err, "has 16 MiB", "can have 10 MiB at most")
+	if refused := new(journal.RestoreError); !errors.As(err, &refused) {
+		t.Errorf("%T", err)
+	}
+}
+
+// TestLargestSnapshot: what an archive declares does not raise it.
+func TestLargestSnapshot(t *testing.T) {
+	r := fleettest.New(t)
+	r.Cluster.Etcd.QuotaBytes = 4 << 30
+	if got := maxSnapshotSize(r); got != 5<<30 {
+		t.Errorf("%d bytes with a quota of 4 GiB", got)
+	}
+	r.Cluster.Flags = map[string]map[string]string{"etcd": {"quota-backend-bytes": "34359738368"}}
+	if got := maxSnapshotSize(r); got != 40<<30 {
+		t.Errorf("%d bytes with a flag of 32 GiB", got)
+	}
+	r.Here = "cp-1" // which is in no cluster yet
+	if got := maxSnapshotSize(r); got != etcd.LargestSnapshot(config.MaxEtcdQuota) {
+		t.Errorf("%d bytes by what the archive declares", got)
+	}
+}

@@ -1,0 +1,84 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/statedir"
+	"github.com/slipway/slipway/pki"
+)
+
+// findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an identity opens it; else on
+// control planes that still have them. It issues what new machines lack, and saves nothing yet.
+func (r *Restore) findCerts(ctx context.Context) (err error) {
+	known := true
+	r.Certs, err = r.StoredCerts()
+	if errors.Is(err, statedir.ErrEmpty) {
+		r.Certs, known, err = r.lostCerts(ctx)
+	} else if err == nil {
+		err = guardSameKeys(r.source, r.Certs, r.Dir.Path())
+	}
+	if err != nil {
+		return err
+	}
+	if err := guardCluster(r.source, r.Certs); err != nil {
+		return err
+	}
+	if err := r.guardSigned(known); err != nil {
+		return err
+	}
+	_, err = r.Certs.Ensure(r.Cluster, time.Now())
+	return err
+}
+
+// lostCerts finds the certificates and keys of a cluster whose state directory is lost. known reports whether a machine has the same
+// authority: one that only the archive has may be forged.
+func (r *Restore) lostCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
+	s := r.source
+	found, err := fleet.FetchKeys(ctx, r.Fleet, false)
+	switch {
+	case s.secrets != nil: // damaged keys on the machines are replaced
+		if certs, err = pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets}); err != nil {
+			return nil, false, err
+		}
+	case err != nil:
+		return nil, false, err
+	case found == nil && s.name == "":
+		return nil, false, &journal.RestoreError{What: r.Dir.Path() + " holds no keys, no machine does, and neither does a bare snapshot", Hint: "restore an archive, or bring the state directory back"}
+	case found == nil:
+		return nil, false, &journal.RestoreError{What: "the state directory is empty, no machine holds the cluster's keys, and those in " + s.path + " are sealed", Hint: "open them with --identity FILE"}
+	default:
+		certs = found
+	}
+	known = found.CAHash() == certs.CAHash()
+	if found != nil && !known && node.OriginalID(found.ClusterID()) == s.id {
+		return nil, false, &journal.RestoreError{What: s.path + " has the ID of the cluster on the machines, but another authority: somebody made it up",
+			Hint: "restore another one, and find out who can write to where it lay"}
+	}
+	id := s.id
+	if known && !r.Bare() || id == "" { // the machines may be a copy, or another cluster
+		id = found.ClusterID()
+	}
+	return certs, known, certs.SetClusterID(id)
+}
+
+// guardSameKeys refuses an archive whose keys differ from those in the state directory, if they cannot be issued again.
+func guardSameKeys(s *source, certs *pki.Set, dir string) error {
+	if s.secrets == nil || s.id != node.OriginalID(certs.ClusterID()) {
+		return nil
+	}
+	other, err := pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets})
+	if err != nil {
+		return err
+	}
+	if string(other.EncryptionKey) != string(certs.EncryptionKey) || string(other.ServiceAccount.Key) != string(certs.ServiceAccount.Key) {
+		return &journal.RestoreError{What: fmt.Sprintf("%s and %s hold different keys of one cluster: Secrets and tokens of the one could not be read with the other", s.path, dir),
+			Hint: "move the state directory aside, to have it rebuilt from the archive"}
+	}
+	return nil
+}

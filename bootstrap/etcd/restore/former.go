@@ -1,0 +1,193 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// A former machine was part of the cluster, and the file no longer declares a node at its address: an old control plane, or a machine whose node
+// name another machine has now. If one went on running, there would be a second cluster beside the restored one.
+
+// nameAndAddress names a machine by both: two machines can have had the same node name.
+func nameAndAddress(m *fleet.Machine) string {
+	return fmt.Sprintf("%s (%s)", m.Node.Name, m.Node.Address)
+}
+
+// findFormer looks for former machines. Those that answer will be stopped; of the others the user must confirm that they are dead.
+func (r *Restore) findFormer(ctx context.Context) error {
+	candidates, err := r.formerCandidates(ctx)
+	if err != nil {
+		return err
+	}
+	if err := r.guardGone(candidates); err != nil {
+		return err
+	}
+	for _, n := range candidates {
+		r.Former = append(r.Former, r.NewMachine(n))
+	}
+	if err := r.EachStage("former", r.Former, func(m *fleet.Machine, _ event.Sink) error { return r.judgeFormer(ctx, m) }); err != nil {
+		return err
+	}
+	r.Former = slices.DeleteFunc(r.Former, func(f *fleet.Machine) bool {
+		other := f.Host != nil && f.Facts.Cluster != r.Certs.ClusterID() // it was reset, or is in another cluster by now
+		if other {
+			_ = f.Host.Close() // nothing was written that could be lost
+			f.Host = nil
+		}
+		return other
+	})
+	j := &r.journal
+	j.Former = nil
+	for _, f := range r.Former {
+		j.Former = append(j.Former, journal.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
+	}
+	return nil
+}
+
+// formerCandidates lists nodes that may be former machines. It knows them from the state directory, or if that is empty from the archive; from
+// etcd members that still answer; and from etcd manifests on the machines.
+func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
+	known, err := r.Dir.Nodes()
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case r.Here != "": // a machine of a cluster made by hand may know nothing of the others
+		archived, err := r.archivedPlanes()
+		if err != nil {
+			return nil, err
+		}
+		known = slices.Concat(known, r.options.Others, archived)
+	case known == nil || !r.inPlace: // no control plane has told whether the state directory is up to date
+		known = slices.Concat(known, r.source.members)
+	}
+	var out []config.Node
+	add := func(n config.Node) {
+		at := func(o config.Node) bool { return o.Address == n.Address }
+		if (n.Role == config.ControlPlane || r.Declares(n.Name)) && !slices.ContainsFunc(r.Cluster.Nodes, at) && !slices.ContainsFunc(out, at) {
+			if n.SSH.User == "" {
+				n.SSH = r.Cluster.SSH
+			}
+			out = append(out, n)
+		}
+	}
+	for _, w := range r.journal.Former { // the state directory may have forgotten them already
+		add(config.Node{Name: w.Name, Role: w.Role, Address: w.Address})
+	}
+	for _, n := range known { // with their latest names
+		add(n)
+	}
+	for _, m := range r.ControlPlanes() {
+		if m.Facts.Cluster != r.Certs.ClusterID() {
+			continue
+		}
+		live, err := knownMembers(ctx, r.Fleet, m)
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range live {
+			add(n)
+		}
+	}
+	slices.SortStableFunc(out, func(a, b config.Node) int { return strings.Compare(a.Name, b.Name) })
+	return out, nil
+}
+
+// guardGone refuses a name in --gone that is declared, or that no former machine had: it may be mistyped.
+func (r *Restore) guardGone(candidates []config.Node) error {
+	for _, name := range r.options.Gone {
+		if slices.ContainsFunc(candidates, func(n config.Node) bool { return n.Name == name }) {
+			continue
+		}
+		if r.Here != "" {
+			if here, err := r.wasHere(name); err != nil {
+				return err
+			} else if here {
+				return &journal.RestoreError{What: "--gone " + name + ": it was this machine, by its name or its address", Hint: "leave it out of --gone: what it was ends with the restore"}
+			}
+		}
+		why := "no control plane of that name was part of the cluster"
+		if r.Declares(name) {
+			why = "it is in the file, at the address that it had: take its block out, or give it its new address"
+		}
+		return &journal.RestoreError{What: "--gone " + name + ": " + why, Hint: "name control planes that there were and that are not declared any more"}
+	}
+	return nil
+}
+
+// judgeFormer finds out whether m still answers, and refuses if it may run on and cannot be stopped.
+func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
+	confirmed := slices.Contains(r.options.Gone, m.Node.Name)
+	refuse := func(what, remedy string) error {
+		return &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name, What: what, Remedy: remedy}}
+	}
+	if r.Here != "" {
+		return judgeHere(ctx, r.Fleet, m, confirmed)
+	}
+	if m.Unreached = m.ReachAny(ctx); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if m.Unreached == nil {
+		if r.copyOf != "" && node.OriginalID(m.Facts.Cluster) == node.OriginalID(r.copyOf) {
+			return refuse(fmt.Sprintf("it answers at %s, and belongs to the original. The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
+				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
+					"To rehearse, use a network from which the original cannot be reached, and name its control planes with --gone")
+		}
+		if m.Facts.Cluster != r.Certs.ClusterID() {
+			return nil
+		}
+		m.Node.Name = m.Facts.Node // an archive may know it by an earlier name
+		if confirmed {
+			return refuse(fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address), "leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
+		}
+		return nil
+	}
+	if port := fleet.Listens(ctx, r.Fleet, m.Node.Address); port != 0 {
+		return refuse(fmt.Sprintf("it still answers at %s, port %d, and cannot be stopped: %v", m.Node.Address, port, m.Unreached), "two clusters must not run side by side: make it reachable by SSH, or power it off")
+	}
+	if !confirmed {
+		return refuse(fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v", m.Node.Address, m.Unreached),
+			"if it only cannot be reached, the cluster that it is part of may go on there: bring it back, and it is stopped; if it is dead for good, say so: --gone "+m.Node.Name)
+	}
+	return nil
+}
+
+// maybeCopy reports whether the original may run on beside the restored cluster. It cannot if this restore stops all of its control planes. That others
+// are dead, only the user says, and whoever tests an archive says it too.
+func (r *Restore) maybeCopy() bool {
+	stops := func(m *fleet.Machine) bool { return m.Host != nil && m.Facts.Cluster == r.Certs.ClusterID() }
+	return !slices.ContainsFunc(slices.Concat(r.ControlPlanes(), r.Former), stops) || slices.ContainsFunc(r.Former, func(m *fleet.Machine) bool { return m.Host == nil })
+}
+
+// cleanFormer cleans former machines that answer. It records the others, and the next apply that reaches one cleans it. A cluster made by hand
+// has no apply: there the user runs slipway reset on them.
+func (r *Restore) cleanFormer(ctx context.Context) error {
+	var reached []*fleet.Machine
+	for _, f := range r.Former {
+		if f.Host != nil {
+			reached = append(reached, f)
+			continue
+		}
+		known := slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.Node.Name == f.Node.Name && m.Left != "" })
+		if r.Here == "" && !r.Declares(f.Node.Name) && !known {
+			left := r.NewMachine(f.Node)
+			left.Left, left.Unreached = cmp.Or(r.copyOf, r.Certs.ClusterID()), f.Unreached
+			r.Gone = append(r.Gone, left)
+		}
+		if r.copyOf != "" {
+			continue
+		}
+		r.Sink.Emit(event.Event{Kind: event.Warning, Node: f.Node.Name, Message: fmt.Sprintf("its machine at %s does not answer and could not be cleaned: it has its certificates still; keep it off the network, or install it anew", f.Node.Address)})
+	}
+	return r.EachStage("clean", reached, func(m *fleet.Machine, sink event.Sink) error { return m.Clean(ctx, false, sink) })
+}

@@ -1,0 +1,210 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
+)
+
+// guardInputs checks the cluster file, the state directory and the archive against each other, before any connection is made.
+func (r *Restore) guardInputs() error {
+	s := r.source
+	if agreed := r.options.Agreed; agreed != "" && agreed != s.fileSum {
+		return &journal.RestoreError{What: s.path + " is not the file any more that you agreed to restore: somebody exchanged it meanwhile", Hint: "find out who can write to where it lies, and copy it to where nobody else can"}
+	}
+	if s.name != "" && s.name != r.Cluster.Name {
+		return &journal.RestoreError{What: fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.Cluster.Name), Hint: "restore it with the file and the state directory of its own cluster"}
+	}
+	if ahead := time.Until(s.taken); ahead > preflight.MaxSkew {
+		return &journal.RestoreError{What: fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong", s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
+			Hint: "set the clock right: certificates and leases go by it"}
+	}
+	var taking journal.TakeOver
+	if _, err := r.Dir.Get(journal.TakeOverFile, &taking); err != nil {
+		return err
+	}
+	if taking.Unfinished {
+		return &journal.RestoreError{What: "the cluster is being taken over from kubeadm, which is unfinished", Hint: "finish it first: slipway apply --take-over"}
+	}
+	return r.guardSpec()
+}
+
+// guardSpec refuses a cluster file that does not fit the restored data.
+func (r *Restore) guardSpec() error {
+	var was journal.Applied
+	found, err := r.Dir.Get(journal.AppliedFile, &was)
+	if err != nil {
+		return err
+	}
+	s := r.source
+	archived, err := s.cluster(r.Cluster.Kubernetes)
+	if err != nil {
+		return err
+	}
+	if r.Here != "" && archived != nil && shared(r.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
+		return &journal.RestoreError{What: s.path + " changed while it was read", Hint: "copy it to where nobody else can write, and restore it from there"}
+	}
+	if !found && archived != nil {
+		was = journal.Wished(archived)
+	}
+	if r.Here == "" {
+		r.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+	}
+	objections, err := journal.GuardSkipped(r.Fleet)
+	if err != nil {
+		return err
+	}
+	objections = append(append(objections, journal.GuardFamily(r.Fleet)...), journal.GuardApplied(r.Fleet, was)...)
+	before, err := r.Dir.Nodes()
+	if err != nil {
+		return err
+	}
+	for _, n := range r.Cluster.Nodes {
+		for _, old := range before {
+			if n.Address == old.Address && n.Role != old.Role {
+				objections = append(objections, journal.Objection(n, "Changed role", "The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.", n.Address, old.Name, old.Role, old.Role))
+			}
+		}
+	}
+	return r.Cluster.Refuse(objections...)
+}
+
+// guardVersions refuses data that the bundle's Kubernetes or etcd could not read, or would read differently.
+func guardVersions(f *fleet.Fleet, s *source) error {
+	if s.kubernetes == "" {
+		f.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
+	} else if !kubeversion.SameMinor(s.kubernetes, f.Cluster.Kubernetes) {
+		if f.Here != "" {
+			return &journal.RestoreError{What: fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+				Hint: "go back to that with --kubernetes " + s.kubernetes + ", and the bundle of it; upgrade afterwards"}
+		}
+		return &journal.RestoreError{What: fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+			Hint: fmt.Sprintf("write kubernetes = %q into the file, restore, and upgrade afterwards", s.kubernetes)}
+	}
+	ours := f.Bundle.Manifest().Versions["etcd"]
+	if s.etcd == "" || ours == "" {
+		return nil
+	}
+	was, err := version.ParseGeneric(s.etcd)
+	if err != nil {
+		return fmt.Errorf("%s: the version of etcd, %q: %w", s.path, s.etcd, err)
+	}
+	now, err := version.ParseGeneric(ours)
+	if err != nil {
+		return fmt.Errorf("the bundle's version of etcd, %q: %w", ours, err)
+	}
+	if was.Major() != now.Major() || was.Minor() > now.Minor() {
+		return &journal.RestoreError{What: fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours), Hint: "take a bundle with a newer etcd"}
+	}
+	return nil
+}
+
+// guardCluster refuses data of another cluster than the one that the keys belong to. Preflight checks the machines.
+func guardCluster(s *source, certs *pki.Set) error {
+	remedy := "restore it with the file and the state directory of its own cluster"
+	if s.id != "" && s.id != node.OriginalID(certs.ClusterID()) {
+		return &journal.RestoreError{What: fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id, certs.ClusterID()), Hint: remedy}
+	}
+	if s.ca == "" {
+		return nil
+	}
+	if trusted, err := pki.Trusted([]byte(s.ca)); err != nil || trusted.CAHash() != certs.CAHash() {
+		return &journal.RestoreError{What: s.path + " is of another cluster: the authority that its pods trust is not the one here", Hint: remedy}
+	}
+	return nil
+}
+
+// guardDiskSpace refuses control planes without space for a snapshot of size bytes and the new data: the old data stays beside them.
+func guardDiskSpace(f *fleet.Fleet, size int64) error {
+	var unfit []error
+	need := node.EtcdRestore{Size: size}.Room()
+	for _, m := range f.ControlPlanes() {
+		if free, known := m.Facts.DiskFree[layout.Etcd]; known && free < need {
+			unfit = append(unfit, &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name,
+				What: fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there", layout.Etcd, free>>20, need>>20), Remedy: "free some space there"}})
+		}
+	}
+	return errors.Join(unfit...)
+}
+
+// live asks a running cluster how much data it holds; nil if no etcd answers. It refuses a cluster that something else is changing or
+// looks after.
+func (r *Restore) live(ctx context.Context) (*Live, error) {
+	if client, err := r.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces { // else the restored cluster itself may answer
+		if err := guardServing(ctx, r.Fleet, client); err != nil {
+			return nil, err
+		}
+	}
+	var out *Live
+	for _, m := range r.ControlPlanes() {
+		if m.Facts.Cluster != r.Certs.ClusterID() {
+			continue
+		}
+		client, err := m.Etcd()
+		if err != nil {
+			return nil, err
+		}
+		revision, keys, err := client.Extent(ctx)
+		if err == nil {
+			out = &Live{revision, keys}
+		}
+		if err := client.Close(); err != nil || out != nil {
+			return out, err
+		}
+	}
+	return nil, nil
+}
+
+// guardServing refuses a running cluster if its version is being changed by hand, or, on a machine of a cluster made by hand, if a cluster
+// file elsewhere looks after it. There an unfinished upgrade is allowed: it may be the reason for the restore.
+func guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
+	if f.Here == "" {
+		if err := guardVersionChange(f); err != nil {
+			return err
+		}
+		return declaration.GuardUpgrade(ctx, client)
+	}
+	return guardFromFile(ctx, client)
+}
+
+// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it back.
+func guardVersionChange(f *fleet.Fleet) error {
+	var j journal.VersionChange
+	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
+		return err
+	}
+	return &journal.RestoreError{What: fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
+		Hint: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To)}
+}
+
+// findGoneWorkers adds workers to r.Gone that the file no longer declares.
+func (r *Restore) findGoneWorkers() error {
+	nodes, left, err := r.UndeclaredNodes()
+	if err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		if n.Role != config.ControlPlane {
+			m := r.NewMachine(n)
+			m.Left = r.copyOf // a copy neither drains nor cleans it
+			r.Gone = append(r.Gone, m)
+		}
+	}
+	r.AddLeft(left)
+	return nil
+}

@@ -1,0 +1,183 @@
+package restore
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// Here describes a restore on this very machine, without a cluster file and SSH. Its fields say what the machine does not know itself.
+type Here struct {
+	Archive    string     // path; a machine that is in no cluster reads the cluster from it
+	Node       string     // node name; "" for the present one, or the host's
+	Address    netip.Addr // invalid for the present one, or the one that declaration.Suggest finds
+	Kubernetes string     // version; "" for that of the machine's cluster or of the archive
+	Bundle     string     // path; "" to look beside the program
+}
+
+// Cluster returns the cluster with this machine as its only node, and the node's name. others are the other control planes that this machine
+// or the archive knows. It saves nothing.
+func (h Here) Cluster() (c *config.Cluster, here string, others []config.Node, err error) {
+	return h.cluster(layout.Home)
+}
+
+// cluster is Cluster with another home directory, for tests.
+func (h Here) cluster(home string) (*config.Cluster, string, []config.Node, error) {
+	c, here, err := declaration.Own()
+	switch {
+	case err == nil:
+		return h.member(c, here)
+	case !errors.Is(err, fs.ErrNotExist):
+		return nil, "", nil, err
+	case fleet.Exists(home + "/inventory.json"):
+		return nil, "", nil, &journal.RestoreError{What: "slipway apply made this machine, from a cluster's file elsewhere", Hint: "where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, which takes the machine out of its cluster, and then restore on it"}
+	}
+	return h.newcomer()
+}
+
+// member is for a machine that is in the cluster already.
+func (h Here) member(c *config.Cluster, here string) (*config.Cluster, string, []config.Node, error) {
+	self := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == here })]
+	switch {
+	case self.Role != config.ControlPlane:
+		return nil, "", nil, &journal.RestoreError{What: "this machine is a worker of its cluster", Hint: "restore on a control plane, or on a machine that is in no cluster: slipway reset makes this one such"}
+	case h.Node != "" && h.Node != here:
+		return nil, "", nil, &fleet.FlagError{Flag: "node-name", Err: fmt.Errorf("this machine is %s in its cluster", here)}
+	case h.Address.IsValid() && h.Address != self.Address:
+		return nil, "", nil, &fleet.FlagError{Flag: "address", Err: fmt.Errorf("this machine has the address %s in its cluster", self.Address)}
+	}
+	if err := h.guardSameCluster(c); err != nil {
+		return nil, "", nil, err
+	}
+	others := slices.DeleteFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Name == here })
+	c, err := h.only(c, self)
+	return c, here, others, err
+}
+
+// guardSameCluster refuses an archive whose cluster file differs from this machine's in more than nodes and version: then slipway apply has
+// looked after the cluster from elsewhere. A bare snapshot has no cluster file. Plan refuses damaged archives and those of other clusters.
+func (h Here) guardSameCluster(own *config.Cluster) error {
+	a, err := archive.Open(h.Archive)
+	if err != nil {
+		return nil //nolint:nilerr // see above
+	}
+	text := a.Spec()
+	if err := a.Close(); err != nil {
+		return err
+	}
+	archived, err := declaration.ReadPast(h.Archive, text, own.Kubernetes)
+	if err != nil {
+		return err
+	}
+	if archived.Name != own.Name || shared(own) == shared(archived) {
+		return nil
+	}
+	return &journal.RestoreError{What: fmt.Sprintf("%s and the declaration in %s differ in more than nodes and version: the cluster was looked after from elsewhere", declaration.File, h.Archive),
+		Hint: "restore with the file that says what the cluster is: slipway restore -f FILE ARCHIVE"}
+}
+
+// shared writes the settings of c that all its machines share, for comparison.
+func shared(c *config.Cluster) string {
+	whole := *c
+	whole.Nodes, whole.Kubernetes, whole.LoadBalancer.Interface = nil, "", "" // these belong to single machines, or may differ
+	if whole.LoadBalancer.Kind == config.Direct {
+		whole.Endpoint = netip.AddrPort{}
+	}
+	return string(config.Write(&whole))
+}
+
+// newcomer is for a machine that is in no cluster: it reads the cluster from the archive.
+func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
+	if _, err := os.Stat(h.Archive); err != nil {
+		return nil, "", nil, &journal.RestoreError{What: err.Error(), Hint: "name an archive"}
+	}
+	a, err := archive.Open(h.Archive)
+	if err != nil && h.bare() {
+		return nil, "", nil, &journal.RestoreError{What: h.Archive + " is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster", Hint: "restore an archive here, or the snapshot on a control plane that has its keys still"}
+	}
+	if err != nil {
+		return nil, "", nil, err
+	}
+	from, text := a.Manifest().Node, a.Spec()
+	if err := a.Close(); err != nil {
+		return nil, "", nil, err
+	}
+	c, err := h.declared(text)
+	if err != nil {
+		return nil, "", nil, err
+	}
+	if balancers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool { return n.Role != config.LoadBalancer }); len(balancers) > 0 {
+		return nil, "", nil, &journal.RestoreError{What: fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one", h.Archive, balancers[0].Name), Hint: "restore with the cluster's file, over SSH: slipway restore -f FILE ARCHIVE"}
+	}
+	self, err := h.self(c, from)
+	if err != nil {
+		return nil, "", nil, err
+	}
+	if _, err := net.InterfaceByName(c.LoadBalancer.Interface); err != nil {
+		c.LoadBalancer.Interface = "" // the interface of another machine; the one with the address is found later
+	}
+	others := slices.DeleteFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Address == self.Address })
+	c, err = h.only(c, self)
+	return c, self.Name, others, err
+}
+
+// self is this machine as a node of c. It takes labels and taints from the node of the same name. If there is none, it takes the taints
+// of from, the node that gave the archive.
+func (h Here) self(c *config.Cluster, from string) (config.Node, error) {
+	self, err := declaration.Suggest(config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address}, c.EndpointText())
+	if err != nil {
+		return self, err
+	}
+	for _, n := range c.ControlPlanes() {
+		if n.Name == self.Name || n.Name == from && self.Taints == nil {
+			self.Taints = n.Taints
+		}
+		if n.Name == self.Name {
+			self.Labels = n.Labels
+		}
+	}
+	if self.Taints == nil && len(c.Workers()) > 0 { // the default, which a cluster file may leave out
+		self.Taints = []config.Taint{declaration.ControlPlaneTaint}
+	}
+	return self, nil
+}
+
+// declared reads the cluster file in the archive. If it is of a version that is no longer supported, the user must choose another one.
+func (h Here) declared(text []byte) (*config.Cluster, error) {
+	if h.Kubernetes != "" {
+		return declaration.ReadPast(h.Archive, text, h.Kubernetes)
+	}
+	return declaration.ReadStored(h.Archive, text, h.Bundle)
+}
+
+// bare reports whether the given file is a bare snapshot.
+func (h Here) bare() bool {
+	f, err := os.Open(h.Archive)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return isDatabase(f)
+}
+
+// only returns c with self as its only node.
+func (h Here) only(c *config.Cluster, self config.Node) (*config.Cluster, error) {
+	alone := *c
+	alone.Nodes, alone.Kubernetes = []config.Node{self}, cmp.Or(h.Kubernetes, c.Kubernetes)
+	if alone.LoadBalancer.Kind == config.Direct && alone.EndpointName == "" {
+		alone.Endpoint = netip.AddrPort{} // without a load balancer it is the machine's own address
+	}
+	return declaration.CompleteAs(declaration.File, &alone, h.Bundle)
+}

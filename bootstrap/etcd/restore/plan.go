@@ -1,0 +1,214 @@
+// Package restore restores a cluster from an archive or a snapshot of etcd, on the same machines or on new ones.
+package restore
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// Options says what to restore, and what the user knows about the archive and about machines that do not answer.
+type Options struct {
+	Path       string        // an archive, or a snapshot of etcd
+	Name       string        // shown and remembered in place of Path, as for an archive from a bucket; "" for Path
+	Identities []string      // files with identities that open the archive's keys
+	CAHash     string        // hash of the cluster's authority, as pki.Set.CAHash returns it; "" if the user gave none
+	Trust      bool          // the user knows where the archive comes from, although nothing proves it
+	Agreed     string        // Sum of the Plan that the user has confirmed; "" if nobody was asked
+	Gone       []string      // former control planes whose machines are dead for good
+	Others     []config.Node // other control planes that this machine knows of, in a cluster made by hand
+	Overrule   string        // the serial number of the cluster's record, if the user agrees to undo other operators' work
+	Anew       bool          // start again although the restore of another archive is unfinished
+}
+
+// Plan is what a restore would do. Nothing in it is secret.
+type Plan struct {
+	Cluster  string    `json:"cluster"`
+	ID       string    `json:"id"`
+	File     string    `json:"file"`
+	Sum      string    `json:"-"` // SHA-256 of everything in the file, for Options.Agreed
+	Taken    time.Time `json:"taken"`
+	Signed   bool      `json:"signed"` // by the cluster's authority, which is known
+	Version  string    `json:"kubernetes"`
+	Revision int64     `json:"revision"`       // of what is restored
+	Base     int64     `json:"base"`           // that the restored cluster begins with
+	Live     *Live     `json:"live,omitempty"` // nil if no etcd answers
+	Resumes  bool      `json:"resumes,omitempty"`
+	HasData  bool      `json:"seeded,omitempty"`  // all control planes have the data already, from an interrupted restore
+	Data     []string  `json:"data"`              // control planes that get the data
+	Changed  []string  `json:"changed,omitempty"` // other machines that change
+	Stopped  []string  `json:"stopped,omitempty"` // former control planes that answer: they are stopped first, and cleaned at the end
+	Gone     []string  `json:"gone,omitempty"`    // former control planes that do not answer
+	Leaving  []string  `json:"leaving,omitempty"` // undeclared workers and load balancers, which are removed and cleaned
+	Copy     bool      `json:"copy,omitempty"`    // the original may run on
+	Warnings []string  `json:"warnings,omitempty"`
+}
+
+// Live is how much data the running cluster holds.
+type Live struct {
+	Revision int64 `json:"revision"`
+	Keys     int64 `json:"keys"`
+}
+
+// RestoredSince reports whether the running cluster was restored after the archive was taken. Then the difference between revisions does not
+// count writes, because a restore skips revisions: no cluster makes a thousand million writes in the life of an archive.
+func (p *Plan) RestoredSince() bool {
+	return p.Live != nil && p.Live.Revision-p.Revision >= 1_000_000_000
+}
+
+// Restore is one restore: Plan first, then Run. Its former machines are those that must be stopped.
+type Restore struct {
+	*membership.Removal
+	options  Options
+	source   *source
+	journal  journal.Restore
+	history  history
+	inPlace  bool   // the file declares control planes of the cluster
+	copyOf   string // ID of the original if this run makes a new copy; else ""
+	signed   bool   // by the cluster's authority, which is known
+	misnamed string // why the archive's name does not fit its time; "" if it does
+	replaces bool   // another restore is unfinished, and this one replaces it
+}
+
+// New prepares a restore of f's cluster. It does not open the archive yet.
+func New(f *fleet.Fleet, options Options) *Restore {
+	return &Restore{Removal: &membership.Removal{MemberChanges: &membership.MemberChanges{Fleet: f}}, options: options}
+}
+
+// Plan finds out what a restore would do, and refuses one that would fail. It stops and changes nothing; it only
+// copies Slipway's own program to the machines, which inspects them.
+func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
+	path, err := filepath.Abs(r.options.Path)
+	if err != nil {
+		return nil, err
+	}
+	if r.source, err = openSource(path, r.options.Identities, maxSnapshotSize(r.Fleet)); err != nil {
+		return nil, err
+	}
+	r.OnClose(r.source.close)
+	if r.options.Name != "" {
+		r.source.path = r.options.Name
+	}
+	if err := errors.Join(r.guardInputs(), r.resume()); err != nil {
+		return nil, err
+	}
+	if err := r.OpenBundle(); err != nil {
+		return nil, err
+	}
+	if err := guardVersions(r.Fleet, r.source); err != nil {
+		return nil, err
+	}
+	if err := r.Connect(ctx); err != nil {
+		return nil, err
+	}
+	if err := fleet.GuardOwners(r.ControlPlanes()); err != nil { // by name, since the ID is not known yet
+		return nil, err
+	}
+	if err := r.findCerts(ctx); err != nil {
+		return nil, err
+	}
+	if err := r.chooseIdentity(); err != nil {
+		return nil, err
+	}
+	if err := r.readRecord(ctx); err != nil {
+		return nil, err
+	}
+	return r.examine(ctx)
+}
+
+// maxSnapshotSize is the largest database that the cluster's etcd could have written, in bytes. On a machine that is in no cluster yet, the
+// quota comes from the archive, which may be forged: so the limit is the highest quota that a cluster file can set.
+func maxSnapshotSize(f *fleet.Fleet) int64 {
+	largest := etcd.LargestSnapshot(f.Cluster.EtcdQuota())
+	if f.Here != "" && !fleet.Exists(declaration.File) {
+		largest = min(largest, etcd.LargestSnapshot(config.MaxEtcdQuota))
+	}
+	return largest
+}
+
+// examine inspects the machines, and works out what changes on them.
+func (r *Restore) examine(ctx context.Context) (*Plan, error) {
+	s, j := r.source, &r.journal
+	if err := r.EachStage("facts", r.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(lock.GuardFacts(r.Fleet, false), journal.GuardMachines(r.Fleet)); err != nil {
+		return nil, err
+	}
+	if err := keys.Ensure(ctx, r.Fleet); err != nil {
+		return nil, err
+	}
+	found := &plan.Plan{}
+	if err := errors.Join(fleet.Preflight(r.Fleet, found), guardDiskSpace(r.Fleet, s.size)); err != nil {
+		return nil, err
+	}
+	if err := errors.Join(guardSeeded(ctx, r.Fleet, j), r.findFormer(ctx)); err != nil {
+		return nil, err
+	}
+	live, err := r.live(ctx)
+	if err != nil {
+		return nil, err
+	}
+	setRevisions(j, s.revision, live, time.Now())
+	r.Entries = restoredMembers(r.Fleet, j)
+	if j.Begun.IsZero() {
+		j.Copy = r.maybeCopy()
+	}
+	r.Copy = j.Copy
+	if err := fleet.CompareAll(ctx, r.Fleet); err != nil {
+		return nil, err
+	}
+	p := &Plan{
+		Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(), File: s.path, Sum: s.fileSum, Taken: s.taken, Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
+		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy, Warnings: found.Warnings,
+	}
+	if r.misnamed != "" {
+		p.Warnings = append(p.Warnings, r.misnamed)
+	}
+	for _, m := range r.Machines {
+		if m.Node.Role == config.ControlPlane {
+			p.Data = append(p.Data, m.Node.Name)
+		} else if len(m.Changes) > 0 {
+			p.Changed = append(p.Changed, m.Node.Name)
+		}
+	}
+	for _, f := range r.Former {
+		if f.Host != nil {
+			p.Stopped = append(p.Stopped, nameAndAddress(f))
+		} else {
+			p.Gone = append(p.Gone, nameAndAddress(f))
+		}
+	}
+	err = r.findGoneWorkers()
+	for _, m := range r.Gone {
+		if m.Left == "" {
+			p.Leaving = append(p.Leaving, nameAndAddress(m))
+		}
+	}
+	return p, err
+}
+
+// restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also stands in the manifests,
+// for a member that loses its data later.
+func restoredMembers(f *fleet.Fleet, j *journal.Restore) map[string]components.EtcdEntry {
+	out, in := map[string]components.EtcdEntry{}, components.Input{Cluster: f.Cluster}
+	for _, m := range f.ControlPlanes() {
+		membership := in.EtcdEntry(m.Node)
+		membership.Token = j.Token(f.Certs.ClusterID())
+		out[m.Node.Name] = membership
+	}
+	return out
+}

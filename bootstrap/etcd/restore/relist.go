@@ -1,0 +1,96 @@
+package restore
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki"
+)
+
+// relistProbe is a Service that did not exist before: it answers only through a kube-proxy that has read the restored data.
+const relistProbe = "slipway-relisted"
+
+// waitRelisted waits until all components work with the restored data, which begins with revision base. Kubelets, controllers and the scheduler
+// must have renewed their leases; on every node a new Service must answer, and the cluster's DNS.
+func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
+	nodes := f.WithRole(config.ControlPlane, config.Worker)
+	var names []string
+	for _, m := range nodes {
+		names = append(names, m.Node.Name)
+	}
+	conditions := []wait.Condition{{Name: "kubelets, controllers and scheduler have written since", Test: func(ctx context.Context) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		return client.LeasesRenewed(ctx, names, base)
+	}}}
+	return f.Stage("relist", func(sink event.Sink) (err error) {
+		client, address, err := probe(ctx, f)
+		if err != nil {
+			return err
+		}
+		defer func() { err = errors.Join(err, client.DropProbe(context.WithoutCancel(ctx), relistProbe)) }()
+		for _, m := range nodes {
+			conditions = append(conditions, wait.Condition{Name: "a new Service answers through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return serviceAnswers(ctx, f, m, address) }})
+			if f.Here == "" { // in a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods are evicted
+				conditions = append(conditions, wait.Condition{Name: "Services answer through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return install.ServicesAnswer(ctx, f, m) }})
+			}
+		}
+		ctx, cancel := f.Within(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, conditions...)
+	})
+}
+
+// probe creates the new Service, with all API servers behind it.
+func probe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address string, err error) {
+	if client, err = f.AnyAPI(ctx); err != nil {
+		return nil, "", err
+	}
+	var servers []netip.Addr
+	for _, m := range f.ControlPlanes() {
+		servers = append(servers, m.Node.Address)
+	}
+	address, err = client.AddProbe(ctx, relistProbe, 6443, servers...)
+	return client, address, err
+}
+
+// serviceAnswers sends a request from m to the API servers, through the address of the probe Service.
+func serviceAnswers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, address string) error {
+	h := m.Host // a cancelled request may dial after the fleet is closed
+	transport := &http.Transport{
+		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
+			return h.Dial(ctx, network, address)
+		},
+		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.Kubernetes), ServerName: "kubernetes", MinVersion: tls.VersionTLS12},
+		DisableKeepAlives: true,
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+"/readyz", nil)
+	if err != nil {
+		return err
+	}
+	answer, err := transport.RoundTrip(request)
+	if err != nil {
+		return fmt.Errorf("%s: %w", address, err)
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return fmt.Errorf("%s: %s", address, answer.Status)
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+package restore
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
+)
+
+func TestRestoreRefuses(t *testing.T) {
+	_, err := opened(t, func(c *archive.Contents) { c.Manifest.Cluster.Name = "other" })
+	fleettest.Says(t, err, `is of the cluster "other", and the file of "test"`)
+	_, err = opened(t, func(c *archive.Contents) { c.Manifest.Taken = time.Now().Add(time.Hour) })
+	fleettest.Says(t, err, "from now", "clock")
+
+	r, err := opened(t, func(c *archive.Contents) { c.Manifest.Versions.Kubernetes = versiontest.Previous() })
+	if err != nil {
+		t.Fatal(err)
+	}
+	fleettest.Says(t, guardVersions(r.Fleet, r.source), "is of Kubernetes "+versiontest.Previous()+", and the file says "+kubeversion.Default())
+	r, _ = opened(t, nil)
+	if err := guardVersions(r.Fleet, r.source); err != nil { // another patch release
+		t.Error(err)
+	}
+
+	r, _ = opened(t, func(c *archive.Contents) { c.Manifest.Cluster.ID = strings.Repeat("ab", 16) })
+	if err := r.Dir.Save(r.Certs); err != nil {
+		t.Fatal(err)
+	}
+	fleettest.Says(t, r.findCerts(context.Background()), "another cluster of that name")
+
+	r, _ = opened(t, nil)
+	if err := r.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()}); err != nil {
+		t.Fatal(err)
+	}
+	fleettest.Says(t, guardServing(t.Context(), r.Fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
+
+	r, _ = opened(t, func(c *archive.Contents) {
+		c.Spec = []byte(strings.ReplaceAll(string(c.Spec), "10.244.0.0/16", "10.200.0.0/16"))
+	})
+	fleettest.Says(t, r.guardInputs(), "network.pods")
+}
+
+func TestRestoreKeys(t *testing.T) {
+	r, err := opened(t, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, key := r.Certs.ClusterID(), string(r.Certs.EncryptionKey)
+	r.options.CAHash = r.Certs.CAHash()
+	if err := r.findCerts(context.Background()); err != nil { // the state directory is empty
+		t.Fatal(err)
+	}
+	if r.Certs.ClusterID() != id || string(r.Certs.EncryptionKey) != key || len(r.Certs.Node("w-1")) == 0 {
+		t.Error("the keys in the archive were not taken")
+	}
+	set, secrets := r.Certs, r.source.secrets
+	r.source.secrets = nil
+	fleettest.Says(t, r.findCerts(context.Background()), "sealed")
+
+	_, identity := fleettest.NewArchive(t, fleettest.New(t), nil)
+	_, err = openSource(r.options.Path, []string{identity}, 1<<20)
+	if wrong := new(archive.WrongKeyError); !errors.As(err, &wrong) {
+		t.Errorf("opened with another's key: %v", err)
+	}
+
+	// Another cluster of the same authority, with another key to its Secrets.
+	if err := r.Dir.Save(set); err != nil {
+		t.Fatal(err)
+	}
+	other := []byte("resources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: [{name: a, secret: " + base64.StdEncoding.EncodeToString(make([]byte, 32)) + "}]}\n")
+	r.source.secrets = maps.Clone(secrets)
+	r.source.secrets[pki.EncryptionPath] = other
+	fleettest.Says(t, r.findCerts(context.Background()), "hold different keys of one cluster")
+}
+
+// TestRestoredMembers: all of them are there from the start, in a membership of its own.
+func TestRestoredMembers(t *testing.T) {
+	r, _ := opened(t, nil)
+	r.Entries = restoredMembers(r.Fleet, &r.journal)
+	want := components.EtcdEntry{Initial: "cp-1=https://10.0.0.11:2380", Token: r.Certs.ClusterID() + "-" + r.journal.ID}
+	if got := r.Entries["cp-1"]; got != want {
+		t.Errorf("%+v, want %+v", got, want)
+	}
+}
+
+func TestFormer(t *testing.T) {
+	r, _ := opened(t, nil)
+	names := func() (out []string) {
+		t.Helper()
+		found, err := r.formerCandidates(context.Background())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, n := range found {
+			out = append(out, n.Name+"="+n.Address.String())
+		}
+		return out
+	}
+	if got := names(); !slices.Equal(got, []string{"cp-0=10.0.0.10"}) { // by the archive
+		t.Errorf("%q", got)
+	}
+	err := r.Dir.PutNodes([]config.Node{fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.9"), fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("w-1", config.Worker, "10.0.0.22"), fleettest.Declare("w-2", config.Worker, "10.0.0.23")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := names(); !slices.Contains(got, "cp-0=10.0.0.10") { // on new machines, the state directory may be old
+		t.Errorf("%q", got)
+	}
+	r.inPlace = true
+	if got := names(); !slices.Equal(got, []string{"cp-1=10.0.0.9", "cp-2=10.0.0.12", "w-1=10.0.0.22"}) {
+		t.Errorf("%q", got)
+	}
+	found, _ := r.formerCandidates(context.Background())
+	r.options.Gone = []string{"cp-2", "cp-1"}
+	if err := r.guardGone(found); err != nil {
+		t.Error(err)
+	}
+	r.options.Gone = []string{"cp-7"}
+	fleettest.Says(t, r.guardGone(found), "--gone cp-7: no control plane of that name")
+	r.options.Gone = []string{"lb-1"}
+	fleettest.Says(t, r.guardGone(found), "it is in the file")
+}
+
+// TestAhead: what is sent ahead to a machine at work disturbs nothing there.
+func TestAhead(t *testing.T) {
+	m := &fleet.Machine{State: node.State{Resources: []node.Resource{
+		{Dir: &node.Dir{Path: "/etc/kubernetes"}}, {Image: &node.Image{Ref: "etcd"}}, {Binary: &node.Binary{Path: "/usr/local/bin/etcdutl"}}, {Binary: &node.Binary{Path: "/usr/bin/runc"}},
+		{Unit: &node.Unit{Name: "containerd.service"}}, {File: &node.File{Path: "/etc/kubernetes/pki/ca.key"}}, {File: &node.File{Path: fleet.EtcdManifest}}, {Unit: &node.Unit{Name: "kubelet.service"}},
+	}}}
+	ids := func() (out []string) {
+		s := ahead(m)
+		if !s.Part {
+			t.Error("it would take away the rest")
+		}
+		for _, res := range s.Resources {
+			out = append(out, res.ID())
+		}
+		return out
+	}
+	if got := ids(); !slices.Equal(got, []string{"image etcd", "binary /usr/local/bin/etcdutl"}) {
+		t.Errorf("a machine at work gets %q", got)
+	}
+	m.Changes = []node.Change{{ID: install.KubeletUnit, Action: node.Start}}
+	want := []string{"dir /etc/kubernetes", "image etcd", "binary /usr/local/bin/etcdutl", "binary /usr/bin/runc", "unit containerd.service", "file /etc/kubernetes/pki/ca.key"}
+	if got := ids(); !slices.Equal(got, want) {
+		t.Errorf("a fresh machine gets %q", got)
+	}
+}
+
+func TestSnapshotAlone(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "x.db")
+	page := make([]byte, 8192)
+	copy(page[16:], []byte{0xED, 0xDA, 0x0C, 0xED})
+	sum := sha256.Sum256(page)
+	if err := os.WriteFile(path, append(page, sum[:]...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err := openSource(path, nil, 1<<20)
+	fleettest.Says(t, err, path)
+	if _, err := etcd.Inspect(path); err == nil {
+		t.Error("no database was taken for one")
+	}
+	if err := os.WriteFile(path, page, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, err = openSource(path, nil, 1<<20)
+	fleettest.Says(t, err, "no database with its sum")
+}

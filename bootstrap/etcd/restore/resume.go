@@ -1,0 +1,74 @@
+package restore
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// resume reads the journal of an unfinished restore, or starts a new one. It refuses to go on with other data or another cluster file.
+func (r *Restore) resume() error {
+	j, s := &r.journal, r.source
+	if _, err := r.Dir.Get(journal.RestoreFile, j); err != nil {
+		return err
+	}
+	members := (&components.Input{Cluster: r.Cluster}).EtcdEntry(config.Node{}).Initial
+	if j.Unfinished() && !r.options.Anew {
+		var other string
+		switch {
+		case j.SHA256 != s.sum:
+			other = "of other data than that of " + s.path
+		case j.Kubernetes != r.Cluster.Kubernetes:
+			other = "to Kubernetes " + j.Kubernetes + ", and the file says " + r.Cluster.Kubernetes
+		case j.Members != members:
+			other = "on " + j.Members + ", and the control planes in the file are others"
+		default:
+			return nil
+		}
+		return &journal.RestoreError{What: j.HalfWay() + ", " + other, Hint: journal.RestoreRemedy(r.Fleet, j) + ", with what was declared as it was; to begin anew with what is given now, add --anew"}
+	}
+	r.replaces = j.Unfinished()
+	now := time.Now().UTC()
+	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken, Kubernetes: r.Cluster.Kubernetes,
+		Members: members, Former: j.Pending(r.Here != ""), Base: j.Base}
+	return nil
+}
+
+// setRevisions chooses the revision that the restored cluster begins with. It must be later than any that a client has seen: in the snapshot,
+// in the running cluster, or after an earlier restore. If the machines and the state directory are lost, nobody knows of those; so the
+// clock counts, too. An unfinished restore keeps its revisions.
+func setRevisions(j *journal.Restore, snapshot int64, live *Live, now time.Time) {
+	if j.Bump > 0 {
+		return
+	}
+	reached := max(snapshot, j.Base)
+	if live != nil {
+		reached = max(reached, live.Revision)
+	}
+	j.Base = journal.RevisionBeyond(reached, now)
+	j.Bump = j.Base - snapshot
+}
+
+// guardSeeded refuses to go on with a restore if no control plane has its data any more: the cluster was restored from something else since.
+func guardSeeded(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
+	if !j.HasData {
+		return nil
+	}
+	var left atomic.Bool
+	err := fleet.Each(f.ControlPlanes(), func(m *fleet.Machine) error {
+		has, err := m.Agent.EtcdOrigin(ctx)
+		if has.ID == j.ID {
+			left.Store(true)
+		}
+		return err
+	})
+	if err != nil || left.Load() {
+		return err
+	}
+	return &journal.RestoreError{What: j.HalfWay() + ", and no control plane has its data any more: the cluster was restored or recovered otherwise since", Hint: "to replace what it holds now, add --anew"}
+}

@@ -1,0 +1,67 @@
+package restore
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+)
+
+// TestRestoreRevisions: later than any that a client can have seen, whoever knows of those.
+func TestRestoreRevisions(t *testing.T) {
+	now := time.Now()
+	for name, c := range map[string]struct {
+		before journal.Restore
+		live   *Live
+		at     time.Time // the zero time is before all that there is
+		base   int64
+	}{
+		"nothing answers":            {journal.Restore{}, nil, time.Time{}, 4000 + journal.LeastBump},
+		"it went on":                 {journal.Restore{}, &Live{Revision: 9000}, time.Time{}, 9000 + journal.LeastBump},
+		"it is behind":               {journal.Restore{}, &Live{Revision: 100}, time.Time{}, 4000 + journal.LeastBump},
+		"restored once":              {journal.Restore{Begun: time.Now(), Finished: time.Now(), Base: journal.LeastBump}, nil, time.Time{}, 2 * journal.LeastBump},
+		"nobody knows":               {journal.Restore{}, nil, now, now.UnixMicro()},
+		"it is ahead of the clock":   {journal.Restore{}, &Live{Revision: now.UnixMicro() - 5}, now, now.UnixMicro() - 5 + journal.LeastBump},
+		"restored once, and went on": {journal.Restore{Begun: time.Now(), Finished: time.Now(), Base: journal.LeastBump}, &Live{Revision: journal.LeastBump + 77}, time.Time{}, 2*journal.LeastBump + 77},
+	} {
+		r, _ := opened(t, nil)
+		if err := errors.Join(r.Dir.Put(journal.RestoreFile, c.before), r.resume()); err != nil {
+			t.Fatal(err)
+		}
+		setRevisions(&r.journal, r.source.revision, c.live, c.at)
+		if j := r.journal; j.Base != c.base || j.Bump != c.base-4000 || !j.Finished.IsZero() {
+			t.Errorf("%s: %+v, want base %d", name, j, c.base)
+		}
+	}
+}
+
+func TestRestoreResumes(t *testing.T) {
+	r, _ := opened(t, nil)
+	j := r.journal
+	j.Begun, j.Bump, j.Base, j.HasData = time.Now().UTC().Truncate(time.Second), 7, 4007, true
+	if err := r.Dir.Put(journal.RestoreFile, j); err != nil {
+		t.Fatal(err)
+	}
+	err := r.resume()
+	setRevisions(&r.journal, r.source.revision, &Live{Revision: 1 << 40}, time.Now())
+	if err != nil || !cmp.Equal(r.journal, j) {
+		t.Errorf("%v, %+v", err, r.journal)
+	}
+	fleettest.Says(t, journal.GuardRestore(r.Fleet), "is unfinished")
+	r.source.sum = "another"
+	fleettest.Says(t, r.resume(), "is unfinished, of other data than that of")
+	r.source.sum = j.SHA256
+	j.Members = "cp-9=https://10.0.0.19:2380"
+	if err := r.Dir.Put(journal.RestoreFile, j); err != nil {
+		t.Fatal(err)
+	}
+	fleettest.Says(t, r.resume(), "the control planes in the file are others")
+	r.options.Anew = true
+	if err := r.resume(); err != nil || r.journal.HasData || r.journal.Base != j.Base {
+		t.Errorf("%v, %+v", err, r.journal)
+	}
+}

@@ -1,0 +1,65 @@
+package restore
+
+import (
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/event"
+)
+
+// guardSigned refuses an archive that the cluster's own authority has not signed: anyone who can write to the backup storage could put a forged
+// one there, with an authority of his own. known reports whether the authority was read from the state directory or from a machine.
+// If only the archive has it, the user must give its hash.
+func (r *Restore) guardSigned(known bool) error {
+	s, options, hash := r.source, r.options, r.Certs.CAHash()
+	if options.CAHash != "" && options.CAHash != hash {
+		return &journal.RestoreError{What: fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path), Hint: "do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up"}
+	}
+	r.signed = s.signedBy == hash && (known || options.CAHash != "")
+	switch {
+	case s.signedBy != "" && s.signedBy != hash:
+		return &journal.RestoreError{What: s.path + " is signed, and not by the authority of its cluster: somebody made it up", Hint: "restore another one, and find out who can write to where it lay"}
+	case r.signed, options.Trust, inside(filepath.Join(r.Dir.Path(), "snapshots"), options.Path):
+	case s.signedBy == "":
+		return &journal.RestoreError{What: fmt.Sprintf("nothing proves who made %s: it bears no signature. Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
+			Hint: "restore one that is signed; or say that you know where this one comes from, such as an earlier Slipway or your own etcdctl: --trust-archive"}
+	default:
+		return &journal.RestoreError{What: fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
+			Hint: "give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway join-command print it, and the manual says how to get it from any kubeconfig; or say that you know where the archive comes from: --trust-archive"}
+	}
+	if called, ok := schedule.TimeOf(filepath.Base(s.path)); ok && s.taken.Sub(called).Abs() > schedule.TurnWithin {
+		r.misnamed = fmt.Sprintf("%s was taken at %s, and is called as one of another time: somebody may have put an old archive in the place of a newer",
+			s.path, s.taken.Local().Format(time.DateTime))
+	}
+	return nil
+}
+
+// guardMisnamed refuses an archive that was taken at another time than its name says, unless the user has seen that in the plan.
+func (r *Restore) guardMisnamed() error {
+	misnamed, options := r.misnamed, r.options
+	if misnamed == "" || options.Agreed != "" {
+		return nil
+	}
+	if !options.Trust {
+		return &journal.RestoreError{What: misnamed, Hint: "look at the plan, without --yes; or say that it is the one that you want: --trust-archive"}
+	}
+	r.Sink.Emit(event.Event{Kind: event.Warning, Message: misnamed})
+	return nil
+}
+
+// inside reports whether the file lies in the folder. A snapshot in the state directory's own folder needs no signature: only Slipway puts files
+// there, and anyone else who can write there has the cluster's keys anyway. Archives may have been copied into the state directory from anywhere.
+func inside(folder, file string) bool {
+	folder, err := filepath.Abs(folder)
+	if err != nil {
+		return false
+	}
+	if file, err = filepath.Abs(file); err != nil {
+		return false
+	}
+	path, err := filepath.Rel(folder, file)
+	return err == nil && filepath.IsLocal(path)
+}

@@ -1,0 +1,151 @@
+package restore
+
+import (
+	"crypto/ed25519"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/archive/archivetest"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/event"
+)
+
+// TestRestoreBelieves: an archive counts where the cluster's own authority has signed it, and where it is known from elsewhere which that is.
+func TestRestoreBelieves(t *testing.T) {
+	stored := func(t *testing.T, r *Restore) {
+		t.Helper()
+		if err := r.Dir.Save(r.Certs); err != nil {
+			t.Fatal(err)
+		}
+	}
+	held := func(t *testing.T, r *Restore) { // by a control plane
+		t.Helper()
+		files := map[string]string{}
+		for path, text := range fleettest.LastingFiles(r.Certs) {
+			files[path] = string(text)
+		}
+		r.Machines[0].Host.(fleettest.Files).Write(t, files)
+	}
+	unsigned := func(t *testing.T, r *Restore) {
+		t.Helper()
+		path := archivetest.Unsigned(t, r.options.Path, nil)
+		s, err := openSource(path, nil, maxSnapshotSize(r.Fleet))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.secrets = r.source.secrets
+		r.options.Path, r.source = path, s
+	}
+	in := func(t *testing.T, r *Restore, folder string) {
+		t.Helper()
+		path := filepath.Join(r.Dir.Path(), folder, "a.slipway")
+		text, err := os.ReadFile(r.options.Path)
+		if err == nil {
+			err = os.MkdirAll(filepath.Dir(path), 0o700)
+		}
+		if err == nil {
+			err = os.WriteFile(path, text, 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.options.Path = path
+	}
+	kept := func(t *testing.T, r *Restore) { t.Helper(); in(t, r, "snapshots") }
+	copied := func(t *testing.T, r *Restore) { t.Helper(); in(t, r, "backups") }
+	sealed := func(_ *testing.T, r *Restore) { r.source.secrets = nil }
+	hash := func(_ *testing.T, r *Restore) { r.options.CAHash = r.Certs.CAHash() }
+	wrong := func(_ *testing.T, r *Restore) { r.options.CAHash = "sha256:" + strings.Repeat("0", 64) }
+	trust := func(_ *testing.T, r *Restore) { r.options.Trust = true }
+	type steps = []func(*testing.T, *Restore)
+	for name, c := range map[string]struct {
+		given steps
+		want  string
+	}{
+		"the state directory knows the authority":      {steps{stored, sealed}, ""},
+		"so does a machine, all else being lost":       {steps{held, sealed}, ""},
+		"so does a machine, beside an identity":        {steps{held}, ""},
+		"nobody has the keys":                          {steps{sealed}, "no machine holds the cluster's keys"},
+		"the archive alone knows it":                   {nil, "nothing but the archive itself says"},
+		"and people its hash":                          {steps{hash}, ""},
+		"and people another hash":                      {steps{wrong}, "another than --ca-hash says"},
+		"another hash, though it is known":             {steps{stored, wrong}, "another than --ca-hash says"},
+		"and people where it comes from":               {steps{trust}, ""},
+		"not signed":                                   {steps{stored, unsigned}, "it bears no signature"},
+		"not signed, and the hash is known":            {steps{hash, unsigned}, "it bears no signature"},
+		"not signed, and people know where it is from": {steps{stored, unsigned, trust}, ""},
+		"not signed, and Slipway has kept it":          {steps{stored, unsigned, kept}, ""},
+		"not signed, from the folder of archives":      {steps{stored, unsigned, copied}, "it bears no signature"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, err := opened(t, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			id := r.Certs.ClusterID()
+			for _, step := range c.given {
+				step(t, r)
+			}
+			err = r.findCerts(t.Context())
+			if c.want != "" {
+				fleettest.Says(t, err, c.want)
+			} else if err != nil || r.Certs.ClusterID() != id {
+				t.Errorf("%s: %v", r.Certs.ClusterID(), err)
+			}
+		})
+	}
+}
+
+// TestRestoreRefusesForged: whoever has no key of the authority can sign with his own, and no flag makes that good.
+func TestRestoreRefusesForged(t *testing.T) {
+	r, err := opened(t, func(c *archive.Contents) { c.Signer = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)) })
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.options.Trust = true
+	fleettest.Says(t, r.findCerts(t.Context()), "not by the authority of its cluster")
+}
+
+// TestRestoreTakesWhatWasShown: between the plan and the restore somebody puts another archive in the place of the one that people agreed to.
+func TestRestoreTakesWhatWasShown(t *testing.T) {
+	r, err := opened(t, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.options.Agreed = r.source.fileSum
+	if err := r.guardInputs(); err != nil {
+		t.Error(err)
+	}
+	agreed := r.options
+	agreed.Path, _ = fleettest.NewArchive(t, r.Fleet, nil) // of the same snapshot, with other keys beside it
+	_, err = New(r.Fleet, agreed).Plan(t.Context())
+	fleettest.Says(t, err, "not the file any more that you agreed to restore")
+}
+
+// TestRestoreOfAnotherTime: an old archive under the name of a newer is restored by those only who have seen that it is one.
+func TestRestoreOfAnotherTime(t *testing.T) {
+	r, err := opened(t, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sink := &fleettest.Log{}
+	r.Sink, r.options.CAHash = sink, r.Certs.CAHash()
+	r.source.path = schedule.FileName(r.Cluster.Name, time.Now().AddDate(0, 0, 1), "")
+	if err := r.findCerts(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	fleettest.Says(t, r.Run(t.Context()), "is called as one of another time")
+	r.options.Agreed = r.source.fileSum
+	if err := r.guardMisnamed(); err != nil || len(sink.Events) > 0 {
+		t.Errorf("%v, %v", err, sink.Events)
+	}
+	r.options.Agreed, r.options.Trust = "", true
+	if err := r.guardMisnamed(); err != nil || len(sink.Events) != 1 || sink.Events[0].Kind != event.Warning {
+		t.Errorf("%v, %v", err, sink.Events)
+	}
+}

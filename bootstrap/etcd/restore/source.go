@@ -1,0 +1,190 @@
+package restore
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+)
+
+// source is the file that a restore reads: an archive, or a bare snapshot of etcd, which has no keys with it.
+type source struct {
+	path    string
+	fileSum string // SHA-256 of everything in the file, in hex
+	snapshot
+	origin
+	secrets map[string][]byte // the node's keys, by path; nil if they were not opened
+
+	write func(io.Writer) error // writes the snapshot
+	close func() error
+}
+
+// snapshot describes the etcd data in a source.
+type snapshot struct {
+	sum        string    // SHA-256 in hex: an interrupted restore goes on only with the same data
+	size       int64     // bytes
+	taken      time.Time // of a bare snapshot, when the file was written
+	revision   int64
+	kubernetes string // version; "" if a bare snapshot does not tell
+	etcd       string // version of the storage format; "" before 3.6
+}
+
+// origin describes the cluster that a source was taken from. A bare snapshot has only ca.
+type origin struct {
+	name, id string
+	node     string        // whose etcd member gave the snapshot
+	declared []byte        // the cluster file, as HCL
+	members  []config.Node // the etcd members
+	signedBy string        // hash of the authority that signed the archive; "" if unsigned
+	ca       string        // PEM; the authority that the pods of a bare snapshot trust
+}
+
+// archiveMark is how an archive begins: the name of its first entry.
+const archiveMark = "manifest.json\x00"
+
+// openSource opens an archive or a bare snapshot. It checks that the file is undamaged, and that the snapshot has at most largest bytes.
+// identities are files with keys that open the archive's secrets.
+func openSource(path string, identities []string, largest int64) (*source, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, &journal.RestoreError{What: err.Error(), Hint: "name an archive, or a snapshot of etcd"}
+	}
+	begin := make([]byte, len(archiveMark))
+	_, err = io.ReadFull(f, begin)
+	if err == nil && string(begin) != archiveMark && isDatabase(f) {
+		return openSnapshot(f, largest)
+	}
+	if err := f.Close(); err != nil {
+		return nil, err
+	}
+	return openArchive(path, identities, largest)
+}
+
+// isDatabase reports whether f is a bbolt database, by the magic number behind the header of the first page.
+// https://github.com/etcd-io/bbolt/blob/v1.4.3/internal/common/types.go
+func isDatabase(f *os.File) bool {
+	mark := make([]byte, 4)
+	_, err := f.ReadAt(mark, 16)
+	return err == nil && bytes.Equal(mark, []byte{0xED, 0xDA, 0x0C, 0xED})
+}
+
+func openArchive(path string, identities []string, largest int64) (_ *source, err error) {
+	a, err := archive.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, a.Close())
+		}
+	}()
+	m := a.Manifest()
+	s := &source{
+		path: path, fileSum: a.Sum(),
+		snapshot: snapshot{
+			sum: m.Snapshot.SHA256, size: m.Snapshot.Size, taken: m.Taken, revision: m.Etcd.Revision,
+			kubernetes: m.Versions.Kubernetes, etcd: m.Versions.Etcd,
+		},
+		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.Spec(), signedBy: m.SignedBy()},
+		close:  a.Close,
+		write:  func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
+	}
+	if s.size > largest {
+		return nil, tooLarge(path, s.size, largest)
+	}
+	for _, member := range m.Etcd.Members {
+		if n, ok := admin.MemberNode(member.Name, member.Peer); ok {
+			s.members = append(s.members, n)
+		}
+	}
+	if len(identities) > 0 {
+		if s.secrets, err = openKeys(a, identities); err != nil {
+			return nil, err
+		}
+	}
+	return s, s.write(io.Discard) // the checksum of the file does not prove that it unpacks to the declared size
+}
+
+func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
+	var keys []archive.Identity
+	for _, path := range paths {
+		found, err := archive.ReadIdentities(path)
+		if err != nil {
+			return nil, &journal.RestoreError{What: err.Error(), Hint: "name a file of identities with --identity"}
+		}
+		keys = append(keys, found...)
+	}
+	return a.Secrets(keys...)
+}
+
+// tooLarge refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to fill disks.
+func tooLarge(path string, size, largest int64) error {
+	return &journal.RestoreError{What: fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most", path, size>>20, largest>>20),
+		Hint: "if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file"}
+}
+
+func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}()
+	damaged := func(err error) error {
+		return &journal.RestoreError{What: fmt.Sprintf("snapshot %s: %v", f.Name(), err), Hint: "take another one: nothing of a damaged one can be relied upon"}
+	}
+	size, err := etcd.CheckSnapshot(f)
+	if err != nil {
+		return nil, damaged(err)
+	}
+	if size > largest {
+		return nil, tooLarge(f.Name(), size, largest)
+	}
+	found, err := etcd.Inspect(f.Name())
+	if err != nil {
+		return nil, damaged(err)
+	}
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	h := sha256.New()
+	if _, err := io.Copy(h, io.NewSectionReader(f, 0, size)); err != nil {
+		return nil, err
+	}
+	sum := hex.EncodeToString(h.Sum(nil))
+	s := &source{
+		path: f.Name(), fileSum: sum,
+		snapshot: snapshot{sum: sum, size: size, taken: info.ModTime(), revision: found.Revision, etcd: found.Storage},
+		origin:   origin{ca: found.CA},
+		close:    f.Close,
+		write:    func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
+	}
+	for _, v := range found.Kubelets { // in an unfinished upgrade take the newest: older versions cannot read everything that it has written
+		if s.kubernetes == "" || kubeversion.Older(s.kubernetes, v) {
+			s.kubernetes = v
+		}
+	}
+	s.kubernetes = strings.TrimPrefix(s.kubernetes, "v")
+	return s, nil
+}
+
+// cluster reads the archive's cluster file as if it declared that version of Kubernetes. It is nil for a bare snapshot, which has none.
+func (s *source) cluster(kubernetes string) (*config.Cluster, error) {
+	if s.declared == nil {
+		return nil, nil
+	}
+	return declaration.ReadPast(s.path, s.declared, kubernetes)
+}

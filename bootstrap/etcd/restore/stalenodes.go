@@ -1,0 +1,123 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki"
+)
+
+// settle makes the restored data and the real machines agree. It deletes Nodes whose machines are gone, and registers machines whose Node is not in
+// the data. Then it waits until all components have read the restored data.
+func (r *Restore) settle(ctx context.Context) error {
+	client, err := r.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	warnOfReuse(ctx, r.Fleet, client)
+	if err := dropStale(ctx, r, client); err != nil {
+		return err
+	}
+	if err := registerAnew(ctx, r.Fleet, client); err != nil {
+		return err
+	}
+	if err := r.RemoveGone(ctx); err != nil {
+		return err
+	}
+	if err := install.WaitRegistered(ctx, r.Fleet); err != nil {
+		return err
+	}
+	var missing *install.NoNetworkError
+	if err := install.RequireNetwork(ctx, r.Fleet); errors.As(err, &missing) {
+		// The restore must end: until then, the apply that would bring a network is refused.
+		r.Sink.Emit(event.Event{Kind: event.Warning, Message: missing.Error() + ": " + missing.Remedy()})
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := install.WaitReady(ctx, r.Fleet, r.Here); err != nil {
+		return err
+	}
+	return waitRelisted(ctx, r.Fleet, r.journal.Base)
+}
+
+// warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It refuses nothing:
+// the record is in the restored data, so it cannot be read before they run.
+func warnOfReuse(ctx context.Context, f *fleet.Fleet, client *kube.Client) {
+	guard := keys.NewReuseGuard(f.Cluster, f.Cluster.ControlPlanes(), pki.APIServerNames(f.Cluster), nil)
+	if err := guard.Check(ctx, client.Typed, event.Discard); err != nil {
+		fleet.Warn(f.Sink, err.Error()+". After the restore, replace a control plane whose name or address a worker had")
+	}
+}
+
+// findStale returns the Nodes in the restored data that the file does not declare and whose kubelets will not return.
+// The restore would wait for their pods in vain. Workers that have joined by themselves may still run, and stay.
+func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*fleet.Machine, err error) {
+	nodes, err := client.AllNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	applied, err := client.MadeNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, n := range nodes {
+		gone := slices.IndexFunc(r.Gone, func(m *fleet.Machine) bool { return m.Node.Name == n.Name })
+		var isStale bool
+		switch {
+		case r.Declares(n.Name):
+		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 && fleet.OfOriginal(r.Fleet, r.Gone[gone].Left):
+			isStale = true
+		case r.Here != "": // such a restore waits for no worker
+		case r.copyOf != "": // every worker belongs to the original
+			isStale = true
+		case gone >= 0: // RemoveGone takes out those that have not left yet
+			isStale = r.Gone[gone].Left != ""
+		default: // the control planes' record lacks a worker that was removed after the archive was taken
+			isStale = r.inPlace && slices.ContainsFunc(applied, func(a kube.MadeNode) bool { return a.Name == n.Name })
+		}
+		if isStale {
+			stale = append(stale, r.NewMachine(config.Node{Name: n.Name, Role: config.ControlPlane}))
+		}
+	}
+	return stale, nil
+}
+
+// dropStale deletes the Nodes that [findStale] returns, with their pods.
+func dropStale(ctx context.Context, r *Restore, client *kube.Client) error {
+	stale, err := findStale(ctx, r, client)
+	if err != nil {
+		return err
+	}
+	return r.EachStage("stale-nodes", stale, func(m *fleet.Machine, sink event.Sink) error {
+		if err := client.DeleteNode(ctx, m.Node.Name); err != nil {
+			return err
+		}
+		ctx, cancel := r.Within(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, fleet.PodsDropped(client, m.Node.Name)) // DaemonSets create pods on it until the Node is gone
+	})
+}
+
+// registerAnew restarts running kubelets whose Node is not in the restored data: a kubelet registers only when it starts.
+func registerAnew(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
+	registered, err := client.NodeNames(ctx)
+	if err != nil {
+		return err
+	}
+	var lost []*fleet.Machine
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
+		if m.Facts.Cluster == f.Certs.ClusterID() && !registered[m.Node.Name] {
+			lost = append(lost, m)
+		}
+	}
+	return fleet.RestartKubelets(ctx, f, lost, "its Node is not in what was restored")
+}

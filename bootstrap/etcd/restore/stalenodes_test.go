@@ -1,0 +1,59 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// TestDropStale restores data with undeclared Nodes. apply has made w-2, and w-3 has joined by itself.
+func TestDropStale(t *testing.T) {
+	goneWorker := func(r *Restore, left string) {
+		m := r.NewMachine(fleettest.Declare("w-2", config.Worker, "10.0.0.22"))
+		m.Left = left
+		r.Gone = append(r.Gone, m)
+	}
+	for name, test := range map[string]struct {
+		change func(*Restore)
+		stay   []string
+	}{
+		"w-2 was removed since":       {func(r *Restore) { r.inPlace = true }, []string{"w-3"}},
+		"w-2 was dead when removed":   {func(r *Restore) { goneWorker(r, r.Certs.ClusterID()) }, []string{"w-3"}},
+		"this restore removes w-2":    {func(r *Restore) { r.inPlace = true; goneWorker(r, "") }, []string{"w-2", "w-3"}},
+		"new machines have no record": {func(*Restore) {}, []string{"w-2", "w-3"}},
+		"by hand":                     {func(r *Restore) { r.inPlace, r.Here = true, "cp-1" }, []string{"w-2", "w-3"}},
+		"a copy from an empty folder": {func(r *Restore) {
+			r.copyOf = r.Certs.ClusterID()
+			if err := r.Certs.SetClusterID(node.NewCopyID(r.copyOf)); err != nil {
+				t.Fatal(err)
+			}
+		}, nil},
+	} {
+		r, api := New(fleettest.New(t), Options{}), fake.NewClientset()
+		test.change(r)
+		for name, role := range map[string]string{"cp-1": "control-plane", "cp-2": "control-plane", "w-1": "worker", "w-2": "worker", "w-3": "worker"} {
+			n := fleettest.Registered(name, role, "")
+			if name != "w-3" {
+				n.Annotations = map[string]string{"slipway.dev/owned": "{}"}
+			}
+			if err := api.Tracker().Add(&n); err != nil {
+				t.Fatal(err)
+			}
+		}
+		client := &kube.Client{Typed: api}
+		if err := dropStale(t.Context(), r, client); err != nil {
+			t.Fatal(err)
+		}
+		left, err := client.NodeNames(t.Context())
+		if got, want := slices.Sorted(maps.Keys(left)), append([]string{"cp-1", "w-1"}, test.stay...); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%s: the Nodes are %q, want %q (%v)", name, got, want, err)
+		}
+	}
+}

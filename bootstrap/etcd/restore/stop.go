@@ -1,0 +1,48 @@
+package restore
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// stopGrace is how long a kubelet may take to end static pods. API servers finish open requests for up to half a minute.
+const stopGrace = 45 * time.Second
+
+// Pods are stopped in this order, each group on all machines before the next one: no member may serve old data while another
+// has the new. Load balancers keep running, except on machines that are no longer part of the cluster.
+var (
+	clientPods   = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+	etcdPod      = []string{"etcd"}
+	balancerPods = []string{"keepalived", "haproxy"}
+)
+
+// stopCluster stops these control planes and all former machines: first everything that writes to etcd, then etcd.
+func (r *Restore) stopCluster(ctx context.Context, planes []*fleet.Machine) error {
+	if err := r.stopPods(ctx, "stop", planes, clientPods, balancerPods); err != nil {
+		return err
+	}
+	return r.stopPods(ctx, "stop-etcd", planes, etcdPod, nil)
+}
+
+// stopPods stops static pods on these control planes and on former machines. On former machines it also stops formerOnly and the kubelet,
+// which would go on as a node that another machine may be by now.
+func (r *Restore) stopPods(ctx context.Context, stage string, planes []*fleet.Machine, pods, formerOnly []string) error {
+	machines, former := slices.Clone(planes), map[*fleet.Machine]bool{}
+	for _, m := range r.Former {
+		if m.Host != nil {
+			machines, former[m] = append(machines, m), true
+		}
+	}
+	return r.EachStage(stage, machines, func(m *fleet.Machine, sink event.Sink) error {
+		h := node.Halt{Pods: pods, Aside: "restore-" + r.journal.ID, Grace: stopGrace}
+		if former[m] {
+			h.Pods, h.Kubelet = append(slices.Clone(pods), formerOnly...), true
+		}
+		return m.Agent.Halt(ctx, h, sink)
+	})
+}

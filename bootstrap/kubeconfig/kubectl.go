@@ -1,0 +1,134 @@
+package kubeconfig
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/pki"
+)
+
+// Kubectl prepares a run of kubectl as the cluster's administrator. It is the cluster's own kubectl if its bundle is at hand and has programs for
+// this machine, else the one in PATH.
+func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
+	if f.Here != "" { // a control plane has both
+		return command(layout.Programs+"/kubectl", layout.AdminConf, args), nil
+	}
+	certs, server, err := way(f)
+	if err != nil {
+		return nil, err
+	}
+	// It names the administrator's key in the state directory. So no second copy of the key is written, and none is left when kubectl ends, however
+	// it ends.
+	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.CA(pki.Kubernetes).Cert, f.Dir.Path())
+	if err != nil {
+		return nil, err
+	}
+	caches, err := os.UserCacheDir()
+	if err != nil {
+		return nil, fmt.Errorf("find the folder for kubectl: %w", err)
+	}
+	dir := filepath.Join(caches, "slipway")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	kubeconfig, err := keep(dir, text)
+	if err != nil {
+		return nil, err
+	}
+	program, err := findKubectl(f, dir)
+	if err != nil {
+		return nil, err
+	}
+	return command(program, kubeconfig, args), nil
+}
+
+// command lets plugins that call kubectl find the same, unless PATH has another.
+func command(program, kubeconfig string, args []string) *exec.Cmd {
+	cmd := exec.Command(program, args...)
+	path := strings.TrimPrefix(os.Getenv("PATH")+":"+filepath.Dir(program), ":") // an empty entry would be the working directory
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig, "PATH="+path)
+	return cmd
+}
+
+// keep returns the path of a file in dir with that kubeconfig.
+func keep(dir string, kubeconfig []byte) (string, error) {
+	sum := sha256.Sum256(kubeconfig)
+	path := filepath.Join(dir, "kubeconfig-"+hex.EncodeToString(sum[:8]))
+	if have, err := os.ReadFile(path); err != nil || !bytes.Equal(have, kubeconfig) {
+		// It is read-only, so that "kubectl config" fails instead of changing what the next run does not use.
+		if err := safefile.WriteSecret(path, kubeconfig, 0o400); err != nil {
+			return "", err
+		}
+	}
+	return path, safefile.Check(path)
+}
+
+func findKubectl(f *fleet.Fleet, dir string) (string, error) {
+	why := openBundle(f)
+	if why == nil {
+		return unpack(f.Bundle, dir)
+	}
+	if !errors.Is(why, fs.ErrNotExist) { // a bundle that is damaged, or that others can change
+		return "", why
+	}
+	path, err := exec.LookPath("kubectl")
+	if err != nil {
+		return "", fmt.Errorf("install kubectl: none is in PATH, and the cluster's own cannot be used here: %w", why)
+	}
+	return path, nil
+}
+
+// openBundle opens the cluster's bundle. The error is fs.ErrNotExist if there is none whose programs run on this machine, and says why.
+func openBundle(f *fleet.Fleet) error {
+	if runtime.GOOS != "linux" {
+		return &bundle.AbsentError{Why: "the programs in a bundle run on Linux only"}
+	}
+	if err := f.OpenBundle(); err != nil {
+		return err
+	}
+	if arch := f.Bundle.Manifest().Arch; arch != runtime.GOARCH {
+		return &bundle.AbsentError{Why: fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s", f.Bundle.Path(), arch, runtime.GOARCH)}
+	}
+	return nil
+}
+
+// unpack returns the path of the bundle's kubectl. It is unpacked once: only trusted users can write where it lies.
+func unpack(b *bundle.Bundle, dir string) (string, error) {
+	kube, err := b.Program("kube")
+	if err != nil {
+		return "", err
+	}
+	path := filepath.Join(dir, "kube-"+kube.SHA256[:16], "kubectl") // the program is many, and does what its name says
+	if info, err := os.Stat(path); err == nil && info.Size() == kube.Size {
+		return path, safefile.Check(path)
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return "", err
+	}
+	file, err := durable.Create(path, 0o500)
+	if err != nil {
+		return "", err
+	}
+	defer file.Discard() //nolint:errcheck // nothing is left once it has its name
+	if err := b.Extract(kube, file); err != nil {
+		return "", err
+	}
+	if err := file.Commit(); err != nil {
+		return "", err
+	}
+	return path, safefile.Check(path)
+}

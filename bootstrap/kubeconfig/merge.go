@@ -1,0 +1,159 @@
+package kubeconfig
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+
+	"k8s.io/client-go/tools/clientcmd"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
+)
+
+// Merged is what Merge did.
+type Merged struct {
+	File    string `json:"file"`
+	Context string `json:"context"`
+	Current bool   `json:"current"` // kubectl uses the context unless it is told another
+}
+
+// UsersFiles are the kubeconfigs that kubectl reads. It writes new entries into the first.
+func UsersFiles() []string {
+	files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
+	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
+	if len(files) == 0 {
+		return []string{clientcmd.RecommendedHomeFile}
+	}
+	return files
+}
+
+// Merge adds the only cluster and user of a kubeconfig to the first of the files, as a context of that name. It replaces what an earlier Merge
+// added, and keeps everything else. The context becomes the current one if none of the files has one. On error nothing has changed.
+//
+// clientcmd.ModifyConfig would write the file several times, in place: who reads it meanwhile, or after a crash, has half of it.
+func Merge(files []string, kubeconfig []byte, context string) (*Merged, error) {
+	added, err := clientcmd.Load(kubeconfig)
+	if err != nil {
+		return nil, err
+	}
+	path := files[0]
+	unlock, err := lock(path)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if err := owned(path); err != nil {
+		return nil, err
+	}
+	config, err := clientcmd.LoadFromFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		config, err = api.NewConfig(), nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", path, err)
+	}
+	all, err := (&clientcmd.ClientConfigLoadingRules{Precedence: files}).Load()
+	if err != nil {
+		return nil, err
+	}
+	if err := add(config, added, context); err != nil {
+		return nil, fmt.Errorf("%s has %w", path, err)
+	}
+	if all.CurrentContext == "" {
+		config.CurrentContext, all.CurrentContext = context, context
+	}
+	text, err := clientcmd.Write(*config)
+	if err != nil {
+		return nil, err
+	}
+	if err := safefile.WriteSecret(path, text, 0o600); err != nil {
+		return nil, err
+	}
+	return &Merged{File: path, Context: context, Current: all.CurrentContext == context}, nil
+}
+
+// add puts the cluster and the user of the current context of added into config.
+func add(config, added *api.Config, context string) error {
+	from := added.Contexts[added.CurrentContext]
+	name, cluster := from.Cluster, added.Clusters[from.Cluster]
+	if have := config.Clusters[name]; have == nil {
+		config.Clusters[name] = cluster
+	} else if bytes.Equal(have.CertificateAuthorityData, cluster.CertificateAuthorityData) {
+		have.Server = cluster.Server // a proxy that the user has set stays
+	} else {
+		return &takenError{"cluster", name}
+	}
+	if have := config.Contexts[context]; have == nil {
+		config.Contexts[context] = &api.Context{Cluster: name, AuthInfo: context}
+	} else if have.Cluster != name || have.AuthInfo != context { // else it stays, with the namespace that the user has set
+		return &takenError{"context", context}
+	}
+	for other, uses := range config.Contexts {
+		if other != context && uses.AuthInfo == context {
+			return &takenError{"user", context}
+		}
+	}
+	config.AuthInfos[context] = added.AuthInfos[from.AuthInfo]
+	return nil
+}
+
+// takenError is another entry of the name that a new one needs.
+type takenError struct{ kind, name string }
+
+func (e *takenError) Error() string { return fmt.Sprintf("another %s of the name %q", e.kind, e.name) }
+
+// ExitCode is for exit.Code.
+func (*takenError) ExitCode() int { return exit.Input }
+
+// Remedy says what to do.
+func (e *takenError) Remedy() string {
+	return fmt.Sprintf("if it is of a cluster that is gone, delete it: kubectl config delete-%s %s; else use another file: --out FILE", e.kind, e.name)
+}
+
+// lock keeps kubectl and others from writing the file, in kubectl's way.
+func lock(path string) (unlock func(), err error) {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return nil, err
+	}
+	name := path + ".lock"
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_EXCL, 0)
+	if errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("another program is writing %s: try again. If none is, delete %s", path, name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("lock %s: %w", path, err)
+	}
+	if err := f.Close(); err != nil {
+		return nil, errors.Join(err, os.Remove(name))
+	}
+	return func() { _ = os.Remove(name) }, nil // who could make it can remove it
+}
+
+// owned refuses a file of another user. There may be none yet.
+func owned(path string) error {
+	info, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if is, ok := info.Sys().(*syscall.Stat_t); ok && int(is.Uid) != os.Geteuid() {
+		owner := strconv.Itoa(int(is.Uid))
+		if known, err := user.LookupId(owner); err == nil {
+			owner = known.Username
+		}
+		return fmt.Errorf("%s belongs to user %s: run this as that user, or name another file with --out", path, owner)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+package join
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+)
+
+// declared is the cluster in the given file, or the one that the flags describe.
+func (b InitOptions) declared() (*config.Cluster, error) {
+	if b.File != "" {
+		c, err := config.Read(b.File, config.LoadOptions{NoSSH: true})
+		if err != nil {
+			return nil, err
+		}
+		if len(c.Nodes) != 1 || c.Nodes[0].Role != config.ControlPlane {
+			return nil, c.Refuse(config.Objection{At: c.Places.Cluster, Summary: "Not one control plane",
+				Detail: fmt.Sprintf("init begins a cluster with this machine alone, so the file must declare one node, a control plane, and it declares %d. The others join; or have slipway apply make them all over SSH.", len(c.Nodes))})
+		}
+		refused, err := preflight.RefusedFlags(c)
+		if err != nil {
+			return nil, err
+		}
+		if len(c.Manifests) > 0 {
+			refused = append(refused, config.Objection{At: c.Manifests[0].At, Summary: "Manifests of a cluster made by hand",
+				Detail: "Only slipway apply keeps a cluster's manifests, from the operator's machine. Remove manifests here, and use kubectl apply when the cluster is up."})
+		}
+		if at := c.Places.RouterPassword; !at.Empty() {
+			refused = append(refused, config.Objection{At: at, Summary: "Password in a cluster made by hand",
+				Detail: "Only slipway apply gives a cluster the password of its routers, from the operator's machine. Remove password_file here, and from the routers' settings the password."})
+		}
+		for _, n := range c.Nodes {
+			if n.BMC != nil {
+				refused = append(refused, config.Objection{At: n.Range, Summary: "BMC in a cluster made by hand",
+					Detail: "Only slipway apply gives a cluster the passwords of its BMCs, from the operator's machine. Remove the bmc block here."})
+			}
+		}
+		return c, c.Refuse(refused...)
+	}
+	return b.cluster()
+}
+
+// cluster builds the cluster from the flags.
+func (b InitOptions) cluster() (c *config.Cluster, err error) {
+	c = &config.Cluster{
+		Name: cmp.Or(b.Name, "kubernetes"), Kubernetes: b.Kubernetes,
+		Network: config.Network{Pods: b.Pods, Services: b.Services, Proxy: b.Proxy}, PKI: config.PKI{ExtraSANs: b.ExtraSANs},
+	}
+	c.LoadBalancer.Kind = cmp.Or(b.LoadBalancer, config.Direct)
+	if b.Endpoint != "" {
+		c.LoadBalancer.Kind = cmp.Or(b.LoadBalancer, config.VIP)
+		if c.Endpoint, c.EndpointName, err = config.ParseEndpoint(b.Endpoint); err != nil {
+			return nil, &fleet.FlagError{Flag: "endpoint", Err: err}
+		}
+	}
+	n := config.Node{Name: b.Node, Role: config.ControlPlane, Address: b.Address, Taints: []config.Taint{}}
+	if !b.Single {
+		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
+	}
+	if n, err = declaration.Suggest(n, b.Endpoint); err != nil {
+		return nil, err
+	}
+	c.Nodes = []config.Node{n}
+	if c.Kubernetes == "" {
+		c.Kubernetes, err = versionAt(b.Bundle)
+	}
+	return c, err
+}
+
+// versionAt is the Kubernetes version of the bundle at path. Without a path it is the newest version for which a bundle is found.
+func versionAt(path string) (string, error) {
+	if path != "" {
+		return bundle.ReadVersion(path)
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return "", err
+	}
+	bundles, err := bundle.List(".", self)
+	if err != nil {
+		return "", err
+	}
+	maps.DeleteFunc(bundles, func(version, _ string) bool { return !kubeversion.Known().Accepts(version) })
+	if len(bundles) == 0 {
+		_, err := bundle.Find(".", self, kubeversion.Default())
+		return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", err)
+	}
+	return versionAt(bundles[slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)])
+}

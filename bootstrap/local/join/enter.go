@@ -1,0 +1,125 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// enterInTurn lets this machine enter the cluster, while no other machine does. Its order keeps the cluster healthy if it is interrupted: first
+// the declaration names the machine, then the load balancers know it, then its etcd member joins as a learner, then the machine starts, and last
+// its member votes.
+func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet.Machine, j Options) error {
+	c, err := declaration.Read(ctx, api.Typed, j.Bundle) // other machines may have joined while this one waited, or started an upgrade
+	if err != nil {
+		return err
+	}
+	if err := declaration.GuardJoin(ctx, api.Typed, c, m.Node.Name); err != nil {
+		return err
+	}
+	if v := f.Bundle.Manifest().Kubernetes; c.Kubernetes != v {
+		return fleet.Unfit(m.Node.Name, fmt.Sprintf("the cluster was upgraded to Kubernetes %s while this machine waited, and its bundle is of %s", c.Kubernetes, v), "join again, with the bundle of "+c.Kubernetes)
+	}
+	if f.Cluster, err = withControlPlane(c, m.Node); err != nil {
+		return err
+	}
+	if err := keepState(f, m.Node); err != nil {
+		return err
+	}
+	if err := snapshotPeers(ctx, f, m); err != nil {
+		return err
+	}
+	if err := declareControlPlane(ctx, api.Typed, m.Node, j); err != nil {
+		return err
+	}
+	if err := record.Amend(ctx, f, api, "join", record.Amendment{Joined: &m.Node}); err != nil {
+		return err
+	}
+	err = f.Stage("balancers", func(sink event.Sink) error {
+		return updateBalancers(ctx, f, api, m, sink)
+	})
+	if err != nil {
+		return err
+	}
+	if err := startMember(ctx, f, m); err != nil {
+		return err
+	}
+	return f.Stage("ready", func(sink event.Sink) error {
+		ctx, cancel := f.Within(ctx)
+		defer cancel()
+		all := append(m.ReadyConditions(), install.Joined(f, m.Node.Name, f.NodesReady))
+		for _, wish := range f.NodeWishes() {
+			all = append(all, wait.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error { return api.SetNode(ctx, wish) }})
+		}
+		if e := f.EndpointCondition(); e != nil {
+			all = append(all, *e)
+		}
+		return wait.Wait(ctx, sink, all...)
+	})
+}
+
+// declareControlPlane adds n to the declaration, which reserves its name and address. If a worker has got a certificate for one of
+// them until then, it takes n out again.
+func declareControlPlane(ctx context.Context, client kubernetes.Interface, n config.Node, j Options) error {
+	var before config.Cluster
+	err := declaration.Change(ctx, client, func(c *config.Cluster) error {
+		grown, err := withControlPlane(c, n)
+		if err == nil {
+			before, *c = *c, *grown
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err = j.reuseGuard(&before, n).Check(ctx, client, event.Discard); err == nil {
+		return nil
+	}
+	return errors.Join(err, declaration.Change(ctx, client, func(c *config.Cluster) error {
+		c.Nodes = before.Nodes
+		return nil
+	}))
+}
+
+// startMember adds this machine's etcd member as a learner, starts the machine, and promotes the member when it has caught up. The API server is ready
+// only then, so both happen at the same time.
+func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	var id uint64
+	err := f.Stage("etcd", func(event.Sink) (err error) {
+		id, err = addMember(ctx, f, m)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if m.State, err = f.StateOf(f.Input(), m.Node); err != nil {
+		return err
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer exit.OnPanic()
+		return install.Converge(ctx, f, f.Machines)
+	})
+	g.Go(func() error {
+		defer exit.OnPanic()
+		return f.Stage("vote", func(sink event.Sink) error {
+			return membership.Promote(ctx, f, m, id, sink, func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return quorumClient(ctx, f, m.Node) })
+		})
+	})
+	return g.Wait()
+}

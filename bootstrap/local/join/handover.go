@@ -1,0 +1,124 @@
+package join
+
+import (
+	"context"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+	"time"
+
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/pki"
+)
+
+// handoverLifetime is how long joining control planes can fetch the certificates, as with kubeadm.
+const handoverLifetime = 2 * time.Hour
+
+const certificateKeySize = 32
+
+// offerCertificates stores the certificates that a new control plane needs in the API, encrypted. The key is returned and saved nowhere.
+func offerCertificates(ctx context.Context, client *kube.Client, in *components.Input) (key string, err error) {
+	files, err := in.Handover()
+	if err != nil {
+		return "", err
+	}
+	secret := make([]byte, certificateKeySize)
+	if _, err := rand.Read(secret); err != nil {
+		return "", err
+	}
+	sealed, err := seal(files, secret)
+	if err != nil {
+		return "", err
+	}
+	return hex.EncodeToString(secret), client.HandOver(ctx, components.CertificatesName, sealed, time.Now().Add(handoverLifetime))
+}
+
+// takeCertificates fetches and decrypts the offered certificates. It refuses those of another cluster than the one that answered.
+func takeCertificates(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, key string, now time.Time) error {
+	secret, err := hex.DecodeString(strings.TrimSpace(key))
+	if err != nil || len(secret) != certificateKeySize {
+		return kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits", 2*certificateKeySize))
+	}
+	sealed, err := kube.HandedOver(ctx, client, components.CertificatesName, now)
+	if err != nil {
+		return err
+	}
+	files, err := unseal(sealed, secret)
+	if err != nil {
+		return kube.WrongKey("the certificate key does not open the cluster's certificates: it was mistyped, or they were offered anew since")
+	}
+	certs, err := pki.Rebuild(map[string]map[string][]byte{"the cluster": files})
+	if err != nil {
+		return err
+	}
+	if certs.CAHash() != f.Certs.CAHash() {
+		return errors.New("the certificates that were handed over are of another cluster than the one that answers")
+	}
+	id := f.Certs.ClusterID()
+	f.Certs = certs
+	return certs.SetClusterID(id)
+}
+
+// seal encrypts files for a Secret. Each is bound to its path, so that nobody can swap them.
+func seal(files map[string][]byte, key []byte) (map[string][]byte, error) {
+	aead, err := sealer(key)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string][]byte{}
+	for name, text := range files {
+		nonce := make([]byte, aead.NonceSize())
+		if _, err := rand.Read(nonce); err != nil {
+			return nil, err
+		}
+		out[sealedName(name)] = aead.Seal(nonce, nonce, text, []byte(name))
+	}
+	return out, nil
+}
+
+// unseal is the inverse of seal.
+func unseal(sealed map[string][]byte, key []byte) (map[string][]byte, error) {
+	aead, err := sealer(key)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string][]byte{}
+	for short, text := range sealed {
+		name := openedName(short)
+		if len(text) < aead.NonceSize() {
+			return nil, fmt.Errorf("%s is cut off", name)
+		}
+		nonce, text := text[:aead.NonceSize()], text[aead.NonceSize():]
+		if out[name], err = aead.Open(nil, nonce, text, []byte(name)); err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return out, nil
+}
+
+func sealer(key []byte) (cipher.AEAD, error) {
+	block, err := aes.NewCipher(key)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.NewGCM(block)
+}
+
+// sealedName is the key of a file in the Secret, which cannot contain slashes: etcd/ca.crt becomes etcd_ca.crt.
+func sealedName(name string) string {
+	return strings.ReplaceAll(strings.TrimPrefix(name, layout.PKI+"/"), "/", "_")
+}
+
+func openedName(short string) string {
+	return path.Join(layout.PKI, strings.ReplaceAll(short, "_", "/"))
+}

@@ -1,0 +1,251 @@
+package join
+
+import (
+	"errors"
+	"flag"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/bundle/bundletest"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+var update = flag.Bool("update", false, "write the golden files anew")
+
+// beginning is one that asks nothing of the machine that the test runs on.
+func beginning(t *testing.T) InitOptions {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "b.bundle")
+	bundletest.Write(t, path, versiontest.Previous(), "one")
+	return InitOptions{Bundle: path, Node: "cp-1", Address: netip.MustParseAddr("10.0.0.11")}
+}
+
+// TestBeginningFiles: what flags make of a cluster, as the file that the machine keeps.
+func TestBeginningFiles(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "node.hcl")
+	text := "variable \"v\" { default = \"" + kubeversion.Default() + "\" }\ncluster \"own\" {\n  kubernetes = var.v\n}\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\n"
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for name, change := range map[string]func(*InitOptions){
+		"plain":  func(*InitOptions) {},
+		"single": func(b *InitOptions) { b.Single = true },
+		"vip":    func(b *InitOptions) { b.Endpoint = "10.0.0.100" },
+		"node-local": func(b *InitOptions) {
+			b.LoadBalancer = config.NodeLocal
+			b.Name, b.Kubernetes = "prod", kubeversion.Default()
+		},
+		"external": func(b *InitOptions) { b.LoadBalancer, b.Endpoint = config.External, "api.example.com:443" },
+		"ranges": func(b *InitOptions) {
+			b.Pods, b.Services, b.Proxy = netip.MustParsePrefix("10.1.0.0/16"), netip.MustParsePrefix("10.2.0.0/16"), "iptables"
+			b.ExtraSANs = []string{"api.example.com", "192.0.2.1"}
+		},
+		"file": func(b *InitOptions) { *b = InitOptions{File: file} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			b, home := beginning(t), t.TempDir()
+			change(&b)
+			c, err := b.keep(home)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got, err := os.ReadFile(filepath.Join(home, "cluster", "cluster.hcl"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			masked := versiontest.Mask(string(got))
+			golden := filepath.Join("testdata", "begin", name+".hcl")
+			if *update {
+				if err := os.WriteFile(golden, []byte(masked), 0o644); err != nil {
+					t.Fatal(err)
+				}
+			}
+			want, err := os.ReadFile(golden)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if diff := cmp.Diff(string(want), masked); diff != "" {
+				t.Error(diff)
+			}
+			if c.StateDir != filepath.Join(home, "cluster", "state") || c.Bundle != b.Bundle || len(c.Nodes) != 1 {
+				t.Errorf("state %s, bundle %s, nodes %v", c.StateDir, c.Bundle, c.Nodes)
+			}
+			// Begun again, it is the same; also by the file that is kept, as errors tell people to.
+			if err := os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if err := os.Mkdir(c.StateDir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			for _, same := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
+				if _, err := same.keep(home); err != nil {
+					t.Errorf("begun again with file %q: %v", same.File, err)
+				}
+			}
+			// Another version of the program may have left other lines empty.
+			if err := os.WriteFile(c.File, append([]byte("\n"), got...), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := b.keep(home); err != nil {
+				t.Errorf("begun again after another version of the program: %v", err)
+			}
+			if info, err := os.Stat(filepath.Join(home, "cluster")); err != nil || info.Mode().Perm() != 0o700 {
+				t.Errorf("%v, %v", info.Mode(), err)
+			}
+		})
+	}
+}
+
+// TestBeginningRefused: what is wrong is named by flag or as the file that the flags make, and nothing is kept.
+func TestBeginningRefused(t *testing.T) {
+	two := filepath.Join(t.TempDir(), "two.hcl")
+	text := "cluster \"own\" { kubernetes = \"" + kubeversion.Default() + "\" }\nnode \"a\" {\n  role = \"control-plane\"\n  address = \"10.0.0.1\"\n}\nnode \"b\" {\n  role = \"worker\"\n  address = \"10.0.0.2\"\n}\n"
+	if err := os.WriteFile(two, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	secret := filepath.Join(t.TempDir(), "secret.hcl")
+	one, _, _ := strings.Cut(text, "node \"b\"")
+	one += "address_pool \"a\" {\n  addresses = [\"203.0.113.1\"]\n  bgp {\n    asn = 1\n    router_asn = 2\n    routers = [\"10.0.0.9\"]\n    password_file = \"p\"\n  }\n}\n"
+	if err := os.WriteFile(secret, []byte(one), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for want, change := range map[string]func(*InitOptions){
+		"--endpoint: \"10.0.0.100:0\" is no endpoint": func(b *InitOptions) { b.Endpoint = "10.0.0.100:0" },
+		"on flags line":             func(b *InitOptions) { b.Node = "A_b" },
+		"The endpoint is a node":    func(b *InitOptions) { b.Endpoint = "10.0.0.11:6443" },
+		"Missing endpoint":          func(b *InitOptions) { b.LoadBalancer = config.VIP },
+		"Unknown proxy":             func(b *InitOptions) { b.Proxy = "ebpf" },
+		"Not one control plane":     func(b *InitOptions) { b.File = two },
+		"Password in a cluster":     func(b *InitOptions) { b.File = secret },
+		"nope.hcl: no such file":    func(b *InitOptions) { b.File = "nope.hcl" },
+		"nope.bundle: no such file": func(b *InitOptions) { b.Bundle = "nope.bundle" },
+		"Ranges overlap":            func(b *InitOptions) { b.Pods = netip.MustParsePrefix("10.96.0.0/15") },
+	} {
+		b, home := beginning(t), t.TempDir()
+		change(&b)
+		if _, err := b.keep(home); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got: %v", want, err)
+		}
+		if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
+			t.Errorf("%s: %v is left behind: %v", want, left, err)
+		}
+	}
+}
+
+// TestWithdraw: an init that is refused leaves nothing behind, and one that has changed the machine leaves all.
+func TestWithdraw(t *testing.T) {
+	home := t.TempDir()
+	if _, err := beginning(t).keep(home); err != nil {
+		t.Fatal(err)
+	}
+	inventory := filepath.Join(home, "inventory.json")
+	if err := os.WriteFile(inventory, []byte("{}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := withdraw(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
+		t.Errorf("the machine was changed, and its cluster is forgotten: %v", err)
+	}
+	if err := os.Remove(inventory); err != nil {
+		t.Fatal(err)
+	}
+	other, err := statedir.Open(filepath.Join(home, "cluster", "state")) // of another init, which has not changed the machine yet
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := withdraw(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
+		t.Errorf("another init has lost its cluster: %v", err)
+	}
+	if err := errors.Join(other.Close(), withdraw(home)); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
+		t.Errorf("%v is left behind: %v", left, err)
+	}
+}
+
+// TestBegunAlready: once a step was taken, other settings are refused; before that they take the place of the first.
+func TestBegunAlready(t *testing.T) {
+	home := t.TempDir()
+	file, state := filepath.Join(home, "cluster", "cluster.hcl"), filepath.Join(home, "cluster", "state")
+	first, second := beginning(t), beginning(t)
+	second.Endpoint = "10.0.0.100"
+	begin := func(b InitOptions) (string, error) {
+		_, err := b.keep(home)
+		text, readErr := os.ReadFile(file)
+		if readErr != nil {
+			t.Fatal(readErr)
+		}
+		return string(text), err
+	}
+	if _, err := begin(first); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.Mkdir(state, 0o700); err != nil { // keys of a cluster that never was
+		t.Fatal(err)
+	}
+	text, err := begin(second)
+	if err != nil || !strings.Contains(text, "10.0.0.100") {
+		t.Fatalf("nothing had come of the first: %v\n%s", err, text)
+	}
+	if _, err := os.Stat(state); err == nil {
+		t.Error("the first one's keys are kept")
+	}
+
+	if err := errors.Join(os.Mkdir(state, 0o700), os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := begin(second); err != nil {
+		t.Errorf("the same again: %v", err)
+	}
+	var exists *existsError
+	now, err := begin(first)
+	if !errors.As(err, &exists) || exists.Path != file || !strings.Contains(exists.Remedy(), "init -f "+file) || !strings.Contains(exists.Remedy(), "slipway reset") {
+		t.Errorf("%v", err)
+	}
+	if now != text {
+		t.Errorf("what was begun has changed:\n%s", now)
+	}
+
+	if err := os.Remove(state); err != nil { // as on a worker
+		t.Fatal(err)
+	}
+	if _, err := begin(second); !errors.As(err, &exists) || exists.Path != "" || !strings.Contains(exists.Remedy(), "slipway reset") {
+		t.Errorf("%v", err)
+	}
+}
+
+func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if _, err := versionAt(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+kubeversion.Default()) {
+		t.Error(err)
+	}
+}
+
+// TestInitKeepsAnEarlierCluster: init, run again on a cluster from before the protections, neither refuses nor adds them.
+func TestInitKeepsAnEarlierCluster(t *testing.T) {
+	b, home := beginning(t), t.TempDir()
+	c, err := b.keep(home)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.PodSecurity, c.Network.DenyExternalIPs, c.Network.ExternalIPsSet = config.PodSecurity{}, false, false
+	for path, content := range map[string][]byte{c.File: config.Write(c), filepath.Join(home, "inventory.json"): nil, c.StateDir: nil} {
+		if err := os.WriteFile(path, content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, again := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
+		if got, err := again.keep(home); err != nil || got.PodSecurity.Declared() || got.Network.DenyExternalIPs {
+			t.Errorf("file %q: %+v, %v", again.File, got, err)
+		}
+	}
+}

@@ -1,0 +1,190 @@
+// Package join makes clusters by hand. It has the commands that run on a machine itself, init, join and reset, and the tokens for joining.
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+// Options says which cluster this machine joins, and as which node.
+type Options struct {
+	Endpoint string   // host and port of the API
+	Token    string   // a bootstrap token
+	CAHashes []string // hashes of the cluster's authority, as "sha256:…"
+	Bundle   string   // path of the bundle; "" to look beside the program
+	Node     string   // name; "" for the host's
+	Address  netip.Addr
+	Labels   map[string]string
+	Taints   []config.Taint
+
+	TrustedBundles []string // digests of bundles and fingerprints of keys
+
+	ControlPlane   bool
+	CertificateKey string // decrypts the certificates that the cluster offers to control planes
+	// AllowReuse may hold the name and the address of this control plane, although a worker's certificate for them may be valid.
+	AllowReuse []string
+}
+
+// Join makes this machine a worker or a control plane of a cluster that is open for joining. The token proves the machine to the cluster, and the
+// hash proves the cluster to the machine; neither is saved. The kubelet then gets its own certificates and renews them. Join can be interrupted at any
+// moment: joining again finishes, also with another token. What the user can fix is a *kube.JoinError, a *hclfile.Error or a *fleet.UnfitError, and
+// comes before anything has changed.
+func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration) error {
+	r := &fleet.Fleet{TrustedBundles: j.TrustedBundles, Sink: sink, Timeout: timeout}
+	defer r.Close()
+	var err error
+	if r.Binary, err = agent.Self(); err != nil {
+		return err
+	}
+	var found *kube.Discovery
+	err = r.Stage("discover", func(sink event.Sink) (err error) {
+		found, err = discover(ctx, r, j, sink)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if err := guardClock(found.Skew); err != nil {
+		return err
+	}
+	client, err := kubernetes.NewForConfig(&rest.Config{
+		Host: "https://" + j.Endpoint, BearerToken: j.Token, TLSClientConfig: rest.TLSClientConfig{CAData: found.CA}, Timeout: 30 * time.Second,
+	})
+	if err != nil {
+		return err
+	}
+	if r.Certs, err = pki.Trusted(found.CA); err != nil {
+		return err
+	}
+	declared, err := declaration.ConfigMap(ctx, client)
+	if err != nil {
+		return err
+	}
+	if err := r.Certs.SetClusterID(declared.Data[components.ClusterIDKey]); err != nil {
+		return fmt.Errorf("read the cluster's declaration: %w", err)
+	}
+	if j.ControlPlane {
+		err = joinControlPlane(ctx, r, client, j, found)
+	} else if r.Cluster, err = j.declaration(ctx, client); err == nil {
+		err = joinWorker(ctx, r, client, found)
+	}
+	if err == nil && !r.Cluster.Network.HasFlannel() {
+		sink.Emit(event.Event{Kind: event.Warning, Message: `network.plugin is "none": the node is Ready only once your pod network runs on it`})
+	}
+	return err
+}
+
+// joinWorker makes the machine a worker. Every check comes before the first change.
+func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, found *kube.Discovery) error {
+	n := f.Cluster.Nodes[len(f.Cluster.Nodes)-1]
+	m := f.NewMachine(n)
+	m.UseThis()
+	f.Machines = []*fleet.Machine{m}
+	if err := f.OpenBundle(); err != nil {
+		return err
+	}
+	if err := inspect(ctx, f, m, client); err != nil {
+		return err
+	}
+	err := f.Stage("certificate", func(sink event.Sink) error {
+		if err := claim(ctx, m, sink); err != nil {
+			return err
+		}
+		if err := declaration.SaveHere(f); err != nil { // reset needs it, however far this gets
+			return err
+		}
+		return ensureClientCertificate(ctx, f, client, n.Name)
+	})
+	if err != nil {
+		return err
+	}
+	if err := install.Send(ctx, f, f.Machines); err != nil {
+		return err
+	}
+	if err := install.Converge(ctx, f, f.Machines); err != nil {
+		return err
+	}
+	return f.Stage("ready", func(sink event.Sink) error {
+		ready, cancel := f.Within(ctx)
+		defer cancel()
+		err := wait.Wait(ready, sink, install.Joined(f, n.Name, func(ctx context.Context) error {
+			return nodeReady(ctx, found, n.Name)
+		}))
+		if err != nil {
+			return err
+		}
+		return renewClientCertificate(ctx, f, m)
+	})
+}
+
+// inspect inspects and checks the machine, and works out what will change on it.
+func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) error {
+	var p plan.Plan
+	err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) })
+	if err != nil {
+		return err
+	}
+	if err := guardName(ctx, f, m, client); err != nil {
+		return err
+	}
+	if err := fleet.Preflight(f, &p); err != nil {
+		return err
+	}
+	for _, text := range p.Warnings {
+		f.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
+	}
+	return m.CompareJoined(ctx)
+}
+
+// claim records the cluster on the machine before anything else is written there, so that reset knows how the machine was.
+func claim(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	if m.Facts.Cluster != "" {
+		return nil
+	}
+	return m.Agent.Converge(ctx, node.State{Version: m.State.Version, Cluster: m.State.Cluster, ClusterName: m.State.ClusterName, Node: m.State.Node}, sink)
+}
+
+// nodeReady asks with the node's own certificate, which may read its own Node.
+func nodeReady(ctx context.Context, found *kube.Discovery, name string) error {
+	pair, err := os.ReadFile(components.KubeletClientCurrent)
+	if errors.Is(err, fs.ErrNotExist) {
+		return errors.New("its kubelet has no certificate")
+	}
+	if err != nil {
+		return err
+	}
+	client, err := kube.Connect(kube.Access{Server: found.Server, CA: found.CA, Cert: pair, Key: pair})
+	if err != nil {
+		return err
+	}
+	n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if why := kube.NotReady(n); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}

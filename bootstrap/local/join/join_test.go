@@ -1,0 +1,178 @@
+package join
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
+)
+
+// declared is an API that holds the declaration of a cluster of one control plane, 10.0.0.11, and a Node other.
+func declared(t *testing.T) *fake.Clientset {
+	t.Helper()
+	b := beginning(t)
+	c, err := b.declared()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fake.NewClientset(
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: components.DeclarationName}, Data: map[string]string{components.DeclarationKey: string(config.Write(c))}},
+		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "other"}},
+	)
+}
+
+func joining() Options {
+	return Options{Node: "w-1", Address: netip.MustParseAddr("10.0.0.21"), Labels: map[string]string{"zone": "a"}}
+}
+
+func TestJoiningDeclares(t *testing.T) {
+	c, err := joining().declaration(t.Context(), declared(t))
+	if err != nil {
+		t.Fatal(err)
+	}
+	n := c.Nodes[len(c.Nodes)-1]
+	if len(c.Nodes) != 2 || n.Name != "w-1" || n.Role != config.Worker || n.Address.String() != "10.0.0.21" || !maps.Equal(n.Labels, map[string]string{"zone": "a"}) {
+		t.Errorf("%+v", c.Nodes)
+	}
+	if c.Kubernetes != versiontest.Previous() || c.Endpoint.String() != "10.0.0.11:6443" {
+		t.Errorf("%s at %s", c.Kubernetes, c.Endpoint)
+	}
+}
+
+func TestJoiningRefused(t *testing.T) {
+	for want, change := range map[string]func(*Options){
+		"a node of this name already":                    func(j *Options) { j.Node = "cp-1" },
+		"its address 10.0.0.11 is that of node cp-1":     func(j *Options) { j.Address = netip.MustParseAddr("10.0.0.11") },
+		"Bad node name":                                  func(j *Options) { j.Node = "W_1" },
+		"Bad label":                                      func(j *Options) { j.Labels = map[string]string{"a b": "c"} },
+		"kubectl label node w-1 kubernetes.io/role=edge": func(j *Options) { j.Labels = map[string]string{"kubernetes.io/role": "edge"} },
+	} {
+		j := joining()
+		change(&j)
+		if _, err := j.declaration(t.Context(), declared(t)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("want %q, got: %v", want, err)
+		}
+	}
+}
+
+// TestPlaceInTheCluster: a name is one machine's, and a machine that has one keeps it.
+func TestPlaceInTheCluster(t *testing.T) {
+	r := fleettest.New(t)
+	ours := r.Certs.ClusterID()
+	for _, test := range []struct {
+		name, cluster, node string // asked for; what the machine says of itself
+		want                string // "" to be let in
+	}{
+		{name: "w-1"},
+		{name: "other", want: "a node of this name already"},
+		{name: "other", cluster: ours, node: "other"}, // it, on its second try
+		{name: "w-2", cluster: ours, node: "w-1", want: "in the cluster already, as node w-1"},
+		{name: "other", cluster: "another", node: "other"}, // preflight refuses that
+	} {
+		m := &fleet.Machine{Node: fleettest.Declare(test.name, config.Worker, "10.0.0.21")}
+		m.Facts.Cluster, m.Facts.Node = test.cluster, test.node
+		err := guardName(t.Context(), r, m, declared(t))
+		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
+			t.Errorf("%+v: %v", test, err)
+		}
+	}
+}
+
+func TestGuardClock(t *testing.T) {
+	for skew, want := range map[time.Duration]string{
+		0: "", 9 * time.Second: "", -9 * time.Second: "",
+		10 * time.Minute: "10m0s behind the cluster's", -10 * time.Minute: "10m0s ahead of the cluster's",
+	} {
+		err := guardClock(skew)
+		var unfit *fleet.UnfitError
+		if want == "" && err != nil || want != "" && (!errors.As(err, &unfit) || !strings.Contains(err.Error(), want) || !strings.Contains(unfit.Remedy(), "chrony")) {
+			t.Errorf("%s: %v", skew, err)
+		}
+	}
+}
+
+func TestJoinCommandPassesTrustOn(t *testing.T) {
+	ticket := Ticket{TrustedBundles: []string{"sha256:a", "SHA256:b"}}
+	if got := ticket.Worker().Command(); !strings.Contains(got, " --trust-bundle=sha256:a --trust-bundle=SHA256:b <<EOF") {
+		t.Error(got)
+	}
+}
+
+// TestTheDeclarationReadsNoFiles: whoever can write to the cluster's API learns nothing of the machine that reads its declaration, neither by
+// an error nor by what that writes back.
+func TestTheDeclarationReadsNoFiles(t *testing.T) {
+	secret := filepath.Join(t.TempDir(), "id_ed25519")
+	if err := os.WriteFile(secret, []byte("hunter2 \n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	read := fmt.Sprintf("file(%q)", secret)
+	for name, change := range map[string]*strings.Replacer{
+		"an endpoint": strings.NewReplacer("kubernetes = \""+versiontest.Previous()+"\"", "kubernetes = \""+versiontest.Previous()+"\"\n  endpoint = "+read),
+		"a flag":      strings.NewReplacer("cluster \"kubernetes\" {", "component \"etcd\" {\n  flags = { x = "+read+" }\n}\ncluster \"kubernetes\" {"),
+		"a label":     strings.NewReplacer("node \"cp-1\" {", "node \"cp-1\" {\n  labels = { x = "+read+" }"),
+		"a loop":      strings.NewReplacer("node \"cp-1\" {", "node \"cp\" {\n  for_each = { ("+read+") = 1 }"),
+	} {
+		client := declared(t)
+		declarations := client.CoreV1().ConfigMaps("kube-system")
+		kept, err := declarations.Get(t.Context(), components.DeclarationName, metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		before := change.Replace(kept.Data[components.DeclarationKey])
+		if !strings.Contains(before, read) {
+			t.Fatalf("%s is not in it:\n%s", name, before)
+		}
+		kept.Data[components.DeclarationKey] = before
+		if _, err := declarations.Update(t.Context(), kept, metav1.UpdateOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		for who, use := range map[string]func(*fleet.Fleet) error{
+			"slipway token create -f": func(r *fleet.Fleet) error {
+				_, err := declaration.Refresh(t.Context(), r, &kube.Client{Typed: client})
+				return err
+			},
+			"slipway token create": func(r *fleet.Fleet) error {
+				r.Here = "cp-1"
+				_, err := declaration.Refresh(t.Context(), r, &kube.Client{Typed: client})
+				return err
+			},
+			"slipway join": func(*fleet.Fleet) error { _, err := joining().declaration(t.Context(), client); return err },
+			"slipway etcd remove": func(*fleet.Fleet) error {
+				return declaration.Change(t.Context(), client, func(*config.Cluster) error { return nil })
+			},
+			"slipway node balancer": func(*fleet.Fleet) error { _, _, err := Balancer([]byte(before), "cp-1", BalancerSeen{}); return err },
+			"slipway restore, at once": func(*fleet.Fleet) error {
+				_, err := declaration.ReadPast("x.slipway", []byte(before), kubeversion.Default())
+				return err
+			},
+		} {
+			err := use(fleettest.New(t))
+			var told *config.StoredError
+			if !errors.As(err, &told) || strings.Contains(fmt.Sprintf("%+v %#v", err, told), "hunter2") {
+				t.Errorf("%s, %s: %v", name, who, err)
+			}
+		}
+		kept, err = declarations.Get(t.Context(), components.DeclarationName, metav1.GetOptions{})
+		if err != nil || kept.Data[components.DeclarationKey] != before {
+			t.Errorf("%s: something was written back: %v\n%s", name, err, kept.Data[components.DeclarationKey])
+		}
+	}
+}

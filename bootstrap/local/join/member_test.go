@@ -1,0 +1,25 @@
+package join
+
+import (
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/host"
+)
+
+// TestAMemberWithoutItsLogDoesNotJoinAgain: the machine would vote as that member, without what it has acknowledged.
+func TestAMemberWithoutItsLogDoesNotJoinAgain(t *testing.T) {
+	lab := fleettest.NewEtcdLab(t, 0)
+	f := lab.On()
+	f.Certs = lab.Certs
+	m := f.NewMachine(lab.Cluster.Nodes[0])
+	disk := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+	disk.Write(t, map[string]string{layout.EtcdWAL + "/0.tmp": ""})
+	m.Host = disk
+	_, err := addMember(t.Context(), f, m)
+	if err == nil {
+		t.Fatal("it joins")
+	}
+	fleettest.Says(t, err, "its etcd member has run before")
+}

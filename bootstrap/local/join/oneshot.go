@@ -1,0 +1,35 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// RunOnce runs slipway once in a pod on another node, for machines that cannot be reached otherwise, and returns its output. The error is
+// kube.ErrRunning if it has not ended in time.
+func RunOnce(ctx context.Context, api *kube.Client, once kube.OneShot, what, program string, sink event.Sink) (said string, err error) {
+	if err := api.StartOneShot(ctx, once); err != nil {
+		return "", err
+	}
+	var failed error
+	err = wait.Wait(ctx, sink, wait.Condition{Name: what, Node: once.Node, Test: func(ctx context.Context) error {
+		text, err := api.OneShotSaid(ctx, once.Name)
+		if err == nil || errors.Is(err, kube.ErrFailed) {
+			said, failed = text, err
+			return nil
+		}
+		return err
+	}})
+	if err != nil {
+		return "", err
+	}
+	if errors.Is(failed, kube.ErrNotStarted) {
+		return "", fmt.Errorf("it has not the very slipway that runs here (%s): use the one that it was made with; %w", program, failed)
+	}
+	return said, errors.Join(failed, api.DropOneShot(ctx, once.Name))
+}

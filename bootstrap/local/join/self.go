@@ -1,0 +1,94 @@
+package join
+
+import (
+	"context"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// self is the node that this machine becomes.
+func (j Options) self() (n config.Node, err error) {
+	n = config.Node{Name: j.Node, Role: config.Worker, Address: j.Address, Labels: j.Labels, Taints: j.Taints}
+	if j.ControlPlane {
+		n.Role = config.ControlPlane
+		if n.Taints == nil {
+			n.Taints = []config.Taint{declaration.ControlPlaneTaint}
+		}
+	}
+	if n, err = declaration.Suggest(n, j.Endpoint); err != nil {
+		return n, err
+	}
+	for key := range n.Labels {
+		if !components.OwnLabel(key) {
+			return n, &fleet.FlagError{Flag: "label", Err: fmt.Errorf("a node may not give itself the label %s; once it has joined, on a control plane: kubectl label node %s %s=%s", key, n.Name, key, n.Labels[key])}
+		}
+	}
+	return n, err
+}
+
+// declaration reads the cluster's declaration, and adds this machine as a worker.
+func (j Options) declaration(ctx context.Context, client kubernetes.Interface) (*config.Cluster, error) {
+	n, err := j.self()
+	if err != nil {
+		return nil, err
+	}
+	c, err := declaration.Read(ctx, client, j.Bundle)
+	if err != nil {
+		return nil, err
+	}
+	if err := declaration.GuardJoin(ctx, client, c, n.Name); err != nil {
+		return nil, err
+	}
+	for _, other := range c.Nodes {
+		if other.Address == n.Address {
+			return nil, addressTaken(n, other)
+		}
+		if other.Name == n.Name {
+			return nil, nameTaken(n.Name)
+		}
+	}
+	c.Nodes = append(c.Nodes, n)
+	return declaration.Complete(c)
+}
+
+// guardName refuses a node name that another machine has: two kubelets would fight over one Node. A machine that has a name in the cluster keeps it.
+func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) error {
+	switch {
+	case m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name:
+		return nil // another attempt of this machine
+	case m.Facts.Cluster == f.Certs.ClusterID():
+		return &fleet.UnfitError{Finding: preflight.Finding{
+			Node: m.Node.Name, What: "this machine is in the cluster already, as node " + m.Facts.Node,
+			Remedy: "join with --node-name " + m.Facts.Node + " to finish or repair it, or take it out first: slipway reset",
+		}}
+	case m.Facts.Cluster != "":
+		return nil // preflight says what is wrong
+	}
+	_, err := client.CoreV1().Nodes().Get(ctx, m.Node.Name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil
+	case err != nil:
+		return fmt.Errorf("ask whether a node %s exists: %w", m.Node.Name, err)
+	}
+	return nameTaken(m.Node.Name)
+}
+
+func addressTaken(n, other config.Node) error {
+	return fleet.Unfit(n.Name, fmt.Sprintf("its address %s is that of node %s", n.Address, other.Name),
+		"if this is that machine, it is in the cluster already; if not, join with its own address among the nodes, by --address")
+}
+
+func nameTaken(name string) error {
+	return fleet.Unfit(name, "the cluster has a node of this name already",
+		"join by another --node-name; or, if that machine is gone for good, kubectl delete node "+name)
+}

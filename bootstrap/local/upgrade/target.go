@@ -1,0 +1,80 @@
+package upgrade
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+)
+
+// guardFlags refuses component flags in the declaration that the new version does not know.
+func guardFlags(f *fleet.Fleet) error {
+	refused, err := preflight.RefusedFlags(f.Cluster)
+	if err != nil {
+		return err
+	}
+	for i := range refused {
+		refused[i].Detail += " slipway export writes the cluster's file, in which flags can be changed, and slipway apply takes it from there."
+	}
+	return f.Cluster.Refuse(refused...)
+}
+
+// guardHop refuses a version that the cluster cannot be upgraded to in one step.
+func guardHop(from, to string) error {
+	known := kubeversion.Known()
+	if err := known.Check(to); err != nil {
+		return &declaration.UpgradeError{What: strings.TrimSuffix(err.Error(), "."), Hint: "slipway upgrade plan shows what is possible from here"}
+	}
+	if preflight.Hop(from, to) == "" {
+		return nil
+	}
+	if kubeversion.Older(to, from) {
+		return &declaration.UpgradeError{What: fmt.Sprintf("the cluster runs %s, and does not go back to %s: what is stored may be in a form that the older does not know", from, to), Hint: "slipway upgrade plan shows what is possible from here"}
+	}
+	remedy := "this slipway does not know the version between: use an older one first"
+	if next, ok := known.Next(from); ok {
+		remedy = "slipway upgrade apply " + next.Newest + " first, on all machines, and then go on"
+	}
+	return &declaration.UpgradeError{What: fmt.Sprintf("a cluster goes up one minor version at a time: it runs %s, and %s is too far", from, to), Hint: remedy}
+}
+
+// chooseTarget sets r.Change to the unfinished upgrade, or to a new one to that version, and r.Cluster to the new version. With "" and no
+// unfinished upgrade, r.Change stays nil.
+func (r *Upgrade) chooseTarget(to string) error {
+	j, err := r.journal()
+	if err != nil {
+		return err
+	}
+	from := r.Cluster.Kubernetes
+	switch c := r.change; {
+	case c != nil && to != "" && to != c.To:
+		return &declaration.UpgradeError{What: c.String(), Hint: "finish it first: slipway upgrade plan shows what is left of it"}
+	case c != nil:
+		r.Change = &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
+		if j.From == c.From && j.To == c.To && j.Begun.Equal(c.Begun) {
+			r.Change.Forms = j.Forms
+		}
+	case j.Unfinished() && !r.opened && (to == "" || to == j.To):
+		r.Change = &j
+	case j.Unfinished() && !r.opened && from != j.From:
+		return &declaration.UpgradeError{What: fmt.Sprintf("a change from %s to %s is unfinished", j.From, j.To), Hint: "finish it first: slipway upgrade apply " + j.To}
+	case to == "" || to == from:
+		return nil
+	default:
+		if err := guardHop(from, to); err != nil {
+			return err
+		}
+		r.Change = &journal.VersionChange{From: from, To: to}
+	}
+	c := *r.Cluster
+	c.Kubernetes = r.Change.To
+	r.Cluster = &c
+	if r.Change.Unfinished() { // a check could fail on what this command is about to repair
+		return nil
+	}
+	return guardFlags(r.Fleet)
+}

@@ -1,0 +1,32 @@
+package journal
+
+import (
+	"testing"
+
+	"github.com/slipway/slipway/internal/config"
+)
+
+func TestGuardPlugin(t *testing.T) {
+	const services = "10.96.0.0/16"
+	for name, test := range map[string]struct {
+		was                 Applied
+		plugin, proxy, want string
+	}{
+		"a new cluster":         {Applied{}, "none", "none", ""},
+		"kubeadm's":             {Applied{Services: services, Plugin: UnknownPlugin}, "none", "none", ""},
+		"of an older version":   {Applied{Services: services}, "flannel", "ipvs", ""},
+		"that, without flannel": {Applied{Services: services}, "none", "ipvs", "Changed pod network"},
+		"flannel comes":         {Applied{Services: services, Plugin: "none"}, "flannel", "ipvs", "Changed pod network"},
+		"kube-proxy goes":       {Applied{Services: services, Plugin: "none"}, "none", "none", "Changed proxy"},
+		"kube-proxy comes":      {Applied{Services: services, Plugin: "none", NoProxy: true}, "none", "ipvs", "Changed proxy"},
+		"the same":              {Applied{Services: services, Plugin: "none", NoProxy: true}, "none", "none", ""},
+	} {
+		got := ""
+		for _, o := range guardPlugin(&config.Cluster{Network: config.Network{Plugin: test.plugin, Proxy: test.proxy}}, test.was) {
+			got += o.Summary
+		}
+		if got != test.want {
+			t.Errorf("%s: %q, want %q", name, got, test.want)
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package keys
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/client-go/kubernetes"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/distro/kube/issued"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki"
+)
+
+// ReuseGuard refuses names and addresses for control planes while a worker's certificate for them may be valid. It also
+// refuses a new worker whose name a token has taken before: both would be the same node.
+// The zero value refuses nothing.
+type ReuseGuard struct {
+	cluster       *config.Cluster
+	names         []string             // names and addresses to check
+	newWorkers    []string             // names to check against the certificates that tokens have asked for
+	controlPlanes []string             // those that the cluster has already
+	workers       []issued.Certificate // of applied workers, which are recorded only when they leave
+}
+
+// NewReuseGuard returns a guard for the names and addresses that the API servers of c get, except for those in allowed.
+// controlPlanes are the control planes that the cluster has already.
+func NewReuseGuard(c *config.Cluster, controlPlanes []config.Node, names, allowed []string) ReuseGuard {
+	g := ReuseGuard{cluster: c, names: without(names, allowed)}
+	for _, n := range controlPlanes {
+		g.controlPlanes = append(g.controlPlanes, n.Name)
+	}
+	return g
+}
+
+// GuardReuse checks the names and addresses that an apply adds to the API servers' certificates, except for those in allowed.
+// It needs the machines' facts. It returns the guard for a second check, once the approver knows the names.
+func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGuard, error) {
+	applied, err := f.Dir.Nodes()
+	if err != nil || !fleet.HasServed(f) {
+		return ReuseGuard{}, err
+	}
+	names := without(pki.APIServerNames(f.Cluster), []string{"localhost", "127.0.0.1", "::1"}) // no worker gets these
+	var planes []config.Node
+	var deployed []string
+	for _, n := range f.Cluster.ControlPlanes() {
+		if slices.Contains(fleet.SkipLost(f), n.Name) { // this apply gives it nothing
+			names = without(names, NodeNames(n))
+		}
+	}
+	for _, m := range f.ControlPlanes() {
+		has := f.Certs.DeployedAPIServerNames(m.Facts.Certificates)
+		deployed = append(deployed, has...)
+		if m.Taken || slices.Contains(has, m.Node.Name) {
+			names, planes = without(names, NodeNames(m.Node)), append(planes, m.Node)
+		}
+	}
+	planes = append(planes, slices.DeleteFunc(slices.Clone(applied), func(n config.Node) bool { return n.Role != config.ControlPlane })...)
+	g := NewReuseGuard(f.Cluster, planes, without(names, deployed), allowed)
+	for _, m := range f.WithRole(config.Worker) {
+		isNew := !slices.ContainsFunc(applied, func(n config.Node) bool { return n.Name == m.Node.Name })
+		if isNew && m.Facts.Cluster != f.Certs.ClusterID() && !m.Taken && !slices.Contains(allowed, m.Node.Name) {
+			g.newWorkers = append(g.newWorkers, m.Node.Name)
+		}
+	}
+	if g.isEmpty() {
+		return ReuseGuard{}, nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err == nil {
+		g.workers = workerCertificates(f.Cluster, applied)
+		return g, g.Check(ctx, client.Typed, f.Sink)
+	}
+	// An apply must be able to repair a cluster that is down, also if its machines have lost their certificates.
+	if names = without(g.names, NodeNames(planes...)); len(names) == 0 || len(deployed) == 0 {
+		return ReuseGuard{}, nil
+	}
+	return ReuseGuard{}, fleet.Unfit("",
+		fmt.Sprintf("cannot check whether a worker has a certificate for %s: %v", strings.Join(names, ", "), err),
+		"take that change out of the file and apply, which starts the cluster; then put it back. To skip the check, add "+allowFlags(names))
+}
+
+func (g ReuseGuard) isEmpty() bool { return len(g.names)+len(g.newWorkers) == 0 }
+
+// Recheck is [ReuseGuard.Check] through any API server of f, without warnings.
+func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
+	if g.isEmpty() {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	return g.Check(ctx, client.Typed, event.Discard)
+}
+
+// Check reads the cluster's record of certificates, and changes nothing. The error is a [fleet.UnfitError] that names the
+// certificates in the way. Check warns if the record may lack some.
+func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink event.Sink) error {
+	if g.isEmpty() {
+		return nil
+	}
+	record := issued.Record{Client: client, Lifetime: components.SigningDuration(g.cluster), ControlPlanes: g.controlPlanes}
+	list, complete, err := record.List(ctx)
+	if err != nil {
+		return err
+	}
+	var taken, found []string
+	for _, c := range slices.Concat(list, g.workers) {
+		held := slices.DeleteFunc(slices.Clone(g.names), func(name string) bool { return !holds(c, name) })
+		if slices.Contains(g.newWorkers, c.Name) && strings.HasPrefix(c.Requester, bootstrapapi.BootstrapUserPrefix) {
+			held = append(held, c.Name)
+		}
+		if len(held) > 0 {
+			taken, found = append(taken, without(held, taken)...), append(found, c.String())
+		}
+	}
+	if len(taken) > 0 {
+		return fleet.Unfit("",
+			fmt.Sprintf("a worker's certificate could pose as %s: %s",
+				strings.Join(taken, ", "), strings.Join(found[:min(len(found), 10)], "; ")),
+			"choose another name or address, or wait until then. If you are sure that nobody else has the key, add "+allowFlags(taken))
+	}
+	if !complete && len(g.names) > 0 {
+		fleet.Warn(sink, "an earlier kubelet-approver kept no record of certificates: whether a token got one for "+
+			strings.Join(g.names, ", ")+" is not fully known")
+	}
+	return nil
+}
+
+// holds reports whether c is a certificate for name, which is an address, a host name or a wildcard.
+func holds(c issued.Certificate, name string) bool {
+	if address, err := netip.ParseAddr(name); err == nil {
+		return address == c.Address
+	}
+	return (&x509.Certificate{DNSNames: []string{name}}).VerifyHostname(c.Name) == nil
+}
+
+// RecordWorkers records the certificates of the workers among nodes, before they leave the cluster: a machine may keep its keys.
+// The error may be [issued.ErrFull].
+func RecordWorkers(ctx context.Context, client kubernetes.Interface, c *config.Cluster, nodes []config.Node) error {
+	list := workerCertificates(c, nodes)
+	if len(list) == 0 {
+		return nil
+	}
+	return issued.Record{Client: client}.Add(ctx, list...)
+}
+
+// workerCertificates returns the certificates of the workers among nodes, as if they were issued now. A worker could lie about the
+// real end, and may have had a certificate from the controller manager before.
+func workerCertificates(c *config.Cluster, nodes []config.Node) (list []issued.Certificate) {
+	end := time.Now().Add(max(c.PKI.Lifetime, components.SigningDuration(c)))
+	for _, n := range nodes {
+		if n.Role == config.Worker {
+			list = append(list,
+				issued.Certificate{Kind: issued.Client, Name: n.Name, Requester: "slipway apply", NotAfter: end},
+				issued.Certificate{Kind: issued.Serving, Name: n.Name, Address: n.Address.Unmap(), Requester: "slipway apply", NotAfter: end})
+		}
+	}
+	return list
+}
+
+// NodeNames returns the name and the address of each node, as certificates have them.
+func NodeNames(nodes ...config.Node) (names []string) {
+	for _, n := range nodes {
+		names = append(names, n.Name, n.Address.Unmap().String())
+	}
+	return names
+}
+
+func allowFlags(names []string) string {
+	var flags []string
+	for _, name := range names {
+		if strings.Contains(name, "*") {
+			name = "'" + name + "'"
+		}
+		flags = append(flags, "--allow-reuse "+name)
+	}
+	return strings.Join(flags, " ")
+}
+
+func without(list, others []string) []string {
+	return slices.DeleteFunc(slices.Clone(list), func(s string) bool { return slices.Contains(others, s) })
+}

@@ -1,0 +1,136 @@
+package record
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// base returns the serial that this state directory last applied. known is false for a new directory, and for one
+// whose last apply the cluster has forgotten.
+func (l *Log) base() (serial int64, known bool) {
+	own := l.cursor.Applied
+	if own == nil || own.Serial > l.Last().Serial {
+		return 0, false
+	}
+	other := func(e Entry) bool { return e.Serial == own.Serial && !e.Time.Equal(own.Time) }
+	if l.last != nil && slices.ContainsFunc(l.last.entries(), other) {
+		return 0, false
+	}
+	return own.Serial, true
+}
+
+// Since returns the entries after the last one that this state directory applied, oldest first.
+func (l *Log) Since() []Entry {
+	if l.last == nil {
+		return nil
+	}
+	base, _ := l.base()
+	return slices.DeleteFunc(l.last.entries(), func(e Entry) bool { return e.Serial <= base })
+}
+
+// Matches reports whether the record is finished, and has all the settings of in.
+func (l *Log) Matches(in Inputs) bool {
+	return l.HasState() && !l.last.Unfinished && len(in.changed(l.last)) == 0
+}
+
+// Reverts returns, as sentences, what applying in would undo of the entries of [Log.Since]. It does not compare the
+// Kubernetes version if rollback is set.
+//
+// A setting is undone if in has one of its earlier values. If this state directory has applied before, any other
+// value than the recorded one counts, too: the file may have been edited without the other operator's change.
+func (l *Log) Reverts(in Inputs, rollback bool) (out []string) {
+	since := l.Since()
+	if len(since) == 0 {
+		return nil
+	}
+	base, known := l.base()
+	undone := map[int64][]string{}
+	for _, key := range in.changed(l.last) {
+		s, isVersion := l.last.Settings[key], key == config.VersionSetting
+		switch {
+		case s.Serial <= base, isVersion && rollback:
+		case slices.Contains(s.Past, in.values[key]), known && !isVersion:
+			undone[s.Serial] = append(undone[s.Serial], strings.TrimPrefix(key, objectPrefix))
+		}
+	}
+	for _, serial := range slices.Sorted(maps.Keys(undone)) {
+		who := fmt.Sprintf("Somebody applied serial %d", serial)
+		if i := slices.IndexFunc(since, func(e Entry) bool { return e.Serial == serial }); i >= 0 {
+			who = since[i].String()
+		}
+		out = append(out, who+", and this file undoes these changes: "+strings.Join(sanitize.Lines(undone[serial], shownSettings), ", "))
+	}
+	if e, earlier := l.superseded(func(e Entry) string { return e.File }, in.digest); earlier && in.objects {
+		out = append(out, fmt.Sprintf("This file is an earlier one: it was last applied as serial %d, and another one since", e.Serial))
+	}
+	return out
+}
+
+// shownSettings is how many settings a sentence of Reverts names.
+const shownSettings = 20
+
+// superseded returns the last entry whose field has that value, if a later entry has another one.
+func (l *Log) superseded(field func(Entry) string, value string) (e Entry, found bool) {
+	later := false
+	for _, e := range slices.Backward(l.last.entries()) {
+		if field(e) == value {
+			return e, later
+		}
+		later = later || field(e) != ""
+	}
+	return Entry{}, false
+}
+
+// OlderBundle returns, as a sentence, why m is older than the bundle that was last installed; "" if it is not.
+func (l *Log) OlderBundle(m bundle.Manifest) string {
+	if l.last == nil {
+		return ""
+	}
+	var lower []string
+	for _, part := range slices.Sorted(maps.Keys(m.Versions)) {
+		was, errWas := version.ParseGeneric(l.last.Versions[part])
+		now, errNow := version.ParseGeneric(m.Versions[part])
+		if errWas == nil && errNow == nil && now.LessThan(was) {
+			lower = append(lower, fmt.Sprintf("%s from %s to %s", part, l.last.Versions[part], m.Versions[part]))
+		}
+	}
+	if len(lower) > 0 {
+		return "The bundle is older than the installed one, and downgrades " + sanitize.Line(strings.Join(lower, ", "))
+	}
+	if e, earlier := l.superseded(func(e Entry) string { return e.Bundle }, m.Digest); earlier && m.Kubernetes == l.last.Kubernetes {
+		return fmt.Sprintf("The bundle is older than the installed one: it was last applied as serial %d", e.Serial)
+	}
+	return ""
+}
+
+// GuardRelease refuses a release of Slipway that is older than the one that last installed a bundle on the machines.
+// Programs whose release is unknown are not compared.
+func (l *Log) GuardRelease(this string) error {
+	own, err := version.ParseSemantic(this)
+	if err != nil || l.last == nil {
+		return nil //nolint:nilerr // a program that was built without git has no release
+	}
+	for _, e := range slices.Backward(l.last.entries()) {
+		if other, err := version.ParseSemantic(e.Slipway); err == nil && e.Bundle != "" {
+			if own.LessThan(other) {
+				return newerSlipway(e, this)
+			}
+			break
+		}
+	}
+	return nil
+}
+
+func newerSlipway(e Entry, this string) error {
+	return fleet.Unfit("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e, sanitize.Line(e.Slipway)),
+		"install that release or a later one; nothing was changed")
+}

@@ -1,0 +1,318 @@
+package record
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// team is a cluster whose only control plane keeps the record in memory, and the operators who apply to it.
+type team struct {
+	t      *testing.T
+	plane  *controlPlane
+	origin *fleet.Fleet
+}
+
+// controlPlane answers the two requests that read and write the record. It has no API server.
+type controlPlane struct {
+	fleettest.Dialled
+	record []byte
+}
+
+func (p *controlPlane) Run(_ context.Context, c host.Command) (err error) {
+	switch c.Args[len(c.Args)-1] {
+	case "record":
+		p.record, err = io.ReadAll(c.Stdin)
+	case node.RecordFile:
+		_, err = fmt.Fprintf(c.Stdout, "0 %s\n", base64.StdEncoding.EncodeToString(p.record))
+	}
+	return err
+}
+
+func newTeam(t *testing.T) *team {
+	return &team{t, &controlPlane{Dialled: fleettest.Dialled{To: "127.0.0.1:1"}}, fleettest.New(t)}
+}
+
+func (tm *team) must(err error) {
+	tm.t.Helper()
+	if err != nil {
+		tm.t.Fatal(err)
+	}
+}
+
+// operator is one state directory, with a cluster file and manifests.
+type operator struct {
+	*team
+	f       *fleet.Fleet
+	objects map[string][]byte
+}
+
+func (tm *team) operator() *operator {
+	f := fleettest.New(tm.t)
+	f.Certs = tm.origin.Certs
+	f.Machines[0].Host, f.Machines[0].Agent = tm.plane, agent.New(tm.plane, f.Binary)
+	return &operator{tm, f, map[string][]byte{}}
+}
+
+func (o *operator) plan() (*Log, Inputs) {
+	o.t.Helper()
+	l, err := Read(o.t.Context(), o.f)
+	o.must(err)
+	o.must(l.UpdateCache())
+	in, err := NewInputs(o.f, o.f.Certs.KeyedDigest(node.Hash(fmt.Append(config.Write(o.f.Cluster), o.objects))), o.objects)
+	o.must(err)
+	return l, in
+}
+
+func (o *operator) apply() {
+	o.t.Helper()
+	l, in := o.plan()
+	o.must(o.f.Dir.PutNodes(o.f.Cluster.Nodes))
+	o.must(o.f.Dir.Put(journal.AppliedFile, journal.Wished(o.f.Cluster)))
+	o.must(l.Begin(o.t.Context(), "apply", in))
+	o.must(l.End(o.t.Context(), true))
+}
+
+func (o *operator) reverts() string {
+	o.t.Helper()
+	l, in := o.plan()
+	return strings.Join(l.Reverts(in, false), "\n")
+}
+
+func addName(name string) func(*operator) {
+	return func(o *operator) { o.f.Cluster.PKI.ExtraSANs = append(o.f.Cluster.PKI.ExtraSANs, name) }
+}
+
+func setObject(text string) func(*operator) {
+	return func(o *operator) { o.objects["Secret shop/db"] = []byte(text) }
+}
+
+func setLifetime(days time.Duration) func(*operator) {
+	return func(o *operator) { o.f.Cluster.PKI.Lifetime = days * 24 * time.Hour }
+}
+
+func setVersion(v string) func(*operator) { return func(o *operator) { o.f.Cluster.Kubernetes = v } }
+
+func addNode(o *operator) {
+	o.f.Cluster.Nodes = append(o.f.Cluster.Nodes, fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"))
+}
+
+func dropWorker(o *operator) { o.f.Cluster.Nodes = slices.Delete(o.f.Cluster.Nodes, 1, 2) }
+
+// TestReverts: both operators have applied the first file, then Alice applies her edits. Bob and a new CI job plan theirs.
+func TestReverts(t *testing.T) {
+	type edits = []func(*operator)
+	for name, c := range map[string]struct {
+		alice, bob edits
+		known, ci  string // what must be named with and without Bob's state directory; "" for no consent
+	}{
+		"an old checkout":                 {edits{setObject("a")}, nil, "Secret shop/db", "This file is an earlier one"},
+		"an old checkout with an edit":    {edits{setObject("a")}, edits{addName("b")}, "Secret shop/db", "Secret shop/db"},
+		"a node that was added":           {edits{addNode}, edits{addName("b")}, `node "cp-2"`, `node "cp-2"`},
+		"a node that was removed":         {edits{dropWorker}, edits{addName("b")}, `node "w-1"`, `node "w-1"`},
+		"another element of a list":       {edits{addName("a")}, edits{addName("b")}, `extra_sans["a"]`, `extra_sans["a"]`},
+		"a setting's earlier value":       {edits{setLifetime(50)}, edits{addName("b")}, "pki.", "pki."},
+		"a third value":                   {edits{setLifetime(50)}, edits{setLifetime(60)}, "pki.", ""},
+		"the same file":                   {edits{addNode, setObject("a")}, edits{addNode, setObject("a")}, "", ""},
+		"a newer file":                    {edits{addName("a")}, edits{addName("a"), addName("b"), dropWorker}, "", ""},
+		"an upgrade after an upgrade":     {edits{setVersion("1.31.0")}, edits{setVersion("1.32.0")}, "", ""},
+		"an upgrade that was rolled back": {edits{setVersion("1.29.4")}, edits{addName("b")}, "kubernetes", "kubernetes"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tm := newTeam(t)
+			alice, bob, ci := tm.operator(), tm.operator(), tm.operator()
+			alice.apply()
+			bob.apply()
+			for _, edit := range c.alice {
+				edit(alice)
+			}
+			alice.apply()
+			for o, want := range map[*operator]string{bob: c.known, ci: c.ci} {
+				for _, edit := range c.bob {
+					edit(o)
+				}
+				for range 2 { // a plan is no consent
+					if got := o.reverts(); !strings.Contains(got, want) || (got == "") != (want == "") {
+						t.Errorf("with a state directory %t: %q, want %q", o == bob, got, want)
+					}
+				}
+			}
+		})
+	}
+}
+
+func TestOwnWorkCanBeUndone(t *testing.T) {
+	o := newTeam(t).operator()
+	o.apply()
+	setObject("a")(o)
+	o.apply()
+	clear(o.objects)
+	if got := o.reverts(); got != "" {
+		t.Error(got)
+	}
+}
+
+// TestFirstRecord: a state directory of an earlier release is older than the first record.
+func TestFirstRecord(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	tm.must(bob.f.Dir.Put(journal.ServedFile, time.Now()))
+	alice.f.Machines[0].Facts = node.Facts{Cluster: alice.f.Certs.ClusterID(), Node: "cp-1"}
+	setObject("a")(alice)
+	alice.apply()
+	for _, o := range []*operator{bob, tm.operator()} {
+		if got := o.reverts(); !strings.Contains(got, "Secret shop/db") {
+			t.Errorf("with a state directory %t: %q", o == bob, got)
+		}
+	}
+}
+
+// TestRestoreIsNoConsent: a command that leaves the manifests alone does not count as having seen them.
+func TestRestoreIsNoConsent(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	bob.apply()
+	setObject("a")(alice)
+	alice.apply()
+	l, _ := bob.plan()
+	in, err := NewInputs(bob.f, "", nil)
+	tm.must(err)
+	tm.must(l.Add(t.Context(), "restore", in))
+	if got := bob.reverts(); !strings.Contains(got, "Secret shop/db") {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestOldPasswordIsARevert(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	for _, step := range []struct {
+		o        *operator
+		password string
+	}{{bob, "old"}, {alice, "new"}} {
+		file := filepath.Join(t.TempDir(), "password")
+		tm.must(os.WriteFile(file, []byte(step.password), 0o600))
+		step.o.f.Cluster.Registries = []config.Registry{{Host: "images.example.com", User: "ci", PasswordFile: file}}
+		step.o.apply()
+	}
+	if got := bob.reverts(); !strings.Contains(got, "the password of registry images.example.com") {
+		t.Errorf("%q", got)
+	}
+}
+
+// TestStateDirectoryIsACache: another operator learns of nodes and of an unfinished upgrade, and keeps its own SSH settings.
+func TestStateDirectoryIsACache(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	bob.f.Cluster.SSH.User = "bob"
+	addNode(alice)
+	change := journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now().UTC()}
+	tm.must(alice.f.Dir.Put(journal.VersionChangeFile, change))
+	alice.apply()
+	l, _ := bob.plan()
+	undeclared, _, err := bob.f.UndeclaredNodes()
+	if err != nil || len(undeclared) != 1 || undeclared[0].Name != "cp-2" || undeclared[0].SSH.User != "bob" {
+		t.Errorf("%+v, %v", undeclared, err)
+	}
+	var got journal.VersionChange
+	if _, err := bob.f.Dir.Get(journal.VersionChangeFile, &got); err != nil || !got.Unfinished() || got.To != change.To {
+		t.Errorf("%+v, %v", got, err)
+	}
+	if since := l.Since(); len(since) != 1 || !strings.Contains(since[0].String(), alice.f.Dir.Path()) {
+		t.Errorf("%v", since)
+	}
+}
+
+// TestCacheKeepsTheBMC: the proof of death needs the BMC of a node that has left the file.
+func TestCacheKeepsTheBMC(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	password := filepath.Join(t.TempDir(), "password")
+	tm.must(os.WriteFile(password, []byte("secret"), 0o600))
+	bob.f.Cluster.Nodes[1].BMC = &config.BMC{Address: "10.0.1.21", PasswordFile: password}
+	bob.apply()
+	alice.apply()
+	dropWorker(bob)
+	bob.plan()
+	if gone, _, err := bob.f.UndeclaredNodes(); err != nil || len(gone) != 1 || gone[0].BMC == nil {
+		t.Errorf("%+v, %v", gone, err)
+	}
+}
+
+func TestChangeBetweenPlanAndLock(t *testing.T) {
+	tm := newTeam(t)
+	alice, bob := tm.operator(), tm.operator()
+	alice.apply()
+	l, _ := bob.plan()
+	tm.must(l.GuardUnchanged(t.Context()))
+	tm.must(Amend(t.Context(), alice.f, nil, "etcd recover", Amendment{}))
+	if err := l.GuardUnchanged(t.Context()); !errors.Is(err, ErrChanged) || !strings.Contains(err.Error(), "etcd recover") || !strings.Contains(err.Error(), "serial 2") {
+		t.Error(err)
+	}
+}
+
+func TestRecordIsAuthenticatedAndHoldsNoSecret(t *testing.T) {
+	tm := newTeam(t)
+	o, said := tm.operator(), new(fleettest.Log)
+	setObject("hunter2")(o)
+	o.apply()
+	if plain := sha256.Sum256([]byte("hunter2")); bytes.Contains(tm.plane.record, []byte("hunter2")) || bytes.Contains(tm.plane.record, fmt.Appendf(nil, "%x", plain[:6])) {
+		t.Errorf("the record gives the Secret away: %s", tm.plane.record)
+	}
+	tm.plane.record, o.f.Sink = bytes.Replace(tm.plane.record, []byte("10.0.0.21"), []byte("10.0.0.66"), 1), said
+	if l, _ := o.plan(); l.HasState() || len(said.Events) != 1 || !strings.Contains(said.Events[0].Message, "not written with the keys") {
+		t.Errorf("a forged record is read: %v", said.Events)
+	}
+}
+
+func TestOlderReleaseAndBundle(t *testing.T) {
+	l := &Log{last: &Record{
+		Entry:    Entry{Serial: 3, Command: "etcd remove", Slipway: "v2.0.0", Kubernetes: "1.30.3"},
+		History:  []Entry{{Serial: 1, Slipway: "v1.9.0", Bundle: "old"}, {Serial: 2, Slipway: "v1.10.0", Bundle: "new"}},
+		Versions: map[string]string{"etcd": "3.6.16"},
+	}}
+	for this, refused := range map[string]bool{"v1.9.0": true, "v1.9.1-0.20261220101500-e4ae77a8a1b2": true, "v1.10.0": false, "v1.11.0": false, "unknown": false} {
+		if err := l.GuardRelease(this); (err != nil) != refused {
+			t.Errorf("%s: %v", this, err)
+		}
+	}
+	for _, c := range []struct{ digest, etcd, want string }{
+		{"new", "3.6.16", ""}, {"next", "3.6.17", ""}, {"old", "3.6.16", "serial 1"}, {"other", "3.6.9", "etcd from 3.6.16 to 3.6.9"},
+	} {
+		got := l.OlderBundle(bundle.Manifest{Digest: c.digest, Kubernetes: "1.30.3", Versions: map[string]string{"etcd": c.etcd}})
+		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
+			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestPlainDigestsOfOlderReleasesAreKeyed(t *testing.T) {
+	keys, plain := fleettest.New(t).Certs, node.Hash([]byte("password: hunter2"))
+	text, err := encode(&Record{Entry: Entry{File: plain}, History: []Entry{{File: plain}}}, keys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := decode(text, keys)
+	if want := keys.KeyedDigest(plain); err != nil || r.File != want || r.History[0].File != want {
+		t.Errorf("%+v, %v", r, err)
+	}
+}

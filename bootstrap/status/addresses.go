@@ -1,0 +1,58 @@
+package status
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// statusAddresses tells if MetalLB does not run everywhere. An apply does not wait for it, and Services may well answer until a machine fails. In a copy of
+// another cluster it is not to run.
+func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
+	if len(f.Cluster.AddressPools) == 0 || fleet.IsCopy(f) {
+		return
+	}
+	for _, o := range components.AddressWorkloads() {
+		if err := client.Available(ctx, o); err != nil {
+			s.Problems = append(s.Problems, status.Problem{
+				About: status.AboutPods,
+				What:  "addresses of Services: " + kube.ID(o) + ": " + err.Error(), Remedy: "kubectl -n " + components.AddressesNamespace + " describe pod",
+			})
+		}
+	}
+	statusRouters(f, s)
+}
+
+// statusRouters tells which nodes a router does not know, and so sends nothing.
+func statusRouters(f *fleet.Fleet, s *status.Status) {
+	for _, p := range config.Peers(f.Cluster.AddressPools) {
+		var silent []string
+		for _, m := range f.Machines {
+			if p.Has(m.Node) && m.Facts.Hostname != "" && !slices.Contains(m.Facts.Connected, bgpServer(p)) {
+				silent = append(silent, m.Node.Name)
+			}
+		}
+		if len(silent) > 0 {
+			s.Problems = append(s.Problems, status.Problem{
+				What:   "addresses of Services: no BGP session between the router " + p.Router.String() + " and " + fleet.List(silent),
+				Remedy: "look at the router's list of neighbours; what the nodes say: kubectl -n " + components.AddressesNamespace + " logs -l k8s-app=metallb-speaker --prefix",
+			})
+		}
+	}
+}
+
+// bgpServers are where routers listen that some nodes must have a session with.
+func bgpServers(c *config.Cluster) (out []netip.AddrPort) {
+	for _, p := range config.Peers(c.AddressPools) {
+		out = append(out, bgpServer(p))
+	}
+	return out
+}
+
+func bgpServer(p config.Peer) netip.AddrPort { return netip.AddrPortFrom(p.Router, 179) }

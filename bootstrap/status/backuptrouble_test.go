@@ -1,0 +1,127 @@
+package status
+
+import (
+	"context"
+	"os"
+	"strings"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store/storetest"
+	"github.com/slipway/slipway/internal/base/scratch"
+)
+
+// replacesArchives: what a cluster has written is its own, and what another of its authority has is so once somebody says that this one has replaced it.
+func replacesArchives(l *fleettest.EtcdLab, m *schedule.Maker, written *archive.Manifest) {
+	t := l.T
+	other := *written
+	other.Etcd.Cluster = "e1"
+	for _, replaced := range []bool{false, true} {
+		owner, err := schedule.OwnerOf(t.Context(), m.Member, l.Certs)
+		if err != nil || !owner.Owns(written) || !owner.Related(&other) || owner.Owns(&other) != replaced {
+			t.Fatalf("%+v, %v", owner, err)
+		}
+		if err := owner.Replace(t.Context(), m.Member, "e1"); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// waitsForTheDead: whoever holds the turn and is not heard from any more loses it to the next.
+func waitsForTheDead(l *fleettest.EtcdLab, m *schedule.Maker) {
+	t, ctx := l.T, context.Background()
+	lease, err := l.Api().Grant(ctx, 4)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := l.Api().Put(ctx, "/slipway/backup/turn/dead", "", clientv3.WithLease(lease.ID)); err != nil {
+		t.Fatal(err)
+	}
+	m.Due = sinceNow()
+	if turn, err := m.Make(ctx); err != nil || turn == nil {
+		t.Errorf("%+v, %v", turn, err)
+	}
+	if left, err := l.Api().Get(ctx, "/slipway/backup/turn", clientv3.WithPrefix()); err != nil || len(left.Kvs) != 0 {
+		t.Errorf("%+v, %v", left, err)
+	}
+}
+
+// starves: where there is no room beside etcd's data nothing is written, and that is a turn that failed.
+func starves(l *fleettest.EtcdLab, m *schedule.Maker) {
+	t := l.T
+	m.Due = sinceNow()
+	m.Free = func(string) (int64, error) { return 1 << 20, nil }
+	turn, err := m.Make(context.Background())
+	if err == nil || turn == nil || !strings.Contains(turn.Error, "no room for a backup") || len(turn.Places) > 0 {
+		t.Errorf("%+v, %v", turn, err)
+	}
+	if s := toldOfBackups(l); len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "no room for a backup") {
+		t.Errorf("%+v", s.Problems)
+	}
+	m.Free = scratch.Free
+	if turn, err := m.Make(context.Background()); err != nil || turn == nil {
+		t.Errorf("once there is room: %+v, %v", turn, err)
+	}
+}
+
+// forgets: where what the cluster remembers cannot be read, an archive is made all the same, and none deleted that may be the one that was
+// proven; from then on it is remembered again.
+func forgets(l *fleettest.EtcdLab, m *schedule.Maker) {
+	t := l.T
+	if _, err := l.Api().Put(context.Background(), "/slipway/backup/last", "{"); err != nil {
+		t.Fatal(err)
+	}
+	for _, kept := range []int{2, 0} {
+		m.Due = sinceNow()
+		turn, err := m.Make(context.Background())
+		if err != nil || turn == nil || len(turn.Places) != 2 || len(turn.Kept) != kept || (len(turn.Deleted) == 0) != (kept > 0) {
+			t.Fatalf("%+v, %v", turn, err)
+		}
+		if s := toldOfBackups(l); s.Backups.Made == nil || s.Backups.Made.Archive != turn.Archive {
+			t.Errorf("%+v", s.Backups)
+		}
+	}
+}
+
+// fails: without the object store the directory has the archive all the same, and every machine tries before the turn has failed.
+func fails(l *fleettest.EtcdLab, makers []*schedule.Maker, server *storetest.Server) {
+	t, due := l.T, sinceNow()
+	away := server.Bucket
+	away.Endpoint = "127.0.0.1:1"
+	for _, m := range makers {
+		m.Due, m.Settings.Bucket = due, &away
+	}
+	turns, err := round(t, makers, makeOne)
+	if err == nil || len(turns) != 3 || !strings.Contains(err.Error(), "127.0.0.1:1") || strings.Contains(err.Error(), server.Secret) {
+		t.Fatalf("%+v, %v", turns, err)
+	}
+	for _, turn := range turns {
+		if len(turn.Places) != 1 || turn.Error == "" {
+			t.Errorf("%+v", turn)
+		}
+	}
+	s := toldOfBackups(l)
+	if s.Backups.MakeFailed == nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "the last backup failed") {
+		t.Errorf("%+v, %+v", s.Backups, s.Problems)
+	}
+	// The machine itself keeps it, too: etcd may be what is wrong.
+	text, err := os.ReadFile(makers[0].History)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if h, err := schedule.DecodeHistory(text); err != nil || h.MakeFailed == nil || h.MakeFailed.Node != makers[0].Settings.Node {
+		t.Errorf("%+v, %v", h, err)
+	}
+	for _, m := range makers {
+		m.Settings.Bucket = &server.Bucket
+	}
+	if turns, err = round(t, makers, makeOne); err != nil || len(turns) != 1 {
+		t.Fatalf("%+v, %v", turns, err)
+	}
+	if s := toldOfBackups(l); len(s.Problems) > 0 {
+		t.Errorf("%+v", s.Problems)
+	}
+}

@@ -1,0 +1,178 @@
+package status
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/backup/store/storetest"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/pki"
+)
+
+// maker is a control plane of the lab that makes archives in a directory of its own and in the server's bucket.
+func maker(l *fleettest.EtcdLab, n config.Node, server *storetest.Server) *schedule.Maker {
+	l.T.Helper()
+	pair, dir := l.Certs.Node(n.Name)[pki.EtcdHealthcheckClient], l.T.TempDir()
+	member, err := etcd.Connect(etcd.Access{Endpoint: fleet.ClientURL(n.Address), CA: l.Certs.CA(pki.Etcd).Cert, Cert: pair.Cert, Key: pair.Key})
+	if err != nil {
+		l.T.Fatal(err)
+	}
+	l.T.Cleanup(func() { _ = member.Close() })
+	return &schedule.Maker{
+		Settings: schedule.Settings{
+			Node: n.Name, Cluster: archive.Cluster{Name: l.Cluster.Name, ID: l.Certs.ClusterID()}, Schedule: "hourly", Verify: "hourly", Retain: 2,
+			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket, Spec: string(config.Write(l.Cluster)),
+		},
+		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test", Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
+		Due: schedule.Due, Free: scratch.Free, LeaderDelay: 100 * time.Millisecond,
+	}
+}
+
+// sinceNow is a schedule that comes round at this moment, and never again.
+func sinceNow() func(context.Context, string, time.Time) (bool, error) {
+	fired := time.Now()
+	return func(_ context.Context, _ string, since time.Time) (bool, error) { return since.Before(fired), nil }
+}
+
+// round lets the timers of all machines go off at once, and returns the turns that were taken.
+func round(t *testing.T, makers []*schedule.Maker, take func(*schedule.Maker) (*schedule.Turn, error)) (turns []*schedule.Turn, errs error) {
+	t.Helper()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, m := range makers {
+		wg.Go(func() {
+			turn, err := take(m)
+			mu.Lock()
+			defer mu.Unlock()
+			errs = errors.Join(errs, err)
+			if turn != nil {
+				turns = append(turns, turn)
+			}
+		})
+	}
+	wg.Wait()
+	return turns, errs
+}
+
+func makeOne(m *schedule.Maker) (*schedule.Turn, error) { return m.Make(context.Background()) }
+
+// TestBackupsInTurn lets three control planes make archives, by a real etcd of three members and a real object store.
+func TestBackupsInTurn(t *testing.T) {
+	l, server := fleettest.NewEtcdLab(t, 256<<20), storetest.Serve(t)
+	server.Prefix = "clusters/test"
+	if err := l.Write(5); err != nil {
+		t.Fatal(err)
+	}
+	var makers []*schedule.Maker
+	for _, n := range l.Cluster.Nodes {
+		makers = append(makers, maker(l, n, server))
+	}
+	objects, err := store.S3(server.Bucket, server.Credentials)
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.Cluster.Backup = &config.Backup{Schedule: "hourly", Verify: "hourly", Retain: 2}
+
+	// What is not there yet is not proven, and that is no failure.
+	if turn, err := makers[0].Check(context.Background()); turn != nil || err != nil {
+		t.Errorf("%+v, %v", turn, err)
+	}
+	// Each time it comes round, one makes one, and of the objects two are kept.
+	for i := range 3 {
+		due := sinceNow()
+		for _, m := range makers {
+			m.Due = due
+		}
+		turns, err := round(t, makers, makeOne)
+		if err != nil || len(turns) != 1 || len(turns[0].Places) != 2 || turns[0].Revision < 5 || turns[0].Bytes == 0 {
+			t.Fatalf("round %d: %+v, %v", i, turns, err)
+		}
+		if i == 2 && len(turns[0].Deleted) == 0 {
+			t.Errorf("nothing was deleted: %+v", turns[0])
+		}
+	}
+	list, err := schedule.Catalogue(context.Background(), objects, true)
+	if err != nil || len(list) != 2 || !list[0].Whole || list[0].Manifest.Cluster.ID != l.Certs.ClusterID() {
+		t.Errorf("%+v, %v", list, err)
+	}
+	s := toldOfBackups(l)
+	if s.Backups.Made == nil || s.Backups.Made.Archive != list[0].Name || s.Backups.MakeFailed != nil || len(s.Problems) > 0 {
+		t.Errorf("%+v, %+v", s.Backups, s.Problems)
+	}
+	proves(l, makers, list[0].Name)
+	replacesArchives(l, makers[0], list[0].Manifest)
+	waitsForTheDead(l, makers[0])
+	starves(l, makers[0])
+	forgets(l, makers[0])
+	fails(l, makers, server)
+}
+
+// withoutTimers is a machine on which no unit of systemd is active.
+type withoutTimers struct{ fleettest.Files }
+
+func (m withoutTimers) Run(ctx context.Context, c host.Command) error {
+	if c.Args[0] == "systemctl" {
+		c.Args = append([]string{"sh", "-c", "for unit; do echo inactive; done; exit 3"}, c.Args[1:]...)
+	}
+	return m.Files.Run(ctx, c)
+}
+
+// toldOfBackups is what status tells of them.
+func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
+	r, s := l.On(), &status.Status{}
+	r.Certs = l.Certs
+	for _, n := range l.Cluster.Nodes {
+		r.Machines = append(r.Machines, r.NewMachine(n))
+	}
+	r.Machines[0].Host = withoutTimers{fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()}}
+	statusBackups(context.Background(), r, s)
+	stopped := func(p status.Problem) bool { return strings.HasPrefix(p.What, "its timer slipway-") }
+	if told := slices.DeleteFunc(slices.Clone(s.Problems), func(p status.Problem) bool { return !stopped(p) }); len(told) != 2 {
+		l.T.Errorf("this machine has neither timer, and that is not told: %+v", s.Problems)
+	}
+	s.Problems = slices.DeleteFunc(s.Problems, stopped)
+	return s
+}
+
+// proves: the newest is fetched, whole, by one machine.
+func proves(l *fleettest.EtcdLab, makers []*schedule.Maker, newest string) {
+	t, due := l.T, sinceNow()
+	for _, m := range makers {
+		m.Due = due
+		m.Prove = func(_ context.Context, path string, keys map[string][]byte, quota int64) (schedule.Proof, error) {
+			a, err := archive.Open(path)
+			if err != nil {
+				return schedule.Proof{}, err
+			}
+			if len(keys[pki.EncryptionPath]) == 0 {
+				t.Error("it is not given the machine's keys")
+			}
+			if quota != 256<<20 {
+				t.Errorf("it is given a quota of %d bytes", quota)
+			}
+			return schedule.Proof{Found: "its data", Open: []string{"its keys"}}, a.Close()
+		}
+	}
+	turns, err := round(t, makers, func(m *schedule.Maker) (*schedule.Turn, error) { return m.Check(context.Background()) })
+	if err != nil || len(turns) != 1 || turns[0].Archive != newest || len(turns[0].Open) != 1 {
+		t.Fatalf("%+v, %v", turns, err)
+	}
+	if s := toldOfBackups(l); s.Backups.Proven == nil || s.Backups.Proven.Archive != newest || s.Backups.Proven.Found != "its data" {
+		t.Errorf("%+v", s.Backups)
+	}
+}

@@ -1,0 +1,135 @@
+package status
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// mostTested is the size of the sample in a large cluster. Each node of it pings all others.
+const mostTested = 12
+
+// testFunction tries what users need of the cluster. Parts that say they are healthy prove none of it.
+func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*status.Function, []status.Problem) {
+	var writes, webhooks error
+	var api sync.WaitGroup
+	api.Go(func() {
+		defer exit.OnPanic()
+		writes = client.AcceptsWrites(ctx)
+	})
+	api.Go(func() {
+		defer exit.OnPanic()
+		webhooks = client.WebhooksAnswer(ctx)
+	})
+	function, problems := testNetwork(ctx, f, client)
+	if f.Cluster.Network.HasProxy() { // its rules outlive it, so the old Services still answer
+		if _, err := client.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "kube-proxy", metav1.GetOptions{}); err != nil {
+			problems = append(problems, status.Problem{About: status.AboutServices, What: "new Services may not answer: " + err.Error(), Remedy: byApply(f, "installs kube-proxy")})
+		}
+	}
+	api.Wait()
+	function.Writes = writes == nil && webhooks == nil
+	if writes != nil {
+		problems = append(problems, status.Problem{About: status.AboutWrites, What: "the API accepts no writes: " + sanitize.Line(writes.Error()), Remedy: "slipway etcd status shows whether etcd is full"})
+	}
+	if webhooks != nil {
+		problems = append(problems, status.Problem{
+			About:  status.AboutAdmission,
+			What:   "a new pod is not admitted: " + sanitize.Line(webhooks.Error()),
+			Remedy: "start the webhook's pods, or delete it: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
+		})
+	}
+	return function, problems
+}
+
+// testNetwork tests again after a failure, with other pods: the one that stood for a node may have ended, or be at fault itself.
+func testNetwork(ctx context.Context, f *fleet.Fleet, client *kube.Client) (function *status.Function, problems []status.Problem) {
+	nodes, err := client.NodeNetworks(ctx)
+	if err != nil {
+		return new(status.Function), []status.Problem{{What: err.Error()}}
+	}
+	tested := sample(nodes, f.Here)
+	var vantages []vantage
+	for range 2 {
+		if vantages, err = findVantages(ctx, client, f.Cluster.Network, tested, vantages); err != nil {
+			return new(status.Function), []status.Problem{{What: err.Error()}}
+		}
+		if function, problems = judgeProbes(probeAll(ctx, f, vantages)); len(problems) == 0 {
+			break
+		}
+	}
+	function.Ready = len(nodes)
+	return function, problems
+}
+
+// sample is a new random choice each time, by name. It always has the node here.
+func sample(nodes []kube.NodeNetwork, here string) []kube.NodeNetwork {
+	nodes = slices.Clone(nodes)
+	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
+	if i := slices.IndexFunc(nodes, func(n kube.NodeNetwork) bool { return n.Name == here }); i > 0 {
+		nodes[0], nodes[i] = nodes[i], nodes[0]
+	}
+	return slices.SortedFunc(slices.Values(nodes[:min(len(nodes), mostTested)]), func(a, b kube.NodeNetwork) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// probe is what one node tried, and what it found.
+type probe struct {
+	vantage
+	peers []vantage
+	found node.Probed
+	err   error
+}
+
+// probeAll asks those machines that were reached.
+func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes []*probe) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	var all sync.WaitGroup
+	defer all.Wait()
+	for _, v := range vantages {
+		m := reached(f, v.node)
+		if m == nil {
+			continue
+		}
+		p := &probe{vantage: v}
+		ask := node.Probe{Pod: v.pod, Service: netip.AddrPortFrom(f.Cluster.Network.Services.Addr().Next(), 443), Name: "kubernetes.default.svc." + f.Cluster.Network.DNS + "."}
+		if !v.noDNS {
+			ask.DNS = netip.AddrPortFrom((&components.Input{Cluster: f.Cluster}).DNSAddress(), 53)
+		}
+		for _, peer := range vantages {
+			if peer != v && peer.address.Is4() {
+				p.peers, ask.Peers = append(p.peers, peer), append(ask.Peers, peer.address)
+			}
+		}
+		probes = append(probes, p)
+		all.Go(func() {
+			defer exit.OnPanic()
+			p.found, p.err = m.Agent.Probe(ctx, ask)
+		})
+	}
+	return probes
+}
+
+// reached is the machine of that node; nil if it did not answer, or is not declared.
+func reached(f *fleet.Fleet, name string) *fleet.Machine {
+	for _, m := range f.Machines {
+		if m.Node.Name == name && m.Agent != nil && m.Facts.Hostname != "" {
+			return m
+		}
+	}
+	return nil
+}

@@ -1,0 +1,73 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// statusMTU lets each node send a packet of the pods' MTU to the next one, in a ring.
+func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
+	nodes, err := client.NodeNetworks(ctx)
+	if err != nil {
+		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+		return
+	}
+	if nodes = slices.DeleteFunc(nodes, func(n kube.NodeNetwork) bool { return n.MTU < config.LeastMTU }); len(nodes) == 0 {
+		return
+	}
+	s.Network = &status.Network{MTU: nodes[0].MTU}
+	paths, failures := make([]status.Path, len(nodes)), make([]error, len(nodes))
+	var wg sync.WaitGroup
+	for i, from := range nodes {
+		s.Network.MTU = min(s.Network.MTU, from.MTU)
+		to := nodes[(i+1)%len(nodes)]
+		m := reached(f, from.Name)
+		if m == nil || to == from {
+			continue
+		}
+		ping := node.Ping{To: to.Address, Size: min(from.MTU, to.MTU)}
+		if from.Tunnel && to.Tunnel {
+			ping.To = to.Pods.Addr() // the other end of the tunnel
+		}
+		wg.Go(func() {
+			defer exit.OnPanic()
+			pong, err := m.Agent.Ping(ctx, ping)
+			paths[i], failures[i] = status.Path{From: from.Name, To: to.Name, Size: ping.Size, Largest: pong.Largest}, err
+		})
+	}
+	wg.Wait()
+	for i, p := range paths {
+		switch {
+		case p.From == "":
+			continue
+		case failures[i] != nil:
+			s.Problems = append(s.Problems, status.Problem{About: status.AboutPaths, Node: p.From, What: "the MTU could not be verified: " + failures[i].Error()})
+		case p.Largest > 0 && p.Largest < p.Size:
+			s.Problems = append(s.Problems, tooLarge(f, p))
+		}
+		s.Network.Paths = append(s.Network.Paths, p)
+	}
+}
+
+func tooLarge(f *fleet.Fleet, p status.Path) status.Problem {
+	remedy := "let the network between them carry larger packets"
+	switch {
+	case p.Largest < config.LeastMTU:
+		remedy += "; a firewall may limit the size of pings"
+	case f.Here != "":
+		remedy += fmt.Sprintf(", or set MTU %d on this machine's interface: pods follow by themselves", p.Largest+f.Cluster.Network.Overhead())
+	default:
+		remedy += fmt.Sprintf(", or write mtu = %d in the network block and apply", p.Largest)
+	}
+	return status.Problem{About: status.AboutMTU, Nodes: []string{p.From, p.To}, Node: p.From, Remedy: remedy,
+		What: fmt.Sprintf("large packets between its pods and those of %s are lost: the MTU is %d, but only %d bytes get through", p.To, p.Size, p.Largest)}
+}

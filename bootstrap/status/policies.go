@@ -1,0 +1,36 @@
+package status
+
+import (
+	"context"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// statusPolicies names the nodes that are Ready although their enforcer of NetworkPolicies is not.
+func statusPolicies(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
+	if !f.Cluster.Network.EnforcesPolicies() {
+		return
+	}
+	enforcing, err := client.ReadyWithFlag(ctx, components.PolicyDaemonSet, components.PolicyFlag)
+	if err != nil {
+		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+		return
+	}
+	var down []string
+	for _, n := range s.Nodes {
+		if n.Ready && !slices.Contains(enforcing, n.Name) {
+			down = append(down, n.Name)
+		}
+	}
+	if len(down) > 0 {
+		s.Problems = append(s.Problems, status.Problem{
+			About: status.AboutPolicies, Nodes: down,
+			What:   "the enforcer of NetworkPolicies is not ready on " + fleet.List(down) + ": the rules there do not follow changes, and new pods may wait",
+			Remedy: "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " + byApply(f, "installs it if it is missing"),
+		})
+	}
+}

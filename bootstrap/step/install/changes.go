@@ -1,0 +1,70 @@
+package install
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Disturbing reports whether changes are felt by what runs: static pods and units that start again.
+func Disturbing(changes []node.Change) bool {
+	return ChangesPods(changes) || slices.ContainsFunc(changes, func(c node.Change) bool {
+		return strings.HasPrefix(c.ID, "unit ") && !IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start)
+	})
+}
+
+// IsTimer tells timers from what runs: what they start next time is all that changes with them.
+func IsTimer(c node.Change) bool { return strings.HasSuffix(c.ID, ".timer") }
+
+// Disruptive reports whether a machine has to come through its changes: it is disturbed by them, or was by those that a run before began.
+func Disruptive(changes []node.Change) bool { return Disturbing(changes) || node.IsUnfinished(changes) }
+
+func IsImage(c node.Change) bool { return strings.HasPrefix(c.ID, "image ") && c.Action != node.Delete }
+
+// startsContainerd reports whether containerd does not run before the changes are made.
+func startsContainerd(changes []node.Change) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool {
+		return c.ID == ContainerdUnit && (c.Action == node.Create || c.Action == node.Start)
+	})
+}
+
+// Part is s as a part: what of the machine s no longer has stays, to go back to.
+func Part(s node.State) node.State {
+	s.Part = true
+	return s
+}
+
+const (
+	KubeletUnit    = "unit kubelet.service"
+	ContainerdUnit = "unit containerd.service"
+)
+
+func ChangesPods(changes []node.Change) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return strings.HasPrefix(c.ID, "file "+layout.Manifests+"/") })
+}
+
+// changesPod reports whether the static pod of that name is among the changes.
+func changesPod(changes []node.Change, name string) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == "file "+layout.Manifests+"/"+name+".yaml" })
+}
+
+func RestartsKubelet(changes []node.Change) bool {
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == KubeletUnit && c.Action == node.Restart })
+}
+
+// WithoutKubelet is the State of all but the kubelet's unit. What of it the kubelet reads anew by itself does no harm.
+func WithoutKubelet(s node.State) node.State {
+	s.Part = true
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.ID() == KubeletUnit })
+	return s
+}
+
+// WithoutPods is the State of all but the static pods.
+func WithoutPods(s node.State) node.State {
+	s.Part = true
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.File != nil && path.Dir(r.File.Path) == layout.Manifests })
+	return s
+}

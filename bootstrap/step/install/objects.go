@@ -1,0 +1,117 @@
+package install
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// ObserveObjects adds to p what the cluster's API holds otherwise than it should: everything,
+// if the cluster has never served. Otherwise it needs an API server.
+func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	objects, err := fleet.Objects(f)
+	if err != nil {
+		return err
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil && !fleet.HasServed(f) {
+		for _, o := range objects {
+			p.Objects = append(p.Objects, plan.Object{ID: kube.ID(o), Action: node.Create})
+		}
+		return RequireCRDs(ctx, f, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if err := RequireCRDs(ctx, f, client); err != nil {
+		return err
+	}
+	changes, err := client.Diff(ctx, objects)
+	if err != nil {
+		return err
+	}
+	retired, err := client.DiffRetired(ctx, f.Input().Retired())
+	if err != nil {
+		return err
+	}
+	changes = append(changes, retired...)
+	if fleet.IsCopy(f) && len(f.Cluster.AddressPools) > 0 {
+		p.Warnings = append(p.Warnings, "the addresses of Services are not announced: the cluster was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
+	}
+	if fleet.IsCopy(f) && f.Cluster.HasBMCs() {
+		p.Warnings = append(p.Warnings, "the cluster uses no BMC: it was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
+	}
+	nodes, err := client.DiffNodes(ctx, f.NodeWishes())
+	TellObjects(p, append(changes, nodes...))
+	return err
+}
+
+// TellObjects puts into p what objects differ by.
+func TellObjects(p *plan.Plan, changes []kube.Change) {
+	for _, c := range changes {
+		p.Objects = append(p.Objects, Told(c))
+	}
+}
+
+// Told is a change of an object as plans tell it.
+func Told(c kube.Change) plan.Object {
+	action := node.Update
+	switch {
+	case c.Create:
+		action = node.Create
+	case c.Delete:
+		action = node.Delete
+	}
+	return plan.Object{ID: c.ID, Action: action, Before: c.Before, After: c.After}
+}
+
+// PutObjects makes the API hold objects, and none of those that are retired, apart from late ones. Done again, it changes nothing.
+func PutObjects(ctx context.Context, client *kube.Client, in *components.Input, objects []*unstructured.Unstructured) error {
+	if err := client.Apply(ctx, objects); err != nil {
+		return err
+	}
+	return client.Retire(ctx, slices.DeleteFunc(in.Retired(), Late))
+}
+
+// applyObjects gives the API its objects, again until it takes them: a fresh server installs its own roles first.
+func applyObjects(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}) error {
+	objects, err := fleet.Objects(f)
+	if err != nil {
+		return err
+	}
+	objects = slices.DeleteFunc(objects, Late)
+	return WaitStage(ctx, f, "objects", converged, wait.Condition{
+		Name: "the API holds the cluster's objects",
+		Test: func(ctx context.Context) error {
+			client, err := f.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return PutObjects(ctx, client, f.Input(), objects)
+		},
+	})
+}
+
+// systemReady is nil when all that Slipway has in kube-system runs. What users run there must not keep a cluster from being changed; status
+// tells of it.
+func systemReady(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
+	objects, err := fleet.Objects(f)
+	if err != nil {
+		return err
+	}
+	var own []string
+	for _, o := range objects {
+		if kind := o.GetKind(); kind == "DaemonSet" || kind == "Deployment" {
+			own = append(own, o.GetName())
+		}
+	}
+	return client.SystemReadyWithout(ctx, fleet.SkipLost(f), own...)
+}

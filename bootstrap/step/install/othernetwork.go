@@ -1,0 +1,89 @@
+package install
+
+import (
+	"context"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// NoNetworkError is a cluster that runs, and to which the user has not brought a pod network yet.
+type NoNetworkError struct{ byHand bool }
+
+func (*NoNetworkError) Error() string {
+	return `the cluster is up, but no node can become Ready: network.plugin is "none", and no pod network is installed`
+}
+
+// Remedy says how to bring one.
+func (e *NoNetworkError) Remedy() string {
+	if e.byHand {
+		return "install one with kubectl or Helm (KUBECONFIG=" + layout.AdminConf + "), then run the same slipway init again"
+	}
+	return "add one to manifests in the cluster file, or install it with kubectl or Helm (slipway kubeconfig gives access); then run slipway apply"
+}
+
+// RequireNetwork is a *NoNetworkError if it is in vain to wait for Ready nodes. They must have told of themselves: see WaitRegistered.
+func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
+	if f.Cluster.Network.HasFlannel() {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if missing, err := client.NetworkMissing(ctx); err != nil || !missing {
+		return err
+	}
+	return &NoNetworkError{byHand: f.Here != ""}
+}
+
+// WaitRegistered waits until all is there that a pod network of the user's may need: the nodes, their labels and taints, and the endpoint. With
+// flannel it does nothing.
+func WaitRegistered(ctx context.Context, f *fleet.Fleet) error {
+	if f.Cluster.Network.HasFlannel() {
+		return nil
+	}
+	conditions := setUp(f)
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
+		conditions = append(conditions, Joined(f, m.Node.Name, m.NodeReady))
+	}
+	return f.Stage("nodes", func(sink event.Sink) error {
+		ctx, cancel := f.Within(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, conditions...)
+	})
+}
+
+// Joined holds when Slipway has done its part for a node: it is Ready, or lacks the pod network that the user brings.
+func Joined(f *fleet.Fleet, name string, ready func(context.Context) error) wait.Condition {
+	if f.Cluster.Network.HasFlannel() {
+		return wait.Condition{Name: "the node is Ready", Node: name, Test: ready}
+	}
+	return wait.Condition{Name: "the node is Ready, or waits for your pod network", Node: name, Test: func(ctx context.Context) error {
+		if err := ready(ctx); err != nil && !kube.LacksNetwork(err.Error()) {
+			return err
+		}
+		return nil
+	}}
+}
+
+// unreadyError is a cluster with a pod network of the user's that did not become ready.
+type unreadyError struct {
+	error
+	network config.Network
+}
+
+func (e *unreadyError) Unwrap() error { return e.error }
+
+// Remedy points to the part that Slipway does not know.
+func (e *unreadyError) Remedy() string {
+	const look = "check that the pods of your own pod network run on every node: kubectl get pods -A -o wide"
+	if e.network.HasProxy() {
+		return look
+	}
+	return look + `. With proxy = "none" it must also serve Services, and reach the API by the cluster's endpoint`
+}

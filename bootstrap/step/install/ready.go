@@ -1,0 +1,117 @@
+package install
+
+import (
+	"context"
+	"errors"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// WaitReady waits until every node is Ready and labelled, what Slipway has in kube-system runs, at least on the named node, and the endpoint
+// answers. What makes these true, it does.
+func WaitReady(ctx context.Context, f *fleet.Fleet, on string) error {
+	conditions := []wait.Condition{
+		{Name: "every node is Ready", Test: f.NodesReady},
+		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, on) }},
+	}
+	return f.Stage("ready", func(sink event.Sink) error {
+		ctx, cancel := f.Within(ctx)
+		defer cancel()
+		err := wait.Wait(ctx, sink, append(conditions, setUp(f)...)...)
+		if err != nil && !f.Cluster.Network.HasFlannel() {
+			return &unreadyError{err, f.Cluster.Network}
+		}
+		return err
+	})
+}
+
+// setUp are the conditions of a ready cluster that need no pod network.
+func setUp(f *fleet.Fleet) (conditions []wait.Condition) {
+	conditions = append(conditions, wait.Condition{Name: "labels and taints are set", Test: asking(f, func(ctx context.Context, client *kube.Client) error {
+		return client.SetNodes(ctx, f.NodeWishes())
+	})})
+	if e := f.EndpointCondition(); e != nil {
+		conditions = append(conditions, *e)
+	}
+	return conditions
+}
+
+// Settled is nil when a cluster that is as declared also runs. It changes nothing.
+func Settled(ctx context.Context, f *fleet.Fleet) error {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(f.NodesReady(ctx), systemReady(ctx, f, client)); err != nil {
+		return err
+	}
+	for _, m := range f.ControlPlanes() { // the API may still show the pods of a dead member as ready
+		for _, c := range m.ReadyConditions() {
+			if err := c.Test(ctx); err != nil {
+				return err
+			}
+		}
+	}
+	if e := f.EndpointCondition(); e != nil {
+		return e.Test(ctx)
+	}
+	return nil
+}
+
+// controlPlaneUp waits for every etcd member and every API server.
+func controlPlaneUp(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}) error {
+	var all []wait.Condition
+	for _, m := range f.ControlPlanes() {
+		all = append(all, m.ReadyConditions()...)
+	}
+	return WaitStage(ctx, f, "control-plane", converged, all...)
+}
+
+// WaitStage waits for conditions as one stage, no longer than the run's timeout after since.
+func WaitStage(ctx context.Context, f *fleet.Fleet, name string, since <-chan struct{}, conditions ...wait.Condition) error {
+	return f.Stage(name, func(sink event.Sink) error {
+		ctx, cancel := fleet.WithinAfter(ctx, f, since)
+		defer cancel()
+		err := wait.Wait(ctx, sink, conditions...)
+		if err != nil && errors.Is(context.Cause(ctx), errMachines) {
+			return errMachines
+		}
+		return err
+	})
+}
+
+// WaitWhole waits until m's etcd member and API server are ready. It waits as long as behind a change, so that a node which was put back has
+// as much time as one that was changed.
+func WaitWhole(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	long := f.Patience()
+	if f.Timeout == 0 {
+		long = max(long, f.Cluster.Upgrade.GateTimeout)
+	}
+	ctx, cancel := context.WithTimeout(ctx, long)
+	defer cancel()
+	return wait.Wait(ctx, sink, m.ReadyConditions()...)
+}
+
+// GateWithin bounds the waiting for one node that was changed, so that one which does not come through is soon put back.
+func GateWithin(ctx context.Context, f *fleet.Fleet) (context.Context, context.CancelFunc) {
+	long := f.Cluster.Upgrade.GateTimeout
+	switch {
+	case f.TakingOver:
+		long = f.Patience()
+	case f.Timeout > 0:
+		long = min(long, f.Timeout)
+	}
+	return context.WithTimeout(ctx, long)
+}
+
+// WaitSystem waits until what the API holds for kube-system runs as it should.
+func WaitSystem(ctx context.Context, f *fleet.Fleet) error {
+	return f.Stage("addons", func(sink event.Sink) error {
+		ctx, cancel := f.Within(ctx)
+		defer cancel()
+		return wait.Wait(ctx, sink, wait.Condition{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, "") }})
+	})
+}

@@ -1,0 +1,195 @@
+package manifests
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"golang.org/x/sync/errgroup"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/usermanifest"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// Compare adds to p what the API holds otherwise than the manifests say. An object that the API would refuse is told of in a warning: it does
+// not keep the rest of the plan from being carried out.
+func (m *Manifests) Compare(ctx context.Context, p *plan.Plan) error {
+	client, err := m.AnyAPI(ctx)
+	if err == nil {
+		return m.compare(ctx, client.ForUsers(), p)
+	}
+	if fleet.HasServed(m.Fleet) {
+		return err
+	}
+	m.compared, m.pending, m.changed = true, len(m.objects) > 0, m.objects
+	for _, o := range m.objects {
+		p.Manifests = append(p.Manifests, plan.Object{ID: kube.ID(o.Unstructured), Action: node.Create, Reason: o.String()})
+	}
+	return nil
+}
+
+func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Plan) error {
+	kinds, there, err := m.readInventory(ctx, client)
+	if err != nil {
+		return err
+	}
+	if m.compared = true; !there && len(m.objects) == 0 {
+		return nil
+	}
+	if err := m.owned.readHandOver(ctx, client, m.objects); err != nil {
+		return err
+	}
+	found, warnings := make([]*kube.Change, len(m.objects)), make([]string, len(m.objects))
+	tools := make([][]string, len(m.objects))
+	g, inner := errgroup.WithContext(ctx)
+	g.SetLimit(16)
+	for i, o := range m.objects {
+		g.Go(func() (err error) {
+			defer exit.OnPanic()
+			found[i], warnings[i], err = m.diff(inner, client, o)
+			if err == nil && found[i] != nil {
+				tools[i], err = m.owned.overwrittenTools(inner, client, o.Unstructured, *found[i])
+			}
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return err
+	}
+	m.changed, m.replaced, m.Disputes = nil, nil, nil
+	for i, o := range m.objects {
+		if warnings[i] != "" {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%s: %s %s", o.Place, kube.ID(o.Unstructured), warnings[i]))
+		}
+		if warnings[i] == replacedJob {
+			m.replaced = append(m.replaced, kube.ID(o.Unstructured))
+		}
+		if len(tools[i]) > 0 {
+			m.Disputes = append(m.Disputes, dispute{o.Unstructured, "overwritten, although " + strings.Join(tools[i], " and ") + " has applied it"})
+		}
+		if found[i] != nil {
+			m.changed = append(m.changed, o)
+			tell(p, *found[i], o.String())
+		}
+	}
+	if err := m.findLeft(ctx, client, kinds, p); err != nil {
+		return err
+	}
+	err = m.tellLeft(ctx, client, p)
+	m.pending = len(p.Manifests) > 0
+	return err
+}
+
+// diff compares one object, and says what an operator should know of it. There is no change if the API holds it as declared.
+func (m *Manifests) diff(ctx context.Context, client *kube.Client, o usermanifest.Object) (*kube.Change, string, error) {
+	if _, err := client.Locate(o.Unstructured); err != nil {
+		return nil, "", err
+	}
+	changes, err := client.Diff(ctx, []*unstructured.Unstructured{o.Unstructured})
+	if unchangeable(o.Unstructured, err) {
+		return &kube.Change{ID: kube.ID(o.Unstructured)}, replacedJob, nil
+	}
+	if err == nil && len(changes) == 1 && changes[0].Create {
+		if m.has(o.Unstructured) {
+			return nil, "", nil
+		}
+		if err = client.Try(ctx, o.Unstructured); apierrors.IsNotFound(err) && m.brings(o) {
+			err = nil
+		}
+	}
+	if why := refusal(err); why != "" {
+		if len(changes) == 0 {
+			changes = []kube.Change{{ID: kube.ID(o.Unstructured)}}
+		}
+		return &changes[0], "would be refused as the cluster is now: " + why, nil
+	}
+	switch {
+	case err != nil:
+		return nil, "", err
+	case len(changes) == 0 && kube.IsWorkload(o.Unstructured):
+		if why := client.Available(ctx, o.Unstructured); why != nil {
+			return nil, "is in trouble, and apply does not wait for it, since it does not change: " + why.Error(), nil
+		}
+		return nil, "", nil
+	case len(changes) == 0:
+		return nil, "", nil
+	case len(changes[0].HandedOver) > 0 && !m.owned.trusts(o.Unstructured):
+		others := strings.Join(changes[0].HandedOver, " and ")
+		return &changes[0], fmt.Sprintf("is changed back, although %s wants it otherwise. %s", others, handOverRemedy(o.Unstructured)), nil
+	case len(changes[0].HandedOver) > 0:
+		return nil, fmt.Sprintf("is left as it is: %s applies it, too, and wants it otherwise. Remove it from your manifests; it stays in the cluster", strings.Join(changes[0].HandedOver, " and ")), nil
+	}
+	return &changes[0], "", nil
+}
+
+// refusal is what the API says against an object; "" if it said nothing. It may also be silent for too long, when it waits for a webhook that is away.
+func refusal(err error) string {
+	answer, late := apierrors.APIStatus(nil), net.Error(nil)
+	switch {
+	case errors.As(err, &answer):
+		return answer.Status().Message
+	case errors.As(err, &late) && late.Timeout():
+		return err.Error()
+	}
+	return ""
+}
+
+// brings reports whether the manifests also declare the namespace or the kind of o.
+func (m *Manifests) brings(o usermanifest.Object) bool {
+	return m.defines(o) || slices.ContainsFunc(m.objects, func(d usermanifest.Object) bool {
+		return isNamespace(d.Unstructured) && d.GetName() == o.GetNamespace()
+	})
+}
+
+// defines reports whether the manifests also declare the kind of o.
+func (m *Manifests) defines(o usermanifest.Object) bool {
+	return slices.ContainsFunc(m.objects, func(d usermanifest.Object) bool {
+		kind, _, _ := unstructured.NestedString(d.Object, "spec", "names", "kind")
+		return isDefinition(d.Unstructured) && kind == o.GetKind()
+	})
+}
+
+// tellLeft adds to p what becomes of objects that left the manifests, and of the inventory.
+func (m *Manifests) tellLeft(ctx context.Context, client *kube.Client, p *plan.Plan) error {
+	for _, l := range m.left {
+		c, err := kube.Deletion(l.Unstructured)
+		reason := "no manifest declares it any more"
+		if l.stays != "" {
+			c, err = kube.Unlabelling(l.Unstructured, partOf)
+			reason += ", and it stays: " + l.stays
+		}
+		if err != nil {
+			return err
+		}
+		tell(p, c, reason)
+	}
+	if len(m.objects)+len(m.unlisted) == 0 {
+		p.Manifests = append(p.Manifests, plan.Object{ID: inventoryTitle, Action: node.Delete, Reason: "there are no manifests any more"})
+		return nil
+	}
+	inventory := m.inventory(nil)
+	if len(p.Manifests) > 0 && m.owned.stored != "" { // the plan shows the objects themselves
+		inventory.Object["data"].(map[string]any)[objectsKey] = m.owned.stored
+	}
+	changes, err := client.Diff(ctx, []*unstructured.Unstructured{inventory})
+	for _, c := range changes {
+		tell(p, c, "names the kinds and objects in your manifests")
+	}
+	return err
+}
+
+func tell(p *plan.Plan, c kube.Change, reason string) {
+	o := install.Told(c)
+	o.Reason = reason
+	p.Manifests = append(p.Manifests, o)
+}

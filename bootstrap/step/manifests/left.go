@@ -1,0 +1,194 @@
+package manifests
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/usermanifest"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// leaver is an object that the manifests declared once, as the API holds it.
+type leaver struct {
+	*unstructured.Unstructured
+	stays string // why it is not deleted; "" if it is
+	late  bool   // the next apply deletes it: it was in no plan that the operator has seen, or a failure holds it back
+}
+
+// findLeft finds what the manifests have declared and declare no longer. The file that an object was in does not matter. A kind whose objects cannot be
+// listed, since a webhook or a server of its own is away, waits for another apply: it must not keep the cluster from being changed.
+func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []schema.GroupKind, p *plan.Plan) error {
+	m.left, m.unlisted = nil, nil
+	declared := map[string]bool{}
+	for _, o := range m.objects {
+		declared[usermanifest.Key(o.Unstructured)] = true
+	}
+	for _, kind := range kinds {
+		members, err := m.owned.listMembers(ctx, client, kind, declared)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if err != nil {
+			m.unlisted = append(m.unlisted, kind)
+			p.Warnings = append(p.Warnings, fmt.Sprintf("objects of kind %s that left your manifests stay for now, since the API cannot list them: %s", kind, err))
+		}
+		for _, o := range members {
+			key := usermanifest.Key(o)
+			uid, listed := m.owned.uids[key]
+			if declared[key] {
+				if uid != "" || claim(o) == "" { // otherwise it was handed over before the inventory had UIDs
+					m.owned.uids[key] = o.GetUID()
+				}
+				continue
+			}
+			if listed && uid != o.GetUID() && o.GetDeletionTimestamp() == nil && (!m.owned.owns(o) || claim(o) != "") {
+				p.Warnings = append(p.Warnings, kube.ID(o)+" left your manifests, but somebody has created it again or taken it over. "+
+					"Slipway does not delete it, and forgets it. To delete it: "+deleteCommand(o))
+			}
+			if !m.owned.owns(o) {
+				continue
+			}
+			l := leaver{Unstructured: o, stays: m.stays(o)}
+			if o.GetDeletionTimestamp() == nil || l.stays == "" && cleaned(o) { // an apply that was cut off may have begun to delete it
+				m.left = append(m.left, l)
+			}
+			if m.owned.enforces(o) {
+				p.Warnings = append(p.Warnings, deletionWarnings(o)...)
+				if why := claim(o); why != "" && o.GetDeletionTimestamp() == nil {
+					m.Disputes = append(m.Disputes, dispute{o, "deleted, although " + why})
+				}
+			}
+		}
+	}
+	keepNeeded(m.left)
+	return nil
+}
+
+// listMembers returns the objects of a kind that have the label of the set, and the undeclared ones that only the inventory names.
+func (w *ownership) listMembers(
+	ctx context.Context, client *kube.Client, kind schema.GroupKind, declared map[string]bool,
+) ([]*unstructured.Unstructured, error) {
+	members, err := client.Labelled(ctx, kind, partOf, setID())
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(w.uids)) {
+		its, namespace, name := parseKey(key)
+		if its != kind || declared[key] || slices.ContainsFunc(members, func(o *unstructured.Unstructured) bool { return usermanifest.Key(o) == key }) {
+			continue
+		}
+		o, err := client.Named(ctx, kind, namespace, name)
+		if err != nil {
+			return nil, err
+		}
+		if o != nil {
+			members = append(members, o)
+		}
+	}
+	return members, nil
+}
+
+// deleteCommand returns the kubectl command that deletes o.
+func deleteCommand(o *unstructured.Unstructured) string {
+	command := "kubectl delete " + strings.ToLower(o.GroupVersionKind().GroupKind().String()) + " " + o.GetName()
+	if o.GetNamespace() != "" {
+		command += " -n " + o.GetNamespace()
+	}
+	return command
+}
+
+// deletionWarnings says what others have done to keep o, which is deleted all the same.
+func deletionWarnings(o *unstructured.Unstructured) (warnings []string) {
+	why := claim(o)
+	if o.GetLabels()[partOf] != setID() {
+		why = "its label " + partOf + " was removed"
+	}
+	if why != "" {
+		warnings = append(warnings, fmt.Sprintf("%s is deleted, although %s. %s", kube.ID(o), why, handOverRemedy(o)))
+	}
+	if finalizers := o.GetFinalizers(); len(finalizers) > 0 {
+		warnings = append(warnings, fmt.Sprintf("%s stays in effect after its deletion until its finalizers %q are removed", kube.ID(o), finalizers))
+	}
+	return warnings
+}
+
+// claim says who else has o, according to its metadata. It returns "" if nobody has.
+func claim(o *unstructured.Unstructured) string {
+	if owner := metav1.GetControllerOf(o); owner != nil {
+		return owner.Kind + " " + owner.Name + " owns it"
+	}
+	others := slices.DeleteFunc(kube.Appliers(o), func(name string) bool { return name == kube.UserManager })
+	if len(others) > 0 {
+		return strings.Join(others, " and ") + " has applied it, too"
+	}
+	return ""
+}
+
+// cleaned reports whether others may have to clean up before o can go. They must run until then, and so its end is waited for.
+func cleaned(o *unstructured.Unstructured) bool { return isCustom(o) || isDefinition(o) }
+
+// stays says why an object that left the manifests is not deleted: it has become somebody else's, or others need it. "" if nothing speaks for it.
+func (m *Manifests) stays(o *unstructured.Unstructured) string {
+	if why := claim(o); why != "" && !m.owned.enforces(o) {
+		return why
+	}
+	for _, d := range m.objects {
+		if needs(d.Unstructured, o) {
+			return d.GetKind() + " " + d.GetName() + " in " + d.File + " needs it"
+		}
+	}
+	return ""
+}
+
+// needs reports whether o is in the namespace that of is, or of the kind that of defines.
+func needs(o, of *unstructured.Unstructured) bool {
+	group, _, _ := unstructured.NestedString(of.Object, "spec", "group")
+	kind, _, _ := unstructured.NestedString(of.Object, "spec", "names", "kind")
+	return isNamespace(of) && o.GetNamespace() == of.GetName() || isDefinition(of) && o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: group, Kind: kind}
+}
+
+// keepNeeded lets namespaces and definitions stay that others need which stay: an operator who has handed his objects over to another tool, and
+// removes them from the manifests, would lose them with their namespace.
+func keepNeeded(left []leaver) {
+	for i, l := range left {
+		for _, other := range left {
+			if l.stays == "" && other.stays != "" && needs(other.Unstructured, l.Unstructured) {
+				left[i].stays = kube.ID(other.Unstructured) + " stays, and needs it"
+				break
+			}
+		}
+	}
+}
+
+func isNamespace(o *unstructured.Unstructured) bool {
+	return o.GroupVersionKind().GroupKind() == schema.GroupKind{Kind: "Namespace"}
+}
+
+func isDefinition(o *unstructured.Unstructured) bool {
+	return o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
+}
+
+// isCustom reports whether the kind of o is none of Kubernetes itself.
+func isCustom(o *unstructured.Unstructured) bool {
+	group := o.GroupVersionKind().Group
+	return !isDefinition(o) && group != "apiregistration.k8s.io" && !scheme.Scheme.IsGroupRegistered(group)
+}
+
+// Deletions returns the IDs of the objects that left the manifests and are deleted.
+func (m *Manifests) Deletions() (ids []string) {
+	for _, l := range m.left {
+		if l.stays == "" && l.GetDeletionTimestamp() == nil {
+			ids = append(ids, kube.ID(l.Unstructured))
+		}
+	}
+	return ids
+}

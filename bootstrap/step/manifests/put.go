@@ -1,0 +1,131 @@
+package manifests
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/usermanifest"
+)
+
+// refusalPatience is how long an object is tried again that the API refuses for good, as it seems: its namespace may have no ServiceAccount yet.
+const refusalPatience = 10 * time.Second
+
+// attempt is an object on its way into the API.
+type attempt struct {
+	usermanifest.Object
+	uid  types.UID // "" until the API has taken it
+	done bool
+	err  error // of the last try
+}
+
+// putAll applies objects until the API has taken each of them, or will not.
+func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.Sink, objects []usermanifest.Object) error {
+	if len(objects) == 0 {
+		return nil
+	}
+	attempts := make([]attempt, len(objects))
+	for i, o := range objects {
+		attempts[i].Object = o
+	}
+	began := time.Now()
+	within, cancel := m.Within(ctx)
+	defer cancel()
+	err := wait.Wait(within, sink, wait.Condition{
+		Name: fmt.Sprintf("the API holds %d objects of the manifests, from %s on", len(objects), kube.ID(objects[0].Unstructured)),
+		Test: func(ctx context.Context) error {
+			client.Rediscover()
+			var wg sync.WaitGroup
+			turns := make(chan struct{}, 16)
+			for i := range attempts {
+				if a := &attempts[i]; !a.done {
+					wg.Go(func() {
+						defer exit.OnPanic()
+						turns <- struct{}{}
+						defer func() { <-turns }()
+						if err := m.putOne(ctx, client, a); err == nil || ctx.Err() == nil || a.err == nil { // one cut off says less than the one before
+							a.err = err
+						}
+						a.done = a.err == nil || m.final(a.Object, a.err) && time.Since(began) > refusalPatience
+					})
+				}
+			}
+			wg.Wait()
+			for _, a := range attempts {
+				if !a.done {
+					return placed(a)
+				}
+			}
+			return nil
+		},
+	})
+	if ctx.Err() != nil {
+		return err
+	}
+	var failed []error
+	for _, a := range attempts {
+		key := usermanifest.Key(a.Unstructured)
+		if a.uid != "" {
+			m.owned.uids[key] = a.uid
+		}
+		if m.applied[key] = a.err == nil; a.err != nil {
+			failed = append(failed, placed(a))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+func placed(a attempt) error { return fmt.Errorf("%s: %w", a.Place, a.err) }
+
+// putOne applies the object of a, and notes its UID there. A definition counts when its kind is served.
+func (m *Manifests) putOne(ctx context.Context, client *kube.Client, a *attempt) error {
+	o := a.Unstructured
+	served, err := client.Locate(o)
+	if err != nil {
+		return err
+	}
+	if !served {
+		return fmt.Errorf("apply %s: %w", kube.ID(o), errUnserved)
+	}
+	live, err := client.Put(ctx, o)
+	if err == nil {
+		a.uid = live.GetUID()
+	}
+	switch {
+	case unchangeable(o, err) && slices.Contains(m.replaced, kube.ID(o)):
+		return m.owned.makeWay(ctx, client, o, err)
+	case err != nil:
+		return err
+	case live.GetDeletionTimestamp() != nil:
+		return fmt.Errorf("%s is still being deleted. After that, it is made again", kube.ID(o))
+	case isDefinition(o):
+		return established(live)
+	}
+	return nil
+}
+
+// established is nil when the API serves the kind that a CustomResourceDefinition defines.
+func established(live *unstructured.Unstructured) error {
+	conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions") // none yet where it is none
+	why := ""
+	for _, c := range conditions {
+		c, _ := c.(map[string]any)
+		switch {
+		case c["type"] == "Established" && c["status"] == "True":
+			return nil
+		case c["type"] == "NamesAccepted" && c["status"] == "False":
+			why = fmt.Sprint(": ", c["message"])
+		}
+	}
+	return fmt.Errorf("%s: the API does not serve its kind yet%s", kube.ID(live), why)
+}

@@ -1,0 +1,186 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// CompareMembers compares etcd's members with the declared control planes: which join, which leave, and which have lost their data.
+// It changes nothing on the machines. If no cluster serves, there is nothing to compare. If etcd has lost its quorum, it returns an error.
+func (c *MemberChanges) CompareMembers(ctx context.Context) error {
+	*c = MemberChanges{Fleet: c.Fleet}
+	c.Former = nil
+	if c.Here != "" || c.TakingOver {
+		return nil
+	}
+	if err := fleet.ReachFormer(ctx, c.Fleet); err != nil {
+		return err
+	}
+	if c.Bare() && len(c.Former) > 0 {
+		return fleet.Unfit(c.Former[0].Node.Name, "it is out of the file, and no control plane that is in it was ever part of this cluster: all of its data would be left behind",
+			"put it back into the file, apply, and take it out when the others have joined")
+	}
+	if c.Bare() {
+		return nil
+	}
+	if err := admin.Guard(ctx, c.Fleet, admin.ElectionTimeout); err != nil {
+		return err
+	}
+	client, members, err := votingClient(ctx, c.Fleet)
+	if err != nil {
+		if len(c.Former) > 0 {
+			return fleet.Unfit(c.Former[0].Node.Name, "it is out of the file, and of the control planes that are in it none is at work: "+err.Error(), "put it back into the file and apply, which mends what can be mended")
+		}
+		return guardNewcomers(ctx, c.Fleet, err) // this apply repairs the machines, and the next one compares the members
+	}
+	c.Members = members
+	if err := client.Close(); err != nil {
+		return err
+	}
+	if err := c.guardUnknownVoters(); err != nil {
+		return err
+	}
+	if err := c.findHealthy(ctx); err != nil {
+		return err
+	}
+	if err := c.findJoining(ctx); err != nil {
+		return err
+	}
+	if err := c.keepFirstEntries(ctx); err != nil {
+		return err
+	}
+	c.planEntries()
+	return nil
+}
+
+// guardUnknownVoters refuses a voter that neither the file nor the record knows. The load balancers would not know its
+// machine either, and two machines would hold the endpoint.
+func (c *MemberChanges) guardUnknownVoters() error {
+	known := slices.Clone(c.Cluster.Nodes)
+	for _, m := range c.Former {
+		known = append(known, m.Node)
+	}
+	var unknown []error
+	for _, member := range c.Members {
+		if member.Learner || slices.ContainsFunc(known, func(n config.Node) bool { return components.PeerURL(n) == member.Peer }) {
+			continue
+		}
+		unknown = append(unknown, fleet.Unfit(sanitize.Line(member.Name),
+			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it", sanitize.Line(member.Peer)),
+			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: slipway etcd remove %x -f %s", member.ID, c.Cluster.File)))
+	}
+	return errors.Join(unknown...)
+}
+
+// findHealthy asks all members at the same time whether they vote.
+func (c *MemberChanges) findHealthy(ctx context.Context) error {
+	var mu sync.Mutex
+	healthy := map[string]bool{}
+	err := fleet.Each(c.AllControlPlanes(), func(m *fleet.Machine) error {
+		if m.Host != nil && c.votes(ctx, m) {
+			mu.Lock()
+			defer mu.Unlock()
+			healthy[components.PeerURL(m.Node)] = true
+		}
+		return ctx.Err()
+	})
+	c.Healthy = healthy
+	return err
+}
+
+// votes reports whether m's member votes. A member that leaves without a vote is removed without drain or
+// hand-over, so one failed request does not decide that.
+func (c *MemberChanges) votes(ctx context.Context, m *fleet.Machine) bool {
+	if _, member := c.memberOf(m.Node); member && slices.Contains(c.Former, m) {
+		return fleet.Outage(ctx, m.Voting) == nil
+	}
+	return m.Voting(ctx) == nil
+}
+
+// votingClient connects to the first member that votes, and returns the members that it knows. The caller closes the client.
+func votingClient(ctx context.Context, f *fleet.Fleet) (*etcd.Client, []etcd.Member, error) {
+	var reasons []error
+	for _, m := range f.ControlPlanes() {
+		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
+			continue
+		}
+		client, err := m.Etcd()
+		if err != nil {
+			return nil, nil, err
+		}
+		if err = client.Voting(ctx); err == nil {
+			var members []etcd.Member
+			if members, err = client.Members(ctx); err == nil {
+				return client, members, nil
+			}
+		}
+		reasons = append(reasons, &fleet.NodeError{Name: m.Node.Name, Err: errors.Join(err, client.Close())})
+	}
+	return nil, nil, fmt.Errorf("no etcd member votes: %w", errors.Join(reasons...))
+}
+
+// findJoining finds the declared control planes without a vote, and the reason for each. It skips a voter that has never started: the
+// member only has to start.
+func (c *MemberChanges) findJoining(ctx context.Context) error {
+	c.joining, c.staleData = map[string]string{}, map[string]bool{}
+	for _, m := range c.ControlPlanes() {
+		member, known := c.memberOf(m.Node)
+		if known && (c.Healthy[member.Peer] || member.Client == "" && !member.Learner) {
+			continue
+		}
+		data, err := fleet.HasEtcdData(ctx, m)
+		if err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+		// A member that has lost only its log leaves a database, which the new member must not start with.
+		if m.Facts.EtcdData == node.EtcdDataMissing || known && member.Client != "" && !data {
+			c.staleData[m.Node.Name] = true
+		}
+		switch {
+		case known && m.Facts.EtcdData == node.EtcdDataOther: // the operator has said that its own is lost
+			c.lostData, c.staleData[m.Node.Name] = append(c.lostData, member), true
+			c.joining[m.Node.Name] = "anew, since its member has lost its data; what is there is moved aside"
+		case !known && data:
+			c.staleData[m.Node.Name] = true
+			c.joining[m.Node.Name] = "anew, since its member was removed; the data that it had is moved aside"
+		case !known:
+			c.joining[m.Node.Name] = "as a learner"
+		case member.Learner && member.Client != "" && !data:
+			c.lostData = append(c.lostData, member)
+			c.joining[m.Node.Name] = "anew, since the learner that it was has lost its data"
+		case member.Learner:
+			c.joining[m.Node.Name] = "as the learner that it is"
+		case !data:
+			c.lostData = append(c.lostData, member)
+			c.joining[m.Node.Name] = "anew, since its member has lost its data"
+		}
+	}
+	return nil
+}
+
+// PlanMembers adds the changes of etcd's members to p, step by step, and a warning if fault tolerance goes down.
+func (c *MemberChanges) PlanMembers(p *plan.Plan) {
+	if c.Members == nil || !c.needed() {
+		return
+	}
+	steps := c.Steps(c.ControlPlanes())
+	for _, s := range steps {
+		if s.tolerates < 0 {
+			p.Warnings = append(p.Warnings, s.Name+": it cannot leave as things are, since the other voters that answer are no majority; what is wrong with them is mended first")
+		}
+		p.Members = append(p.Members, plan.Member{Node: s.Name, Does: s.does, Voters: s.voters, Tolerates: s.tolerates})
+	}
+	p.Warnings = append(p.Warnings, c.warnings(steps)...)
+}

@@ -1,0 +1,132 @@
+package membership
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// An entry holds the settings with which an etcd member first started: --initial-cluster, its state and its token. etcd ignores them
+// later, but a changed manifest would restart the member. So each member keeps its entry.
+
+// LoadEntries loads the entries into f.Entries. Once the cluster has served, the manifests on the machines win over the
+// state directory: another operator may have added members. A member that follows the defaults needs no entry.
+func LoadEntries(ctx context.Context, f *fleet.Fleet) error {
+	found, err := f.Dir.Get(journal.MembersFile, &f.Entries)
+	if err != nil || f.Bare() || found && !fleet.HasServed(f) {
+		return err
+	}
+	if f.Entries == nil {
+		f.Entries = map[string]components.EtcdEntry{}
+	}
+	in := components.Input{Cluster: f.Cluster, Members: f.Entries}
+	for _, m := range f.ControlPlanes() {
+		if m.Facts.Cluster != f.Certs.ClusterID() && !m.Taken {
+			continue
+		}
+		was, there, err := ReadEntry(ctx, f, m)
+		if err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+		if there && was != in.EtcdEntry(m.Node) {
+			f.Entries[m.Node.Name] = was
+		}
+	}
+	return SaveEntries(f)
+}
+
+// ReadEntry reads the entry of m's member from the manifest on the machine. there is false if there is no manifest or it cannot be
+// parsed: then no member has run there.
+func ReadEntry(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (was components.EtcdEntry, there bool, err error) {
+	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest})
+	if err != nil {
+		return was, false, err
+	}
+	etcd, err := fleet.Container(files, fleet.EtcdManifest)
+	if err != nil {
+		return was, false, nil
+	}
+	was = components.EtcdEntry{Initial: fleet.Option(etcd, "--initial-cluster"), Existing: fleet.Option(etcd, "--initial-cluster-state") == "existing"}
+	if token := fleet.Option(etcd, "--initial-cluster-token"); token != f.Certs.ClusterID() && !m.Taken {
+		was.Token = token
+	}
+	return was, was.Initial != "", nil
+}
+
+// SaveEntries writes f.Entries to the state directory. A new cluster gets an empty list, so that LoadEntries does not ask the machines.
+func SaveEntries(f *fleet.Fleet) error {
+	if f.Entries == nil {
+		f.Entries = map[string]components.EtcdEntry{}
+	}
+	return f.Dir.Put(journal.MembersFile, f.Entries)
+}
+
+// keepFirstEntries adds an entry for each member that has none, before the declared control planes change: the defaults follow from
+// them, and would change, too.
+func (c *MemberChanges) keepFirstEntries(ctx context.Context) error {
+	before, err := c.Dir.Nodes()
+	if err != nil {
+		return err
+	}
+	was := slices.DeleteFunc(before, func(n config.Node) bool { return n.Role != config.ControlPlane })
+	now := c.Cluster.ControlPlanes()
+	same := slices.EqualFunc(was, now, func(a, b config.Node) bool { return a.Name == b.Name && a.Address == b.Address })
+	if c.Entries == nil {
+		c.Entries = map[string]components.EtcdEntry{}
+	}
+	if same && !c.needed() {
+		return nil
+	}
+	old := components.Input{Cluster: &config.Cluster{Nodes: was}}
+	for _, m := range c.ControlPlanes() {
+		if _, recorded := c.Entries[m.Node.Name]; recorded || c.Joins(m) || m.Facts.Cluster != c.Certs.ClusterID() {
+			continue
+		}
+		found, there, err := ReadEntry(ctx, c.Fleet, m)
+		if err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+		if !there {
+			found = old.EtcdEntry(m.Node)
+		}
+		c.Entries[m.Node.Name] = found
+	}
+	return nil
+}
+
+// planEntries adds the expected entries of the members that will join, so that the plan shows their manifests. addLearner replaces
+// each with the real one.
+func (c *MemberChanges) planEntries() {
+	members := slices.DeleteFunc(slices.Clone(c.Members), func(m etcd.Member) bool {
+		return slices.Contains(c.lostData, m) || slices.ContainsFunc(c.Former, func(g *fleet.Machine) bool { return components.PeerURL(g.Node) == m.Peer && c.dead(g) })
+	})
+	for _, m := range c.ControlPlanes() {
+		if !c.Joins(m) {
+			continue
+		}
+		self := etcd.Member{Name: m.Node.Name, Peer: components.PeerURL(m.Node)}
+		if member, known := admin.FindMember(members, m.Node); known && member.Client != "" {
+			continue // it has started, and keeps its entry
+		} else if !known {
+			members = append(members, self)
+		}
+		c.Entries[m.Node.Name] = NewEntry(c.Fleet, m.Node, members)
+	}
+}
+
+// initialCluster returns the value of --initial-cluster: others by name, and then self.
+func initialCluster(self config.Node, others map[string]string) string {
+	list := []string{}
+	for _, name := range slices.Sorted(maps.Keys(others)) {
+		list = append(list, name+"="+others[name])
+	}
+	return strings.Join(append(list, self.Name+"="+components.PeerURL(self)), ",")
+}

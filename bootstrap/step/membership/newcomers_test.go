@@ -1,0 +1,44 @@
+package membership
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// TestNewcomersWaitForAQuorum: while etcd is down, only a bare machine that is a member already may start.
+func TestNewcomersWaitForAQuorum(t *testing.T) {
+	const first = "cp-1=https://10.0.0.11:2380"
+	for name, c := range map[string]struct {
+		initial          string
+		applied, refused bool
+	}{
+		"new":                           {initial: first, refused: true},
+		"of an install that was killed": {initial: first + ",cp-2=https://10.0.0.12:2380"},
+		"joined later, and reinstalled": {initial: first, applied: true},
+	} {
+		f := fleettest.New(t)
+		old, bare := f.Machines[0], f.NewMachine(fleettest.Plane(2).Node)
+		files := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+		files.Write(t, map[string]string{fleet.EtcdManifest: "spec: {containers: [{command: ['--initial-cluster=" + c.initial + "']}]}"})
+		old.Host, old.Facts.Cluster, old.Facts.EtcdData = files, f.Certs.ClusterID(), node.EtcdDataHere
+		files.Root = t.TempDir()
+		bare.Host, f.Machines = files, append(f.Machines, bare)
+		if c.applied {
+			if err := f.Dir.PutNodes([]config.Node{old.Node, bare.Node}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		err := guardNewcomers(t.Context(), f, errors.New("no etcd member votes"))
+		if c.refused {
+			fleettest.Says(t, err, "cp-2: no control plane can join now")
+		} else if err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package membership
+
+import (
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// Remember records in the state directory what was applied: the nodes, the settings that cannot change later, and the members' entries.
+func (r *Removal) Remember(was journal.Applied) error {
+	if r.AppliedUnknown {
+		return nil
+	}
+	if err := r.rememberNodes(); err != nil {
+		return err
+	}
+	if err := r.Dir.Put(journal.AppliedFile, was); err != nil {
+		return err
+	}
+	return SaveEntries(r.Fleet)
+}
+
+// rememberNodes records the declared nodes, and the removed ones until their machines are cleaned or forgotten.
+func (r *Removal) rememberNodes() error {
+	if r.AppliedUnknown {
+		return nil
+	}
+	nodes, left := append([]config.Node(nil), r.Cluster.Nodes...), []statedir.Left(nil)
+	known, err := r.Dir.Nodes()
+	if err != nil {
+		return err
+	}
+	skipped := fleet.SkipLost(r.Fleet)
+	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool { // one that was never reached may have a mistyped address
+		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name })
+	})
+	for _, m := range r.Gone {
+		if m.Left != "" {
+			left = append(left, statedir.Left{Node: m.Node, Cluster: m.Left})
+		} else {
+			nodes = append(nodes, m.Node)
+		}
+	}
+	return r.Dir.PutNodes(nodes, left...)
+}

@@ -1,0 +1,130 @@
+package membership
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/distro/kube/issued"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// RemoveGone removes the nodes in Gone from the cluster, and then cleans their machines. A machine that does not answer stays recorded,
+// and a later apply cleans it. If it is interrupted, the next apply continues.
+func (r *Removal) RemoveGone(ctx context.Context) error {
+	var now []*fleet.Machine
+	for _, m := range r.Gone {
+		if m.Left == "" || m.Host != nil {
+			now = append(now, m)
+		}
+	}
+	if len(now) == 0 {
+		return nil
+	}
+	client, err := r.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := recordLeaving(ctx, r.Fleet, client, now); err != nil {
+		return err
+	}
+	remove := func(m *fleet.Machine, sink event.Sink) error { return r.remove(ctx, client, m, sink) }
+	others, planes := removalOrder(now)
+	err = r.EachStage(StepLeave.Stage(), others, remove)
+	for _, m := range planes {
+		if err == nil {
+			err = r.EachStage(StepLeave.Stage(), []*fleet.Machine{m}, remove)
+		}
+	}
+	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool { return m.Cleaned })
+	return errors.Join(err, r.rememberNodes())
+}
+
+// recordLeaving records the certificates of the workers that leave now. A full record does not keep a node in the cluster.
+func recordLeaving(ctx context.Context, f *fleet.Fleet, client *kube.Client, gone []*fleet.Machine) error {
+	var leaving []config.Node
+	for _, m := range gone {
+		if m.Left == "" {
+			leaving = append(leaving, m.Node)
+		}
+	}
+	err := keys.RecordWorkers(ctx, client.Typed, f.Cluster, leaving)
+	if errors.Is(err, issued.ErrFull) {
+		fleet.Warn(f.Sink, "do not give the names and addresses of "+fleet.NodeNames(leaving)+" to control planes: "+err.Error())
+		return nil
+	}
+	return err
+}
+
+func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
+	if m.Host == nil {
+		if m.Unreached = m.Reach(ctx); ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	// A machine that left before may have joined again by itself. If it left another cluster, a Node of its name
+	// here belongs to another machine.
+	ours := m.Left == "" || m.Left == r.Certs.ClusterID()
+	if ours && m.Node.Role != config.LoadBalancer && !r.Declares(m.Node.Name) {
+		if err := r.removeNode(ctx, client, m, sink); err != nil {
+			return err
+		}
+	}
+	m.Left = cmp.Or(m.Left, r.Certs.ClusterID())
+	var err error
+	if m.Unreached == nil && !m.Apart {
+		err = m.Clean(ctx, false, sink)
+	}
+	switch {
+	case m.Unreached == nil && err == nil:
+		m.Cleaned = true
+	case fleet.IsForeign(m.Unreached):
+		m.Cleaned = true
+		fleet.Warn(sink, reused(m))
+	case r.forgets(m.Node.Name):
+		m.Cleaned = true
+		sink.Emit(event.Event{Kind: event.Warning, Message: forgotten})
+	case m.Unreached != nil:
+		sink.Emit(event.Event{Kind: event.Warning, Message: unclean(r.Fleet, m)})
+	default:
+		return fmt.Errorf("%w (it is out of the cluster; --forget %s gives the machine up)", err, m.Node.Name)
+	}
+	return nil
+}
+
+// removeNode removes m's node from the cluster. If the machine answers, the node is drained first.
+func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
+	if m.Unreached != nil {
+		return fleet.Abandon(ctx, r.Fleet, client, m, sink)
+	}
+	if m.Node.Role == config.ControlPlane {
+		return r.removeControlPlane(ctx, client, m, sink)
+	}
+	if err := client.Drain(ctx, m.Node.Name, r.Patience()); err != nil {
+		return err
+	}
+	return client.DeleteNode(ctx, m.Node.Name)
+}
+
+// removalOrder separates the control planes from the other nodes that leave. Control planes leave last and one at a time, those that do
+// not answer first.
+func removalOrder(gone []*fleet.Machine) (others, planes []*fleet.Machine) {
+	var dead, alive []*fleet.Machine
+	for _, m := range gone {
+		switch {
+		case m.Node.Role != config.ControlPlane || m.Left != "":
+			others = append(others, m)
+		case m.Host == nil:
+			dead = append(dead, m)
+		default:
+			alive = append(alive, m)
+		}
+	}
+	return others, append(dead, alive...)
+}

@@ -1,0 +1,38 @@
+package membership
+
+import (
+	"testing"
+
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+func TestRemovalOrder(t *testing.T) {
+	worker := &fleet.Machine{Node: fleettest.Declare("w-1", config.Worker, "10.0.0.21")}
+	alive, dead, left := fleettest.Plane(1), fleettest.Plane(2), fleettest.Plane(3)
+	dead.Host, left.Left = nil, "a cluster"
+	others, planes := removalOrder([]*fleet.Machine{alive, worker, left, dead})
+	if len(others) != 2 || others[0] != worker || others[1] != left || len(planes) != 2 || planes[0] != dead || planes[1] != alive {
+		t.Errorf("%v, %v", others, planes)
+	}
+}
+
+func TestRemovedWorkerIsRecorded(t *testing.T) {
+	f := fleettest.New(t)
+	client := fake.NewClientset()
+	f.KubeletAPI = &kube.Client{Typed: client}
+	worker := f.NewMachine(fleettest.Declare("w-9", config.Worker, "10.0.0.29"))
+	worker.Host, worker.Apart = fleettest.Dialled{}, true
+	r := &Removal{MemberChanges: &MemberChanges{Fleet: f}, Gone: []*fleet.Machine{worker}}
+	if err := r.RemoveGone(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	err := keys.NewReuseGuard(f.Cluster, nil, keys.NodeNames(worker.Node), nil).Check(t.Context(), client, event.Discard)
+	fleettest.Says(t, err, "client certificate for w-9", "serving certificate for w-9 and 10.0.0.29")
+}

@@ -1,0 +1,169 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// Removal removes the nodes that were applied and are no longer declared.
+type Removal struct {
+	*MemberChanges
+	Forget []string // names of machines that are given up if they do not answer
+
+	Gone []*fleet.Machine // machines to remove or to clean
+	// AppliedUnknown is set while nobody knows which nodes were applied. Nothing is recorded then: it would say that there were none.
+	AppliedUnknown bool
+}
+
+// FindGone fills in Gone and adds the removals to p. It also tries the machines that left the cluster earlier and did not answer then:
+// those that answer now will be cleaned, and p warns of the others.
+func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
+	nodes, left, err := r.UndeclaredNodes()
+	if err != nil {
+		return err
+	}
+	if err := r.checkForget(nodes, left); err != nil {
+		return err
+	}
+	for _, n := range nodes {
+		r.Gone = append(r.Gone, r.formerMachine(n))
+	}
+	r.AddLeft(left)
+	_ = fleet.Each(r.Gone, func(m *fleet.Machine) error { // each failure is kept in its machine
+		if fleet.OfOriginal(r.Fleet, m.Left) {
+			m.Unreached = errOfOriginal
+		} else if m.Host == nil && m.Unreached == nil {
+			m.Unreached = m.Reach(ctx)
+		}
+		return nil
+	})
+	r.judgeLeft(ctx, p)
+	r.PlanGone(p)
+	return ctx.Err()
+}
+
+// PlanGone adds the nodes in Gone to p, apart from those that have left and cannot be cleaned now.
+func (r *Removal) PlanGone(p *plan.Plan) {
+	for _, m := range r.Gone {
+		if m.Left == "" || m.Host != nil {
+			p.Nodes = append(p.Nodes, plan.Node{
+				Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(),
+				Removed: true, Unreachable: m.Host == nil,
+			})
+		}
+	}
+}
+
+// FindLosses adds to each removed node of p the claims that it strands and the pods that nothing creates again.
+func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	var leaving []string
+	for _, n := range p.Nodes {
+		if n.Removed && !f.Declares(n.Name) {
+			leaving = append(leaving, n.Name)
+		}
+	}
+	if len(leaving) == 0 {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	claims, err := client.StrandedClaims(ctx, leaving)
+	if err != nil {
+		return err
+	}
+	for i, n := range p.Nodes {
+		if !n.Removed || f.Declares(n.Name) {
+			continue
+		}
+		pods, err := client.BarePods(ctx, map[string]bool{n.Name: true})
+		if err != nil {
+			return err
+		}
+		for j := range pods {
+			pods[j] = strings.TrimSuffix(pods[j], " on "+n.Name)
+		}
+		p.Nodes[i].StrandedClaims, p.Nodes[i].LostPods = claims[n.Name], pods
+	}
+	return nil
+}
+
+// AddLeft adds to Gone the machines that left the cluster and were not cleaned, unless they are declared again.
+func (r *Removal) AddLeft(left []statedir.Left) {
+	for _, n := range left {
+		if !cameBack(r.Fleet, n) {
+			m := r.NewMachine(n.Node)
+			m.Left = n.Cluster
+			r.Gone = append(r.Gone, m)
+		}
+	}
+}
+
+// judgeLeft decides about the machines that left the cluster and were not cleaned. Such a machine still has its
+// kubelet: if it was started since, it has joined again by itself, and its Node has to be removed once more.
+func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
+	if !slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.Left != "" }) {
+		return
+	}
+	registered := registered(ctx, r.Fleet)
+	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool {
+		switch {
+		case m.Left == "" || m.Unreached == nil:
+			return false
+		case fleet.IsForeign(m.Unreached):
+			p.Warnings = append(p.Warnings, m.Node.Name+": "+reused(m))
+			return true
+		case m.Left == r.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.Declares(m.Node.Name):
+			m.Left = ""
+			return false
+		case r.forgets(m.Node.Name):
+			r.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: forgotten})
+			return true
+		}
+		p.Warnings = append(p.Warnings, m.Node.Name+": "+unclean(r.Fleet, m))
+		return false
+	})
+}
+
+var errOfOriginal = errors.New("it belongs to the original of this restored cluster")
+
+// reused is the warning about a removed node whose machine belongs to another cluster or node by now.
+func reused(m *fleet.Machine) string { return "its machine is left as it is: " + m.Unreached.Error() }
+
+// unclean is the warning about a machine that left the cluster and could not be cleaned.
+func unclean(f *fleet.Fleet, m *fleet.Machine) string {
+	if errors.Is(m.Unreached, errOfOriginal) {
+		return fmt.Sprintf("%v, and is left as it is. If the original is gone for good: slipway apply -f %s --replaces-original", errOfOriginal, f.Cluster.File)
+	}
+	return fmt.Sprintf("it is out of the cluster, but its machine does not answer and could not be cleaned: bring it back and apply again, or give it up with slipway apply -f %s --forget %s (%v)",
+		f.Cluster.File, m.Node.Name, m.Unreached)
+}
+
+// registered returns the names of the nodes in the API. There are none if no API server answers.
+func registered(ctx context.Context, f *fleet.Fleet) map[string]bool {
+	names, err := fleet.Registered(ctx, f)
+	if err != nil {
+		return nil // nothing can be removed then, and the next apply asks again
+	}
+	return names
+}
+
+// cameBack reports whether the machine of n, which left the cluster, is declared again.
+func cameBack(f *fleet.Fleet, n statedir.Left) bool {
+	for _, m := range f.Machines {
+		if m.Node.Name == n.Name && m.Facts.Cluster == n.Cluster && m.Facts.Node == n.Name {
+			return true
+		}
+	}
+	return slices.ContainsFunc(f.Cluster.Nodes, func(declared config.Node) bool { return declared.Address == n.Address })
+}

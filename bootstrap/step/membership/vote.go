@@ -1,0 +1,79 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+// startAndVote runs start and vote at the same time, because each waits for the other. The error is a stuckMemberError,
+// which knows whether the member has its vote: from then on it counts for the quorum.
+func startAndVote(ctx context.Context, name string, start, vote func(context.Context) error) error {
+	votes := false
+	g, within := errgroup.WithContext(ctx)
+	g.Go(func() error {
+		defer exit.OnPanic()
+		return start(within)
+	})
+	g.Go(func() error {
+		defer exit.OnPanic()
+		err := vote(within)
+		votes = err == nil
+		return err
+	})
+	if err := g.Wait(); err != nil {
+		return &stuckMemberError{name, votes, err}
+	}
+	return nil
+}
+
+// Promote waits until the learner on m has caught up, and gives it its vote. connect returns a client of a member that votes.
+func Promote(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, sink event.Sink, connect func(context.Context) (*etcd.Client, []etcd.Member, error)) error {
+	ctx, cancel := f.Within(ctx)
+	defer cancel()
+	return wait.Wait(ctx, sink, wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
+		if err := m.FollowsLeader(ctx); err != nil {
+			return err
+		}
+		client, _, err := connect(ctx)
+		if err != nil {
+			return err
+		}
+		return errors.Join(client.Promote(ctx, id), client.Close())
+	}})
+}
+
+// stuckMemberError is a control plane that joined etcd, but did not become ready.
+type stuckMemberError struct {
+	name  string
+	votes bool
+	err   error
+}
+
+func (e *stuckMemberError) Error() string {
+	if e.votes {
+		return fmt.Sprintf("%s has its vote in etcd and counts for the quorum, but it did not become ready: %v", e.name, e.err)
+	}
+	return fmt.Sprintf("%s has no vote in etcd yet, and does not count for the quorum: %v", e.name, e.err)
+}
+
+// Node is its name.
+func (e *stuckMemberError) Node() string { return e.name }
+
+func (e *stuckMemberError) Unwrap() error { return e.err }
+
+// Remedy is the way on.
+func (e *stuckMemberError) Remedy() string {
+	if e.votes {
+		return "repair the machine and apply again, which continues with it. Do not switch it off: etcd counts on it. To remove it instead, take it out of the file and apply"
+	}
+	return "repair the machine and apply again, which continues with it; or take it out of the file and apply, which removes it from etcd"
+}

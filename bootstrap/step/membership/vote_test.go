@@ -1,0 +1,38 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+)
+
+// TestStartAndVote: once a member votes, nobody may be told that it has no vote, or that the others' quorum is what it was.
+func TestStartAndVote(t *testing.T) {
+	broken := errors.New("a unit fails")
+	fails := func(context.Context) error { return broken }
+	works := func(context.Context) error { return nil }
+	waits := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	if err := startAndVote(t.Context(), "cp-4", works, works); err != nil {
+		t.Error(err)
+	}
+
+	var stuck *stuckMemberError
+	if err := startAndVote(t.Context(), "cp-4", fails, waits); !errors.As(err, &stuck) || stuck.votes || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
+		t.Errorf("failed before the vote: %v", err)
+	}
+	if err := startAndVote(t.Context(), "cp-4", waits, fails); !errors.As(err, &stuck) || stuck.votes {
+		t.Errorf("did not come to vote: %v", err)
+	}
+
+	voted := make(chan struct{})
+	err := startAndVote(t.Context(), "cp-4",
+		func(context.Context) error { <-voted; return broken },
+		func(context.Context) error { close(voted); return nil })
+	if !errors.As(err, &stuck) || !stuck.votes || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
+		t.Fatalf("failed after the vote: %v", err)
+	}
+	if said := err.Error() + stuck.Remedy(); !strings.Contains(said, "counts for the quorum") || !strings.Contains(said, "Do not switch it off") {
+		t.Error(said)
+	}
+}

@@ -1,0 +1,46 @@
+package podnetwork
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+func TestFind(t *testing.T) {
+	update := func(id, format string) func(before, after string) plan.Object {
+		return func(before, after string) plan.Object {
+			return plan.Object{ID: id, Action: node.Update, Before: fmt.Sprintf(format, before), After: fmt.Sprintf(format, after)}
+		}
+	}
+	mode := update("ConfigMap kube-system/kube-proxy", `data: {config.conf: "mode: %s"}`)
+	backend := update("ConfigMap kube-system/flannel", `data: {net-conf.json: '{"Backend": {"Type": %q}}'}`)
+	flag := update("DaemonSet kube-system/flannel", `{metadata: {name: flannel}, spec: {template: {spec: {containers: [{command: [%q]}]}}}}`)
+	annotation := update("DaemonSet kube-system/kube-proxy", `metadata: {annotations: {%s: ""}}`)
+	for name, c := range map[string]struct {
+		object plan.Object
+		want   string
+	}{
+		"a new cluster":      {plan.Object{ID: "ConfigMap kube-system/flannel", Action: node.Create}, ""},
+		"another flag":       {flag("--v=1", "--v=2"), ""},
+		"upstream's default": {mode("", "iptables"), ""},
+		"mode":               {mode("ipvs", "nftables"), "kube-proxy changes from ipvs to nftables"},
+		"a broken file":      {mode("[", "nftables"), "from an unknown one to nftables"},
+		"rules would stay":   {mode("ipvs", "iptables"), `proxy = "nftables" first`},
+		"backend":            {backend("host-gw", "vxlan"), "from host-gw to vxlan, one node at a time. UDP port 8472"},
+		"mtu":                {flag("", "--mtu=1300"), "from the detected one to 1300"},
+		"cut off":            {annotation(heldAnnotation, "other"), "An unfinished change"},
+	} {
+		change, err := Find(&config.Cluster{}, &plan.Plan{Objects: []plan.Object{c.object}})
+		got := strings.Join(change.Risks(), "; ")
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, c.want) || c.want == "" && (change != nil || err != nil) {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

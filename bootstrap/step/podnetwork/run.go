@@ -1,0 +1,153 @@
+package podnetwork
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// Stage is the name of this part of an apply.
+const Stage = "network"
+
+// heldAnnotation is on the DaemonSets while a change is unfinished. Its lines are the excused checks.
+const heldAnnotation = "slipway.dev/network-change"
+
+// Run changes one node after the other. Meanwhile the DaemonSets have the strategy OnDelete, so nothing goes on if Run stops or is killed. The
+// caller ends that by applying the cluster's objects. A nil Change does nothing.
+func (c *Change) Run(ctx context.Context, f *fleet.Fleet) error {
+	if c == nil {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, err := client.NodeNetworks(ctx)
+	if err != nil {
+		return err
+	}
+	return f.Stage(Stage, func(sink event.Sink) error {
+		gate := newGate(f, client, nodes)
+		excused := c.excused
+		if !c.unfinished {
+			excused = gate.failing(ctx, sink)
+		}
+		daemons, err := hold(ctx, f, client, excused)
+		if err != nil {
+			return err
+		}
+		for _, name := range troubledFirst(ctx, client, nodes, daemons) {
+			var steps []wait.Condition
+			for _, d := range daemons {
+				steps = append(steps, wait.Condition{Name: d + " runs with the new settings", Test: func(ctx context.Context) error { return client.ReplaceDaemonPod(ctx, d, name) }})
+			}
+			if slices.Contains(daemons, kubeProxy) {
+				steps = append(steps, gate.mode(name)...)
+			}
+			steps = append(steps, gate.of(name, excused)...)
+			if m := gate.machines[name]; m != nil && (c.unfinished || c.from.proxy != c.to.proxy) {
+				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules", Test: func(ctx context.Context) error {
+					_, err := m.Agent.ForgetUntranslated(ctx, f.Cluster.Network.Services)
+					return err
+				}})
+			}
+			if err := pass(ctx, f, event.On(sink, name, Stage), steps); err != nil {
+				return &StoppedError{name, err}
+			}
+		}
+		return nil
+	})
+}
+
+// pass waits for the steps of one node, in their order.
+func pass(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Condition) error {
+	ctx, cancel := install.GateWithin(ctx, f)
+	defer cancel()
+	sink.Emit(event.Event{Kind: event.Started})
+	for _, step := range steps {
+		if err := wait.Wait(ctx, sink, step); err != nil {
+			sink.Emit(event.Event{Kind: event.Failed, Message: err.Error()})
+			return err
+		}
+	}
+	sink.Emit(event.Event{Kind: event.Done})
+	return nil
+}
+
+// hold gives the API the network's objects, without any pod being replaced. It returns the names of the DaemonSets, flannel first.
+func hold(ctx context.Context, f *fleet.Fleet, client *kube.Client, excused []string) (names []string, err error) {
+	objects, err := fleet.Objects(f)
+	if err != nil {
+		return nil, err
+	}
+	var daemons, rest []*unstructured.Unstructured
+	for _, o := range objects {
+		switch {
+		case o.GetName() != flannel && o.GetName() != kubeProxy:
+		case o.GetKind() == "ClusterRole" && !f.Cluster.Network.EnforcesPolicies(): // nodes that still enforce them need their rights
+		case o.GetKind() != "DaemonSet":
+			rest = append(rest, o)
+		default:
+			o = o.DeepCopy()
+			err = errors.Join(err,
+				unstructured.SetNestedField(o.Object, string(appsv1.OnDeleteDaemonSetStrategyType), "spec", "updateStrategy", "type"),
+				unstructured.SetNestedField(o.Object, strings.Join(excused, "\n"), "metadata", "annotations", heldAnnotation))
+			daemons, names = append(daemons, o), append(names, o.GetName())
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	// The DaemonSets go first: once the ConfigMaps are new, only they tell the next run of the change.
+	if err := client.Apply(ctx, daemons); err != nil {
+		return nil, err
+	}
+	slices.Sort(names)
+	return names, client.Apply(ctx, rest)
+}
+
+// troubledFirst puts nodes first on which one of daemons is known not to run. Their neighbours could not pass the gate before them.
+func troubledFirst(ctx context.Context, client *kube.Client, nodes []kube.NodeNetwork, daemons []string) []string {
+	var first, rest []string
+	for _, n := range nodes {
+		troubled, err := client.SystemRunsOn(ctx, n.Name)
+		if err != nil && slices.ContainsFunc(daemons, func(d string) bool { return slices.Contains(troubled, d) }) {
+			first = append(first, n.Name)
+		} else {
+			rest = append(rest, n.Name)
+		}
+	}
+	return append(first, rest...)
+}
+
+// StoppedError is a node that did not come through.
+type StoppedError struct {
+	name string
+	err  error
+}
+
+func (e *StoppedError) Error() string {
+	return fmt.Sprintf("%s: the change of the network stops at this node: %v", e.name, e.err)
+}
+
+func (e *StoppedError) Unwrap() error { return e.err }
+
+// Node is its name.
+func (e *StoppedError) Node() string { return e.name }
+
+// Remedy is the way on.
+func (e *StoppedError) Remedy() string {
+	return "the node keeps the new settings, and its pods may be cut off. To go back, apply the file as it was. To go on, mend the cause and apply again: " +
+		"look at firewalls between the nodes, and at the logs of flannel and kube-proxy on this one"
+}

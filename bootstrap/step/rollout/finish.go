@@ -1,0 +1,40 @@
+package rollout
+
+import (
+	"context"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/state/journal"
+)
+
+// Finish ends a change of version once all of the cluster is whole.
+func (r *Rollout) Finish(ctx context.Context) error {
+	client, err := r.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := client.Uncordon(ctx); err != nil { // those of a run that was cut off
+		return err
+	}
+	if r.Change == nil {
+		return nil
+	}
+	r.Change.Finished = time.Now().UTC().Truncate(time.Second)
+	if err := r.Dir.Put(journal.AppliedFile, journal.Wished(r.Cluster)); err != nil {
+		return err
+	}
+	return r.Dir.Put(journal.VersionChangeFile, r.Change)
+}
+
+// Applied is what the cluster was made with, as long as a change of version is not finished.
+func (r *Rollout) Applied() journal.Applied {
+	w := journal.Wished(r.Cluster)
+	switch {
+	case r.Change == nil:
+	case r.Change.Back:
+		w.Kubernetes = r.Change.To
+	default:
+		w.Kubernetes = r.Change.From
+	}
+	return w
+}

@@ -1,0 +1,20 @@
+package rollout
+
+import (
+	"context"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// newGate returns the gate that m must pass after its change. A gate usually excuses what is broken before the change.
+// It does not if an interrupted upgrade has restarted everything on m already: the new version may be the cause.
+// A rollback and other changes keep the excuse, because they may be the repair of a broken cluster.
+func newGate(ctx context.Context, r *Rollout, m *fleet.Machine, sink event.Sink) (*install.Gate, error) {
+	if r.Change != nil && !r.Back() && node.IsUnfinished(m.Changes) && !install.Disturbing(m.Changes) {
+		return install.StrictGate(r.Fleet, m), nil
+	}
+	return install.Before(ctx, r.Fleet, m, sink)
+}

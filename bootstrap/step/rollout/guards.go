@@ -1,0 +1,181 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// certificateRoom is how long certificates must last: a rollout with all its waiting may take hours on a large cluster.
+const certificateRoom = 24 * time.Hour
+
+// MayRollOut refuses a change of version, before anything is changed, that would not come through. A change that stands half
+// way is let go on: what it lacks may be what this run is to mend.
+func (r *Rollout) MayRollOut(ctx context.Context) error {
+	switch {
+	case r.Back():
+		return r.guardTakeBack(ctx)
+	case r.Change == nil || !r.Change.Begun.IsZero():
+		return nil
+	case r.Down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
+		return fmt.Errorf("a change of version needs a cluster that serves: %w", r.Down)
+	}
+	return Judge(ctx, r.Fleet, r.Guards()...)
+}
+
+// Guards are those of every change of version.
+func (r *Rollout) Guards() []Guard {
+	return []Guard{r.GuardMembers, r.guardReady, r.GuardSkew, r.GuardCertificates, r.GuardDisk, r.guardBudgets, r.GuardBarePods, r.guardRequests, r.guardStored}
+}
+
+// Guard calls refuse with each thing that forbids a change of version, or fails where that cannot be found out.
+type Guard func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error
+
+// Judge refuses with all that guards find, at once.
+func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
+	return f.Stage("guards", func(event.Sink) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return fmt.Errorf("a change of version needs a cluster that serves: %w", err)
+		}
+		var found []error
+		refuse := func(name, what, remedy string) {
+			found = append(found, &fleet.UnfitError{Finding: preflight.Finding{Node: name, What: what, Remedy: remedy}})
+		}
+		for _, guard := range guards {
+			if err := guard(ctx, client, refuse); err != nil {
+				return err
+			}
+		}
+		return errors.Join(found...)
+	})
+}
+
+// GuardMembers: a control plane restarts its etcd member, which the others must do without.
+func (r *Rollout) GuardMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, m := range r.ControlPlanes() {
+		if err := m.Voting(ctx); err != nil {
+			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(), "slipway status shows more; mend it, or apply with the version that runs")
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) guardReady(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	sick, err := client.NotReadyNodes(ctx)
+	for _, n := range sick {
+		name, why, _ := strings.Cut(n, ": ")
+		refuse(name, "is not Ready: "+why, "journalctl -u kubelet on the machine; or take it out of the file and apply with the version that runs")
+	}
+	return err
+}
+
+// GuardSkew: a kubelet may be three minor versions older than an API server, and never newer.
+// https://kubernetes.io/releases/version-skew-policy/#kubelet
+func (r *Rollout) GuardSkew(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	kubelets, err := client.KubeletVersions(ctx)
+	if err != nil {
+		return err
+	}
+	target, err := version.ParseSemantic(r.Change.To)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(kubelets)) {
+		v, err := version.ParseSemantic(kubelets[name])
+		switch {
+		case err != nil:
+			refuse(name, "the version of its kubelet cannot be read: "+err.Error(), "look at the machine")
+		case v.Minor() > target.Minor():
+			refuse(name, fmt.Sprintf("its kubelet is of %s, newer than the API servers would be", kubelets[name]), "no kubelet may be newer than an API server: take the node out first")
+		case target.Minor() > v.Minor()+3:
+			refuse(name, fmt.Sprintf("its kubelet is of %s, more than three minor versions older than %s", kubelets[name], r.Change.To), "bring it to a newer version first")
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) guardBudgets(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	workers, err := drainable(ctx, r.Fleet, client)
+	if err != nil || len(workers) == 0 {
+		return err
+	}
+	stuck, err := client.StuckBudgets(ctx)
+	for _, b := range stuck {
+		name, why, _ := strings.Cut(b, ": ")
+		refuse("PodDisruptionBudget "+name, why+", so that no node with one of them can be drained", "let it allow one disruption, or run more pods")
+	}
+	return err
+}
+
+// GuardBarePods: draining deletes pods, and these nobody would make again.
+func (r *Rollout) GuardBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	if r.Cluster.Upgrade.DeleteBarePods {
+		return nil
+	}
+	workers, err := drainable(ctx, r.Fleet, client)
+	if err != nil {
+		return err
+	}
+	bare, err := client.BarePods(ctx, workers)
+	for _, p := range bare {
+		refuse("", "pod "+p+" has no controller, so that draining would delete it for good", "let a Deployment or a Job make it, delete it, or allow it by upgrade { delete_bare_pods = true }")
+	}
+	return err
+}
+
+// drainable are the workers that a change of version drains. Those that joined by themselves are not declared; a worker that changes
+// itself knows of no other.
+func drainable(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
+	workers := map[string]bool{}
+	for _, n := range f.Cluster.Workers() {
+		workers[n.Name] = true
+	}
+	if f.Here == "" || f.KubeletAPI != nil {
+		return workers, nil
+	}
+	nodes, err := client.NodeNames(ctx)
+	for _, n := range f.Cluster.ControlPlanes() {
+		delete(nodes, n.Name)
+	}
+	return nodes, err
+}
+
+// guardRequests: clients that still ask for an API which the new version has not would fail from then on.
+func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, m := range r.ControlPlanes() {
+		client, err := m.API()
+		if err != nil {
+			return err
+		}
+		usage, err := client.Usage(ctx, r.Change.To)
+		if err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+		for _, api := range usage.Removed {
+			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more", "find the client in the audit log (k8s.io/deprecated) and update it; the count begins anew when the API server restarts")
+		}
+	}
+	return nil
+}
+
+// GuardCertificates: an expired authority signs nothing, and a certificate that ends on the way stops its component.
+func (r *Rollout) GuardCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, e := range r.Certs.Expiries() {
+		if left := time.Until(e.NotAfter); left < certificateRoom {
+			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)), "apply with the version that runs, which renews it")
+		}
+	}
+	return nil
+}

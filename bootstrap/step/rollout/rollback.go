@@ -1,0 +1,79 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/preflight"
+)
+
+// TakesBack are the versions between which a run with TakeBack goes, once it has a Plan.
+func (r *Rollout) TakesBack() (from, to string) {
+	if r.Change == nil {
+		return "", ""
+	}
+	return r.Change.To, r.Change.From
+}
+
+// guardTakeBack refuses the way back when API servers of the version before could not read what is stored by now.
+func (r *Rollout) guardTakeBack(ctx context.Context) error {
+	return r.Stage("guards", func(event.Sink) error {
+		var found []error
+		answered := false
+		for _, m := range r.ControlPlanes() {
+			client, err := m.API()
+			if err != nil {
+				return err
+			}
+			if client.Ready(ctx) != nil {
+				continue // what it wrote, another can tell of
+			}
+			answered = true
+			unknown, err := client.StoredBeyond(ctx, r.Change.Forms)
+			if err != nil {
+				return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			}
+			for _, kind := range unknown {
+				found = append(found, &fleet.UnfitError{Finding: preflight.Finding{
+					Node: m.Node.Name, What: fmt.Sprintf("its API server stores %s, which Kubernetes %s cannot read", kind, r.Change.From),
+					Remedy: "the cluster cannot go back with its data; what it held before is in " + r.Change.Snapshot,
+				}})
+			}
+		}
+		if !answered {
+			return guardSilent(ctx, r)
+		}
+		return errors.Join(found...)
+	})
+}
+
+// guardSilent refuses to begin the way back while etcd does not serve either, as in another operator's restore that was cut off: then nothing
+// tells what is stored. A change of version that was cut off may itself be why etcd does not serve.
+func guardSilent(ctx context.Context, r *Rollout) error {
+	var begun journal.VersionChange
+	if _, err := r.Dir.Get(journal.VersionChangeFile, &begun); err != nil || begun.Back || begun.Unfinished() && !r.BreakLock {
+		return err
+	}
+	var silent []error
+	for _, m := range r.ControlPlanes() {
+		err := m.Voting(ctx)
+		if err == nil {
+			return nil
+		}
+		silent = append(silent, &fleet.NodeError{Name: m.Node.Name, Err: err})
+	}
+	return fleet.Unfit("", fmt.Sprintf("etcd does not serve, so nothing tells whether Kubernetes %s can read what is stored: %v", r.Change.From, errors.Join(silent...)),
+		"bring the cluster back with the version that it has, as slipway status says, and then roll back")
+}
+
+// BeginTakeBack writes down that it has begun.
+func (r *Rollout) BeginTakeBack() error {
+	if !r.Back() {
+		return nil
+	}
+	return r.Dir.Put(journal.VersionChangeFile, r.Change)
+}

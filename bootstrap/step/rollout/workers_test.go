@@ -1,0 +1,45 @@
+package rollout
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// TestTheHolderComesLast: the shared address then moves once, to a machine that is done.
+func TestTheHolderComesLast(t *testing.T) {
+	r := fleettest.New(t)
+	a, b, c := r.Machines[0], r.Machines[1], r.Machines[2]
+	a.Facts.Addresses["10.0.0.100"] = "eth0"
+	if got := fleet.Names(holderLast(r, []*fleet.Machine{a, b, c})); strings.Join(got, " ") != "w-1 lb-1 cp-1" {
+		t.Errorf("the order is %v", got)
+	}
+	r.Cluster.LoadBalancer.Kind = config.NodeLocal
+	if got := fleet.Names(holderLast(r, []*fleet.Machine{a, b, c})); strings.Join(got, " ") != "cp-1 w-1 lb-1" {
+		t.Errorf("without a shared address the order is %v", got)
+	}
+}
+
+func TestBatchesOfWorkers(t *testing.T) {
+	r := fleettest.New(t)
+	var all []*fleet.Machine
+	r.Cluster.Nodes = nil
+	for _, name := range []string{"w-1", "w-2", "w-3", "w-4", "w-5"} {
+		n := fleettest.Declare(name, config.Worker, "10.0.0.1")
+		r.Cluster.Nodes = append(r.Cluster.Nodes, n)
+		all = append(all, &fleet.Machine{Node: n})
+	}
+	for share, want := range map[string]string{"1": "1 1 1 1 1", "2": "2 2 1", "50%": "2 2 1", "10%": "1 1 1 1 1", "100%": "5", "9": "5"} {
+		r.Cluster.Upgrade.MaxUnavailable = share
+		var sizes []string
+		for batch := range batches(r, all) {
+			sizes = append(sizes, string(rune('0'+len(batch))))
+		}
+		if got := strings.Join(sizes, " "); got != want {
+			t.Errorf("%s of 5: batches of %s, want %s", share, got, want)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package takeover
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/kubeadm"
+)
+
+// Export writes the cluster file of a kubeadm cluster, for slipway plan --take-over. What Slipway would do differently stands in it as
+// comments. If Slipway cannot take over the cluster, the error is a *kubeadm.RefusedError with all reasons.
+func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
+	client, err := kube.ConnectAs(kubeconfig)
+	if err != nil {
+		return nil, err
+	}
+	found, err := kubeadm.Read(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	ours, err := client.MadeNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case len(ours) > 0:
+		return nil, errors.New("this cluster is Slipway's already: use the file that it was applied with, or slipway export without --kubeconfig on one of its control planes")
+	case found == nil:
+		return nil, fmt.Errorf("this cluster was made neither by Slipway nor by kubeadm: it has no ConfigMap kube-system/%s", kubeadm.ConfigName)
+	}
+	c, findings := found.Spec()
+	if err := kubeadm.Refused(findings); err != nil {
+		return nil, err
+	}
+	text := append(preamble(c, findings), config.Write(c)...)
+	if _, err := config.ReadStored("the file", config.Write(withoutAuthorities(c)), config.LoadOptions{}); err != nil {
+		return nil, errors.New("the cluster is one that Slipway's file cannot say: " + err.Error()) // without its remedy, which does not apply here
+	}
+	return text, nil
+}
+
+// withoutAuthorities returns c without the certificate authorities of login providers: their files are still on the control planes.
+func withoutAuthorities(c *config.Cluster) *config.Cluster {
+	out := *c
+	out.OIDC = slices.Clone(c.OIDC)
+	for i := range out.OIDC {
+		out.OIDC[i].CA = ""
+	}
+	return &out
+}
+
+// preamble is the comment at the head of the file: what to do with it, and what will change.
+func preamble(c *config.Cluster, findings []kubeadm.Finding) []byte {
+	var out bytes.Buffer
+	fmt.Fprintf(&out, "# The cluster %q that kubeadm made, of Kubernetes %s, written by slipway export.\n", c.Name, c.Kubernetes)
+	fmt.Fprintf(&out, "# It can be taken over with a bundle of that version, or of a later patch release of %s.\n", kubeversion.MinorOf(c.Kubernetes))
+	out.WriteString("# Complete the ssh block, then let slipway plan -f FILE --take-over show what would change on which machine.\n")
+	if len(findings) > 0 {
+		out.WriteString("#\n# With Slipway these become otherwise than they are:\n")
+	}
+	for _, f := range findings {
+		out.WriteString("# - " + sanitize.Line(f.What) + "\n")
+	}
+	out.WriteString("\n")
+	return out.Bytes()
+}

@@ -1,0 +1,188 @@
+// Package takeover takes over clusters that kubeadm made, while they run.
+package takeover
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/kubeadm"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+// Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its certificate authority.
+// It sets f.TakingOver. If the user has not asked for a takeover, now or when it was started, it refuses with a *fleet.TakeOverError.
+func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
+	var kept journal.TakeOver
+	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
+		return err
+	}
+	asked = asked || kept.Unfinished
+	ca := bytes.TrimSpace(f.Certs.CA(pki.Kubernetes).Cert)
+	const caPath, kubeletPath = layout.PKI + "/ca.crt", layout.KubeletConf
+	err := fleet.Each(f.Machines, func(m *fleet.Machine) error {
+		if m.Facts.Cluster != "" || m.Node.Role == config.LoadBalancer || len(m.Facts.Leftovers) == 0 && !asked {
+			return nil // a bare machine needs no further check
+		}
+		files, err := fleet.Fetch(ctx, m, []string{caPath, kubeletPath})
+		m.Taken = err == nil && bytes.Equal(bytes.TrimSpace(files[caPath]), ca) && len(files[kubeletPath]) > 0
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if names := takenNames(f); !asked && len(names) > 0 {
+		return &fleet.TakeOverError{Nodes: names}
+	}
+	var out []config.Objection
+	f.TakingOver = kept.Unfinished || len(takenNames(f)) > 0
+	for _, m := range f.Machines {
+		if m.Node.Role == config.ControlPlane && !m.Taken && m.Facts.Cluster != f.Certs.ClusterID() {
+			out = append(out, journal.Objection(m.Node, "No control plane of the cluster", "%s (%s) is not a control plane of the cluster that is to be taken over. Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
+		}
+	}
+	if !f.TakingOver {
+		return nil
+	}
+	return f.Cluster.Refuse(out...)
+}
+
+// Starting reports whether a takeover begins now: no machine is managed by Slipway yet.
+func Starting(f *fleet.Fleet) bool {
+	return f.TakingOver && !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
+}
+
+// Guard compares the cluster file with the running cluster before the first step. It refuses what Slipway cannot take over, and adds warnings to p for
+// what will change.
+func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	if !Starting(f) {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return fmt.Errorf("a cluster is taken over while it serves: %w", err)
+	}
+	found, err := kubeadm.Read(ctx, client)
+	if err != nil {
+		return err
+	}
+	if found == nil {
+		return fmt.Errorf("the cluster on these machines was not made by kubeadm: it has no ConfigMap kube-system/%s; only kubeadm's clusters can be taken over", kubeadm.ConfigName)
+	}
+	live, findings := found.Spec()
+	if err := f.Cluster.Refuse(guardLive(f, live)...); err != nil {
+		return err
+	}
+	if refused := kubeadm.Refused(findings); refused != nil {
+		return refused
+	}
+	if live.Kubernetes != f.Cluster.Kubernetes {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; slipway rollback cannot undo that", live.Kubernetes, f.Cluster.Kubernetes))
+	}
+	for _, finding := range findings {
+		p.Warnings = append(p.Warnings, finding.What)
+	}
+	for _, m := range f.Machines {
+		if m.Taken {
+			if err := guardMachine(ctx, m, f.Cluster, p); err != nil {
+				return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			}
+		}
+	}
+	for _, m := range f.ControlPlanes() {
+		if err := guardEtcd(ctx, m, f.Bundle.Manifest().Versions["etcd"]); err != nil {
+			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		}
+	}
+	p.Warnings = append(p.Warnings, fmt.Sprintf("kubeadm's files on each machine are copied to %s before the first is replaced; its objects that are replaced are kept in %s",
+		node.KeptDir(f.Certs.ClusterID()), f.Cluster.StateDir))
+	return nil
+}
+
+// guardLive refuses a cluster file that differs from the running cluster.
+func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
+	out = journal.GuardApplied(f, journal.Wished(live))
+	at := f.Cluster.Places
+	if now, was := f.Cluster.Kubernetes, live.Kubernetes; !kubeversion.SameMinor(now, was) || kubeversion.Older(now, was) {
+		out = append(out, config.Objection{At: at.Kubernetes, Summary: "Changed version",
+			Detail: fmt.Sprintf("The cluster runs %s. A takeover keeps the minor version and never lowers the patch. Write %q, or a later patch release of %s.", was, was, kubeversion.MinorOf(was))})
+	}
+	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was && f.Cluster.Network.HasFlannel() == live.Network.HasFlannel() {
+		out = append(out, config.Objection{At: at.Pods, Summary: "Changed pod network", Detail: fmt.Sprintf("The cluster's pod network is %q, and the file says %q. Write what runs.", was, now)})
+	}
+	if live.Cloud == config.ExternalCloud && f.Cluster.Cloud != live.Cloud {
+		out = append(out, config.Objection{At: at.Cluster, Summary: "Another cloud controller", Detail: `The cluster has a cloud controller of its own, and keeps it. Write cloud { provider = "external" }.`})
+	}
+	out = append(out, guardSettings(f, live)...)
+	if f.Cluster.LoadBalancer.Kind == config.VIP {
+		out = append(out, config.Objection{At: at.Cluster, Summary: "Shared address", Detail: "A cluster is taken over with the balancer that it has: two would fight over the address. Write load_balancer \"external\" {}, and change it when all is taken over."})
+	}
+	for _, n := range live.Nodes {
+		i := slices.IndexFunc(f.Cluster.Nodes, func(d config.Node) bool { return d.Name == n.Name })
+		switch {
+		case i < 0:
+			out = append(out, config.Objection{At: at.Cluster, Summary: "Undeclared node", Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and the file does not declare it. Put it in, as slipway export writes it, or take it out of the cluster first.", n.Name, n.Address)})
+		case f.Cluster.Nodes[i].Address != n.Address || f.Cluster.Nodes[i].Role != n.Role:
+			out = append(out, journal.Objection(f.Cluster.Nodes[i], "Another node", "In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, n.Address))
+		}
+	}
+	return append(out, guardSharedAddress(f)...)
+}
+
+// guardSharedAddress refuses an endpoint whose address a control plane holds itself, without a proxy: Slipway's API servers do not listen on it.
+func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
+	c := f.Cluster
+	if c.LoadBalancer.Kind != config.External || c.EndpointName != "" || c.Endpoint.Port() != 6443 {
+		return nil
+	}
+	for _, m := range f.ControlPlanes() {
+		if _, holds := m.Facts.Addresses[c.Endpoint.Addr().String()]; holds && c.Endpoint.Addr() != m.Node.Address {
+			out = append(out, config.Objection{At: c.Places.Cluster, Summary: "Shared address without a proxy",
+				Detail: fmt.Sprintf("%s holds the endpoint %s itself, and Slipway's API servers listen on each machine's own address only: nothing would answer there. Put a proxy before them, at another port or on other machines, first.", m.Node.Name, c.Endpoint)})
+		}
+	}
+	return out
+}
+
+// ReplacedObjects adds to p the objects in the API that are deleted when the takeover ends.
+func ReplacedObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+	if !f.TakingOver {
+		return nil
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil //nolint:nilerr // after an interruption it may be restarting: the plan says so already
+	}
+	gone, err := kubeadm.Leftovers(ctx, client, f.Cluster.Network)
+	for _, g := range gone {
+		p.Objects = append(p.Objects, plan.Object{ID: g.ID(), Action: node.Delete})
+	}
+	return err
+}
+
+// takenNames lists the machines that are being taken over.
+func takenNames(f *fleet.Fleet) (names []string) {
+	for _, m := range f.Machines {
+		if m.Taken {
+			names = append(names, m.Node.Name)
+		}
+	}
+	return names
+}
+
+// announce warns which machines are being taken over.
+func announce(f *fleet.Fleet) {
+	if names := takenNames(f); len(names) > 0 {
+		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "taking over the cluster of kubeadm on " + strings.Join(names, ", ")})
+	}
+}

@@ -1,0 +1,219 @@
+package takeover
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+// onKubeadm is New over machines that kubeadm made: one control plane and one worker, without a balancer.
+func onKubeadm(t *testing.T) *fleet.Fleet {
+	t.Helper()
+	r := fleettest.New(t)
+	r.Machines = r.Machines[:2]
+	c := *r.Cluster
+	c.Nodes, c.LoadBalancer = c.Nodes[:2], config.LoadBalancing{Kind: config.External}
+	r.Cluster = &c
+	for _, m := range r.Machines {
+		h := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+		m.Host = h
+		h.Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.Kubernetes).Cert), "/etc/kubernetes/kubelet.conf": "x"})
+		if m.Node.Role != config.ControlPlane {
+			continue
+		}
+		for _, a := range pki.Authorities() {
+			h.Write(t, map[string]string{a.Path + ".crt": string(r.Certs.CA(a.Name).Cert), a.Path + ".key": string(r.Certs.CA(a.Name).Key)})
+		}
+		h.Write(t, map[string]string{pki.ServiceAccountPath + ".pub": string(r.Certs.ServiceAccount.Cert), pki.ServiceAccountPath + ".key": string(r.Certs.ServiceAccount.Key)})
+	}
+	return r
+}
+
+// TestTakeOverIsAskedFor: a cluster that Slipway did not make is nobody's by accident.
+func TestTakeOverIsAskedFor(t *testing.T) {
+	r := onKubeadm(t)
+	hash := r.Certs.CAHash()
+	_, err := fleet.FetchKeys(context.Background(), r, false)
+	if foreign := new(fleet.TakeOverError); !errors.As(err, &foreign) || !strings.Contains(foreign.Remedy(), "--take-over") {
+		t.Fatalf("%v", err)
+	}
+	certs, err := fleet.FetchKeys(context.Background(), r, true)
+	if err != nil || certs.CAHash() != hash {
+		t.Fatalf("%s, want %s: %v", certs.CAHash(), hash, err)
+	}
+}
+
+func TestFindTaken(t *testing.T) {
+	r := onKubeadm(t)
+	ctx := context.Background()
+	if err := Find(ctx, r, false); err != nil || r.TakingOver {
+		t.Fatalf("bare machines: %v", err)
+	}
+	r.Machines[1].Facts.Leftovers = []string{"/etc/kubernetes/kubelet.conf"}
+	if err := Find(ctx, r, false); !errors.As(err, new(*fleet.TakeOverError)) || r.TakingOver { // as after a plan that was never applied
+		t.Fatalf("without being asked for: %v", err)
+	}
+	if err := Find(ctx, r, true); err != nil || !r.TakingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !Starting(r) {
+		t.Fatalf("%v, %t", err, r.TakingOver)
+	}
+	// The worker is another cluster's: it is not taken, and so preflight refuses what lies there.
+	r.Machines[1].Taken = false
+	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
+	if err := Find(ctx, r, true); err != nil || r.Machines[1].Taken {
+		t.Fatalf("another cluster's worker: %v", err)
+	}
+	// A control plane that is none of the cluster's.
+	r.Machines[0].Taken = false
+	r.Machines[0].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
+	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.Kubernetes).Cert)})
+	if err := Find(ctx, r, true); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {
+		t.Fatalf("another cluster's control plane: %v", err)
+	}
+	// One that was begun goes on without being asked for again.
+	r = onKubeadm(t)
+	if err := r.Dir.Put(journal.TakeOverFile, journal.TakeOver{Unfinished: true}); err != nil {
+		t.Fatal(err)
+	}
+	if err := Find(ctx, r, false); err != nil || !r.TakingOver || !r.Machines[0].Taken {
+		t.Fatalf("begun: %v", err)
+	}
+}
+
+// TestRestoreEtcd: a take-over that was cut off while etcd's data changed hands finds an API server again.
+func TestRestoreEtcd(t *testing.T) {
+	r := onKubeadm(t)
+	m, ctx := r.Machines[0], context.Background()
+	h := m.Host.(fleettest.Files)
+	m.Agent = agent.New(runsCommands{h}, r.Binary)
+	const manifest = layout.Manifests + "/etcd.yaml"
+	h.Write(t, map[string]string{layout.Manifests + "/kube-apiserver.yaml": "x"})
+	for _, step := range []struct {
+		files map[string]string
+		want  string
+	}{
+		{nil, ""}, // nothing was moved
+		{map[string]string{layout.Home + "/stopped/etcd.yaml": "kubeadm's"}, "kubeadm's"},
+		{map[string]string{manifest: "Slipway's"}, "Slipway's"},
+	} {
+		h.Write(t, step.files)
+		if err := restoreEtcd(ctx, m); err != nil {
+			t.Fatal(err)
+		}
+		files, err := fleet.Fetch(ctx, m, []string{manifest})
+		if err != nil || string(files[manifest]) != step.want {
+			t.Errorf("%q, want %q: %v", files[manifest], step.want, err)
+		}
+	}
+}
+
+func TestGuardLive(t *testing.T) {
+	for want, change := range map[string]func(*fleet.Fleet, *config.Cluster){
+		"":                    func(*fleet.Fleet, *config.Cluster) {},
+		"Changed version":     func(_ *fleet.Fleet, live *config.Cluster) { live.Kubernetes = "1.29.4" },
+		"Changed range":       func(_ *fleet.Fleet, live *config.Cluster) { live.Network.Pods = netip.MustParsePrefix("10.0.0.0/8") },
+		"Changed pod network": func(_ *fleet.Fleet, live *config.Cluster) { live.Network.Backend = "host-gw" },
+		"Shared address":      func(r *fleet.Fleet, _ *config.Cluster) { r.Cluster.LoadBalancer.Kind = config.VIP },
+		"Undeclared node": func(_ *fleet.Fleet, live *config.Cluster) {
+			live.Nodes = append(live.Nodes, fleettest.Declare("w-9", config.Worker, "10.0.0.29"))
+		},
+		"Changed login": func(_ *fleet.Fleet, live *config.Cluster) {
+			live.OIDC = []config.OIDC{{Issuer: "https://x", ClientIDs: []string{"a"}, UsernameClaim: "sub"}}
+		},
+		"Changed flag": func(_ *fleet.Fleet, live *config.Cluster) {
+			live.Flags = map[string]map[string]string{"kube-apiserver": {"runtime-config": "api/alpha=true"}}
+		},
+		"Another node":           func(_ *fleet.Fleet, live *config.Cluster) { live.Nodes[1].Address = netip.MustParseAddr("10.0.0.99") },
+		"Shared address without": func(r *fleet.Fleet, _ *config.Cluster) { r.Machines[0].Facts.Addresses["10.0.0.100"] = "eth0" },
+	} {
+		r := onKubeadm(t)
+		live := *r.Cluster
+		live.Nodes = slices.Clone(live.Nodes)
+		change(r, &live)
+		got := guardLive(r, &live)
+		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.HasPrefix(got[0].Summary, want)) {
+			t.Errorf("%s: %+v", want, got)
+		}
+	}
+}
+
+// TestGuardMachine: containers that could not be kept are a reason to refuse, flags that end are told.
+func TestGuardMachine(t *testing.T) {
+	for want, files := range map[string]map[string]string{
+		"":                       {layout.KubeletConfig: "cgroupDriver: systemd"},
+		"makes cgroups by":       {layout.KubeletConfig: "cgroupDriver: cgroupfs"},
+		"has the runtime nvidia": {layout.KubeletConfig: "cgroupDriver: systemd", layout.ContainerdConf: "[plugins.'x'.containerd.runtimes.nvidia]\n"},
+		"its data in /data":      {layout.KubeletConfig: "cgroupDriver: systemd", layout.ContainerdConf: "version = 2\nroot = \"/data\"\n"},
+		"has --cloud-provider":   {layout.KubeletConfig: "cgroupDriver: systemd", "/etc/default/kubelet": `KUBELET_EXTRA_ARGS=--cloud-provider=external`},
+		"has --root-dir=/data":   {layout.KubeletConfig: "cgroupDriver: systemd", "/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--root-dir=/data"`},
+	} {
+		r := onKubeadm(t)
+		m := r.Machines[0]
+		m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("cgroupDriver: systemd")}}}
+		m.Host.(fleettest.Files).Write(t, files)
+		err := guardMachine(context.Background(), m, &config.Cluster{}, &plan.Plan{})
+		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+			t.Errorf("%s: %v", want, err)
+		}
+		if unfit := new(fleet.UnfitError); want != "" && (!errors.As(err, &unfit) || unfit.Remedy() == "") {
+			t.Errorf("%s: without a remedy: %v", want, err)
+		}
+	}
+	r, p := onKubeadm(t), &plan.Plan{}
+	m := r.Machines[0]
+	m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("{}")}}}
+	m.Host.(fleettest.Files).Write(t, map[string]string{
+		"/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--node-ip=10.0.0.11 --pod-infra-container-image=x"`,
+		"/etc/default/kubelet":               "# --commented=1\nKUBELET_EXTRA_ARGS=--v=4 --max-pods=7\n",
+	})
+	if err := guardMachine(context.Background(), m, &config.Cluster{}, p); err != nil || len(p.Warnings) != 2 || !strings.Contains(p.Warnings[0], "--v=4") || !strings.Contains(p.Warnings[1], "--max-pods=7") {
+		t.Errorf("%v: %q", err, p.Warnings)
+	}
+}
+
+func TestUnsealed(t *testing.T) {
+	r := onKubeadm(t)
+	r.Machines[0].Taken = true
+	if r.Input().Unsealed {
+		t.Error("the only API server is the one that seals")
+	}
+	r.Machines = append(r.Machines, r.NewMachine(fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12")))
+	if !r.Input().Unsealed {
+		t.Error("cp-2 could not read what cp-1 seals")
+	}
+	r.Machines[0].Taken = false
+	if r.Input().Unsealed {
+		t.Error("both know the key")
+	}
+}
+
+// runsCommands is a machine whose agent knows only the verb "run".
+type runsCommands struct{ fleettest.Files }
+
+func (h runsCommands) Run(ctx context.Context, c host.Command) error {
+	if c.Args[len(c.Args)-1] != "run" {
+		return nil
+	}
+	var args []string
+	if err := json.NewDecoder(c.Stdin).Decode(&args); err != nil {
+		return err
+	}
+	if err := h.Files.Run(ctx, host.Command{Args: args}); err != nil {
+		return err
+	}
+	return json.NewEncoder(c.Stdout).Encode("")
+}

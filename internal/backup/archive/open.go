@@ -1,0 +1,261 @@
+package archive
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/sanitize"
+)
+
+// How large the entries that are held in memory may be. They are some KiB. And how large a snapshot may say that it is: databases of
+// etcd's are of some GiB at most.
+const (
+	mostManifest = 1 << 20
+	mostSpec     = 4 << 20
+	mostSecrets  = 16 << 20
+	mostSnapshot = 1 << 40
+)
+
+// Archive is an archive that is whole. Safe for concurrent use.
+type Archive struct {
+	path        string
+	file        io.ReaderAt
+	size        int64
+	sum         string // of all bytes before the tail
+	close       func() error
+	manifest    Manifest
+	manifestSum string
+	spec        []byte
+	sealed      []byte
+	snapshot    *io.SectionReader // compressed
+}
+
+// Open reads all of the file and compares its sum before it returns: one byte that is not as it was written, or is missing, is a
+// *DamagedError. Close it when done.
+func Open(path string) (*Archive, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	info, err := f.Stat()
+	if err == nil && !info.Mode().IsRegular() {
+		err = fmt.Errorf("archive %s is no regular file", path)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	a, err := read(path, f, info.Size())
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	a.close = f.Close
+	return a, nil
+}
+
+// Close releases the file.
+func (a *Archive) Close() error { return a.close() }
+
+// Manifest says what the archive is.
+func (a *Archive) Manifest() Manifest { return a.manifest }
+
+// Spec is the cluster's declaration, in HCL.
+func (a *Archive) Spec() []byte { return bytes.Clone(a.spec) }
+
+// Sum is that of all bytes of the file but its tail, which follows from it, sha256 in hex.
+func (a *Archive) Sum() string { return a.sum }
+
+// Size of the file in bytes.
+func (a *Archive) Size() int64 { return a.size }
+
+func (a *Archive) damaged(format string, args ...any) error {
+	return &DamagedError{Path: a.path, Reason: sanitize.Line(fmt.Sprintf(format, args...))} // which may quote the file
+}
+
+func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
+	a := &Archive{path: path, file: file, size: size}
+	if err := a.checkSum(); err != nil {
+		return nil, err
+	}
+	body := &counted{r: io.NewSectionReader(file, 0, size-TailSize)}
+	files := tar.NewReader(body)
+	m, err := a.head(files)
+	if err != nil {
+		return nil, err
+	}
+	a.manifest = m
+	if a.spec, err = a.entry(files, specEntry, mostSpec); err != nil {
+		return nil, err
+	}
+	if a.sealed, err = a.entry(files, secretsEntry, mostSecrets); err != nil {
+		return nil, err
+	}
+	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); m.Signer != nil && is != m.Sums {
+		return nil, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it", specEntry, secretsEntry)
+	}
+	h, err := a.next(files, snapshotEntry)
+	if err != nil {
+		return nil, err
+	}
+	if end := body.n + h.Size + filled(h.Size); end != size-TailSize {
+		return nil, a.damaged("%s does not end where the sum begins", snapshotEntry)
+	}
+	a.snapshot = io.NewSectionReader(file, body.n, h.Size)
+	return a, nil
+}
+
+// head reads the manifest, and holds the signature behind it to the key that it names.
+func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
+	text, err := a.entry(files, manifestEntry, mostManifest)
+	if err != nil {
+		return m, err
+	}
+	if m, err = decodeManifest(text); err != nil {
+		if format := new(FormatError); errors.As(err, &format) {
+			return m, fmt.Errorf("archive %s: %w", a.path, err)
+		}
+		return m, a.damaged("%v", err)
+	}
+	a.manifestSum = hexSum(text)
+	if err := a.checkSize(m); err != nil || m.Signer == nil {
+		return m, err
+	}
+	signature, err := a.entry(files, signatureEntry, mostSignature)
+	if err != nil {
+		return m, err
+	}
+	if err := m.checkSignature(text, signature); err != nil {
+		return m, a.damaged("%v", err)
+	}
+	return m, nil
+}
+
+// checkSum compares the file's last bytes with what they must be.
+func (a *Archive) checkSum() error {
+	if a.size < TailSize || a.size%block != 0 {
+		return a.damaged("it is cut off, or no archive: %d bytes are no whole blocks", a.size)
+	}
+	sum, err := sumOf(a.file, a.size-TailSize)
+	if err != nil {
+		return err
+	}
+	have := make([]byte, TailSize)
+	if _, err := a.file.ReadAt(have, a.size-TailSize); err != nil {
+		return err
+	}
+	switch {
+	case bytes.Equal(have, tail(sum)):
+		a.sum = hex.EncodeToString(sum)
+		return nil
+	case !bytes.HasPrefix(have, header(sumEntry, int64(hex.EncodedLen(sha256.Size)+1))):
+		return a.damaged("it is cut off, or no archive: it does not end with its sum")
+	}
+	return a.damaged("it is damaged: its bytes have the sum %x, and at its end stands another", sum)
+}
+
+// checkSize refuses a file that is larger than what it says to hold can make it: who fetches it would fetch anything.
+func (a *Archive) checkSize(m Manifest) error {
+	packed := m.Snapshot.Size + m.Snapshot.Size/100 // what cannot be compressed grows by less
+	if most := packed + mostManifest + mostSpec + mostSecrets; a.size > most {
+		return a.damaged("it has %d bytes, and by %s it can have %d at most", a.size, manifestEntry, most)
+	}
+	return nil
+}
+
+func (a *Archive) next(files *tar.Reader, name string) (*tar.Header, error) {
+	h, err := files.Next()
+	switch {
+	case errors.Is(err, io.EOF):
+		return nil, a.damaged("it holds no %s", name)
+	case err != nil:
+		return nil, a.damaged("%s: %v", name, err)
+	case h.Name != name || h.Typeflag != tar.TypeReg:
+		return nil, a.damaged("it holds %q where %s belongs", h.Name, name)
+	}
+	return h, nil
+}
+
+func (a *Archive) entry(files *tar.Reader, name string, most int64) ([]byte, error) {
+	h, err := a.next(files, name)
+	if err != nil {
+		return nil, err
+	}
+	if h.Size == 0 || h.Size > most {
+		return nil, a.damaged("%s has %d bytes, expected 1 to %d", name, h.Size, most)
+	}
+	content, err := io.ReadAll(files)
+	if err != nil {
+		return nil, a.damaged("%s: %v", name, err)
+	}
+	return content, nil
+}
+
+// counted knows how far it was read. It cannot seek, so that tar reads headers and no further.
+type counted struct {
+	r io.Reader
+	n int64
+}
+
+func (c *counted) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.n += int64(n)
+	return n, err
+}
+
+// WriteSnapshot writes etcd's snapshot, with the sum behind it as etcd sent it, to w. One that says that it has more than most bytes is
+// a *TooLargeError, before anything is written: some KiB can unpack to any size, and what the archive says of itself is no limit. An
+// error after the last byte is possible: what was written counts only when it returns nil.
+func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
+	if size := a.manifest.Snapshot.Size; size > most {
+		return &TooLargeError{Path: a.path, Size: size, Most: most}
+	}
+	unpacked, err := blob.Decompress(io.NewSectionReader(a.snapshot, 0, a.snapshot.Size()))
+	if err != nil {
+		return a.damaged("%s: %v", snapshotEntry, err)
+	}
+	defer unpacked.Close()
+	h := sha256.New()
+	out := &failing{w: w}
+	n, err := io.Copy(io.MultiWriter(out, h), io.LimitReader(unpacked, a.manifest.Snapshot.Size+1))
+	if out.err != nil {
+		return fmt.Errorf("write the snapshot of archive %s: %w", a.path, out.err)
+	}
+	if err != nil {
+		return a.damaged("%s: %v", snapshotEntry, err)
+	}
+	if got := hex.EncodeToString(h.Sum(nil)); n != a.manifest.Snapshot.Size || got != a.manifest.Snapshot.SHA256 {
+		return a.damaged("%s is not the snapshot that the manifest tells of: sha256 %s, expected %s", snapshotEntry, got, a.manifest.Snapshot.SHA256)
+	}
+	return nil
+}
+
+// failing tells what the disk says apart from what the archive does.
+type failing struct {
+	w   io.Writer
+	err error
+}
+
+func (f *failing) Write(p []byte) (n int, err error) {
+	n, f.err = f.w.Write(p)
+	return n, f.err
+}
+
+// ExtractSnapshot is WriteSnapshot to a file at path, mode 0600, which is whole or not there.
+func (a *Archive) ExtractSnapshot(path string, most int64) (err error) {
+	out, err := durable.Create(path, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, out.Discard()) }() // nothing where it was put in its place
+	if err := a.WriteSnapshot(out, most); err != nil {
+		return err
+	}
+	return out.Commit()
+}

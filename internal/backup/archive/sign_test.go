@@ -1,0 +1,147 @@
+package archive
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/ed25519"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/base/needtest"
+)
+
+// authorities are keys of each kind that a cluster's authority can have.
+func authorities(t *testing.T) map[string]crypto.Signer {
+	t.Helper()
+	curve, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		t.Fatal(err)
+	}
+	long, err := rsa.GenerateKey(rand.Reader, 2048)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return map[string]crypto.Signer{"ecdsa": curve, "rsa": long, "ed25519": signer()}
+}
+
+// TestSigned: who signed an archive is known by the hash of the key, and openssl says the same of it.
+func TestSigned(t *testing.T) {
+	_, recipient := identity(t)
+	for name, key := range authorities(t) {
+		c := contents(t, recipient)
+		c.Signer = key
+		path := write(t, c)
+		der, err := x509.MarshalPKIXPublicKey(key.Public())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := open(t, path).Manifest().SignedBy(); got != "sha256:"+hexSum(der) {
+			t.Errorf("%s: signed by %q", name, got)
+		}
+		if name == "ed25519" {
+			continue // openssl takes another command for it
+		}
+		t.Run("openssl "+name, func(t *testing.T) {
+			needtest.Program(t, "openssl", "openssl")
+			dir := t.TempDir()
+			public := filepath.Join(dir, "ca.pub")
+			if err := os.WriteFile(public, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: der}), 0o600); err != nil {
+				t.Fatal(err)
+			}
+			for _, command := range [][]string{
+				{"tar", "-C", dir, "-xf", path}, {"openssl", "dgst", "-sha256", "-verify", public, "-signature", filepath.Join(dir, "signature"), filepath.Join(dir, "manifest.json")},
+			} {
+				if said, err := exec.Command(command[0], command[1:]...).CombinedOutput(); err != nil {
+					t.Errorf("%s: %v: %s", name, err, said)
+				}
+			}
+		})
+	}
+}
+
+// forged is the archive at path with one entry of another, or other text in one, and with the sum that then belongs there.
+func forged(t *testing.T, path string, change func(body []byte) []byte) (*Archive, error) {
+	t.Helper()
+	whole := bytesOf(t, path)
+	b := resum(t, change(whole[:len(whole)-TailSize]))
+	return read("a", bytes.NewReader(b), int64(len(b)))
+}
+
+// entryAt is where the entry of that name stands in an archive, with its header.
+func entryAt(body []byte, name string) (from, to int) {
+	from = bytes.Index(body, append([]byte(name), 0))
+	to = len(body)
+	for _, next := range []string{manifestEntry, signatureEntry, specEntry, secretsEntry, snapshotEntry} {
+		if at := bytes.Index(body, append([]byte(next), 0)); at > from && at < to {
+			to = at
+		}
+	}
+	return from, to
+}
+
+// TestForged: whatever is put into a signed archive in the place of something else, by one who has no key of the authority, is noticed; he can only sign with a
+// key of his own.
+func TestForged(t *testing.T) {
+	_, recipient := identity(t)
+	one, two := contents(t, recipient), contents(t, recipient)
+	two.Snapshot, two.Manifest.Etcd.Revision = snapshotFile(t, 4), 9000
+	two.Spec = append([]byte("# the attacker's recipients\n"), two.Spec...)
+	a, other := write(t, one), bytesOf(t, write(t, two))
+	other = other[:len(other)-TailSize]
+	for _, name := range []string{manifestEntry, signatureEntry, specEntry, secretsEntry, snapshotEntry} {
+		got, err := forged(t, a, func(body []byte) []byte {
+			from, to := entryAt(body, name)
+			his, end := entryAt(other, name)
+			return bytes.Join([][]byte{body[:from], other[his:end], body[to:]}, nil)
+		})
+		if err == nil {
+			err = got.WriteSnapshot(&bytes.Buffer{}, 1<<20)
+		}
+		if damaged := new(DamagedError); !errors.As(err, &damaged) {
+			t.Errorf("%s of another archive: %v", name, err)
+		}
+	}
+	if _, err := forged(t, a, func(body []byte) []byte {
+		return bytes.Replace(body, []byte(`"revision": 8123`), []byte(`"revision": 8124`), 1)
+	}); err == nil || !strings.Contains(err.Error(), "somebody changed it") {
+		t.Errorf("another revision: %v", err)
+	}
+	own := one
+	own.Signer = ed25519.NewKeyFromSeed(bytes.Repeat([]byte{1}, ed25519.SeedSize))
+	if open(t, write(t, own)).Manifest().SignedBy() == open(t, a).Manifest().SignedBy() {
+		t.Error("two keys have one hash")
+	}
+}
+
+// TestUnsigned: archives of before they were signed open as ever, and say that nobody signed them. Parts of two are noticed by whoever can open the keys.
+func TestUnsigned(t *testing.T) {
+	path := filepath.Join("testdata", "format-1.slipway")
+	keys, err := ReadIdentities(filepath.Join("testdata", "format-1.key"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	a := open(t, path)
+	if m, _, err := glance(bytesOf(t, path)); err != nil || m.SignedBy() != "" || a.Manifest().SignedBy() != "" {
+		t.Errorf("%+v, %v", m, err)
+	}
+	if secrets, err := a.Secrets(keys...); err != nil || len(secrets) != 2 {
+		t.Errorf("%d, %v", len(secrets), err)
+	}
+	a.spec = append(a.spec, '\n')
+	if _, err := a.Secrets(keys...); err == nil || !strings.Contains(err.Error(), "another archive") {
+		t.Errorf("got %v", err)
+	}
+	if _, err := forged(t, path, func(body []byte) []byte { return bytes.Replace(body, []byte(`"format": 1`), []byte(`"format": 2`), 1) }); err == nil {
+		t.Error("it passes for one of the format that is signed")
+	}
+}

@@ -1,0 +1,161 @@
+package undelete
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+const (
+	manager = "slipway-undelete"
+	// unfinished marks an object that still lacks its owners, or the managers of its fields. Its value is the old UID. Owners are created
+	// after what they own, and with a reference to an old UID the garbage collector would delete the object again.
+	unfinished = "slipway.dev/undelete-unfinished"
+)
+
+// Apply carries the plan out. What the API refuses is noted in its step, and holds back only what needs it. The error is that of ctx.
+// If it is interrupted, a new plan has the rest.
+func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) error {
+	var done atomic.Int64
+	waves := map[int][]*step{}
+	for _, s := range p.steps {
+		waves[s.wave] = append(waves[s.wave], s)
+	}
+	for _, n := range slices.Sorted(maps.Keys(waves)) {
+		each(client, waves[n], func(s *step, api dynamic.ResourceInterface) error {
+			defer func() {
+				sink.Emit(event.Event{Kind: event.Progress, Subject: "objects", Done: done.Add(1), Total: int64(len(p.steps))})
+			}()
+			return s.write(ctx, api)
+		})
+	}
+	for _, s := range p.steps {
+		if s.is != nil {
+			p.live.byKey[s.is.key()] = s.is
+		}
+	}
+	each(client, p.steps, func(s *step, api dynamic.ResourceInterface) error { return p.finish(ctx, s, api) })
+	return ctx.Err()
+}
+
+func each(client *kube.Client, steps []*step, do func(*step, dynamic.ResourceInterface) error) {
+	for _, s := range steps {
+		s.holdBack()
+	}
+	var all errgroup.Group
+	all.SetLimit(16)
+	for _, s := range steps {
+		if s.Writes() {
+			all.Go(func() error {
+				defer exit.OnPanic()
+				if err := do(s, client.Resource(s.was.of.Resource, s.was.GetNamespace())); err != nil {
+					s.Refused = sanitize.Line(err.Error())
+				}
+				return nil
+			})
+		}
+	}
+	_ = all.Wait() // failures are in the steps
+}
+
+func (s *step) write(ctx context.Context, api dynamic.ResourceInterface) error {
+	switch s.Action {
+	case plan.Create:
+		return s.create(ctx, api)
+	case plan.Overwrite:
+		return s.replace(ctx, api, func(now *Object) bool { return same(declared(now), declared(s.is)) })
+	case plan.Rebind: // its resourceVersion makes sure that nobody else has taken it
+		_, err := api.Update(ctx, s.want.Unstructured, metav1.UpdateOptions{FieldManager: manager})
+		return err
+	}
+	return nil
+}
+
+func (s *step) create(ctx context.Context, api dynamic.ResourceInterface) error {
+	o := s.want.copy()
+	o.SetFinalizers(s.was.GetFinalizers())
+	if len(s.was.GetOwnerReferences())+len(kube.Appliers(s.was.Unstructured)) > 0 {
+		o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{unfinished: string(s.was.GetUID())}))
+	}
+	// With several API servers, a new definition is served only after five seconds.
+	defined := slices.ContainsFunc(s.needs, func(n *step) bool { return n.was.kind() == definitionKind })
+	err := retry.OnError(wait.Backoff{Steps: 30, Duration: 500 * time.Millisecond}, func(err error) bool { return defined && apierrors.IsNotFound(err) }, func() error {
+		made, err := api.Create(ctx, o.Unstructured, metav1.CreateOptions{FieldManager: manager})
+		if err == nil {
+			s.is = &Object{made, o.of}
+		}
+		return err
+	})
+	if apierrors.IsAlreadyExists(err) {
+		return s.replace(ctx, api, isBlankAccount)
+	}
+	return err
+}
+
+// replace writes over an object only if it is as expected: what people have changed since the plan is not lost.
+func (s *step) replace(ctx context.Context, api dynamic.ResourceInterface, expected func(*Object) bool) error {
+	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		now, err := api.Get(ctx, s.want.GetName(), metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		if is := (&Object{now, s.was.of}); same(declared(is), s.want) {
+			s.is = is
+			return nil
+		} else if !expected(is) {
+			return errors.New("somebody else has written it since the plan was made")
+		}
+		o := s.want.copy()
+		o.SetResourceVersion(now.GetResourceVersion())
+		o.SetOwnerReferences(now.GetOwnerReferences())
+		o.SetFinalizers(now.GetFinalizers())
+		if now, err = api.Update(ctx, o.Unstructured, metav1.UpdateOptions{FieldManager: manager}); err == nil {
+			s.is = &Object{now, o.of}
+		}
+		return err
+	})
+}
+
+// finish gives an object its owners, and gives its fields back to those who applied them. An owner that stays deleted is left out.
+func (p *Plan) finish(ctx context.Context, s *step, api dynamic.ResourceInterface) error {
+	if s.is == nil || s.is.GetAnnotations()[unfinished] == "" {
+		return nil
+	}
+	metadata := map[string]any{"uid": s.is.GetUID(), "annotations": map[string]any{unfinished: nil}, "managedFields": s.was.GetManagedFields()}
+	var owners []metav1.OwnerReference
+	for _, ref := range s.was.GetOwnerReferences() {
+		is := ownerIn(p.live, s.was, ref)
+		switch {
+		case is != nil && is.GetDeletionTimestamp() == nil && ref.Kind != "Pod":
+			ref.UID = is.GetUID()
+			owners = append(owners, ref)
+			metadata["ownerReferences"] = owners
+		case p.ownerStep(s, ref) != nil:
+			return nil // it was refused; a later run finishes this
+		}
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": metadata})
+	if err == nil {
+		_, err = api.Patch(ctx, s.was.GetName(), types.MergePatchType, patch, metav1.PatchOptions{FieldManager: manager})
+	}
+	return err
+}

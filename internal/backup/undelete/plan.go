@@ -1,0 +1,195 @@
+package undelete
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// Plan is what an undelete would do.
+type Plan struct {
+	steps      []*step // in the order of their waves
+	byKey      map[key]*step
+	past, live *Set
+	secrets    *Hasher
+	options    Options
+}
+
+// step is what happens to one object.
+type step struct {
+	plan.Recovery
+	was   *Object // in the archive
+	want  *Object
+	is    *Object // in the cluster; nil while it is missing
+	wave  int
+	needs []*step // it is held back if one of them fails
+}
+
+func (s *step) note(format string, args ...any) {
+	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
+}
+
+// Options say what an undelete may write.
+type Options struct {
+	Overwrite bool // objects that differ get their old content back
+
+	// Reserved reports whether Slipway uses an object's name. Such objects are never written, and neither are those
+	// that Slipway has applied. It may be nil.
+	Reserved func(*unstructured.Unstructured) bool
+}
+
+// NewPlan compares the selected objects of an archive with a cluster.
+func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
+	chosen, err := sel.Of(past)
+	if err != nil {
+		return nil, err
+	}
+	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewHasher(), options: options}
+	for _, o := range withDependents(past, chosen) {
+		switch own := p.slipwaysOwn(o); {
+		case own && len(sel.Names) > 0 && sel.has(o) && o.kind() != namespaceKind:
+			refused := plan.Recovery{ID: o.ID(), Action: plan.Keep, Refused: "it belongs to Slipway: slipway apply repairs it"}
+			p.steps = append(p.steps, &step{Recovery: refused, was: o})
+		case !own && !leftOut(past, o):
+			p.add(o, options.Overwrite)
+		}
+	}
+	for i := 0; i < len(p.steps); i++ { // it grows
+		p.addNeeds(p.steps[i])
+	}
+	slices.SortStableFunc(p.steps, func(a, b *step) int { return cmp.Or(a.wave-b.wave, cmp.Compare(a.ID, b.ID)) })
+	for _, s := range p.steps {
+		s.holdBack()
+	}
+	return p, nil
+}
+
+// slipwaysOwn reports whether o belongs to Slipway, in the archive or in the cluster. An old copy of such an object
+// would contradict the machines and the record of applies.
+func (p *Plan) slipwaysOwn(o *Object) bool {
+	applied := func(o *Object) bool {
+		return o != nil && slices.Contains(kube.Appliers(o.Unstructured), kube.FieldManager)
+	}
+	return applied(o) || applied(p.live.byKey[o.key()]) || p.options.Reserved != nil && p.options.Reserved(o.Unstructured)
+}
+
+// add returns nil if there is nothing to do or to say.
+func (p *Plan) add(o *Object, overwrite bool) *step {
+	s := &step{Recovery: plan.Recovery{ID: o.ID()}, was: o, want: declared(o), is: p.live.byKey[o.key()], wave: wave(o)}
+	if o.kind() == "Service" {
+		p.assignAddresses(s)
+	}
+	switch {
+	case p.live.unread[o.kind()] != "":
+		s.Action, s.Refused = plan.Create, "it is not known whether the cluster has it: "+p.live.unread[o.kind()]
+	case s.is == nil && o.kind() == volumeKind && !retained(o):
+		return nil // its data has gone with it
+	case s.is == nil || isBlankAccount(s.is) && !isBlankAccount(o) && s.is.GetUID() != o.GetUID():
+		s.Action = plan.Create
+		p.prepare(s)
+	case s.is.GetDeletionTimestamp() != nil:
+		s.Action, s.Refused = plan.Create, "it is still being deleted: wait until it is gone; slipway doctor says what holds it"
+	case s.is.GetAnnotations()[unfinished] == string(o.GetUID()):
+		s.Action = plan.Finish
+	case o.kind() == namespaceKind && len(p.strangers(s)) > 0:
+		s.Action = plan.Keep
+		s.note("CHECK WHOSE IT IS: it was created anew, and these bindings will give access to all that comes back: %s", strings.Join(p.strangers(s), ", "))
+	case same(s.want, declared(s.is)), isToken(o):
+		return nil
+	case o.kind() == claimKind || o.kind() == volumeKind:
+		s.Action, s.Refused = plan.Keep, p.replacedClaim(s)
+		s.note("claims and volumes are never overwritten")
+	case overwrite:
+		s.Action, s.Before, s.After = plan.Overwrite, p.secrets.YAML(declared(s.is)), p.secrets.YAML(s.want)
+		s.Refused = deletesClaims(s)
+	default:
+		s.Action = plan.Keep
+	}
+	p.steps, p.byKey[o.key()] = append(p.steps, s), s
+	return s
+}
+
+// prepare says what will be different about an object that is created again.
+func (p *Plan) prepare(s *step) {
+	switch kind := s.was.kind(); {
+	case kind == volumeKind:
+		p.checkVolume(s)
+	case kind == "Job.batch":
+		s.note("it had not finished at the time of the backup, and runs again")
+	case isToken(s.was):
+		s.note("its token is issued again. If its ServiceAccount was not deleted, THE OLD TOKEN MAY WORK AGAIN")
+	}
+}
+
+// addNeeds adds the missing objects without which s cannot be created, or would do harm.
+func (p *Plan) addNeeds(s *step) {
+	if s.Action != plan.Create && s.Action != plan.Overwrite {
+		return
+	}
+	for _, k := range append(containers(s.was), claimsOf(p.past, s.was)...) {
+		p.need(s, k)
+	}
+	if slices.Contains([]string{claimKind, statefulKind, "Secret"}, s.was.kind()) { // an operator would replace it by an empty one
+		for _, ref := range s.was.GetOwnerReferences() {
+			if owner := p.ownerStep(s, ref); owner != nil && owner.Action == plan.Create && owner.wave > s.wave {
+				owner.needs = append(owner.needs, s)
+			}
+		}
+	}
+	if s.holdBack(); s.was.kind() == claimKind && s.Refused == "" {
+		p.bind(s)
+	}
+}
+
+func (p *Plan) need(s *step, k key) {
+	needed, was, is := p.byKey[k], p.past.byKey[k], p.live.byKey[k]
+	if needed == nil && was != nil && !leftOut(p.past, was) && !p.slipwaysOwn(was) && (is == nil || k.kind == claimKind || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
+		needed = p.add(was, false)
+	}
+	if needed != nil && (needed.Action == plan.Create || needed.Refused != "") {
+		s.needs = append(s.needs, needed)
+	}
+}
+
+// ownerStep is nil if nothing happens to that owner of s.
+func (p *Plan) ownerStep(s *step, ref metav1.OwnerReference) *step {
+	if owner := ownerIn(p.past, s.was, ref); owner != nil {
+		return p.byKey[owner.key()]
+	}
+	return nil
+}
+
+// strangers are the new RoleBindings in a namespace that somebody has created again.
+func (p *Plan) strangers(namespace *step) (names []string) {
+	for _, b := range p.live.byKind["RoleBinding.rbac.authorization.k8s.io"] {
+		was := p.past.byKey[b.key()]
+		if b.GetNamespace() == namespace.is.GetName() && namespace.is.GetUID() != namespace.was.GetUID() && (was == nil || !same(declared(was), declared(b))) {
+			names = append(names, b.GetName())
+		}
+	}
+	return names
+}
+
+func (s *step) holdBack() {
+	for _, n := range s.needs {
+		if n.Refused != "" && s.Refused == "" {
+			s.Refused = "it needs " + n.ID
+		}
+	}
+}
+
+// Recoveries are the steps as people and programs see them. After Apply they have what was refused.
+func (p *Plan) Recoveries() []plan.Recovery {
+	out := []plan.Recovery{}
+	for _, s := range p.steps {
+		out = append(out, s.Recovery)
+	}
+	return out
+}

@@ -1,0 +1,93 @@
+package undelete
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/slipway/slipway/internal/base/exit"
+)
+
+// Selection is what the command line names. The zero Selection is everything.
+type Selection struct {
+	Namespace string
+	Names     []string // KIND/NAME, or KIND for all of it
+}
+
+// NotFoundError is something that was named, and is not in the archive.
+type NotFoundError struct{ What string }
+
+func (e *NotFoundError) Error() string { return "the archive has no " + e.What }
+
+// Remedy names the two usual reasons.
+func (*NotFoundError) Remedy() string {
+	return "check the name and -n; if the backup was taken after the deletion, use an older one: slipway etcd backups lists them"
+}
+
+// ExitCode is for exit.Code.
+func (*NotFoundError) ExitCode() int { return exit.Input }
+
+// Of lists the selected objects. Each name must match some.
+func (sel Selection) Of(s *Set) ([]*Object, error) {
+	if sel.Namespace != "" && s.byKey[key{namespaceKind, "", sel.Namespace}] == nil {
+		return nil, &NotFoundError{"namespace " + sel.Namespace}
+	}
+	for _, name := range sel.Names {
+		if !slices.ContainsFunc(s.all, func(o *Object) bool { return sel.calls(name, o) }) {
+			return nil, &NotFoundError{name}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(s.all), func(o *Object) bool { return !sel.has(o) }), nil
+}
+
+func (sel Selection) has(o *Object) bool {
+	if len(sel.Names) > 0 {
+		return slices.ContainsFunc(sel.Names, func(name string) bool { return sel.calls(name, o) })
+	}
+	return sel.Namespace == "" || o.GetNamespace() == sel.Namespace || o.key() == key{namespaceKind, "", sel.Namespace}
+}
+
+// calls goes by kubectl's rules: a kind has several names, and without -n the namespace is "default".
+func (sel Selection) calls(typed string, o *Object) bool {
+	kind, name, one := strings.Cut(typed, "/")
+	kind, group, grouped := strings.Cut(strings.ToLower(kind), ".")
+	return slices.Contains(o.of.Names, kind) && (!grouped || group == o.of.Resource.Group) && (!one || name == o.GetName()) &&
+		(o.GetNamespace() == "" || o.GetNamespace() == cmp.Or(sel.Namespace, metav1.NamespaceDefault))
+}
+
+// containers are the objects whose deletion takes o along: its namespace and its definition.
+func containers(o *Object) []key {
+	return []key{{namespaceKind, "", o.GetNamespace()}, {definitionKind, "", o.of.Resource.GroupResource().String()}}
+}
+
+// ownerIn is nil if s does not have the owner.
+func ownerIn(s *Set, o *Object, owner metav1.OwnerReference) *Object {
+	kind := schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind).GroupKind().String()
+	return cmp.Or(s.byKey[key{kind, o.GetNamespace(), owner.Name}], s.byKey[key{kind, "", owner.Name}])
+}
+
+// withDependents adds to chosen what was deleted along with them.
+func withDependents(past *Set, chosen []*Object) []*Object {
+	dependents, has := map[key][]*Object{}, map[*Object]bool{}
+	for _, o := range past.all {
+		above := containers(o)
+		for _, ref := range o.GetOwnerReferences() {
+			if owner := ownerIn(past, o, ref); owner != nil {
+				above = append(above, owner.key())
+			}
+		}
+		for _, k := range above {
+			dependents[k] = append(dependents[k], o)
+		}
+	}
+	var out []*Object
+	for queue := slices.Clone(chosen); len(queue) > 0; queue = queue[1:] {
+		if o := queue[0]; !has[o] {
+			has[o], out, queue = true, append(out, o), append(queue, dependents[o.key()]...)
+		}
+	}
+	return out
+}

@@ -1,0 +1,104 @@
+// Package undelete compares the objects of an archive with those of a cluster, and creates the missing ones again.
+package undelete
+
+import (
+	"maps"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// Object is one of any kind.
+type Object struct {
+	*unstructured.Unstructured
+	of *kube.Collection
+}
+
+// key names an object over time: its UID changes when it is created again.
+type key struct{ kind, namespace, name string }
+
+// Kinds, with their groups as schema.GroupKind writes them.
+const (
+	namespaceKind  = "Namespace"
+	claimKind      = "PersistentVolumeClaim"
+	volumeKind     = "PersistentVolume"
+	statefulKind   = "StatefulSet.apps"
+	definitionKind = "CustomResourceDefinition.apiextensions.k8s.io"
+)
+
+func (o *Object) kind() string { return o.GroupVersionKind().GroupKind().String() }
+
+func (o *Object) key() key { return key{o.kind(), o.GetNamespace(), o.GetName()} }
+
+// ID is its name for people.
+func (o *Object) ID() string { return kube.ID(o.Unstructured) }
+
+func (o *Object) copy() *Object { return &Object{o.DeepCopy(), o.of} }
+
+// get is nil if there is no such field. A map or list is the object's own.
+func (o *Object) get(fields ...string) any {
+	v, _, _ := unstructured.NestedFieldNoCopy(o.Object, fields...)
+	return v
+}
+
+func (o *Object) text(fields ...string) string {
+	v, _ := o.get(fields...).(string)
+	return v
+}
+
+func (o *Object) table(fields ...string) map[string]any {
+	v, _ := o.get(fields...).(map[string]any)
+	return v
+}
+
+func (o *Object) tables(fields ...string) (out []map[string]any) {
+	list, _ := o.get(fields...).([]any)
+	for _, item := range list {
+		if t, ok := item.(map[string]any); ok {
+			out = append(out, t)
+		}
+	}
+	return out
+}
+
+// drop deletes names from one of an object's maps.
+func drop(from map[string]any, names ...string) {
+	for _, name := range names {
+		delete(from, name)
+	}
+}
+
+// Set is all objects of an archive or a cluster.
+type Set struct {
+	all    []*Object
+	byKey  map[key]*Object
+	byKind map[string][]*Object
+	unread map[string]string // why, by kind
+}
+
+// NewSet indexes the collections.
+func NewSet(collections []kube.Collection) *Set {
+	s := &Set{byKey: map[key]*Object{}, byKind: map[string][]*Object{}, unread: map[string]string{}}
+	for i, c := range collections {
+		if c.Unread != "" {
+			s.unread[schema.GroupKind{Group: c.Resource.Group, Kind: c.Kind}.String()] = sanitize.Line(c.Unread)
+		}
+		for _, u := range c.Objects {
+			o := &Object{u, &collections[i]}
+			s.all, s.byKey[o.key()], s.byKind[o.kind()] = append(s.all, o), o, append(s.byKind[o.kind()], o)
+		}
+	}
+	return s
+}
+
+// Unread says which kinds could not be read, and why.
+func (s *Set) Unread() (out []string) {
+	for _, kind := range slices.Sorted(maps.Keys(s.unread)) {
+		out = append(out, kind+": "+s.unread[kind])
+	}
+	return out
+}

@@ -1,0 +1,86 @@
+package verify
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/pki"
+)
+
+// ErrNoPrograms is an archive for which this machine has no etcd and API server.
+var ErrNoPrograms = errors.New("there are no programs to read the archive with")
+
+// Query is what is wanted of an archive.
+type Query struct {
+	Sum        string `json:"sum"`        // of the file that was found trustworthy
+	Namespace  string `json:"namespace"`  // as in kube.Reading
+	Encryption []byte `json:"encryption"` // the API server's file with the key of Secrets; nil for that of Options
+}
+
+// Read runs the same servers as Prove, and returns the objects. The caller decides whether to trust the archive.
+func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err error) {
+	r := &run{Options: o, sum: q.Sum}
+	if q.Encryption != nil {
+		r.keys = map[string][]byte{pki.EncryptionPath: q.Encryption}
+	}
+	r.use = func(ctx context.Context, a *api) error {
+		if _, err := r.resources(ctx, a); err != nil { // which waits for the custom ones
+			return err
+		}
+		client, err := kube.ConnectBy(a.config)
+		if err == nil {
+			found, err = client.Contents(ctx, kube.Reading{Namespace: q.Namespace, Revision: fmt.Sprint(r.report.Manifest.Etcd.Revision)})
+		}
+		return err
+	}
+	_, err = r.prove(ctx)
+	return found, err
+}
+
+// fits reports whether programs of a version may run over the archive. A proof needs the same minor version, as a restore does.
+// To read, the next one is allowed, too.
+func (r *run) fits(version string) bool {
+	own := r.report.Manifest.Versions.Kubernetes
+	return kubeversion.SameMinor(version, own) || r.use != nil && Reads(version, own)
+}
+
+// Reads reports whether an API server can read what one of the version written has stored.
+func Reads(reader, written string) bool {
+	ahead := kubeversion.MinorsBetween(written, reader)
+	return ahead == 0 || ahead == 1
+}
+
+// lacksPrograms leaves a proof open, and ends a reading.
+func (r *run) lacksPrograms(why error) error {
+	if r.use != nil {
+		return fmt.Errorf("%w: %w", ErrNoPrograms, why)
+	}
+	r.open("that it can be restored and every object read: %v", why)
+	return nil
+}
+
+// ReadSent is Read on a control plane, with its programs. in has a Query as JSON, and the archive right after it.
+func ReadSent(ctx context.Context, in io.Reader) (_ []kube.Collection, err error) {
+	var q Query
+	decoder := json.NewDecoder(in)
+	if err := decoder.Decode(&q); err != nil {
+		return nil, err
+	}
+	dir, err := scratch.New(layout.Home, "read-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	if err := dir.Receive("archive", io.MultiReader(decoder.Buffered(), in)); err != nil {
+		return nil, err
+	}
+	return Read(ctx, Options{Path: dir.Path("archive"), Programs: layout.Programs, Temp: layout.Home, Quota: config.MaxEtcdQuota}, q)
+}

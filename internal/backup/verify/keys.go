@@ -1,0 +1,63 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/slipway/slipway/pki"
+)
+
+// openKeys makes a whole PKI of the archive's keys, as a restore would; or of those that were given, where nobody is there to open the
+// archive's. That such open with whose identity they are sealed to then stays to be seen.
+func (r *run) openKeys(context.Context) error {
+	began, files, whose := time.Now(), r.Keys, "the keys that were given"
+	switch {
+	case len(r.Identities) > 0:
+		var err error
+		if files, err = r.archive.Secrets(r.Identities...); err != nil {
+			return err
+		}
+		whose = "its keys"
+	case files == nil:
+		r.open("that its keys can be read: no identity was given")
+		return nil
+	default:
+		r.report.Given = true
+		r.open("that its sealed keys can be opened: that was not tried, for want of an identity")
+	}
+	m := r.report.Manifest
+	set, err := pki.Rebuild(map[string]map[string][]byte{m.Node: files})
+	if err != nil {
+		return fmt.Errorf("archive %s: %s: %w", r.Path, whose, err)
+	}
+	if by := m.SignedBy(); by != "" && by != set.CAHash() {
+		return fmt.Errorf("archive %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
+	}
+	if r.report.Given && r.CAHash == "" {
+		r.CAHash = set.CAHash()
+	}
+	r.keys = files
+	did := "decrypt the keys"
+	if r.report.Given {
+		did = "take this machine's keys"
+	}
+	r.did(did, fmt.Sprintf("%d files; all authorities, the service-account pair and the key of Secrets are there", len(files)), began)
+	return nil
+}
+
+// checkSigner finds out who made the archive: all else in it may be as it should and somebody else's.
+func (r *run) checkSigner(context.Context) error {
+	began, by := time.Now(), r.report.Manifest.SignedBy()
+	switch {
+	case by == "":
+		r.open("who made it: it bears no signature, so that whoever could write to where it lay can have made it up")
+	case r.CAHash == "":
+		r.open("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
+	case r.CAHash != by:
+		return fmt.Errorf("archive %s: it is signed by another authority than the one that was given: it is of another cluster, or somebody made it up", r.Path)
+	default:
+		r.did("check the signature", "the cluster's authority has signed all of it", began)
+	}
+	return nil
+}

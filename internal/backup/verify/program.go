@@ -1,0 +1,111 @@
+package verify
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/bundle"
+)
+
+// extract writes one of the bundle's executables to path, and checks it against the manifest's sum, and that nobody else can exchange
+// it there before it is run.
+func extract(b *bundle.Bundle, name, path string) error {
+	binary, err := b.Program(name)
+	if err != nil {
+		return err
+	}
+	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o700)
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(b.Extract(binary, out), out.Close()); err != nil {
+		return err
+	}
+	if err := safefile.Check(path); err != nil {
+		return fmt.Errorf("unpack programs, which are run then: name another folder with --scratch: %w", err)
+	}
+	return nil
+}
+
+// program is one of the bundle's at work. It is killed with ctx, and at the latest with this process.
+type program struct {
+	name  string
+	log   string // path of what it says
+	cmd   *exec.Cmd
+	ended chan struct{}
+}
+
+// command is one of the bundle's programs with an environment of its own: nothing of the user's, such as a proxy, concerns it.
+func (r *run) command(ctx context.Context, file string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, r.dir.Path(file), args...)
+	cmd.Dir = r.dir.Path("")
+	cmd.Env = []string{"HOME=" + cmd.Dir, "TMPDIR=" + cmd.Dir}
+	cmd.SysProcAttr = alone()
+	cmd.WaitDelay = time.Second
+	return cmd
+}
+
+func (r *run) start(ctx context.Context, name, file string, args ...string) (*program, error) {
+	p := &program{name: name, log: r.dir.Path(name + ".log"), ended: make(chan struct{})}
+	log, err := os.OpenFile(p.log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // the program has its own
+	p.cmd = r.command(ctx, file, args...)
+	p.cmd.Stdout, p.cmd.Stderr = log, log
+	if err := p.cmd.Start(); err != nil {
+		return nil, fmt.Errorf("start %s: %w", name, err)
+	}
+	go func() {
+		defer exit.OnPanic()
+		defer close(p.ended)
+		_ = p.cmd.Wait() // how it ended is told by its state
+	}()
+	return p, nil
+}
+
+// stop kills it and waits until it is gone: nothing in it is worth keeping.
+func (p *program) stop() {
+	_ = p.cmd.Process.Kill() // it may have ended
+	<-p.ended
+}
+
+// alive is nil while it runs; else it says what its last words were.
+func (p *program) alive() error {
+	select {
+	case <-p.ended:
+		return &EndedError{p.name, p.cmd.ProcessState.String(), p.lastWords()}
+	default:
+		return nil
+	}
+}
+
+// lastWords is the last line of its log.
+func (p *program) lastWords() string {
+	text, err := os.ReadFile(p.log)
+	if err != nil {
+		return err.Error()
+	}
+	return lastLine(text)
+}
+
+func lastLine(text []byte) string {
+	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
+	return sanitize.Line(string(lines[len(lines)-1]))
+}
+
+// EndedError is a program that does not run over what was restored.
+type EndedError struct{ name, how, said string }
+
+func (e *EndedError) Error() string {
+	return fmt.Sprintf("%s ended over the restored data (%s): %s", e.name, e.how, e.said)
+}

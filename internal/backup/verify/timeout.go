@@ -1,0 +1,35 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+)
+
+// startWithin is how long a program may take until it serves. On a busy machine with a large database that is minutes.
+const startWithin = 5 * time.Minute
+
+// await waits for a program to serve, and no longer than it runs.
+func (r *run) await(ctx context.Context, p *program, what string, test func(context.Context) error) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, startWithin, fmt.Errorf("%s did not serve within %s", p.name, startWithin))
+	defer cancel()
+	go func() {
+		defer exit.OnPanic()
+		select {
+		case <-p.ended:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	err := wait.Wait(ctx, r.Sink, wait.Condition{Name: what, Test: test})
+	if err == nil {
+		return nil
+	}
+	if ended := p.alive(); ended != nil {
+		return ended
+	}
+	return fmt.Errorf("%w; the last that %s said: %s", err, p.name, p.lastWords())
+}

@@ -1,0 +1,69 @@
+// Package safefile tells whose files may be used for what is done as root, on this machine or on others: only those that no other user
+// can have put where they are, or can change. It judges folders as OpenSSH does before it uses a key.
+package safefile
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"syscall"
+)
+
+// Open opens the regular file at path for reading. If users other than root and the one who runs this program can write to it, to a
+// folder on the way to it, or own any of them, the error is an *Error. With sudo, the one who called sudo is trusted as well.
+func Open(path string) (*os.File, error) { return caller().open(path) }
+
+// Check is nil for a file that Open opens.
+func Check(path string) error {
+	f, err := Open(path)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
+// Owned is nil for what belongs to root, to the user who runs this program, or with sudo to who called it.
+func Owned(path string, info fs.FileInfo) error {
+	if f := caller().owned(path, info); f != nil {
+		return f
+	}
+	return nil
+}
+
+func (t trusted) open(path string) (*os.File, error) {
+	full, err := absolute(path)
+	if err != nil {
+		return nil, err
+	}
+	real, faults, err := t.follow(full)
+	if at := new(fs.PathError); errors.As(err, &at) {
+		err = &fs.PathError{Op: "open", Path: path, Err: at.Err} // as who gave the path knows it
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(faults) > 0 {
+		return nil, &Error{Path: path, trusted: t.names(), faults: faults}
+	}
+	// Nobody else can have changed the way since, for each folder was judged before what is in it.
+	judged, err := os.Lstat(real)
+	if err != nil {
+		return nil, err
+	}
+	if !judged.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is no regular file", path)
+	}
+	f, err := os.OpenFile(real, os.O_RDONLY|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := f.Stat()
+	if err == nil && !os.SameFile(judged, opened) {
+		err = fmt.Errorf("%s was replaced while it was opened: try again", path)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}

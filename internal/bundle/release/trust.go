@@ -1,0 +1,65 @@
+package release
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/slipway/slipway/internal/base/exit"
+)
+
+var trustName = regexp.MustCompile(`^(sha256:[0-9a-f]{64}|SHA256:[A-Za-z0-9+/]{43})$`)
+
+// CheckTrustName returns an error unless name is the whole digest of a bundle or the whole fingerprint of a key.
+// A valid name needs no quotes in a shell.
+func CheckTrustName(name string) error {
+	if trustName.MatchString(name) {
+		return nil
+	}
+	return fmt.Errorf("%.80q is neither a bundle's digest (sha256: and 64 hex digits) nor a key's fingerprint (SHA256: and 43 characters)", name)
+}
+
+// Origin identifies a bundle and its signer.
+type Origin struct {
+	Path   string
+	Digest string // of the whole bundle
+	Signer string // fingerprint of the key with a valid signature; "" if there is no signature
+}
+
+// Check returns an [*UntrustedError] unless the release key has signed the bundle, or trusted holds its digest or its signer.
+// trusted must come from the operator, never from a cluster or an archive. A program that was built locally has no release
+// key. It accepts every bundle if trusted is empty.
+func (o Origin) Check(trusted []string) error {
+	key, err := Key()
+	switch {
+	case err != nil:
+		return err
+	case key == "" && len(trusted) == 0:
+		return nil
+	case slices.Contains(trusted, o.Digest):
+		return nil
+	case o.Signer != "" && (o.Signer == key || slices.Contains(trusted, o.Signer)):
+		return nil
+	}
+	return &UntrustedError{o}
+}
+
+// UntrustedError refuses a bundle that is neither released nor named by the operator.
+type UntrustedError struct{ Origin }
+
+func (e *UntrustedError) Error() string {
+	why := "it has no signature"
+	if e.Signer != "" {
+		why = "it is signed with the unknown key " + e.Signer
+	}
+	return fmt.Sprintf("bundle %s is not trusted: %s, and neither --trust-bundle nor trusted_bundles names its digest, %s", e.Path, why, e.Digest)
+}
+
+// ExitCode is for exit.Code.
+func (*UntrustedError) ExitCode() int { return exit.Input }
+
+// Remedy returns what the user should do next.
+func (e *UntrustedError) Remedy() string {
+	return fmt.Sprintf("use a released bundle, or compare the digest with the one that its builder saw; if they are equal, add this flag:\n"+
+		"  --trust-bundle=%[1]s\nor this line to the cluster block of the cluster file:\n  trusted_bundles = [%[1]q]", e.Digest)
+}

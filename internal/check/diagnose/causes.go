@@ -1,0 +1,146 @@
+package diagnose
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/redact"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check/status"
+)
+
+const (
+	mostEvidence     = 8  // lines of a finding
+	mostCandidates   = 16 // causes that are considered in one part
+	mostConsequences = 1000
+)
+
+// Cluster says what is wrong with all of it.
+func Cluster(e *Evidence) *status.Diagnosis {
+	all := check(e)
+	link(all)
+	return report(e, all)
+}
+
+// check runs every check. Of two findings about one part, the earlier is the cause.
+func check(e *Evidence) (all []*finding) {
+	for i := range e.Machines {
+		all = append(all, checkMachine(e, &e.Machines[i])...)
+	}
+	for _, more := range []func(*Evidence) []*finding{
+		checkControlPlane, checkObjectDrift, checkNodes, checkDaemons, checkWebhooks, checkAPIServices, checkGuardedDNS, checkEgress, checkControllers,
+		checkSubnetLeases, checkPods, checkClaims, checkServices, checkNamespaces, checkUpgrade, checkPodSecurity, checkStatus,
+	} {
+		all = append(all, more(e)...)
+	}
+	return slices.DeleteFunc(all, func(f *finding) bool { return e.Now.Before(f.due) })
+}
+
+// link gives each finding its cause, if there is one: the nearest among the parts that it needs.
+func link(all []*finding) {
+	byPart := map[part][]*finding{}
+	for _, f := range all {
+		for _, p := range []part{f.part, f.part.kind.of(anyOne)} {
+			if p.kind < symptom && len(byPart[p]) < mostCandidates {
+				byPart[p] = append(byPart[p], f)
+			}
+		}
+	}
+	for _, f := range all {
+		if f.weight != failure {
+			continue
+		}
+		same := byPart[f.part]
+		if i := slices.Index(same, f); i >= 0 {
+			same = same[:i]
+		}
+		candidates := slices.Clone(same)
+		queue, seen := slices.Concat(f.needs, f.part.needs()), map[part]bool{f.part: true}
+		for ; len(queue) > 0; queue = queue[1:] {
+			if p := queue[0]; !seen[p] {
+				seen[p], candidates, queue = true, append(candidates, byPart[p]...), append(queue, p.needs()...)
+			}
+		}
+		candidates = slices.DeleteFunc(candidates, func(c *finding) bool { return c.root() == f })
+		if len(candidates) > 0 {
+			f.cause = candidates[max(0, slices.IndexFunc(candidates, func(c *finding) bool { return c.weight != suspect }))]
+		}
+	}
+}
+
+func (f *finding) root() *finding {
+	for f.cause != nil {
+		f = f.cause
+	}
+	return f
+}
+
+// report lists the roots among the findings. Those that say the same of several nodes become one.
+func report(e *Evidence, all []*finding) *status.Diagnosis {
+	slices.SortStableFunc(all, func(a, b *finding) int { return cmp.Compare(a.part.kind, b.part.kind) })
+	consequences := map[*finding][]*finding{}
+	for _, f := range all {
+		if f.cause != nil {
+			consequences[f.root()] = append(consequences[f.root()], f)
+		}
+	}
+	var failures, warnings []status.Finding
+	for _, f := range all {
+		switch {
+		case f.cause != nil:
+		case f.weight == failure || len(consequences[f]) > 0:
+			failures = merge(failures, f, consequences[f])
+		case f.weight == warning:
+			warnings = merge(warnings, f, nil)
+		}
+	}
+	d := &status.Diagnosis{
+		Subject: e.Name, Time: e.Now, Health: status.Healthy,
+		Findings: append(append([]status.Finding{}, failures...), warnings...), Unchecked: sanitize.Lines(e.Unchecked, len(e.Unchecked)),
+	}
+	if e.NoAPI != "" {
+		d.Health = status.Down
+	} else if len(failures) > 0 {
+		d.Health = status.Degraded
+	}
+	return d
+}
+
+func merge(shown []status.Finding, f *finding, consequences []*finding) []status.Finding {
+	what, remedy := sanitize.Line(f.what), sanitize.Line(f.remedy)
+	i := slices.IndexFunc(shown, func(s status.Finding) bool { return s.What == what && s.Remedy == remedy })
+	if i < 0 {
+		evidence := f.evidence
+		if j := slices.IndexFunc(consequences, func(c *finding) bool { return c.cause == f }); j >= 0 && f.weight != failure {
+			evidence = slices.Concat(evidence, consequences[j].evidence) // it shows whether f is really to blame
+		}
+		i, shown = len(shown), append(shown, status.Finding{
+			Warning: f.weight != failure && len(consequences) == 0, What: what, Remedy: remedy, Evidence: sanitize.Lines(unique(evidence), mostEvidence),
+		})
+	}
+	s := &shown[i]
+	for j, line := range s.Evidence { // findings are pasted into chats and tickets
+		s.Evidence[j] = redact.Shapes(line)
+	}
+	if name := sanitize.Line(f.node); name != "" && !slices.Contains(s.Nodes, name) {
+		s.Nodes = append(s.Nodes, name)
+	}
+	for _, c := range consequences[:min(len(consequences), mostConsequences)] {
+		if line := sanitize.Line(strings.TrimPrefix(c.node+": "+c.what, ": ")); line != what && !slices.Contains(s.Consequences, line) {
+			s.Consequences = append(s.Consequences, line)
+		}
+	}
+	return shown
+}
+
+// unique returns the lines without repetitions, in their order.
+func unique(lines []string) (out []string) {
+	seen := map[string]bool{}
+	for _, line := range lines {
+		if !seen[line] {
+			seen[line], out = true, append(out, line)
+		}
+	}
+	return out
+}

@@ -1,0 +1,78 @@
+// Package diagnosetest encodes evidence, so that a lab can record it and tests can read it.
+package diagnosetest
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/internal/check/diagnose"
+	"github.com/slipway/slipway/internal/check/status"
+)
+
+// document is Evidence with a JSON form for the fields that have none.
+type document struct {
+	diagnose.Evidence
+	Logs     []answer[diagnose.Container]
+	Dials    []answer[diagnose.Dial]
+	Problems []problem // of Status
+}
+
+type answer[Q any] struct {
+	Question Q
+	Answer   string
+}
+
+// problem is status.Problem without its tags, which hide two fields.
+type problem struct {
+	Node, What, Remedy string
+	About              status.Topic
+	Nodes              []string
+}
+
+// Marshal returns all of e as JSON. It does not change e.
+func Marshal(e *diagnose.Evidence) ([]byte, error) {
+	d := document{Evidence: *e, Logs: listed(e.Logs), Dials: listed(e.Dials)}
+	if e.Status != nil {
+		d.Status = new(*e.Status)
+		d.Status.Problems = nil
+		for _, p := range e.Status.Problems {
+			d.Problems = append(d.Problems, problem(p))
+		}
+	}
+	return json.Marshal(d)
+}
+
+// Unmarshal is the reverse of Marshal. An unknown field is an error: a renamed field would lose its recorded value.
+func Unmarshal(text []byte) (*diagnose.Evidence, error) {
+	var d document
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&d); err != nil {
+		return nil, err
+	}
+	e := &d.Evidence
+	e.Logs, e.Dials = mapped(d.Logs), mapped(d.Dials)
+	for _, p := range d.Problems {
+		e.Status.Problems = append(e.Status.Problems, status.Problem(p))
+	}
+	return e, nil
+}
+
+func listed[Q comparable](answers map[Q]string) (list []answer[Q]) {
+	for question, text := range answers {
+		list = append(list, answer[Q]{question, text})
+	}
+	slices.SortFunc(list, func(a, b answer[Q]) int { return strings.Compare(fmt.Sprint(a.Question), fmt.Sprint(b.Question)) })
+	return list
+}
+
+func mapped[Q comparable](list []answer[Q]) map[Q]string {
+	answers := map[Q]string{}
+	for _, a := range list {
+		answers[a.Question] = a.Answer
+	}
+	return answers
+}

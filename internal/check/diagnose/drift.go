@@ -1,0 +1,113 @@
+package diagnose
+
+import (
+	"cmp"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// checkDrift reports what others have changed on a machine. It is the likeliest cause if the program that reads it fails.
+func checkDrift(e *Evidence, m *Machine) (out []*finding) {
+	for _, c := range m.Drift {
+		f := warning.about(readerOf(c.ID).of(m.Name), "%s was changed", c.ID).fix("put it back: %s", e.Repair)
+		if c.Action == node.Create {
+			f.what = c.ID + " is missing"
+			f.seen("Slipway has put it there")
+		} else {
+			f.seen(changedLines(c.Before, c.After)...).seen(c.Reason)
+		}
+		switch {
+		case strings.HasPrefix(c.ID, "file "+layout.EtcdMark):
+			f.weight, f.what = failure, "etcd's data is missing from "+layout.Etcd
+			f.fix("mount the disk that holds it; slipway plan says what to do if it is lost")
+		case strings.HasPrefix(c.Reason, layout.Etcd):
+			f.what = "etcd's data belongs to another user"
+		case c.Action == node.Create && strings.HasPrefix(c.ID, "file "+layout.Manifests):
+			f.weight = failure
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// checkObjectDrift does the same for Slipway's objects in the API.
+func checkObjectDrift(e *Evidence) (out []*finding) {
+	for _, c := range e.Drift {
+		f := warning.about(cfg.of(addonOf(c.ID)), "%s differs from the cluster file", c.ID).fix("slipway plan shows all differences; put it back: %s", e.Repair)
+		if c.Create {
+			f.what = c.ID + " is missing"
+			f.seen("the cluster file asks for it")
+		} else {
+			f.seen(changedLines(c.Before, c.After)...)
+		}
+		out = append(out, f)
+	}
+	return out
+}
+
+// addonOf tells by its name which of Slipway's add-ons an object belongs to. For others it is the name itself.
+func addonOf(name string) string {
+	for _, addon := range []string{"dns", "kube-proxy", "flannel", "metrics", "local", "metallb", "approver", "cloud"} {
+		if strings.Contains(strings.Replace(name, "node-proxier", "kube-proxy", 1), addon) {
+			return addon
+		}
+	}
+	return name
+}
+
+// configOf is what Slipway has declared for an object; nothing for those of users.
+func configOf(o metav1.Object) []part {
+	if n := o.GetNamespace(); n != metav1.NamespaceSystem && !strings.HasPrefix(n, "slipway-") {
+		return nil
+	}
+	return []part{cfg.of(addonOf(o.GetName()))}
+}
+
+// changedLines returns the first few lines that only one of two texts has. Indentation counts only if nothing else differs.
+func changedLines(is, expected string) []string {
+	is, expected = describeCertificate(is), describeCertificate(expected)
+	only := func(label, text, other string, key func(string) string) (out []string) {
+		others := map[string]bool{}
+		for line := range strings.SplitSeq(other, "\n") {
+			others[key(line)] = true
+		}
+		for line := range strings.SplitSeq(text, "\n") {
+			if trimmed := strings.TrimSpace(line); trimmed != "" && !others[key(line)] && len(out) < 3 {
+				out = append(out, labelled(label, trimmed))
+			}
+		}
+		return out
+	}
+	both := func(key func(string) string) []string {
+		return append(only("found", is, expected, key), only("expected", expected, is, key)...)
+	}
+	if lines := both(strings.TrimSpace); len(lines) > 0 {
+		return lines
+	}
+	return both(func(line string) string { return line })
+}
+
+// describeCertificate returns a readable line for each certificate of a PEM file. It returns any other text unchanged.
+func describeCertificate(text string) string {
+	if !strings.HasPrefix(text, "-----BEGIN CERTIFICATE-----") {
+		return text
+	}
+	var lines []string
+	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
+		c, err := x509.ParseCertificate(block.Bytes)
+		if err != nil {
+			return text
+		}
+		lines = append(lines, fmt.Sprintf("a certificate for %s from %s, valid until %s, serial number %x",
+			c.Subject, c.Issuer, c.NotAfter.UTC().Format(time.DateTime), c.SerialNumber))
+	}
+	return cmp.Or(strings.Join(lines, "\n"), text)
+}

@@ -1,0 +1,142 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+const (
+	mostSkew     = 10 * time.Second
+	mostFindings = 100 // of one machine, which may say what it likes
+	mostRestarts = 3
+	renewBefore  = 7 * 24 * time.Hour
+)
+
+func checkMachine(e *Evidence, m *Machine) []*finding {
+	if m.Unreached != "" {
+		return []*finding{unreached(e, m)}
+	}
+	all := slices.Concat(checkGauges(m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
+	if m.Skew.Abs() > mostSkew {
+		all = append(all, warning.about(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
+			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("timedatectl set-ntp true, on the one that is wrong"))
+	}
+	if len(m.Hung) > 0 {
+		all = append(all, failure.about(hardware.of(m.Name), "checks hang on the machine").seen(m.Hung...).fix("look for a dead disk or mount there: journalctl -k"))
+	}
+	if len(m.Kernel) > 0 {
+		all = append(all, warning.about(remark.of(""), "its kernel has reported errors in the last hour").seen(m.Kernel...).fix("journalctl -k on the machine"))
+	}
+	for _, f := range all {
+		f.node = m.Name
+	}
+	return all[:min(len(all), mostFindings)]
+}
+
+func unreached(e *Evidence, m *Machine) *finding {
+	f := failure.about(hardware.of(m.Name), "the machine does not answer").seen(m.Unreached)
+	if beat := heartbeat(e, m.Name); e.Now.Sub(beat) < 12*time.Second { // a kubelet reports every 10 s
+		f.part, f.what = symptom.of(""), "the machine cannot be examined over SSH, although its kubelet runs"
+		return f.fix("check sshd, the firewall and the disk on its console")
+	}
+	if e.NoAPI != "" && m.Role == config.ControlPlane {
+		return f.fix("check its power and its network; if it is gone for good, slipway etcd status says how to go on")
+	}
+	if n := find(e.Nodes.Items, "", m.Name); n == nil || kube.NotReady(n) == "" {
+		return f.fix("check its power, its network and its sshd")
+	}
+	return f.fix("check its power and its network; if it is off and stays off: slipway node lost %s", m.Name)
+}
+
+func checkGauges(m *Machine) (out []*finding) {
+	for _, g := range m.Gauges {
+		if g.Path != "" {
+			g.Path = word(g.Path)
+		}
+		if g.ReadOnly {
+			out = append(out, failure.about(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
+				fix("journalctl -k shows whether the disk fails; if it is sound: mount -o remount,rw %s", g.Path))
+		}
+		share := float64(g.Used) / float64(g.Total)
+		plenty := g.Kind == node.DiskSpace && g.Total-g.Used > 20<<30
+		if g.Total <= 0 || share < 0.9 || plenty {
+			continue
+		}
+		what := strings.TrimSuffix(string(g.Kind)+" in "+g.Path, " in ")
+		f := warning.about(pressure.of(m.Name), "the machine is running out of %s", what)
+		switch {
+		case g.Kind == node.EtcdQuota:
+			f = warning.about(etcdProcess.of(m.Name), "etcd's database has almost reached its quota")
+		case share >= 0.99:
+			f = failure.about(hardware.of(m.Name), "the machine has run out of %s", what)
+		}
+		used := fmt.Sprintf("%.0f %% full: %d of %d", 100*share, g.Used, g.Total)
+		if slices.Contains([]node.GaugeKind{node.DiskSpace, node.Memory, node.EtcdQuota}, g.Kind) {
+			used = fmt.Sprintf("%.0f %% full: %d of %d MiB", 100*share, g.Used>>20, g.Total>>20)
+		}
+		out = append(out, f.seen(used).fix("%s", map[node.GaugeKind]string{
+			node.DiskSpace: "find what takes it, on the machine: du -xh " + g.Path + " | sort -h | tail",
+			node.Inodes:    "find the many files, on the machine: du -x --inodes " + g.Path + " | sort -n | tail",
+			node.Memory:    "find what takes it, on the machine: ps -eo rss,comm --sort=-rss | head",
+			node.PIDs:      "find what takes them, on the machine: ps -eo nlwp,comm --sort=-nlwp | head",
+			node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
+			node.EtcdQuota: "slipway etcd defrag; if it is full already: slipway etcd alarm recover",
+		}[g.Kind]))
+	}
+	return out
+}
+
+func checkCertificates(e *Evidence, m *Machine) (out []*finding) {
+	soon := warning.about(symptom.of(""), "certificates expire within a week").fix("renew them: %s", e.Repair)
+	for _, file := range slices.Sorted(maps.Keys(m.Certificates)) {
+		end := m.Certificates[file]
+		if until := file + " is valid until " + end.UTC().Format(time.DateTime); end.Before(m.Time) {
+			out = append(out, failure.about(readerOf(file).of(m.Name), "a certificate has expired").
+				seen(until, "the machine's clock says "+m.Time.UTC().Format(time.DateTime)).fix("renew it: %s", e.Repair))
+		} else if end.Sub(m.Time) < renewBefore {
+			soon.seen(until)
+		}
+	}
+	if len(soon.evidence) > 0 {
+		out = append(out, soon)
+	}
+	return out
+}
+
+func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
+	for _, p := range m.Services {
+		if p.Trouble != "" {
+			out = append(out, broken(m, p).fix("on the machine: journalctl -u %s -n 50, then systemctl restart %[1]s", word(p.Name)))
+		}
+	}
+	for _, p := range m.StaticPods {
+		logs := "on the machine: tail /var/log/pods/*_" + word(p.Name) + "-*/*/*.log, and look at its file in " + layout.Manifests
+		switch {
+		case p.Trouble == node.TwoManifests:
+			out = append(out, broken(m, p).fix("on the machine: move the copy out of %s", layout.Manifests))
+		case p.Trouble != "" && p.Name == "etcd":
+			out = append(out, brokenEtcd(e, broken(m, p).fix("%s", logs), p))
+		case p.Trouble != "":
+			out = append(out, broken(m, p).fix("%s", logs))
+		case p.Name == "kube-scheduler" && strings.Contains(p.Said, "forbidden"):
+			out = append(out, suspect.about(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.Said).
+				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
+		}
+		if p.Trouble == "" && p.Restarts >= mostRestarts {
+			out = append(out, warning.about(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))
+		}
+	}
+	return out
+}
+
+func broken(m *Machine, p node.Program) *finding {
+	return failure.about(programKind(p.Name).of(m.Name), "%s %s", p.Name, p.Trouble).seen(p.Detail, labelled("log", p.Said))
+}

@@ -1,0 +1,157 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/slipway/slipway/distro/kube/subnetlease"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
+	n := m.Network
+	add := func(is bool, f *finding) {
+		if is {
+			out = append(out, f)
+		}
+	}
+	widest := widestMachine(e)
+	add(m.MTU > 0 && m.MTU < widest.MTU, suspect.about(firewall.of(m.Name), "its MTU is smaller than that of other nodes, so large packets may be lost").
+		seen(interfaces(m), fmt.Sprintf("%s has MTU %d", widest.Name, widest.MTU)).
+		fix("give all machines on one link the same MTU, or lower mtu in the network block and apply"))
+	add(len(n.Firewall) > 0, suspect.about(firewall.of(m.Name), "its firewall drops packets, probably those of the cluster").seen(n.Firewall...).
+		fix("nft list ruleset on the machine; nodes need TCP 6443, 10250 and 2379-2380, UDP 8472, VRRP, and forwarding"))
+	if m.Role == config.LoadBalancer {
+		return out
+	}
+	add(n.API != "", failure.about(wayToAPI.of(m.Name), "the kubelet cannot use the API").seen(n.API).
+		maybeFrom(expiredAPIServers(e, n.API)...).maybeFrom(ofControlPlanes(e, haproxy)...).
+		fix("check the server in %s, the load balancer, and the route to it", layout.KubeletConf))
+	add(n.CNI != "", failure.about(cni.of(m.Name), "new pods get no network").seen(n.CNI).
+		fix("remove the files of other networks from %s, and restart the pod network's pod on this node", layout.PodNetworks))
+	add(n.NoForwarding, failure.about(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("sysctl -w net.ipv4.ip_forward=1"))
+	add(n.Proxy != "", failure.about(proxy.of(m.Name), "kube-proxy is not healthy").seen(n.Proxy).fix("%s", restartOn("kube-proxy", m.Name)))
+	add(n.NoProxyRules, suspect.about(proxy.of(m.Name), "kube-proxy's rules are gone").seen("nftables has no table or chain of kube-proxy").
+		fix("%s; a firewall that flushes the ruleset does this", restartOn("kube-proxy", m.Name)))
+	const useResolver = "name a working nameserver there, then: kubectl -n kube-system rollout restart deployment coredns"
+	add(n.Resolver.Unfit != "", warning.about(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
+	add(n.Resolver.Silent != "", warning.about(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
+	for _, l := range n.Links {
+		add(l.Down && (l.Name == "flannel.1" || l.Name == "cni0"), failure.about(podNetwork.of(m.Name), "the interface %s is down", l.Name).
+			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("flannel", m.Name)))
+	}
+	return append(out, checkRoutes(e, m)...)
+}
+
+// expiredAPIServers returns the API servers with an expired certificate, if a client's error is about one.
+// The endpoint may lead the client to any of them.
+func expiredAPIServers(e *Evidence, clientError string) (out []part) {
+	if !strings.Contains(clientError, "certificate has expired") {
+		return nil
+	}
+	for _, m := range e.Machines {
+		if end, ok := m.Certificates[layout.PKI+"/apiserver.crt"]; ok && end.Before(m.Time) {
+			out = append(out, apiServer.of(m.Name))
+		}
+	}
+	return out
+}
+
+// widestMachine returns a machine with the largest MTU. The evidence must have a machine.
+func widestMachine(e *Evidence) Machine {
+	return slices.MaxFunc(e.Machines, func(a, b Machine) int { return a.MTU - b.MTU })
+}
+
+// tooNarrow reports whether a machine's MTU is smaller than that of others, and too small for the packets of its overlay.
+func tooNarrow(e *Evidence, m *Machine) bool {
+	const vxlanHeaders = 50
+	return m.MTU > 0 && m.MTU < widestMachine(e).MTU &&
+		slices.ContainsFunc(m.Network.Links, func(l node.Link) bool { return l.Name == "flannel.1" && l.MTU+vxlanHeaders > m.MTU })
+}
+
+func restartOn(app, nodeName string) string {
+	return "kubectl -n kube-system delete pod -l k8s-app=" + app + " --field-selector spec.nodeName=" + nodeName
+}
+
+// checkRoutes finds the first node to whose pods a machine has no way. It knows only flannel's routes.
+func checkRoutes(e *Evidence, m *Machine) []*finding {
+	own := find(e.Nodes.Items, "", m.Name)
+	if own == nil || len(m.Network.Routes) == 0 {
+		return nil
+	}
+	for i := range e.Nodes.Items {
+		other := &e.Nodes.Items[i]
+		to, err := netip.ParsePrefix(other.Spec.PodCIDR)
+		if err != nil || other == own || other.Annotations[subnetlease.BackendAnnotation] == "" || !to.Addr().Is4() {
+			continue
+		}
+		if slices.ContainsFunc(e.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == other.Name }) {
+			continue
+		}
+		f := failure.about(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
+		routed := false
+		for _, r := range m.Network.Routes {
+			if r.To.Overlaps(to) && (r.To.Bits() > to.Bits() || r.To == to && r.Drops) {
+				f.what = "a foreign route takes the packets for the pods of " + other.Name
+				return []*finding{f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole"))).fix("ip route del %s; %s", r.To, f.remedy)}
+			}
+			routed = routed || r.To == to
+		}
+		if !routed && min(e.Now.Sub(own.CreationTimestamp.Time), e.Now.Sub(other.CreationTimestamp.Time)) > settling {
+			return []*finding{f.seen("ip route has no entry for "+to.String(), interfaces(m))}
+		}
+	}
+	return nil
+}
+
+// checkSubnetLeases reports the nodes whose leases flannel ignores. No other finding may hide one as its effect.
+func checkSubnetLeases(e *Evidence) (out []*finding) {
+	for _, r := range e.IgnoredLeases {
+		f := failure.about(symptom.of(""), "flannel ignores the lease of %s", r.Node).seen(r.Reason).fix("%s", r.Remedy)
+		f.node = r.Node
+		out = append(out, f)
+	}
+	return out
+}
+
+func interfaces(m *Machine) string {
+	var all []string
+	for _, l := range m.Network.Links {
+		all = append(all, fmt.Sprintf("%s (MTU %d)", l.Name, l.MTU))
+	}
+	return labelled("interfaces of "+m.Name, strings.Join(all, ", "))
+}
+
+// checkDaemons finds nodes without kube-proxy or flannel. Their rules outlive them, so that nothing fails at first.
+func checkDaemons(e *Evidence) (out []*finding) {
+	for _, name := range []string{"kube-proxy", "flannel"} {
+		set := find(e.DaemonSets.Items, metav1.NamespaceSystem, name)
+		if set == nil || int(set.Status.DesiredNumberScheduled) >= len(e.Nodes.Items) {
+			continue
+		}
+		has := map[string]bool{}
+		for _, p := range e.selected(set.Namespace, set.Spec.Template.Labels) {
+			has[p.Spec.NodeName] = true
+		}
+		var without []string
+		for _, n := range e.Nodes.Items {
+			if !has[n.Name] && e.Now.Sub(n.CreationTimestamp.Time) > settling {
+				without = append(without, n.Name)
+			}
+		}
+		if len(without) > 0 {
+			out = append(out, failure.about(systemWorkload(name), "DaemonSet %s has no pod on %s", id(set), strings.Join(without, ", ")).
+				seen(labelled("its nodeSelector", labels.Set(set.Spec.Template.Spec.NodeSelector).String())).
+				fix("check its nodeSelector, affinity and tolerations: kubectl -n kube-system edit daemonset %s", name))
+		}
+	}
+	return out
+}

@@ -1,0 +1,130 @@
+package diagnose
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+func checkNodes(e *Evidence) (out []*finding) {
+	for i := range e.Nodes.Items {
+		n := &e.Nodes.Items[i]
+		if f := notReady(e, n); f != nil {
+			out = append(out, f)
+		}
+		for _, c := range n.Status.Conditions {
+			if strings.HasSuffix(string(c.Type), "Pressure") && c.Status == corev1.ConditionTrue {
+				out = append(out, failure.about(pressure.of(n.Name), "the kubelet evicts pods because of %s", c.Type).seen(c.Message).
+					maybeFrom(kubelet.of(n.Name)).fix("kubectl describe node %s shows what it lacks", n.Name))
+			}
+		}
+		if why := e.Kubelets[n.Name]; why != "" {
+			out = append(out, failure.about(kubeletPort.of(n.Name), "the API server cannot use the kubelet: kubectl logs and exec fail").
+				seen(why, pendingRequest(e, n.Name)).since(n.CreationTimestamp.Time).maybeFrom(cfg.of("approver"), systemWorkload("kubelet-approver")).
+				fix("check port 10250 of the machine, and kubectl get csr"))
+		}
+		out = append(out, closedToPods(e, n)...)
+	}
+	return out
+}
+
+func notReady(e *Evidence, n *corev1.Node) *finding {
+	f := failure.about(readiness.of(n.Name), "the node is not Ready").fix("journalctl -u kubelet -n 50 on the machine")
+	if why := kube.NotReady(n); kube.LacksNetwork(why) {
+		return f.seen(why).maybeFrom(cni.of(n.Name))
+	} else if beat := heartbeat(e, n.Name); why != "" {
+		f.seen(why)
+	} else if beat.IsZero() {
+		return nil
+	} else {
+		f.what = "the kubelet has stopped reporting"
+		f.seen("its last heartbeat was " + e.ago(beat)).since(beat).maybeFrom(etcdProcess.of(anyOne))
+	}
+	for _, m := range e.Machines {
+		for _, p := range m.Services {
+			if m.Name == n.Name && p.Name == "kubelet" {
+				f.seen(labelled("log", p.Said))
+			}
+		}
+	}
+	return f
+}
+
+// heartbeat is when a kubelet last renewed its Lease, by the clock of this computer; zero if that is not known.
+func heartbeat(e *Evidence, name string) time.Time {
+	l := find(e.Leases.Items, corev1.NamespaceNodeLease, name)
+	if l == nil || l.Spec.RenewTime == nil {
+		return time.Time{}
+	}
+	return l.Spec.RenewTime.Add(-skewOf(e, name))
+}
+
+// skewOf takes the clock of a machine that was not examined to be like that of the API servers, which renew a Lease every 10 s.
+func skewOf(e *Evidence, name string) time.Duration {
+	for i := range e.Machines {
+		if m := &e.Machines[i]; m.Name == name && m.Unreached == "" {
+			return m.Skew
+		}
+	}
+	var newest time.Time
+	for i := range e.Leases.Items {
+		if l := &e.Leases.Items[i]; l.Namespace == metav1.NamespaceSystem && l.Spec.RenewTime != nil && l.Spec.RenewTime.After(newest) {
+			newest = l.Spec.RenewTime.Time
+		}
+	}
+	return cmp.Or(newest, e.Now).Sub(e.Now)
+}
+
+func pendingRequest(e *Evidence, name string) string {
+	for _, r := range e.Requests.Items {
+		if r.Spec.Username == "system:node:"+name && len(r.Status.Conditions) == 0 {
+			return "nobody has approved its certificate request " + r.Name
+		}
+	}
+	return ""
+}
+
+// closedToPods finds cordons, and taints that people have set.
+func closedToPods(e *Evidence, n *corev1.Node) (out []*finding) {
+	if n.Spec.Unschedulable && (e.Status == nil || e.Status.Operation == "") {
+		out = append(out, warning.about(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("kubectl uncordon %s", n.Name))
+	}
+	for _, t := range n.Spec.Taints {
+		if !strings.Contains(t.Key, "kubernetes.io/") && t.Effect != corev1.TaintEffectPreferNoSchedule {
+			out = append(out, suspect.about(cordon.of(n.Name), "the taint %s keeps pods away", t.ToString()).
+				fix("give the pods a toleration, or: kubectl taint node %s %s-", n.Name, t.Key))
+		}
+	}
+	return out
+}
+
+func checkNamespaces(e *Evidence) (out []*finding) {
+	for _, n := range e.Namespaces.Items {
+		if n.DeletionTimestamp == nil {
+			continue
+		}
+		f := failure.about(symptom.of(""), "namespace %s stays Terminating", n.Name).since(n.DeletionTimestamp.Time).maybeFrom(controllers.of("")).
+			seen("it was deleted "+e.ago(n.DeletionTimestamp.Time), labelled("its finalizers", strings.Join(n.Finalizers, ", "))).
+			fix("start the controller that removes the finalizers; kubectl describe namespace %s shows what is left", n.Name)
+		for _, c := range n.Status.Conditions {
+			if c.Status != corev1.ConditionTrue {
+				continue
+			}
+			if f.seen(c.Message); c.Type == corev1.NamespaceDeletionDiscoveryFailure {
+				f.maybeFrom(apiService.of(anyOne))
+			}
+		}
+		for i := range e.Pods.Items {
+			if p := &e.Pods.Items[i]; p.Namespace == n.Name && p.DeletionTimestamp != nil {
+				f.since(p.DeletionTimestamp.Time).maybeFrom(workloadOf(p))
+			}
+		}
+		out = append(out, f)
+	}
+	return out
+}

@@ -1,0 +1,187 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/slipway/slipway/internal/base/exit"
+)
+
+// Change is one object that the API holds otherwise than it should.
+type Change struct {
+	ID            string // "DaemonSet kube-system/kube-proxy"
+	Create        bool
+	Delete        bool
+	Before, After string   // YAML
+	HandedOver    []string // other tools that declare an object of the user's by now, and want it otherwise
+}
+
+// ID names an object for people.
+func ID(o *unstructured.Unstructured) string {
+	if o.GetNamespace() == "" {
+		return o.GetKind() + " " + o.GetName()
+	}
+	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
+}
+
+// Diff asks the server, by a dry run, what applying objects would change. Nothing is changed.
+func (c *Client) Diff(ctx context.Context, objects []*unstructured.Unstructured) ([]Change, error) {
+	found := make([]*Change, len(objects))
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(16)
+	for i, o := range objects {
+		g.Go(func() (err error) {
+			defer exit.OnPanic()
+			found[i], err = c.diff(ctx, o)
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil {
+		return nil, err
+	}
+	var out []Change
+	for _, change := range found {
+		if change != nil {
+			out = append(out, *change)
+		}
+	}
+	return out, nil
+}
+
+func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Change, error) {
+	o, err := c.complete(ctx, o)
+	if err != nil || o == nil {
+		return nil, err
+	}
+	live, err := c.resource(o).Get(ctx, o.GetName(), metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || err == nil && c.kinds != nil && live.GetDeletionTimestamp() != nil { // what is being deleted must be made again
+		return creation(o)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", ID(o), err)
+	}
+	would, err := c.wouldBe(ctx, live, o)
+	if err != nil {
+		return nil, err
+	}
+	if would.GetUID() != live.GetUID() { // it was deleted in between
+		return creation(o)
+	}
+	others := TakenBy(live)
+	strip(live)
+	strip(would)
+	if equality.Semantic.DeepEqual(live.Object, would.Object) {
+		return nil, nil
+	}
+	if len(others) > 0 {
+		if others, err = c.opposed(ctx, o, others); err != nil {
+			return nil, err
+		}
+	}
+	before, after, err := texts(live, would)
+	return &Change{ID: ID(o), Before: before, After: after, HandedOver: others}, err
+}
+
+// complete returns o with the values that depend on what the cluster holds, or nil if o must not be applied.
+func (c *Client) complete(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	o, err := c.withFormerDirectories(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	return c.withDefaultClass(ctx, o)
+}
+
+func creation(o *unstructured.Unstructured) (*Change, error) {
+	_, after, err := texts(nil, o)
+	return &Change{ID: ID(o), Create: true, After: after}, err
+}
+
+// wouldBe is what live becomes. One that others made is claimed first, which no dry run can show together with applying.
+func (c *Client) wouldBe(ctx context.Context, live, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	if c.kinds != nil || !foreign(live) {
+		return c.apply(ctx, o, metav1.DryRunAll)
+	}
+	would, err := c.resource(o).Update(ctx, replacement(live, o), metav1.UpdateOptions{FieldManager: FieldManager, DryRun: []string{metav1.DryRunAll}})
+	if err != nil {
+		return nil, fmt.Errorf("%s, which others made, cannot become Slipway's: %w", ID(o), err)
+	}
+	return would, nil
+}
+
+// strip removes what the server keeps for itself and every write changes.
+func strip(o *unstructured.Unstructured) {
+	unstructured.RemoveNestedField(o.Object, "metadata", "managedFields")
+	unstructured.RemoveNestedField(o.Object, "metadata", "resourceVersion")
+	unstructured.RemoveNestedField(o.Object, "metadata", "generation")
+	unstructured.RemoveNestedField(o.Object, "status")
+}
+
+// Apply makes the API hold objects, in parallel. Idempotent. The server retries nothing, so a caller
+// that must outlast a server coming up calls again.
+func (c *Client) Apply(ctx context.Context, objects []*unstructured.Unstructured) error {
+	var rest []*unstructured.Unstructured
+	for _, o := range objects {
+		if o.GetKind() != "Namespace" {
+			rest = append(rest, o)
+		} else if _, err := c.apply(ctx, o); err != nil { // others are in it
+			return err
+		}
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(16)
+	for _, o := range rest {
+		g.Go(func() error {
+			defer exit.OnPanic()
+			o, err := c.complete(ctx, o)
+			if err != nil || o == nil {
+				return err
+			}
+			_, err = c.apply(ctx, o)
+			return err
+		})
+	}
+	return g.Wait()
+}
+
+func (c *Client) apply(ctx context.Context, o *unstructured.Unstructured, dryRun ...string) (*unstructured.Unstructured, error) {
+	got, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: c.manager(), Force: true, DryRun: dryRun})
+	if err != nil {
+		return nil, fmt.Errorf("apply %s: %w", ID(o), err)
+	}
+	return got, nil
+}
+
+// Put makes the API hold o, and returns what it holds then.
+func (c *Client) Put(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+	return c.apply(ctx, o)
+}
+
+// Try is nil if the API would take o as it is. Nothing is changed.
+func (c *Client) Try(ctx context.Context, o *unstructured.Unstructured) error {
+	_, err := c.apply(ctx, o, metav1.DryRunAll)
+	return err
+}
+
+// resource finds the endpoint of o's kind. Those that we wrote have regular plurals.
+func (c *Client) resource(o *unstructured.Unstructured) dynamic.ResourceInterface {
+	kind := o.GroupVersionKind()
+	plural, _ := meta.UnsafeGuessKindToResource(kind)
+	if c.kinds != nil {
+		if m, err := c.kinds.RESTMapping(kind.GroupKind(), kind.Version); err == nil { // or else the API will say that it does not know the kind
+			plural = m.Resource
+		}
+	}
+	r := c.dynamic.Resource(plural)
+	if ns := o.GetNamespace(); ns != "" {
+		return r.Namespace(ns)
+	}
+	return r
+}

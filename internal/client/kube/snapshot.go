@@ -1,0 +1,123 @@
+package kube
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	appsv1 "k8s.io/api/apps/v1"
+	certificatesv1 "k8s.io/api/certificates/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/slipway/slipway/distro/kube/subnetlease"
+	"github.com/slipway/slipway/internal/base/exit"
+)
+
+// Snapshot is what the API holds at about one moment, as far as that tells of trouble. It has no Secrets and no ConfigMaps.
+type Snapshot struct {
+	Nodes      corev1.NodeList
+	Namespaces corev1.NamespaceList
+	Warnings   corev1.EventList
+	Leases     coordinationv1.LeaseList
+	Requests   certificatesv1.CertificateSigningRequestList
+	Claims     corev1.PersistentVolumeClaimList
+	Classes    storagev1.StorageClassList
+	Workloads
+	Traffic
+	Extensions
+
+	IgnoredLeases []subnetlease.Rejection // of Nodes, by flannel
+}
+
+// Workloads are pods, and what makes and keeps them.
+type Workloads struct {
+	Pods         corev1.PodList
+	Deployments  appsv1.DeploymentList
+	DaemonSets   appsv1.DaemonSetList
+	StatefulSets appsv1.StatefulSetList
+	Budgets      policyv1.PodDisruptionBudgetList
+}
+
+// Traffic is what leads requests to pods.
+type Traffic struct {
+	Services corev1.ServiceList
+	Slices   discoveryv1.EndpointSliceList
+	Policies networkingv1.NetworkPolicyList
+}
+
+// Extensions are the servers that the API server depends on.
+type Extensions struct {
+	Validating  admissionv1.ValidatingWebhookConfigurationList
+	Mutating    admissionv1.MutatingWebhookConfigurationList
+	APIServices struct{ Items []APIService }
+}
+
+// APIService is a group of the API, which another server may answer for.
+type APIService struct {
+	Metadata struct{ Name string }
+	Spec     struct {
+		Service struct{ Namespace, Name string }
+	}
+	Status struct{ Conditions []metav1.Condition }
+}
+
+// Snapshot reads all lists at once, from the server's cache. It is whole or nil: a missing list would look like missing objects.
+func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
+	const admission = "apis/admissionregistration.k8s.io/v1/"
+	s := new(Snapshot)
+	all, listCtx := errgroup.WithContext(ctx)
+	for at, into := range map[string]any{
+		"api/v1/nodes": &s.Nodes, "api/v1/namespaces": &s.Namespaces, "api/v1/events": &s.Warnings, "api/v1/pods": &s.Pods,
+		"api/v1/services": &s.Services, "api/v1/persistentvolumeclaims": &s.Claims, "apis/storage.k8s.io/v1/storageclasses": &s.Classes,
+		"apis/apps/v1/deployments": &s.Deployments, "apis/apps/v1/daemonsets": &s.DaemonSets, "apis/apps/v1/statefulsets": &s.StatefulSets,
+		"apis/policy/v1/poddisruptionbudgets": &s.Budgets, "apis/coordination.k8s.io/v1/leases": &s.Leases,
+		"apis/discovery.k8s.io/v1/endpointslices": &s.Slices, "apis/networking.k8s.io/v1/networkpolicies": &s.Policies,
+		"apis/certificates.k8s.io/v1/certificatesigningrequests": &s.Requests, "apis/apiregistration.k8s.io/v1/apiservices": &s.APIServices,
+		admission + "validatingwebhookconfigurations": &s.Validating, admission + "mutatingwebhookconfigurations": &s.Mutating,
+	} {
+		all.Go(func() error {
+			defer exit.OnPanic()
+			request := c.Typed.Discovery().RESTClient().Get().AbsPath(at)
+			if into == &s.Warnings {
+				request.Param("fieldSelector", "type=Warning").Param("limit", "5000") // anybody can make any number
+			} else {
+				request.Param("resourceVersion", "0")
+			}
+			text, err := request.DoRaw(listCtx)
+			if err != nil {
+				return fmt.Errorf("list %s: %w", at, err)
+			}
+			return json.Unmarshal(text, into)
+		})
+	}
+	if err := all.Wait(); err != nil {
+		return nil, err
+	}
+	var err error
+	if s.IgnoredLeases, err = c.ignoredLeases(ctx, s.Nodes.Items); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// PodPort is the number of a pod's port; 0 for a name that it does not have.
+func PodPort(p *corev1.Pod, port intstr.IntOrString) int32 {
+	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
+		for _, declared := range c.Ports {
+			if port.Type == intstr.String && declared.Name == port.StrVal {
+				return declared.ContainerPort
+			}
+		}
+	}
+	return port.IntVal
+}

@@ -1,0 +1,158 @@
+package config
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/hcl/v2"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// AddressPool is an address_pool block: addresses for Services of type LoadBalancer.
+type AddressPool struct {
+	Name   string
+	Ranges []AddressRange // in the file's order; none overlap
+	Peers  []Peer         // routers that learn where its addresses are; none: a node answers ARP requests for each
+}
+
+// AddressRange holds all addresses from First to Last.
+type AddressRange struct{ First, Last netip.Addr }
+
+// String is FIRST-LAST, as the file and MetalLB have it.
+func (r AddressRange) String() string { return r.First.String() + "-" + r.Last.String() }
+
+func (r AddressRange) overlaps(o AddressRange) bool {
+	return r.First.Compare(o.Last) <= 0 && o.First.Compare(r.Last) <= 0
+}
+
+// taken is what others have of the addresses that a pool may not hold, and how an error names it.
+type taken struct {
+	AddressRange
+	what    string
+	at      hcl.Range
+	forward bool // it may be a router's, which forwards what arrives there
+}
+
+// readAddressPools comes after the nodes and the network, which have addresses already.
+func (d *draft) readAddressPools(top hclfile.Section) {
+	if top.Block == nil {
+		return
+	}
+	others, names, routers := d.takenAddresses(), map[string]bool{}, map[netip.Addr]declaredPeer{}
+	for _, b := range top.Block.All("address_pool") {
+		s, p := top.Of(b), AddressPool{Name: b.Label}
+		if wrong := validation.IsDNS1123Label(p.Name); len(wrong) > 0 && !b.Unlabelled() {
+			d.Errorf(b.LabelRange, "Bad pool name", "%q is not a name for a pool: expected lower-case letters, digits and -, at most 63, such as public.", p.Name)
+		} else if names[p.Name] {
+			d.Errorf(b.LabelRange, "Second address_pool block of that name", "There is a pool %q already. Write all its addresses into one block.", p.Name)
+		}
+		names[p.Name] = true
+		items, ok := s.List("addresses")
+		if ok && len(items) == 0 {
+			d.Errorf(s.At("addresses"), "Empty pool", "The pool has no addresses. Expected some, such as [\"10.0.0.200-10.0.0.220\"]; or remove the block.")
+		}
+		for _, it := range items {
+			r, wrong := parseRange(it.Value)
+			if wrong != "" {
+				d.Errorf(it.At, "Bad addresses", "%s", wrong)
+				continue
+			}
+			if want := family(d.Nodes); want != 0 && familyOf(r.First) != want {
+				d.Errorf(it.At, "Mixed address families", "%s is IPv%d while the nodes' addresses are IPv%d. Use the nodes' family.", it.Value, familyOf(r.First), want)
+				continue
+			}
+			if i := slices.IndexFunc(others, func(o taken) bool { return o.overlaps(r) }); i >= 0 {
+				d.Errorf(it.At, "Addresses taken", "%s overlaps %s (line %d). Choose addresses that nothing else has.", it.Value, others[i].what, others[i].at.Start.Line)
+				continue
+			}
+			p.Ranges = append(p.Ranges, r)
+			others = append(others, taken{r, it.Value + " of the pool " + p.Name, it.At, false})
+		}
+		p.Peers = d.readPeers(s, routers)
+		d.AddressPools = append(d.AddressPools, p)
+	}
+	for router, declared := range routers {
+		if i := slices.IndexFunc(others, func(o taken) bool { return !o.forward && o.overlaps(AddressRange{router, router}) }); i >= 0 {
+			d.Errorf(declared.at, "Not a router", "%s overlaps %s (line %d). Expected the address of a router.", router, others[i].what, others[i].at.Start.Line)
+		}
+	}
+}
+
+// takenAddresses are those of the endpoint, of the nodes, and of pods and Services.
+func (d *draft) takenAddresses() (out []taken) {
+	one := func(a netip.Addr, what string, at hcl.Range, forward bool) {
+		if a.IsValid() {
+			out = append(out, taken{AddressRange{a, a}, what, at, forward})
+		}
+	}
+	for i, n := range d.Nodes {
+		one(n.Address, "the address "+n.Address.String()+" of node "+n.Name, d.nodes[i].address, false)
+		if a, err := netip.ParseAddr(n.SSHAddress); err == nil {
+			one(a, "the ssh_address "+n.SSHAddress+" of node "+n.Name, d.nodes[i].head, true)
+		}
+	}
+	one(d.Endpoint.Addr(), "the endpoint "+d.Endpoint.Addr().String(), d.endpointAt, d.LoadBalancer.Kind == External)
+	if p := d.Network.Pods; p.IsValid() {
+		out = append(out, taken{rangeOf(p), "the range of pods, " + p.String(), d.podsAt, false})
+	}
+	if p := d.Network.Services; p.IsValid() {
+		out = append(out, taken{rangeOf(p), "the range of services, " + p.String(), d.servicesAt, false})
+	}
+	return out
+}
+
+// parseRange reads FIRST-LAST, one address, or a range in CIDR form.
+func parseRange(text string) (r AddressRange, wrong string) {
+	const form = "expected FIRST-LAST, one address, or a range in CIDR form, such as 10.0.0.200-10.0.0.220, 10.0.0.200 or 10.0.0.192/27."
+	if p, err := netip.ParsePrefix(text); err == nil {
+		if p != p.Masked() {
+			return r, text + " has bits set beyond its prefix. Did you mean " + p.Masked().String() + "?"
+		}
+		r = rangeOf(p)
+	} else {
+		first, last, found := strings.Cut(text, "-")
+		if !found {
+			last = first
+		}
+		a, errFirst := netip.ParseAddr(strings.TrimSpace(first))
+		b, errLast := netip.ParseAddr(strings.TrimSpace(last))
+		if errFirst != nil || errLast != nil || familyOf(a) != familyOf(b) {
+			return r, "These are no addresses: " + form
+		}
+		if b.Less(a) {
+			return r, "The last address, " + b.String() + ", comes before the first: " + form
+		}
+		r = AddressRange{a, b}
+	}
+	for _, a := range []netip.Addr{r.First, r.Last} {
+		if wrong := unusable(a); wrong != "" {
+			return r, wrong
+		}
+	}
+	return r, ""
+}
+
+// rangeOf holds all addresses of p.
+func rangeOf(p netip.Prefix) AddressRange {
+	last := p.Masked().Addr().AsSlice()
+	for bit := p.Bits(); bit < len(last)*8; bit++ {
+		last[bit/8] |= 0x80 >> (bit % 8)
+	}
+	a, _ := netip.AddrFromSlice(last) // of the right length
+	return AddressRange{p.Masked().Addr(), a}
+}
+
+func (w writer) addressPool(p AddressPool) {
+	var ranges []string
+	for _, r := range p.Ranges {
+		ranges = append(ranges, r.String())
+	}
+	b := w.block("address_pool", p.Name)
+	b.texts("addresses", ranges)
+	for _, peer := range p.Peers {
+		b.peer(peer)
+	}
+}

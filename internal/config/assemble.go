@@ -1,0 +1,101 @@
+package config
+
+import (
+	"cmp"
+	"path/filepath"
+
+	"github.com/hashicorp/hcl/v2"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+)
+
+// draft is a Cluster being read, and where its parts stand, for errors that concern several of them.
+type draft struct {
+	*hclfile.Reader
+	*Cluster
+	opts       LoadOptions
+	file       *hclfile.Block
+	clusterAt  hcl.Range
+	endpointAt hcl.Range
+	podsAt     hcl.Range
+	servicesAt hcl.Range
+	nodes      []place // by index of Nodes
+	// unsure is set when the load balancer or the endpoint could not be read.
+	unsure bool
+	// partial is set when a node could not be read, so that counting nodes would only mislead.
+	partial bool
+}
+
+// assemble reads all blocks of the file, then checks what concerns several of them. It returns nil if the file cannot be parsed.
+func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
+	file := r.Read()
+	if file == nil {
+		return nil
+	}
+	if opts.Minors == nil {
+		opts.Minors = kubeversion.Known()
+	}
+	d := &draft{Reader: r, Cluster: &Cluster{File: path}, opts: opts, file: file, clusterAt: file.DefRange}
+	top := r.Section(file, nil)
+	d.readCluster(top)
+	d.readLoadBalancer(top.Sub("load_balancer"))
+	d.SSH = d.readSSH(top.Sub("ssh"), defaultSSH())
+	d.PKI = readPKI(top.Sub("pki"))
+	d.Etcd = readEtcd(top.Sub("etcd"))
+	d.readComponents(top)
+	d.PodSecurity = readPodSecurity(top.Sub("pod_security"))
+	d.Audit = readAudit(top.Sub("audit"))
+	d.Kubelet = readKubelet(top.Sub("kubelet"))
+	d.Volumes = readVolumes(top.Sub("volumes"))
+	d.readCloud(top.Sub("cloud"))
+	d.Metrics = top.Sub("metrics").Block != nil
+	d.readRegistries(top)
+	d.Proxy = readProxy(top.Sub("proxy"))
+	d.Upgrade = readUpgrade(top.Sub("upgrade"))
+	d.Drill = readDrill(top.Sub("drill"))
+	d.Backup = d.readBackup(top.Sub("backup"))
+	d.readNodes()
+	d.readRuntimes(top)
+	d.readNetwork(top.Sub("network"))
+	d.readAddressPools(top)
+	d.Forwards = readForwards(top.Sub("dns"), d.Network)
+	d.readOIDC(top)
+	d.checkNodes()
+	d.checkCounts()
+	d.checkEndpoint()
+	d.checkRanges()
+	d.checkKnownHosts(top.Sub("ssh"))
+	d.digest, d.sources = r.Digest(), r.Sources()
+	return d.Cluster
+}
+
+func (d *draft) readCluster(top hclfile.Section) {
+	s := top.Sub("cluster")
+	if s.Block == nil {
+		d.Errorf(d.file.DefRange, "No cluster block", "The file must declare one cluster: cluster \"prod\" { kubernetes = %q }", d.opts.Minors.Default())
+		d.unsure = true
+		return
+	}
+	d.clusterAt = s.Block.DefRange
+	d.Places.Cluster, d.Places.Kubernetes = d.clusterAt, s.At("kubernetes")
+	d.Name = s.Block.Label
+	if wrong := validation.IsDNS1123Label(d.Name); len(wrong) > 0 && !s.Block.Unlabelled() {
+		d.Errorf(s.Block.LabelRange, "Bad cluster name", "%q is not a name that can stand in certificates and paths: expected lower-case letters, digits and -, at most 63, such as prod-1.", d.Name)
+		d.Name = ""
+	}
+	d.readVersion(s)
+	d.readEndpoint(s)
+	d.StateDir = filepath.Join(d.Dir(), ".slipway", d.Name)
+	if path, ok := s.File("state", "state folder", nil); ok {
+		d.StateDir = path
+	}
+	if path, ok := s.File("bundle", "bundle", nil); ok {
+		d.Bundle = path
+	}
+	d.TrustedBundles = readTrustedBundles(s)
+	d.Manifests = readManifests(s)
+	d.StateDir = cmp.Or(d.opts.StateDir, d.StateDir)
+	d.Bundle = cmp.Or(d.opts.Bundle, d.Bundle)
+}

@@ -1,0 +1,89 @@
+package config
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"net/url"
+	"slices"
+	"strings"
+
+	"k8s.io/client-go/util/cert"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// BMC is the bmc block of a node: its machine's management controller. Only the operator's file has it. Write leaves it out, since every
+// node may read the declaration.
+type BMC struct {
+	Address      string // host, with a port unless that is 443
+	User         string
+	PasswordFile string // absolute
+	CA           string // absolute path; "" for none
+	Fingerprint  string // "sha256:" and lower-case digits; "" for none
+	System       string // "" if the BMC manages only one
+	Fence        bool
+}
+
+// HasBMCs reports whether any node has one.
+func (c *Cluster) HasBMCs() bool {
+	return slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.BMC != nil })
+}
+
+func (d *draft) readBMC(s hclfile.Section, role Role) *BMC {
+	if s.Block == nil {
+		return nil
+	}
+	b := &BMC{Address: bmcAddress(s), Fingerprint: fingerprint(s)}
+	var ok bool
+	if b.User, ok = s.Text("user"); ok && (b.User == "" || strings.Contains(b.User, ":") || !hclfile.Printable(b.User)) {
+		d.Errorf(s.At("user"), "Bad user", "Expected the name of an account in the BMC, without a colon.")
+	}
+	b.PasswordFile, _ = s.File("password_file", "password file", checkPassword)
+	b.CA, _ = s.File("ca", "certificate", func(path string) error {
+		_, err := cert.CertsFromFile(path)
+		return err
+	})
+	if b.CA != "" && b.Fingerprint != "" {
+		d.Errorf(s.At("fingerprint"), "Both ca and fingerprint", "The BMC's certificate is verified by one of them. Remove the other.")
+	}
+	if b.System, ok = s.Text("system"); ok && (strings.Trim(b.System, ".") == "" || url.PathEscape(b.System) != b.System) {
+		d.Errorf(s.At("system"), "Bad system", "Expected the last part of the system's path, such as System.Embedded.1. Without this attribute, slipway power status lists the systems.")
+	}
+	switch b.Fence, _ = s.Bool("fence"); {
+	case b.Fence && (role == ControlPlane || role == LoadBalancer):
+		d.Errorf(s.At("fence"), "Only workers are fenced", "The cluster never switches a %s node off. Remove fence.", role)
+	case b.Fence && d.Cloud != OwnCloud:
+		d.Errorf(s.At("fence"), "Nothing would fence", "Slipway's cloud controller fences machines, and the cloud block turns it off. Remove fence, or that block.")
+	}
+	for _, other := range d.Nodes {
+		if o := other.BMC; o != nil && b.Address != "" && o.Address == b.Address && (o.System == b.System || o.System == "" || b.System == "") {
+			d.Errorf(s.At("address"), "One BMC for two nodes", "%s has this BMC, too. Correct the address. If the BMC manages several machines, give each node its own system.", other.Name)
+			break
+		}
+	}
+	return b
+}
+
+func bmcAddress(s hclfile.Section) string {
+	text, ok := s.Text("address")
+	address := strings.TrimSuffix(strings.TrimSuffix(strings.TrimPrefix(strings.ToLower(text), "https://"), "/"), ":443")
+	if ok && !validHostPort(address) {
+		s.Errorf(s.At("address"), "Bad BMC address", "Expected a host, with a port unless it is 443, such as 10.0.1.21 or [fd00::21]:8443. Slipway always uses HTTPS.")
+		return ""
+	}
+	return address
+}
+
+// fingerprint also takes the form that browsers and openssl show: AB:CD:….
+func fingerprint(s hclfile.Section) string {
+	text, ok := s.Text("fingerprint")
+	if !ok {
+		return ""
+	}
+	digits := strings.ReplaceAll(strings.TrimPrefix(strings.ToLower(text), "sha256:"), ":", "")
+	if sum, err := hex.DecodeString(digits); err != nil || len(sum) != sha256.Size {
+		s.Errorf(s.At("fingerprint"), "Bad fingerprint", "Expected sha256: and 64 hexadecimal digits. Without this attribute, slipway power status shows the BMC's fingerprint.")
+		return ""
+	}
+	return "sha256:" + digits
+}

@@ -1,0 +1,61 @@
+package config
+
+import (
+	"k8s.io/apimachinery/pkg/api/validate/content"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// Cloud says whose cloud-controller-manager the cluster has.
+type Cloud string
+
+const (
+	OwnCloud      Cloud = "slipway"
+	ExternalCloud Cloud = "external" // the user runs one
+	NoCloud       Cloud = "none"
+)
+
+func (d *draft) readCloud(s hclfile.Section) {
+	otherwise := OwnCloud
+	if d.IsData() { // Write names the provider, so this cluster is older than the controller. Nodes that join must not wait for one.
+		otherwise = NoCloud
+	}
+	d.Cloud = Cloud(s.Choice("provider", string(otherwise), string(OwnCloud), string(ExternalCloud), string(NoCloud)))
+}
+
+// CloudLabel is a label that clouds give their nodes.
+type CloudLabel struct {
+	Attribute string // of the node block
+	Key       string
+	OldKey    string // deprecated. Upstream's controller still sets it, and copies its value to Key.
+}
+
+// CloudLabels are zone, region and instance type.
+func CloudLabels() []CloudLabel {
+	return []CloudLabel{
+		{"zone", "topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"},
+		{"region", "topology.kubernetes.io/region", "failure-domain.beta.kubernetes.io/region"},
+		{"instance_type", "node.kubernetes.io/instance-type", "beta.kubernetes.io/instance-type"},
+	}
+}
+
+// readCloudLabels adds those attributes to the node's labels.
+func readCloudLabels(s hclfile.Section, n *Node) {
+	for _, l := range CloudLabels() {
+		value, ok := s.Text(l.Attribute)
+		_, twice := n.Labels[l.Key]
+		switch {
+		case !ok:
+		case n.Role == LoadBalancer:
+			s.Errorf(s.At(l.Attribute), "Labels on a load balancer", "A load-balancer node does not join the cluster, so it has no %s. Remove it.", l.Attribute)
+		case value == "" || len(content.IsLabelValue(value)) > 0:
+			s.Errorf(s.At(l.Attribute), "Bad label", "%q cannot be the value of a label. Expected at most 63 letters, digits, -, _ and ., such as rack-1.", value)
+		case twice:
+			s.Errorf(s.At(l.Attribute), "Label set twice", "%s sets the label %s, which is in labels, too. Remove one of them.", l.Attribute, l.Key)
+		case n.Labels == nil:
+			n.Labels = map[string]string{l.Key: value}
+		default:
+			n.Labels[l.Key] = value
+		}
+	}
+}

@@ -1,0 +1,27 @@
+package config
+
+import (
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// checkDirectory is what is wrong with a directory on the machines that holds archives or volumes; "" if nothing is. It refuses places whose
+// content does not outlive the cluster, or the machine's next start.
+func checkDirectory(dir, holds, example string) (problem string) {
+	switch clean := path.Clean(dir); {
+	case !path.IsAbs(dir):
+		return fmt.Sprintf("%q is not absolute: it is a directory on the machines, such as %s", dir, example)
+	case clean == "/" || !hclfile.Printable(dir):
+		return fmt.Sprintf("%q is no directory for %s: name one such as %s", dir, holds, example)
+	default:
+		for _, place := range []string{"/dev", "/proc", "/sys", "/run", "/tmp", "/etc/kubernetes", "/etc/cni", "/etc/slipway", "/var/lib/etcd", "/var/lib/kubelet", "/var/lib/containerd", "/var/lib/cni", "/var/lib/slipway"} {
+			if clean == place || strings.HasPrefix(clean, place+"/") {
+				return fmt.Sprintf("What lies in %s does not outlive the cluster or the machine's next start: name another, such as %s", place, example)
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,51 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// Drill is the drill block: what may be done to the cluster to learn from it.
+type Drill struct {
+	Allow []string // drills: "upgrade", "watch"
+}
+
+// drills are those that a file can allow.
+func drills() []string {
+	return []string{"upgrade", "watch", "leader-loss", "node-loss", "disk-full", "quorum-loss", "etcd-restore", "machine-loss"}
+}
+
+func readDrill(s hclfile.Section) (d Drill) {
+	items, _ := s.List("allow")
+	for _, it := range items {
+		if !slices.Contains(drills(), it.Value) {
+			s.Errorf(it.At, "Unknown drill", "There is no drill %q: allow takes %s.%s", it.Value, hclfile.AnyOf(drills()), hclfile.Suggest(it.Value, drills()))
+			continue
+		}
+		d.Allow = append(d.Allow, it.Value)
+	}
+	return d
+}
+
+// Agree is nil when the file allows the drill, or whoever runs it named the cluster. Else it is an *Error with the remedy.
+func (c *Cluster) Agree(drill, named string) error {
+	if slices.Contains(c.Drill.Allow, drill) || named == c.Name {
+		return nil
+	}
+	does := "puts load on"
+	if drill != "upgrade" && drill != "watch" {
+		does = "breaks"
+	}
+	o := Objection{At: c.Places.Cluster, Summary: "Drill not agreed to",
+		Detail: fmt.Sprintf("This drill %s %q, and nobody should do so by mistake. If the cluster is there for it, write drill { allow = [%q] } into the file; to agree this once, name it: --agree %s.", does, c.Name, drill, c.Name)}
+	if named != "" {
+		o.Detail = fmt.Sprintf("--agree names %q, and the file's cluster is %q.", named, c.Name)
+	}
+	return c.Refuse(o)
+}
+
+func (w writer) drill(d Drill) {
+	w.settings("drill", func(b writer) { b.texts("allow", d.Allow) })
+}

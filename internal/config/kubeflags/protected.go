@@ -1,0 +1,130 @@
+package kubeflags
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// The programs of the control plane, as the tables below name them.
+const (
+	server    = "kube-apiserver"
+	manager   = "kube-controller-manager"
+	scheduler = "kube-scheduler"
+	store     = "etcd"
+	serving   = server + " " + manager + " " + scheduler
+	all       = serving + " " + store
+)
+
+// closed are flags that a cluster's file cannot set.
+type closed struct {
+	programs string // one or more, by spaces
+	flags    string // patterns as path.Match takes them, by spaces
+	why      string // ends the sentence "--x of y cannot be set: "
+	instead  string // a sentence, "" where there is nothing else to set
+}
+
+// table is in order: the first row that matches a flag is the one that is told.
+func table() []closed {
+	const (
+		files = "it names a file on the machine, and the next control plane would lack it"
+		wired = "the rest of the cluster goes by it, so Slipway sets it"
+	)
+	return []closed{
+		// Who is let in, and as whom.
+		{server, "oidc-*", "Slipway writes the API servers' authentication configuration, and they do not start with both", "Use an oidc block."},
+		{server, "anonymous-auth authentication-config", "strangers may see the API servers' health and nothing else", "An oidc block lets people log in."},
+		{server, "token-auth-file authentication-token-webhook-config-file", files, "An oidc block lets people log in, and programs have service accounts."},
+		{server, "enable-bootstrap-token-auth", "machines join by such tokens, and there are none until slipway token create makes one", ""},
+		{server, "service-account-lookup", "without it, the token of a deleted service account or pod would still be good", ""},
+		{serving, "requestheader-*", "other API servers that are asked through this one believe these headers, and this one lets through any but its own", ""},
+
+		// What he may do.
+		{server, "authorization-*", "Node and RBAC authorize every request", "Use roles and their bindings."},
+		{server, "admission-control", "it would replace all admission plugins", "Use enable-admission-plugins, which adds to them."},
+		{server, "admission-control-config-file", files, "A pod_security block sets levels for all namespaces, and a ValidatingAdmissionPolicy can ask for more."},
+		{server, "aggregator-reject-forwarding-redirect", "other API servers could send this one, with its credentials, to any address", ""},
+		{server, "emulated-version emulation-forward-compatible runtime-config-emulation-forward-compatible", "an older version lacks protections that this one has", ""},
+		{server, "debug-socket-path", "who reaches the socket is not asked who he is", "profiling serves the same to those who may see it."},
+		{manager, "use-service-account-credentials", "every controller would have the rights of all", ""},
+
+		// Keys, certificates, and what is sealed with them.
+		{server, "encryption-provider-config", "Slipway keeps the key that Secrets are sealed with", ""},
+		{server, "service-account-signing-endpoint service-account-issuer", wired, ""},
+		{server, "tls-cert-file tls-private-key-file tls-sni-cert-key", wired, "More names for the API servers' certificates go into pki { extra_sans = […] }."},
+		{manager, "cluster-signing-*-file root-ca-file service-account-private-key-file", "Slipway's authorities sign what the cluster signs", ""},
+		{store, "client-cert-auth peer-client-cert-auth auto-tls peer-auto-tls", "etcd holds everything, and only its own authority's certificates open it", ""},
+		{store, "*peer-skip-client-san-verification", "a member's certificate would be good from any address", ""},
+
+		// What is recorded, and what is kept.
+		{server, "audit-policy-file audit-webhook-config-file", files, "Use an audit block, which takes a policy and a webhook."},
+		{server, "etcd-prefix etcd-servers-overrides", "objects would lie where nothing finds them, and where no archive holds them", ""},
+		{store, "unsafe-no-fsync", "what was acknowledged would be lost with the machine's power", ""},
+		{store, "strict-reconfig-check", "a change of members could end the quorum", ""},
+		{store, "force-new-cluster force", "the member would forget all others", "slipway etcd recover does this where it has to be."},
+		{store, "experimental-initial-corrupt-check experimental-compact-hash-check-enabled", "Slipway has the feature gates of these checks on", ""},
+		{store, "quota-backend-bytes", wired, "Use etcd { quota_gib = … }."},
+
+		// Addresses, names and ranges.
+		{server, "service-node-port-range", wired, "Use network { node_ports = … }."},
+		{serving, "*-cidr service-cluster-ip-range", wired, "Use the network block."},
+		{manager + " " + scheduler, "bind-address", "they serve on loopback only", "Write metrics {} into the file: then they can be read from other machines, with a token."},
+		{serving, "*-address secure-port peer-advertise-* master", wired, ""},
+		{server, "etcd-servers", wired, ""},
+		{manager, "cluster-name allocate-node-cidrs", wired, ""},
+		{manager + " " + scheduler, "leader-elect leader-elect-resource-*", "two would do the same work twice", ""},
+		{store, "*distributed-tracing-address", "etcd sends traces unencrypted", ""},
+		{store, "*-urls name initial-cluster* discovery*", wired, ""},
+
+		// Files.
+		{serving, "client-ca-file kubelet-certificate-authority kubelet-client-* proxy-client-* etcd-*file service-account-key-file service-account-signing-key-file", wired, ""},
+		{serving, "*kubeconfig", wired, ""},
+		{store, "*-dir *cert-file *key-file *-ca-file", wired, ""},
+		{manager, "cloud-config leader-migration-config pv-recycler-pod-template-filepath-*", files, ""},
+		{scheduler, "config", files, ""},
+		{serving, "allow-metric-labels-manifest", files, ""},
+		{all, "*-file *-dir", files, ""},
+		{all, "help version write-config-to", "the program would end at once", ""},
+	}
+}
+
+// Refusal says why the flag of the control plane's program cannot have that value, and what to do instead, in sentences; "" where it can. It does not ask
+// whether the program has such a flag.
+func Refusal(program, flag, value string) string {
+	about := fmt.Sprintf("--%s of %s", flag, program)
+	if judge := judges()[program+" "+flag]; judge != nil {
+		if problem := judge(value); problem != "" {
+			return fmt.Sprintf("%s cannot be %q: %s.", about, value, problem)
+		}
+		return ""
+	}
+	for _, c := range table() {
+		if !matches(c.programs, program) || !matches(c.flags, flag) {
+			continue
+		}
+		if c.instead == "" {
+			return fmt.Sprintf("%s cannot be set: %s. Remove it.", about, c.why)
+		}
+		return fmt.Sprintf("%s cannot be set: %s. %s", about, c.why, c.instead)
+	}
+	return ""
+}
+
+// Caution tells what comes of a value that can be set, as a sentence without a full stop; "" where nothing need be known.
+func Caution(program, flag, value string) string {
+	const plugin = "AlwaysPullImages"
+	if program+" "+flag != server+" enable-admission-plugins" || !slices.Contains(items(value), plugin) {
+		return ""
+	}
+	return "with " + plugin + ", new pods of kube-proxy, flannel, CoreDNS and metrics-server do not start, since no registry has their images: have containerd find them in a mirror of slipway.local (/etc/containerd/certs.d), or use a policy that leaves out kube-system"
+}
+
+func matches(patterns, name string) bool {
+	for _, p := range strings.Fields(patterns) {
+		if ok, err := path.Match(p, name); ok && err == nil {
+			return true
+		}
+	}
+	return false
+}

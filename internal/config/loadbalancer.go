@@ -1,0 +1,114 @@
+package config
+
+import (
+	"regexp"
+	"slices"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// LBKind is how clients reach a healthy API server.
+type LBKind string
+
+const (
+	VIP       LBKind = "vip"        // HAProxy and keepalived, on control planes or on load-balancer nodes
+	NodeLocal LBKind = "node_local" // every node's own HAProxy on loopback
+	External  LBKind = "external"   // the user's
+	Direct    LBKind = "direct"     // no balancer: one control plane, endpoint is its address
+)
+
+// LoadBalancing is the load_balancer block.
+type LoadBalancing struct {
+	Kind      LBKind
+	Interface string // vip: "" to use the interface that holds the node's address
+	RouterID  int    // vip: VRRP virtual router id, 1 to 255
+	Port      int    // node_local: loopback port, 7443 by default, which cannot clash with an API server on all addresses
+}
+
+func lbKinds() []string { return []string{string(VIP), string(NodeLocal), string(External)} }
+
+// lbSettings are the attributes that each kind understands.
+func lbSettings(kind LBKind) []string {
+	switch kind {
+	case VIP:
+		return []string{"interface", "router_id"}
+	case NodeLocal:
+		return []string{"port"}
+	}
+	return nil
+}
+
+// readLoadBalancer reads load_balancer "vip" | "node_local" | "external". Without the block
+// clients reach the one API server directly.
+func (d *draft) readLoadBalancer(s hclfile.Section) {
+	if s.Block == nil {
+		d.LoadBalancer.Kind = Direct
+		return
+	}
+	kind := s.Block.Label
+	if s.Block.Unlabelled() {
+		d.unsure = true
+		return
+	}
+	if !slices.Contains(lbKinds(), kind) {
+		d.Errorf(s.Block.LabelRange, "Unknown load balancer", "A load balancer is %s, and this is %q.%s Leave the block out for a single control plane without one.",
+			hclfile.AnyOf(lbKinds()), kind, hclfile.Suggest(kind, lbKinds()))
+		d.unsure = true
+		return
+	}
+	lb := LoadBalancing{Kind: LBKind(kind)}
+	settings := lbSettings(lb.Kind)
+	for _, name := range s.Attributes() {
+		if s.Has(name) && !slices.Contains(settings, name) {
+			d.Errorf(s.NameAt(name), "Setting of another load balancer", "load_balancer %q takes no %s.%s", kind, name, hclfile.Takes("attributes", settings))
+		}
+	}
+	if slices.Contains(settings, "interface") {
+		lb.Interface = interfaceName(s, "interface")
+	}
+	if slices.Contains(settings, "router_id") {
+		lb.RouterID = defaultRouterID
+		if id, ok := s.Int("router_id", 1, 255, "A VRRP router id"); ok {
+			lb.RouterID = id
+		}
+	}
+	if slices.Contains(settings, "port") {
+		lb.Port = d.localPort(s)
+	}
+	d.LoadBalancer = lb
+}
+
+func (d *draft) localPort(s hclfile.Section) int {
+	port, ok := s.Int("port", 1, 65535, "A port")
+	if !ok {
+		return defaultLocalPort
+	}
+	if who := d.reservedPorts()[port]; who != "" {
+		s.Errorf(s.At("port"), "Port taken", "Port %d belongs to %s on a Kubernetes node. Use another, such as %d.", port, who, defaultLocalPort)
+	}
+	return port
+}
+
+// interfaceName reads the name of a network interface as Linux allows it, less what a shell or a
+// configuration file would trip over.
+func interfaceName(s hclfile.Section, attr string) string {
+	name, ok := s.Text(attr)
+	if !ok {
+		return ""
+	}
+	if !regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,14}$`).MatchString(name) || name == "." || name == ".." {
+		s.Errorf(s.At(attr), "Bad interface name", "%q is not the name of a network interface: expected up to 15 letters, digits and _ . @ -, such as eth0 or bond0.100.", name)
+		return ""
+	}
+	return name
+}
+
+func (w writer) loadBalancer(lb LoadBalancing) {
+	if lb.Kind == Direct {
+		return
+	}
+	b := w.block("load_balancer", string(lb.Kind))
+	b.text("interface", lb.Interface)
+	b.number("router_id", lb.RouterID)
+	b.number("port", lb.Port)
+}

@@ -1,0 +1,179 @@
+package config
+
+import (
+	"net/netip"
+	"regexp"
+	"strconv"
+
+	"github.com/hashicorp/hcl/v2"
+	"github.com/zclconf/go-cty/cty"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// Network is the network block.
+type Network struct {
+	Plugin    string       // flannel | none
+	Pods      netip.Prefix // the zero Prefix with pods = "none"
+	Services  netip.Prefix
+	Proxy     string // nftables | iptables | ipvs | none
+	Backend   string // vxlan | host-gw
+	MTU       int    // of pods; 0: the nodes detect it
+	DNS       string // cluster domain, cluster.local
+	NodePorts string // "30000-32767"
+	// IgnorePolicies is policies = false: NetworkPolicies have no effect.
+	IgnorePolicies bool
+
+	// DenyExternalIPs is external_ips = false: Services get no new externalIPs.
+	DenyExternalIPs bool
+	// ExternalIPsSet says that the file has external_ips. Without it, see [Network.DefaultDenyExternalIPs].
+	ExternalIPsSet bool
+}
+
+// EnforcesPolicies reports whether Slipway's own enforcer of NetworkPolicies runs.
+func (n Network) EnforcesPolicies() bool { return n.HasFlannel() && !n.IgnorePolicies }
+
+// DefaultDenyExternalIPs sets DenyExternalIPs, unless the file has external_ips. The default depends on the cluster:
+// a new one denies them, and an existing one stays as it is.
+func (n *Network) DefaultDenyExternalIPs(deny bool) {
+	if !n.ExternalIPsSet {
+		n.DenyExternalIPs = deny
+	}
+}
+
+// readNetwork comes after the nodes: the default ranges are of the family of their addresses.
+func (d *draft) readNetwork(s hclfile.Section) {
+	n := DefaultNetwork(family(d.Nodes))
+	d.podsAt, d.servicesAt = s.At("pods"), s.At("services")
+	d.Places.DNS = s.At("dns")
+	if s.Block == nil {
+		d.podsAt, d.servicesAt, d.Places.DNS = d.clusterAt, d.clusterAt, d.clusterAt
+	}
+	d.Places.Pods, d.Places.Services = d.podsAt, d.servicesAt
+	pods, said := s.Text("pods")
+	if pods == None {
+		n.Pods = netip.Prefix{}
+	} else if said {
+		n.Pods, _ = prefix(s, "pods", n.Pods)
+	}
+	if s.Has("services") {
+		n.Services, _ = prefix(s, "services", n.Services)
+	}
+	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs", None)
+	n.Backend = s.Choice("backend", n.Backend, "vxlan", "host-gw")
+	n.MTU, _ = s.Int("mtu", LeastMTU, 65535, "The MTU of pods")
+	if dns, ok := s.Text("dns"); ok {
+		if wrong := validation.IsDNS1123Subdomain(dns); len(wrong) > 0 {
+			d.Errorf(s.At("dns"), "Bad cluster domain", "%q is not a DNS domain: expected lower-case names joined by dots, such as cluster.local.", dns)
+		}
+		n.DNS = dns
+	}
+	if ports, ok := s.Text("node_ports"); ok {
+		n.NodePorts = ports
+		d.checkNodePorts(s.At("node_ports"), ports)
+	}
+	// A stored declaration always says it, unless it is older than the enforcer. Its cluster must not get one without a question.
+	n.IgnorePolicies = d.IsData()
+	if enforced, ok := s.Bool("policies"); ok {
+		n.IgnorePolicies = !enforced
+	}
+	d.Network = d.readPlugin(s, n, pods == None)
+	if allowed, ok := s.Bool("external_ips"); ok {
+		d.Network.DenyExternalIPs, d.Network.ExternalIPsSet = !allowed, true
+	}
+}
+
+// LeastMTU is the size of packets that every IPv4 host takes.
+const LeastMTU = 576
+
+// Overhead is how many bytes the backend adds to each packet between nodes.
+func (n Network) Overhead() int {
+	if n.Backend == "vxlan" {
+		return 50
+	}
+	return 0
+}
+
+// prefix reads a range. What cannot be read is the zero Prefix, which later checks pass over.
+func prefix(s hclfile.Section, name string, otherwise netip.Prefix) (netip.Prefix, bool) {
+	text, ok := s.Text(name)
+	if !ok {
+		return otherwise, false
+	}
+	p, err := netip.ParsePrefix(text)
+	if err != nil || p.Addr().Is4In6() {
+		s.Errorf(s.At(name), "Bad range", "%q is not a range in CIDR form, such as %q.", text, otherwise.String())
+		return netip.Prefix{}, false
+	}
+	if p != p.Masked() {
+		s.Errorf(s.At(name), "Bad range", "%s has bits set beyond its /%d. Did you mean %q?", p, p.Bits(), p.Masked().String())
+		return netip.Prefix{}, false
+	}
+	return p, true
+}
+
+// checkNodePorts reads "30000-32767" and refuses ports that the machines themselves need.
+func (d *draft) checkNodePorts(at hcl.Range, text string) {
+	m := regexp.MustCompile(`^([0-9]{1,5})-([0-9]{1,5})$`).FindStringSubmatch(text)
+	if m == nil {
+		d.Errorf(at, "Bad port range", "%q is not a range of ports, such as \"30000-32767\".", text)
+		return
+	}
+	lo, _ := strconv.Atoi(m[1]) // at most five digits
+	hi, _ := strconv.Atoi(m[2])
+	if lo < 1 || hi > 65535 || lo > hi {
+		d.Errorf(at, "Bad port range", "%q is not a range of ports: ports go from 1 to 65535, the lower first.", text)
+		return
+	}
+	taken := d.reservedPorts()
+	taken[22], taken[apiPort] = "SSH", "the API server"
+	if p := int(d.Endpoint.Port()); p != 0 && d.LoadBalancer.Kind == VIP {
+		taken[p] = "the endpoint"
+	}
+	if p := d.LoadBalancer.Port; p != 0 {
+		taken[p] = "the nodes' own load balancer"
+	}
+	for port := lo; port <= hi; port++ {
+		if who := taken[port]; who != "" {
+			d.Errorf(at, "Port range holds a taken port", "Port %d belongs to %s, so Services must not be given it. Use a range clear of it, such as \"30000-32767\".", port, who)
+			return
+		}
+	}
+}
+
+// family is 4 or 6, that of the first node with an address; 0 if there is none.
+func family(nodes []Node) int {
+	for _, n := range nodes {
+		if n.Address.IsValid() {
+			return familyOf(n.Address)
+		}
+	}
+	return 0
+}
+
+func familyOf(a netip.Addr) int {
+	if a.Is4() {
+		return 4
+	}
+	return 6
+}
+
+func (w writer) network(n Network) {
+	w.settings("network", func(b writer) {
+		b.plugin(n)
+		b.prefix("pods", n.Pods)
+		b.prefix("services", n.Services)
+		b.text("proxy", n.Proxy)
+		b.text("backend", n.Backend)
+		b.number("mtu", n.MTU)
+		b.text("dns", n.DNS)
+		b.text("node_ports", n.NodePorts)
+		if n.HasFlannel() {
+			b.body.SetAttributeValue("policies", cty.BoolVal(!n.IgnorePolicies))
+		}
+		if n.DenyExternalIPs || n.ExternalIPsSet { // a stored declaration without it allows them
+			b.body.SetAttributeValue("external_ips", cty.BoolVal(!n.DenyExternalIPs))
+		}
+	})
+}

@@ -1,0 +1,69 @@
+package config
+
+import (
+	"net/netip"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// Values of the network block's attributes.
+const (
+	Flannel = "flannel" // of plugin: Slipway's own pod network
+	None    = "none"    // of plugin, proxy and pods: the user's network takes care of it
+)
+
+// flannelOnly are the attributes that mean nothing to another pod network.
+var flannelOnly = [...]string{"backend", "policies", "mtu"}
+
+// HasFlannel reports whether Slipway runs the pod network. If not, the user brings one.
+func (n Network) HasFlannel() bool { return n.Plugin != None }
+
+// HasProxy reports whether Slipway runs kube-proxy.
+func (n Network) HasProxy() bool { return n.Proxy != None }
+
+// PodRange is Pods as flags take it: "" if Kubernetes gives nodes no ranges.
+func (n Network) PodRange() string {
+	if !n.Pods.IsValid() {
+		return ""
+	}
+	return n.Pods.String()
+}
+
+// Ranges are those of pods, if there is one, and of services.
+func (n Network) Ranges() []netip.Prefix {
+	if !n.Pods.IsValid() {
+		return []netip.Prefix{n.Services}
+	}
+	return []netip.Prefix{n.Pods, n.Services}
+}
+
+// readPlugin comes after the block's other attributes, and refuses those that do not suit the plugin.
+func (d *draft) readPlugin(s hclfile.Section, n Network, noPodRange bool) Network {
+	d.Places.Plugin, d.Places.Proxy = s.At("plugin"), s.At("proxy")
+	if s.Block == nil {
+		d.Places.Plugin, d.Places.Proxy = d.clusterAt, d.clusterAt
+	}
+	if n.Plugin = s.Choice("plugin", Flannel, Flannel, None); n.HasFlannel() {
+		if !n.HasProxy() {
+			d.Errorf(s.At("proxy"), "Services need a proxy", "flannel does not replace kube-proxy, so no Service would answer. Remove proxy, or write plugin = \"none\" and bring a network that does.")
+		}
+		if noPodRange {
+			d.Errorf(s.At("pods"), "Pods need a range", "flannel takes the pods' addresses from this range. Name one, or write plugin = \"none\" and bring a network that has its own.")
+		}
+		return n
+	}
+	for _, name := range flannelOnly {
+		if s.Has(name) {
+			d.Errorf(s.At(name), "Setting of flannel", "%s has no effect with plugin = \"none\". Remove it here, and set it in your own pod network.", name)
+		}
+	}
+	// Without flannel's defaults.
+	return Network{Plugin: None, Pods: n.Pods, Services: n.Services, Proxy: n.Proxy, DNS: n.DNS, NodePorts: n.NodePorts}
+}
+
+func (w writer) plugin(n Network) {
+	w.text("plugin", n.Plugin)
+	if !n.HasFlannel() && !n.Pods.IsValid() {
+		w.text("pods", None)
+	}
+}

@@ -1,0 +1,63 @@
+package config
+
+import (
+	"net/netip"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// PKI is the pki block.
+type PKI struct {
+	Algorithm  string // ecdsa-p256 | rsa-2048 | rsa-3072 | rsa-4096
+	CALifetime time.Duration
+	Lifetime   time.Duration // of leaves
+	ExtraSANs  []string      // more names and addresses for the API server's certificate
+}
+
+const (
+	day  = 24 * time.Hour
+	year = 365 * day
+)
+
+func readPKI(s hclfile.Section) PKI {
+	p := defaultPKI()
+	p.Algorithm = s.Choice("algorithm", p.Algorithm, "ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096")
+	ca, caOK := s.Duration("ca_lifetime", 10*time.Minute, 100*year)
+	if caOK {
+		p.CALifetime = ca
+	}
+	leaf, leafOK := s.Duration("lifetime", 10*time.Minute, 100*year)
+	if leafOK {
+		p.Lifetime = leaf
+	}
+	if (caOK || !s.Has("ca_lifetime")) && (leafOK || !s.Has("lifetime")) && p.Lifetime > p.CALifetime {
+		at := s.At("lifetime")
+		if !leafOK {
+			at = s.At("ca_lifetime")
+		}
+		s.Errorf(at, "Certificates would outlive their CA", "lifetime is %s and ca_lifetime is %s; a certificate is worth nothing once its CA has ended. Make ca_lifetime the longer.", hclfile.Span(p.Lifetime), hclfile.Span(p.CALifetime))
+	}
+	names, _ := s.List("extra_sans")
+	for _, n := range names {
+		_, err := netip.ParseAddr(n.Value)
+		isName := !numeric(n.Value) && (len(validation.IsDNS1123Subdomain(n.Value)) == 0 || len(validation.IsWildcardDNS1123Subdomain(n.Value)) == 0)
+		if err != nil && !isName {
+			s.Errorf(n.At, "Bad certificate name", "%q is neither an IP address nor a DNS name in lower case, such as api.example.com or *.example.com.", n.Value)
+			continue
+		}
+		p.ExtraSANs = append(p.ExtraSANs, n.Value)
+	}
+	return p
+}
+
+func (w writer) pki(p PKI) {
+	w.settings("pki", func(b writer) {
+		b.text("algorithm", p.Algorithm)
+		b.duration("ca_lifetime", p.CALifetime)
+		b.duration("lifetime", p.Lifetime)
+		b.texts("extra_sans", p.ExtraSANs)
+	})
+}

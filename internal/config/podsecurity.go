@@ -1,0 +1,46 @@
+package config
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// PodSecurity is the pod_security block: levels of the Pod Security Standards for namespaces that have no labels of their own. "" is Kubernetes' own
+// default, privileged.
+type PodSecurity struct {
+	Enforce          string // pods beyond it are refused
+	Warn             string // who makes one is told
+	Audit            string // the audit log tells of it
+	ExemptNamespaces []string
+}
+
+// Declared reports whether anything is set.
+func (p PodSecurity) Declared() bool {
+	return p.Enforce != "" || p.Warn != "" || p.Audit != "" || len(p.ExemptNamespaces) > 0
+}
+
+func readPodSecurity(s hclfile.Section) PodSecurity {
+	level := func(name string) string { return s.Choice(name, "", "privileged", "baseline", "restricted") }
+	p := PodSecurity{Enforce: level("enforce"), Warn: level("warn"), Audit: level("audit")}
+	items, _ := s.List("exempt_namespaces")
+	for _, it := range items {
+		if wrong := validation.IsDNS1123Label(it.Value); len(wrong) > 0 || slices.Contains(p.ExemptNamespaces, it.Value) {
+			s.Errorf(it.At, "Bad namespace", "%q is no name of a namespace, or there twice: expected lower-case letters, digits and -, such as \"monitoring\".", it.Value)
+			continue
+		}
+		p.ExemptNamespaces = append(p.ExemptNamespaces, it.Value)
+	}
+	return p
+}
+
+func (w writer) podSecurity(p PodSecurity) {
+	w.settings("pod_security", func(b writer) {
+		b.text("enforce", p.Enforce)
+		b.text("warn", p.Warn)
+		b.text("audit", p.Audit)
+		b.texts("exempt_namespaces", p.ExemptNamespaces)
+	})
+}

@@ -1,0 +1,80 @@
+// Package scaffold writes a first cluster file from a few answers.
+package scaffold
+
+import (
+	"bytes"
+	_ "embed"
+	"errors"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"text/template"
+
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/hclfile"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+)
+
+// Answers is what a newcomer knows of the machines.
+type Answers struct {
+	Name          string
+	ControlPlanes []string // addresses
+	Workers       []string // addresses
+	Endpoint      string   // a free address that the control planes share; "" for none
+	User          string   // for SSH
+	PrivateKey    string   // as KeyPath gives it; "" if the ssh-agent has the key
+}
+
+//go:embed cluster.hcl.tmpl
+var fileTemplate string
+
+// File is the text of the cluster file, formatted and with comments. The same answers give the same text.
+func (a Answers) File() []byte {
+	versions := kubeversion.Known().Maintained().Newest()
+	last := len(versions) - 1
+	endpoint := a.Endpoint
+	address, name, err := config.ParseEndpoint(a.Endpoint)
+	if err == nil { // with its port
+		endpoint = (&config.Cluster{Endpoint: address, EndpointName: name}).EndpointText()
+	}
+	t := template.Must(template.New("").Funcs(template.FuncMap{"quote": hclfile.Quote, "join": strings.Join, "inc": func(i int) int { return i + 1 }}).Parse(fileTemplate))
+	var out bytes.Buffer
+	err = t.Execute(&out, struct {
+		Answers
+		Endpoint, Newest string
+		Older            []string
+		OtherRanges      bool
+	}{a, endpoint, versions[last], versions[:last], a.inUsualRanges(address.Addr())})
+	if err != nil {
+		panic(err) // the template is a constant, and takes every text
+	}
+	return out.Bytes()
+}
+
+// inUsualRanges reports whether a machine or the endpoint has an address that would usually be a pod's or a service's.
+func (a Answers) inUsualRanges(endpoint netip.Addr) bool {
+	usual := config.DefaultNetwork(4)
+	taken := func(ip netip.Addr) bool { return usual.Pods.Contains(ip) || usual.Services.Contains(ip) }
+	return taken(endpoint) || slices.ContainsFunc(slices.Concat(a.ControlPlanes, a.Workers), func(text string) bool {
+		address, err := netip.ParseAddr(text)
+		return err == nil && taken(address)
+	})
+}
+
+// lineNumber is where an error points at another line of a file that nobody has seen yet.
+var lineNumber = regexp.MustCompile(` \(line \d+\)`)
+
+// Check says what is wrong with the answers, each fault as an error of its own. It reads the file that they make, as if it lay at path.
+func (a Answers) Check(path string) error {
+	_, err := config.Read(path, config.LoadOptions{Text: a.File(), NoSSH: true})
+	bad := new(hclfile.Error)
+	if !errors.As(err, &bad) {
+		return err
+	}
+	var faults []error
+	for _, d := range bad.Diags {
+		faults = append(faults, errors.New(lineNumber.ReplaceAllString(d.Detail, "")))
+	}
+	return errors.Join(faults...)
+}

@@ -1,0 +1,137 @@
+package config
+
+import (
+	"net/netip"
+	"regexp"
+	"slices"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// SSH is how machines are reached. A node's own ssh block overrides fields.
+type SSH struct {
+	User             string
+	Port             int
+	PrivateKey       string // absolute path; "" for the agent only
+	KnownHosts       string // absolute path
+	SudoPasswordFile string // absolute path, 0600; "" for passwordless sudo
+	Bastions         []Bastion
+	Timeout          time.Duration // for one connection attempt
+}
+
+// Bastion is one hop on the way, first to last.
+type Bastion struct {
+	Address    string
+	Port       int
+	User       string
+	PrivateKey string
+}
+
+// readSSH reads an ssh block over base: the defaults for the cluster's, the cluster's for a node's.
+func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
+	out := base
+	out.Bastions = slices.Clone(base.Bastions)
+	if s.Block == nil {
+		return out
+	}
+	if user, ok := userName(s); ok {
+		out.User = user
+	}
+	if port, ok := s.Int("port", 1, 65535, "A port"); ok {
+		out.Port = port
+	}
+	if path, ok := s.File("private_key", "private key", CheckPrivateKey); ok {
+		out.PrivateKey = path
+	}
+	if path, ok := s.File("known_hosts", "known_hosts file", knownHosts); ok {
+		out.KnownHosts = path
+	}
+	if path, ok := s.File("sudo_password_file", "sudo password file", passwordFile); ok {
+		out.SudoPasswordFile = path
+	}
+	if timeout, ok := s.Duration("timeout", time.Second, 10*time.Minute); ok {
+		out.Timeout = timeout
+	}
+	bastions := s.Block.All("bastion")
+	if direct, _ := s.Bool("direct"); direct {
+		out.Bastions = nil
+		if len(bastions) > 0 {
+			d.Errorf(s.At("direct"), "Direct through a bastion", "direct = true reaches the node without bastions, and this block declares one. Remove either.")
+		}
+	}
+	if len(bastions) > 0 {
+		out.Bastions = nil
+	}
+	for _, b := range bastions {
+		out.Bastions = append(out.Bastions, d.readBastion(s.Of(b), out))
+	}
+	return out
+}
+
+// readBastion reads one hop; user and key are those of the machines behind it unless it says otherwise.
+func (d *draft) readBastion(s hclfile.Section, of SSH) Bastion {
+	b := Bastion{Address: s.Block.Label, Port: 22, User: of.User, PrivateKey: of.PrivateKey}
+	if !validHost(b.Address) && !s.Block.Unlabelled() {
+		d.Errorf(s.Block.LabelRange, "Bad bastion address", "%q is neither an IP address nor a DNS name. Port and user are attributes of the block.", b.Address)
+	}
+	if user, ok := userName(s); ok {
+		b.User = user
+	}
+	if port, ok := s.Int("port", 1, 65535, "A port"); ok {
+		b.Port = port
+	}
+	if path, ok := s.File("private_key", "private key", CheckPrivateKey); ok {
+		b.PrivateKey = path
+	}
+	return b
+}
+
+func userName(s hclfile.Section) (string, bool) {
+	user, ok := s.Text("user")
+	if ok && !regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.@-]{0,63}$`).MatchString(user) {
+		s.Errorf(s.At("user"), "Bad user name", "%q is not the name of a user: expected letters, digits and _ . @ -, such as debian.", user)
+		return "", false
+	}
+	return user, ok
+}
+
+// validHost reports whether host can be dialled: an IP address or a DNS name.
+func validHost(host string) bool {
+	if a, err := netip.ParseAddr(host); err == nil {
+		return !a.IsUnspecified() && !a.IsMulticast()
+	}
+	return !numeric(host) && len(validation.IsDNS1123Subdomain(host)) == 0
+}
+
+// checkKnownHosts finds the default known_hosts where none was named.
+func (d *draft) checkKnownHosts(s hclfile.Section) {
+	if s.Has("known_hosts") && d.SSH.KnownHosts == "" {
+		return // reported
+	}
+	fallback, err := d.Path(usualKnownHosts)
+	if err != nil {
+		fallback = ""
+	}
+	at := s.Head()
+	if s.Block == nil {
+		at = d.clusterAt
+	}
+	if d.SSH.KnownHosts == "" {
+		d.SSH.KnownHosts = fallback
+	}
+	needed := len(d.Nodes) == 0
+	for i := range d.Nodes {
+		if own := &d.Nodes[i].SSH; own.KnownHosts == "" {
+			own.KnownHosts, needed = fallback, true
+		}
+	}
+	if !needed || d.opts.NoSSH {
+		return
+	}
+	if err := knownHosts(fallback); err != nil {
+		d.Errorf(at, "No known_hosts file", "No known_hosts is set in ssh, so %s counts: %s.", usualKnownHosts, err)
+	}
+}

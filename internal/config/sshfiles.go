@@ -1,0 +1,54 @@
+package config
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/knownhosts"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// CheckPrivateKey refuses what is not an SSH private key. One with a passphrase passes: the agent may hold it.
+func CheckPrivateKey(path string) error {
+	pem, err := hclfile.SecretFile(path)
+	if _, missing := os.Stat(path); errors.Is(missing, fs.ErrNotExist) {
+		return fmt.Errorf("%w. If you have no key yet, ssh-keygen -t ed25519 makes one", err)
+	}
+	if err != nil {
+		return err
+	}
+	var locked *ssh.PassphraseMissingError
+	if _, err = ssh.ParseRawPrivateKey(pem); err == nil || errors.As(err, &locked) {
+		return nil
+	}
+	if _, _, _, _, err := ssh.ParseAuthorizedKey(pem); err == nil {
+		return errors.New("this is a public key. Name the private one: the same path without .pub")
+	}
+	return errors.New("this is not an SSH private key. Expected a key as ssh-keygen makes it (OpenSSH or PEM)")
+}
+
+func passwordFile(path string) error {
+	content, err := hclfile.SecretFile(path)
+	if err == nil && len(bytes.TrimSpace(content)) == 0 {
+		err = errors.New("the file is empty. Expected the sudo password on its first line")
+	}
+	return err
+}
+
+func knownHosts(path string) error {
+	if _, err := hclfile.ReadFile(path); err != nil {
+		return fmt.Errorf("%s. Every machine's host key is checked against this file. To collect the keys, run "+
+			"slipway hosts scan", hclfile.Reason(err))
+	}
+	if _, err := knownhosts.New(path); err != nil {
+		what := strings.TrimPrefix(err.Error(), "knownhosts: "+path+": ")
+		return fmt.Errorf("%s. Expected lines of ssh's known_hosts form: HOST TYPE KEY", what)
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// Upgrade is the upgrade block: how a running cluster goes to another version.
+type Upgrade struct {
+	MaxUnavailable string        // of the workers at once: a number, or "25%"
+	DrainTimeout   time.Duration // for one worker
+	GateTimeout    time.Duration // for one node to come through, before it is put back
+	DeleteBarePods bool          // that no controller would make again, when a worker is drained
+}
+
+// Batch is how many of so many workers may be away at once: at least one.
+func (u Upgrade) Batch(workers int) int {
+	if percent, ok := strings.CutSuffix(u.MaxUnavailable, "%"); ok {
+		if n, err := strconv.Atoi(percent); err == nil {
+			return max(1, workers*n/100)
+		}
+	}
+	n, err := strconv.Atoi(u.MaxUnavailable)
+	if err != nil {
+		return 1
+	}
+	return max(1, n)
+}
+
+const longestDrain = 24 * time.Hour
+
+func readUpgrade(s hclfile.Section) Upgrade {
+	u := defaultUpgrade()
+	if text, ok := s.Text("max_unavailable"); ok {
+		if !validShare(text) {
+			s.Errorf(s.At("max_unavailable"), "Bad max_unavailable", "%q is neither a number of workers, 1 or more, nor a share of them from 1%% to 100%%, such as \"25%%\".", text)
+		}
+		u.MaxUnavailable = text
+	}
+	if t, ok := s.Duration("drain_timeout", time.Second, longestDrain); ok {
+		u.DrainTimeout = t
+	}
+	u.DeleteBarePods, _ = s.Bool("delete_bare_pods")
+	if t, ok := s.Duration("gate_timeout", 30*time.Second, longestDrain); ok {
+		u.GateTimeout = t
+	}
+	return u
+}
+
+func validShare(text string) bool {
+	number, percent := strings.CutSuffix(text, "%")
+	n, err := strconv.Atoi(number)
+	return err == nil && n >= 1 && (!percent || n <= 100)
+}
+
+func (w writer) upgrade(u Upgrade) {
+	w.settings("upgrade", func(b writer) {
+		b.text("max_unavailable", u.MaxUnavailable)
+		b.duration("drain_timeout", u.DrainTimeout)
+		b.duration("gate_timeout", u.GateTimeout)
+		b.boolean("delete_bare_pods", u.DeleteBarePods)
+	})
+}

@@ -1,0 +1,82 @@
+// Package usermanifest reads the Kubernetes objects that users keep in YAML files and in folders of kustomize. It reads local files only.
+package usermanifest
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// Object is one object of the user's, and where it stands.
+type Object struct {
+	*unstructured.Unstructured
+	Place
+}
+
+// Place is where something stands in the user's files.
+type Place struct {
+	File string
+	Line int // from 1; 0 if only the file is known
+}
+
+func (p Place) String() string {
+	if p.Line == 0 {
+		return p.File
+	}
+	return fmt.Sprintf("%s line %d", p.File, p.Line)
+}
+
+// Problem is something that is wrong with the user's files. It quotes no values: they may be secrets.
+type Problem struct {
+	Place        // File is "" if the path itself is wrong
+	Path  int    // index of the path that led there
+	What  string // headline
+	To    string // what was expected and what to do, in sentences
+}
+
+// reader collects what the paths lead to.
+type reader struct {
+	home     string                   // folder of the cluster file
+	shown    func(path string) string // how messages name a file
+	path     int                      // index of the one at hand
+	roots    []string                 // folders that a kustomization may build on
+	read     map[string]bool          // files that were read: two patterns may match the same one
+	first    map[string]Object
+	objects  []Object
+	problems []Problem
+}
+
+// Read reads the objects at paths, in their order. A path is absolute; it is that of a file, a pattern for files, or a folder of kustomize. The
+// objects are ready to be applied if there are no problems. The cluster file lies in home.
+func Read(home string, paths []string, shown func(path string) string) ([]Object, []Problem) {
+	r := &reader{home: home, shown: shown, read: map[string]bool{}, first: map[string]Object{}}
+	for i, path := range paths {
+		r.path = i
+		r.find(path)
+	}
+	return r.objects, r.problems
+}
+
+func (r *reader) refuse(at Place, what, to string, args ...any) {
+	r.problems = append(r.problems, Problem{Place: at, Path: r.path, What: what, To: fmt.Sprintf(to, args...)})
+}
+
+// add takes one object in, unless it was declared before.
+func (r *reader) add(o Object) {
+	key := Key(o.Unstructured)
+	if other, twice := r.first[key]; twice {
+		r.refuse(o.Place, "Object declared twice", "%s %s is declared in %s, too. Remove one of them.", o.GetKind(), o.GetName(), other.Place)
+		return
+	}
+	r.first[key] = o
+	r.objects = append(r.objects, o)
+}
+
+// Key is the same for two declarations of one object, also if they are of different versions, or if one of them leaves out the namespace "default".
+func Key(o *unstructured.Unstructured) string {
+	namespace := o.GetNamespace()
+	if namespace == "default" {
+		namespace = ""
+	}
+	return o.GroupVersionKind().GroupKind().String() + " " + namespace + "/" + o.GetName()
+}

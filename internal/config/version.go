@@ -1,0 +1,53 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/config/hclfile"
+	"github.com/slipway/slipway/internal/config/kubeversion"
+)
+
+// unsupported is the headline of a version that this program does not make.
+const unsupported hclfile.Headline = "Unsupported Kubernetes version"
+
+func (d *draft) readVersion(s hclfile.Section) {
+	v, ok := s.Text("kubernetes")
+	if !ok {
+		return
+	}
+	if d.opts.Past && d.opts.Kubernetes != "" {
+		d.Kubernetes = d.opts.Kubernetes
+		return
+	}
+	known := d.opts.Minors
+	if known.Accepts(v) {
+		d.Kubernetes = cmp.Or(d.opts.Kubernetes, v)
+		return
+	}
+	// A stored declaration may come from another Slipway, so its error names the versions, too.
+	stored := unsupported + hclfile.Headline(", expected a patch release of "+known.String())
+	d.Report(s.At("kubernetes"), string(unsupported), stored, "Slipway accepts any patch release of %s, and this is %q. %s", known, v, known.Hint(v))
+}
+
+// WriteVersion makes the file say that version, and leaves everything else in it as it is. It refuses where the version is not
+// written out in the file.
+func (c *Cluster) WriteVersion(to string) error {
+	at := c.Places.Kubernetes
+	text, err := os.ReadFile(c.File)
+	if err != nil {
+		return err
+	}
+	if at.Filename != c.File || at.End.Byte > len(text) || at.Start.Byte > at.End.Byte {
+		return fmt.Errorf("%s: the version is not where it was when the file was read", c.File)
+	}
+	was := text[at.Start.Byte:at.End.Byte]
+	if v, err := strconv.Unquote(string(was)); err != nil || !kubeversion.Valid(v) {
+		return fmt.Errorf("%s line %d: kubernetes = %s is computed: change what it is made of, so that it becomes %q", c.File, at.Start.Line, was, to)
+	}
+	return safefile.Edit(c.File, slices.Concat(text[:at.Start.Byte], []byte(`"`+to+`"`), text[at.End.Byte:]))
+}

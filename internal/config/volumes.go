@@ -1,0 +1,63 @@
+package config
+
+import (
+	"path"
+	"slices"
+
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// Volumes is the volumes block: where the nodes keep the data of volumes that the cluster makes on their disks.
+type Volumes struct {
+	Disabled  bool   // there is no StorageClass for them
+	Directory string // on each node that names none, absolute
+}
+
+func readVolumes(s hclfile.Section) Volumes {
+	v := Volumes{Directory: defaultVolumes}
+	if enabled, ok := s.Bool("enabled"); ok {
+		v.Disabled = !enabled
+	}
+	if dir := volumesDirectory(s, "directory"); dir != "" {
+		v.Directory = dir
+	}
+	return v
+}
+
+// volumesDirectory reads a directory for volumes, "" if there is none.
+func volumesDirectory(s hclfile.Section, name string) string {
+	dir, ok := s.Text(name)
+	if !ok {
+		return ""
+	}
+	if problem := checkDirectory(dir, "volumes", defaultVolumes); problem != "" {
+		s.Errorf(s.At(name), "Bad directory", "%s.", problem)
+	} else if slices.Contains(shared(), path.Clean(dir)) {
+		s.Errorf(s.At(name), "Bad directory", "Slipway closes the directory to all users but root, and others need %s. Name one that is for volumes alone, such as %s.", dir, path.Join(dir, "volumes"))
+	}
+	return path.Clean(dir)
+}
+
+// shared are directories of the machine that hold more than volumes.
+func shared() []string {
+	return []string{"/bin", "/boot", "/etc", "/home", "/lib", "/lib64", "/media", "/mnt", "/opt", "/root", "/sbin", "/srv", "/usr", "/usr/local", "/var", "/var/lib", "/var/local", "/var/log"}
+}
+
+// VolumesOn is the directory for volumes on n.
+func (c *Cluster) VolumesOn(n Node) string {
+	if n.Volumes != "" {
+		return n.Volumes
+	}
+	return c.Volumes.Directory
+}
+
+func (w writer) volumes(v Volumes) {
+	w.settings("volumes", func(b writer) {
+		if v.Disabled {
+			b.body.SetAttributeValue("enabled", cty.False)
+		}
+		b.text("directory", v.Directory)
+	})
+}

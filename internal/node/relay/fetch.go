@@ -1,0 +1,75 @@
+package relay
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"net/netip"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Order tells a machine what to fetch.
+type Order struct {
+	Keys  Keys           `json:"keys"`
+	From  netip.AddrPort `json:"from"`
+	Blobs []node.Blob    `json:"blobs"`
+}
+
+// Fetch stores the blobs, each only if it has its digest.
+func Fetch(ctx context.Context, o Order, into blob.Store) error {
+	config, err := o.Keys.config()
+	if err != nil {
+		return err
+	}
+	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: silence}, Config: config}).DialContext(ctx, "tcp", o.From.String())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	list, err := json.Marshal(o.Blobs) // no line end: if the server left that unread, its close would reset the connection
+	if err != nil {
+		return err
+	}
+	if _, err := conn.Write(list); err != nil {
+		return err
+	}
+	for _, b := range o.Blobs {
+		if err := into.Put(b.Digest, io.LimitReader(&paced{conn: conn}, b.Size)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// paced fails if a chunk takes too long: a byte now and then is no sign of life.
+type paced struct {
+	conn net.Conn
+	left int // of this chunk
+}
+
+func (p *paced) Read(b []byte) (int, error) {
+	if p.left <= 0 {
+		p.left = chunk
+		if err := p.conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+			return 0, err
+		}
+	}
+	n, err := p.conn.Read(b)
+	p.left -= n
+	return n, err
+}
+
+// ProgramScript is for bash on a machine that has nothing else. It reads the token, and prints at most size bytes of what from serves.
+// bash cannot limit the time of a connect, so a child tries first.
+func ProgramScript(from netip.AddrPort, size int64) string {
+	return fmt.Sprintf(`at=/dev/tcp/%s/%d; timeout %[3]d bash -c ": <$at" || { echo "no connection to %[1]s port %[2]d" >&2; exit 1; }
+exec 3<>$at; cat >&3
+for ((n = %[4]d; n > 0; n -= %[5]d)); do timeout %[3]d dd bs=$((n < %[5]d ? n : %[5]d)) count=1 iflag=fullblock status=none <&3; done`,
+		from.Addr().WithZone(""), from.Port(), silence/time.Second, size, 4*chunk)
+}
