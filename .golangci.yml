@@ -14,11 +14,11 @@ linters:
       rules:
         # The table in docs/architecture.md: imports go one way.
         leaves:
-          files: ["**/internal/base/event/*.go", "**/templates/*.go", "**/internal/base/blob/*.go", "**/internal/check/status/*.go", "!$test"]
+          files: ["**/internal/base/event/*.go", "**/templates/*.go", "**/internal/base/blob/*.go", "**/internal/check/*.go", "**/internal/check/status/*.go", "!$test"]
           list-mode: lax
-          allow: [github.com/slipway/slipway/internal/base/durable]
+          allow: [github.com/slipway/slipway/internal/base/durable, github.com/slipway/slipway/internal/check$]
           deny:
-            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable}
+            - {pkg: github.com/slipway/slipway, desc: these packages import nothing of ours but internal/base/durable and internal/check}
         hcl:
           files: ["**/*.go", "!**/internal/config/hclfile/*.go", "!**/internal/config/*.go", "!$test"]
           deny:

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check"
 )
 
 // FlagError is a flag that cannot be what it is.
@@ -27,7 +27,7 @@ type NodeError struct {
 }
 
 // UnfitError is one finding about a machine that forbids going on.
-type UnfitError struct{ Finding preflight.Finding }
+type UnfitError struct{ Finding check.Problem }
 
 func (e *UnfitError) Error() string {
 	return strings.TrimPrefix(e.Finding.Node+": "+e.Finding.What, ": ") // some findings are about the cluster
@@ -41,5 +41,5 @@ func (e *UnfitError) Node() string { return e.Finding.Node }
 func (e *UnfitError) Remedy() string { return e.Finding.Remedy }
 
 func Unfit(name, what, remedy string) error {
-	return &UnfitError{preflight.Finding{Node: name, What: what, Remedy: remedy}}
+	return &UnfitError{check.Problem{Node: name, What: what, Remedy: remedy}}
 }

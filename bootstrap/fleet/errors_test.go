@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check"
 )
 
 func TestNodeErrorNamesTheMachineOnce(t *testing.T) {
@@ -31,7 +31,7 @@ func TestNodeErrorNamesTheMachineOnce(t *testing.T) {
 }
 
 func TestUnfitError(t *testing.T) {
-	err := &fleet.UnfitError{Finding: preflight.Finding{Node: "w-1", What: "the disk is full", Remedy: "buy another"}}
+	err := &fleet.UnfitError{Finding: check.Problem{Node: "w-1", What: "the disk is full", Remedy: "buy another"}}
 	if err.Error() != "w-1: the disk is full" || err.Node() != "w-1" || err.Remedy() != "buy another" {
 		t.Errorf("%q of %q: %q", err, err.Node(), err.Remedy())
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -20,9 +21,10 @@ func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s
 	}
 	for _, o := range components.AddressWorkloads() {
 		if err := client.Available(ctx, o); err != nil {
-			s.Problems = append(s.Problems, status.Problem{
-				About: status.AboutPods,
-				What:  "addresses of Services: " + kube.ID(o) + ": " + err.Error(), Remedy: "kubectl -n " + components.AddressesNamespace + " describe pod",
+			s.Problems = append(s.Problems, check.Problem{
+				Topic: check.TopicPods, Webhook: kube.FailedWebhook(err),
+				What:   "addresses of Services: " + kube.ID(o) + ": " + err.Error(),
+				Remedy: "kubectl -n " + components.AddressesNamespace + " describe pod",
 			})
 		}
 	}
@@ -39,7 +41,7 @@ func statusRouters(f *fleet.Fleet, s *status.Status) {
 			}
 		}
 		if len(silent) > 0 {
-			s.Problems = append(s.Problems, status.Problem{
+			s.Problems = append(s.Problems, check.Problem{
 				What:   "addresses of Services: no BGP session between the router " + p.Router.String() + " and " + fleet.List(silent),
 				Remedy: "look at the router's list of neighbours; what the nodes say: kubectl -n " + components.AddressesNamespace + " logs -l k8s-app=metallb-speaker --prefix",
 			})

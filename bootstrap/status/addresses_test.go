@@ -31,7 +31,7 @@ func TestStatusAddresses(t *testing.T) {
 		statusAddresses(t.Context(), f, client, s)
 		var out []string
 		for _, p := range s.Problems {
-			out = append(out, p.What)
+			out = append(out, p.Message())
 		}
 		return strings.Join(out, "\n")
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -63,7 +64,7 @@ func (s *backupsSeen) turn(t *schedule.Turn) *status.Turn {
 }
 
 // problems returns what needs a human.
-func (s *backupsSeen) problems() (out []status.Problem) {
+func (s *backupsSeen) problems() (out []check.Problem) {
 	b := s.status()
 	for _, u := range turnUnits(s.block) {
 		good, failed := b.Made, b.MakeFailed
@@ -85,16 +86,20 @@ func (s *backupsSeen) problems() (out []status.Problem) {
 	}
 	if b.Made != nil {
 		for _, kept := range b.Made.Kept {
-			out = append(out, status.Problem{Node: b.Made.Node, What: "the last backup left more archives than are to be kept: " + kept, Remedy: "archives gather meanwhile: see to it that there is room for them"})
+			out = append(out, check.Problem{
+				Node: b.Made.Node, What: "the last backup left more archives than are to be kept", Evidence: []string{kept},
+				Remedy: "archives gather meanwhile: see to it that there is room for them",
+			})
 		}
 	}
 	return out
 }
 
-func (s *backupsSeen) failed(u turnUnit, t *status.Turn) status.Problem {
-	p := status.Problem{
-		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s: %s", u.what, t.Began.Local().Format(time.DateTime), t.Error),
-		Remedy: "when it is mended, the next turn makes up for it; systemctl start " + u.unit + ".service on a control plane takes it at once",
+func (s *backupsSeen) failed(u turnUnit, t *status.Turn) check.Problem {
+	p := check.Problem{
+		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s", u.what, t.Began.Local().Format(time.DateTime)),
+		Evidence: []string{t.Error},
+		Remedy:   "when it is mended, the next turn makes up for it; systemctl start " + u.unit + ".service on a control plane takes it at once",
 	}
 	if u.proofs && s.history.ProofFailed.Against {
 		p.Remedy += "; until one is proven no older archive is deleted"
@@ -104,16 +109,17 @@ func (s *backupsSeen) failed(u turnUnit, t *status.Turn) status.Problem {
 
 // stopped reports machines whose timer does not run, or whose service failed last time. told is the machine whose failure is reported
 // already. A successful backup on another machine does not hide these.
-func (s *backupsSeen) stopped(u turnUnit, told string) (out []status.Problem) {
+func (s *backupsSeen) stopped(u turnUnit, told string) (out []check.Problem) {
 	units := slices.SortedFunc(slices.Values(s.units), func(a, b nodeUnits) int { return strings.Compare(a.node, b.node) })
 	for _, n := range units {
 		if n.states[u.unit+".timer"] != "active" {
-			out = append(out, status.Problem{
-				Node: n.node, What: fmt.Sprintf("its timer %s.timer does not run: %s", u.unit, u.without), Remedy: "slipway apply puts it there and starts it",
+			out = append(out, check.Problem{
+				Node: n.node, What: fmt.Sprintf("its timer %s.timer does not run", u.unit), Evidence: []string{u.without},
+				Remedy: "slipway apply puts it there and starts it",
 			})
 		}
 		if n.states[u.unit+".service"] == "failed" && n.node != told {
-			out = append(out, status.Problem{
+			out = append(out, check.Problem{
 				Node: n.node, What: fmt.Sprintf("its service %s.service failed when it ran last", u.unit),
 				Remedy: "journalctl -u " + u.unit + " on it says why; systemctl start " + u.unit + ".service tries again",
 			})
@@ -122,16 +128,17 @@ func (s *backupsSeen) stopped(u turnUnit, told string) (out []status.Problem) {
 	return out
 }
 
-func wrongClock(u turnUnit, t *status.Turn) status.Problem {
-	return status.Problem{
-		Node: t.Node, What: fmt.Sprintf("the last %s is dated in the future, %s: its clock is or was wrong, or that of this machine", u.what, t.Began.Local().Format(time.DateTime)),
-		Remedy: "timedatectl on each shows its clock; the next turn is taken whatever that date says, and no retention deletes archives that are dated in the future",
+func wrongClock(u turnUnit, t *status.Turn) check.Problem {
+	return check.Problem{
+		Node: t.Node, What: fmt.Sprintf("the last %s is dated in the future, %s", u.what, t.Began.Local().Format(time.DateTime)),
+		Evidence: []string{"its clock is or was wrong, or that of this machine"},
+		Remedy:   "timedatectl on each shows its clock; the next turn is taken whatever that date says, and no retention deletes archives that are dated in the future",
 	}
 }
 
 // overdue reports a backup or verification that was due and has no result, good or bad. It allows time for it to run, and expects no
 // verification before there is an archive.
-func (s *backupsSeen) overdue(u turnUnit, good, failed *status.Turn) *status.Problem {
+func (s *backupsSeen) overdue(u turnUnit, good, failed *status.Turn) *check.Problem {
 	if u.proofs && s.history.Made == nil {
 		return nil
 	}
@@ -152,7 +159,7 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.Turn) *status.Pro
 	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.TurnWithin)) { // machines that cannot be asked are told of already
 		return nil
 	}
-	return &status.Problem{
+	return &check.Problem{
 		What:   fmt.Sprintf("%s, and it was time for one at %s", last, next.Local().Format(time.DateTime)),
 		Remedy: fmt.Sprintf("systemctl start %[1]s.service on a control plane makes one at once; journalctl -u %[1]s on each says what became of its turn", u.unit),
 	}

@@ -73,7 +73,7 @@ func TestStatusOfBackups(t *testing.T) {
 			}
 			got := s.problems()
 			for i, p := range got {
-				if i >= len(c.want) || !strings.Contains(p.What, c.want[i]) || p.Remedy == "" {
+				if i >= len(c.want) || !strings.Contains(p.Message(), c.want[i]) || p.Remedy == "" {
 					t.Errorf("%+v", p)
 				}
 			}

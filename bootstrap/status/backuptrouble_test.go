@@ -58,7 +58,7 @@ func starves(l *fleettest.EtcdLab, m *schedule.Maker) {
 	if err == nil || turn == nil || !strings.Contains(turn.Error, "no room for a backup") || len(turn.Places) > 0 {
 		t.Errorf("%+v, %v", turn, err)
 	}
-	if s := toldOfBackups(l); len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "no room for a backup") {
+	if s := toldOfBackups(l); len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "no room for a backup") {
 		t.Errorf("%+v", s.Problems)
 	}
 	m.Free = scratch.Free
@@ -104,7 +104,7 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Maker, server *storetest.Ser
 		}
 	}
 	s := toldOfBackups(l)
-	if s.Backups.MakeFailed == nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "the last backup failed") {
+	if s.Backups.MakeFailed == nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "the last backup failed") {
 		t.Errorf("%+v, %+v", s.Backups, s.Problems)
 	}
 	// The machine itself keeps it, too: etcd may be what is wrong.

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/backup/store/storetest"
 	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
@@ -141,8 +142,8 @@ func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
 	}
 	r.Machines[0].Host = withoutTimers{fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()}}
 	statusBackups(context.Background(), r, s)
-	stopped := func(p status.Problem) bool { return strings.HasPrefix(p.What, "its timer slipway-") }
-	if told := slices.DeleteFunc(slices.Clone(s.Problems), func(p status.Problem) bool { return !stopped(p) }); len(told) != 2 {
+	stopped := func(p check.Problem) bool { return strings.HasPrefix(p.Message(), "its timer slipway-") }
+	if told := slices.DeleteFunc(slices.Clone(s.Problems), func(p check.Problem) bool { return !stopped(p) }); len(told) != 2 {
 		l.T.Errorf("this machine has neither timer, and that is not told: %+v", s.Problems)
 	}
 	s.Problems = slices.DeleteFunc(s.Problems, stopped)

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
@@ -24,7 +25,7 @@ import (
 const mostTested = 12
 
 // testFunction tries what users need of the cluster. Parts that say they are healthy prove none of it.
-func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*status.Function, []status.Problem) {
+func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*status.Function, []check.Problem) {
 	var writes, webhooks error
 	var api sync.WaitGroup
 	api.Go(func() {
@@ -38,18 +39,25 @@ func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*st
 	function, problems := testNetwork(ctx, f, client)
 	if f.Cluster.Network.HasProxy() { // its rules outlive it, so the old Services still answer
 		if _, err := client.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "kube-proxy", metav1.GetOptions{}); err != nil {
-			problems = append(problems, status.Problem{About: status.AboutServices, What: "new Services may not answer: " + err.Error(), Remedy: byApply(f, "installs kube-proxy")})
+			problems = append(problems, check.Problem{
+				Topic: check.TopicServices, What: "new Services may not answer", Evidence: []string{err.Error()},
+				Remedy: byApply(f, "installs kube-proxy"),
+			})
 		}
 	}
 	api.Wait()
 	function.Writes = writes == nil && webhooks == nil
 	if writes != nil {
-		problems = append(problems, status.Problem{About: status.AboutWrites, What: "the API accepts no writes: " + sanitize.Line(writes.Error()), Remedy: "slipway etcd status shows whether etcd is full"})
+		problems = append(problems, check.Problem{
+			Topic: check.TopicWrites, Webhook: kube.FailedWebhook(writes),
+			What: "the API accepts no writes", Evidence: []string{sanitize.Line(writes.Error())},
+			Remedy: "slipway etcd status shows whether etcd is full",
+		})
 	}
 	if webhooks != nil {
-		problems = append(problems, status.Problem{
-			About:  status.AboutAdmission,
-			What:   "a new pod is not admitted: " + sanitize.Line(webhooks.Error()),
+		problems = append(problems, check.Problem{
+			Topic: check.TopicAdmission, Webhook: kube.FailedWebhook(webhooks),
+			What: "a new pod is not admitted", Evidence: []string{sanitize.Line(webhooks.Error())},
 			Remedy: "start the webhook's pods, or delete it: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
 		})
 	}
@@ -57,16 +65,16 @@ func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*st
 }
 
 // testNetwork tests again after a failure, with other pods: the one that stood for a node may have ended, or be at fault itself.
-func testNetwork(ctx context.Context, f *fleet.Fleet, client *kube.Client) (function *status.Function, problems []status.Problem) {
+func testNetwork(ctx context.Context, f *fleet.Fleet, client *kube.Client) (function *status.Function, problems []check.Problem) {
 	nodes, err := client.NodeNetworks(ctx)
 	if err != nil {
-		return new(status.Function), []status.Problem{{What: err.Error()}}
+		return new(status.Function), []check.Problem{fromError(err)}
 	}
 	tested := sample(nodes, f.Here)
 	var vantages []vantage
 	for range 2 {
 		if vantages, err = findVantages(ctx, client, f.Cluster.Network, tested, vantages); err != nil {
-			return new(status.Function), []status.Problem{{What: err.Error()}}
+			return new(status.Function), []check.Problem{fromError(err)}
 		}
 		if function, problems = judgeProbes(probeAll(ctx, f, vantages)); len(problems) == 0 {
 			break

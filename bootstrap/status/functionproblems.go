@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
@@ -24,13 +25,15 @@ func (f *failing) note(count *status.Score, node, why string) {
 }
 
 // judgeProbes has at most one problem for each test. They are in the order in which one causes the next.
-func judgeProbes(probes []*probe) (function *status.Function, problems []status.Problem) {
+func judgeProbes(probes []*probe) (function *status.Function, problems []check.Problem) {
 	function = new(status.Function)
 	var services, names failing
 	var broken [][2]string
 	for _, p := range probes {
 		if p.err != nil {
-			problems = append(problems, status.Problem{About: status.AboutNode, Node: p.node, What: "its network could not be tested: " + p.err.Error()})
+			problems = append(problems, check.Problem{
+				Topic: check.TopicNode, Node: p.node, What: "its network could not be tested", Evidence: []string{p.err.Error()},
+			})
 			continue
 		}
 		services.note(&function.Services, p.node, p.found.Service)
@@ -51,9 +54,9 @@ func judgeProbes(probes []*probe) (function *status.Function, problems []status.
 		problems = append(problems, brokenPaths(broken))
 	}
 	if len(services.nodes) > 0 {
-		problems = append(problems, status.Problem{
-			About: status.AboutServices, Nodes: services.nodes,
-			What:   "Services do not answer on " + fleet.List(services.nodes) + ": " + services.why,
+		problems = append(problems, check.Problem{
+			Topic: check.TopicServices, Nodes: services.nodes,
+			What: "Services do not answer on " + fleet.List(services.nodes), Evidence: []string{services.why},
 			Remedy: "look at the firewall there (nft list ruleset), and at kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix",
 		})
 	}
@@ -62,7 +65,10 @@ func judgeProbes(probes []*probe) (function *status.Function, problems []status.
 		if len(broken)+len(services.nodes) > 0 {
 			remedy = "repair the network first: DNS needs it"
 		}
-		problems = append(problems, status.Problem{About: status.AboutNames, Nodes: names.nodes, What: "names do not resolve on " + fleet.List(names.nodes) + ": " + names.why, Remedy: remedy})
+		problems = append(problems, check.Problem{
+			Topic: check.TopicDNS, Nodes: names.nodes,
+			What: "names do not resolve on " + fleet.List(names.nodes), Evidence: []string{names.why}, Remedy: remedy,
+		})
 	}
 	return function, problems
 }
@@ -75,7 +81,7 @@ func refusesPings(probes []*probe, peer vantage) bool {
 }
 
 // brokenPaths names the node that is at one end of all of them, if there is exactly one.
-func brokenPaths(paths [][2]string) status.Problem {
+func brokenPaths(paths [][2]string) check.Problem {
 	const remedy = "look at firewalls (nft list ruleset), ip route, and sysctl net.ipv4.ip_forward; VXLAN needs UDP port 8472"
 	common, shown := slices.Clone(paths[0][:]), []string{}
 	for _, p := range paths {
@@ -85,7 +91,10 @@ func brokenPaths(paths [][2]string) status.Problem {
 	if most := 4; len(shown) > most {
 		shown = append(shown[:most], fmt.Sprintf("and %d more", len(paths)-most))
 	}
-	problem := status.Problem{About: status.AboutPaths, What: "pods do not reach other nodes' pods: " + strings.Join(shown, ", "), Remedy: remedy}
+	problem := check.Problem{
+		Topic: check.TopicPodTraffic, What: "pods do not reach other nodes' pods",
+		Evidence: []string{strings.Join(shown, ", ")}, Remedy: remedy,
+	}
 	if len(common) == 1 {
 		problem.Node = common[0]
 	} else {

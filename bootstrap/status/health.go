@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -31,7 +32,7 @@ func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	}
 	if errors.Is(err, statedir.ErrEmpty) || errors.As(err, new(*fleet.TakeOverError)) {
 		s := newStatus(f)
-		s.Problems = append(s.Problems, status.Problem{What: "there is no state directory for this cluster, and no control plane that answers has its keys", Remedy: "slipway apply -f " + f.Cluster.File})
+		s.Problems = append(s.Problems, check.Problem{What: "there is no state directory for this cluster, and no control plane that answers has its keys", Remedy: "slipway apply -f " + f.Cluster.File})
 		return s, nil
 	} else if err != nil {
 		return nil, err
@@ -71,7 +72,9 @@ func Begin(ctx context.Context, f *fleet.Fleet) (finish func() *status.Status) {
 		s.Etcd, s.ControlPlane, s.Backups, s.Problems = parts.Etcd, parts.ControlPlane, kept.Backups, slices.Concat(s.Problems, parts.Problems, kept.Problems)
 		statusCertificates(f, s)
 		if err := errors.Join(statusRollout(ctx, f, s, change), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
-			s.Problems = append(s.Problems, status.Problem{What: "it is not known whether an operation is unfinished: " + err.Error()})
+			s.Problems = append(s.Problems, check.Problem{
+				What: "it is not known whether an operation is unfinished", Evidence: []string{err.Error()},
+			})
 		}
 		s.Health, s.EndOfLife = health(s), endOfLife(kubeversion.Known(), s)
 		return s
@@ -103,8 +106,8 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			if fleet.IsForeign(m.Unreached) {
 				remedy = "check the node's address in the cluster file"
 			}
-			s.Problems = append(s.Problems, status.Problem{
-				About: status.AboutMachine, Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: m.Unreached}).Error(), Remedy: remedy,
+			s.Problems = append(s.Problems, check.Problem{
+				Topic: check.TopicMachine, Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: m.Unreached}).Error(), Remedy: remedy,
 			})
 		}
 	}
@@ -123,16 +126,16 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	}
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
-		s.Problems = append(s.Problems, status.Problem{About: status.AboutAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
 		return
 	}
 	live, err := client.NodeInfo(ctx)
 	if err != nil {
-		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+		s.Problems = append(s.Problems, fromError(err))
 		return
 	}
 	var tests sync.WaitGroup
-	var failed []status.Problem
+	var failed []check.Problem
 	tests.Go(func() {
 		defer exit.OnPanic()
 		s.Function, failed = testFunction(ctx, f, client)
@@ -146,21 +149,21 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		}
 		fill(&s.Nodes[i], n)
 		if explained := noNetwork && kube.LacksNetwork(n.NotReady); n.NotReady != "" && !explained {
-			s.Problems = append(s.Problems, status.Problem{About: status.AboutNode, Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
+			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
 		}
 	}
 	for _, n := range s.Nodes {
 		if !n.Joined && n.Role != string(config.LoadBalancer) {
-			s.Problems = append(s.Problems, status.Problem{About: status.AboutNode, Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
+			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
 		}
 	}
 	if err := statusMachineLoss(ctx, f, client, s); err != nil {
-		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+		s.Problems = append(s.Problems, fromError(err))
 	}
 	statusSubnetLeases(ctx, client, s)
 	statusMTU(ctx, f, client, s)
 	if err := client.SystemReady(ctx); err != nil {
-		s.Problems = append(s.Problems, status.Problem{About: status.AboutPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
 	}
 	statusPolicies(ctx, f, client, s)
 	statusAddresses(ctx, f, client, s)
@@ -186,7 +189,7 @@ func statusCertificates(f *fleet.Fleet, s *status.Status) {
 	soonest := map[string]int{}
 	for _, e := range all {
 		if time.Now().After(e.Renewed) {
-			s.Problems = append(s.Problems, status.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: byApply(f, "renews it")})
+			s.Problems = append(s.Problems, check.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: byApply(f, "renews it")})
 		}
 		certificate := status.Certificate{Name: e.Name, Node: e.Node, CA: e.CA, Expires: e.NotAfter}
 		i, seen := soonest[e.Node]

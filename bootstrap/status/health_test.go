@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
@@ -23,11 +24,11 @@ func TestHealth(t *testing.T) {
 	good, bad := member(true, false), member(false, false)
 	serving := []status.ControlPlane{{}, {APIServer: &status.Component{Healthy: true}}}
 	silent := []status.ControlPlane{{APIServer: &status.Component{}}}
-	problem := []status.Problem{{What: "x"}}
+	problem := []check.Problem{{What: "x"}}
 	for name, test := range map[string]struct {
 		etcd     []status.Member
 		serving  []status.ControlPlane
-		problems []status.Problem
+		problems []check.Problem
 		want     status.Health
 	}{
 		"all is well":        {[]status.Member{good, good, good}, serving, nil, status.Healthy},
@@ -95,7 +96,7 @@ func TestHolders(t *testing.T) {
 		statusHolders(r, s)
 		got := ""
 		if len(s.Problems) == 1 {
-			got = s.Problems[0].What
+			got = s.Problems[0].Message()
 		}
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -127,7 +128,7 @@ func TestComponentProblems(t *testing.T) {
 	bad := &status.Component{Message: "dial tcp 127.0.0.1:8405: connect: connection refused"}
 	good := &status.Component{Healthy: true}
 	got := componentProblems(new(fleet.Fleet), status.ControlPlane{Node: "cp-1", Etcd: bad, APIServer: good, Scheduler: good, HAProxy: bad})
-	if len(got) != 1 || got[0].Node != "cp-1" || got[0].What != "haproxy: "+bad.Message || got[0].Remedy == "" {
+	if len(got) != 1 || got[0].Node != "cp-1" || got[0].Message() != "haproxy: "+bad.Message || got[0].Remedy == "" {
 		t.Errorf("%+v", got)
 	}
 }
@@ -159,7 +160,7 @@ func TestTellsHalfRecovered(t *testing.T) {
 	if err := r.Dir.Put(journal.RecoveryFile, &journal.Recovery{Survivor: "cp-1", Begun: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
-	if err := statusRecovery(r, s); err != nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "the recovery of etcd from cp-1 is unfinished") {
+	if err := statusRecovery(r, s); err != nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "the recovery of etcd from cp-1 is unfinished") {
 		t.Errorf("%v, %+v", err, s.Problems)
 	}
 }
@@ -168,7 +169,7 @@ func TestTellsHalfRecovered(t *testing.T) {
 func TestTellsOthersOperation(t *testing.T) {
 	r, s := fleettest.New(t), &status.Status{}
 	r.Machines[0].Facts.Operation = &node.Operation{Verb: "restore", Operator: "ann@ops:/srv/a (1)", Kept: true}
-	if err := statusOperation(t.Context(), r, s); err != nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].What, "is unfinished") {
+	if err := statusOperation(t.Context(), r, s); err != nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "is unfinished") {
 		t.Errorf("%+v, %v", s, err)
 	}
 }

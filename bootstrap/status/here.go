@@ -1,11 +1,11 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -29,7 +29,7 @@ func joining(f *fleet.Fleet) string {
 }
 
 // quorumLostHere returns a problem if this machine's etcd runs but has no quorum, with the members that it cannot see.
-func quorumLostHere(f *fleet.Fleet, members []status.Member) []status.Problem {
+func quorumLostHere(f *fleet.Fleet, members []status.Member) []check.Problem {
 	own := slices.ContainsFunc(members, func(m status.Member) bool { return m.Node == f.Here && m.ID != "" && !m.Healthy })
 	var away []string
 	for _, m := range members {
@@ -40,8 +40,12 @@ func quorumLostHere(f *fleet.Fleet, members []status.Member) []status.Problem {
 	if !own || 2*len(away) < len(members) {
 		return nil
 	}
-	return []status.Problem{{About: status.AboutQuorum, What: fmt.Sprintf("etcd has no quorum, as far as this machine sees: %s do not vote", fleet.List(away)),
-		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, slipway etcd recover --gone " + strings.Join(away, ",") + " makes a cluster of what this machine has"}}
+	return []check.Problem{{
+		Topic: check.TopicQuorum, What: "etcd has no quorum, as far as this machine sees",
+		Evidence: []string{fleet.List(away) + " do not vote"},
+		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, " +
+			"slipway etcd recover --gone " + strings.Join(away, ",") + " makes a cluster of what this machine has",
+	}}
 }
 
 // undeclared returns a node that is in the API and not in the file. On a machine of a cluster without a file, that is a worker.

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/distro/kube/lost"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -28,9 +29,10 @@ func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client,
 	}
 	down := map[string]bool{}
 	for _, n := range nodes.Items {
-		for _, judge := range []func(*fleet.Fleet, *corev1.Node) (what, remedy string){uninitialized, uselessBMC, outOfService} {
-			if what, remedy := judge(f, &n); what != "" {
-				s.Problems = append(s.Problems, status.Problem{About: status.AboutNode, Node: n.Name, What: sanitize.Line(what), Remedy: remedy})
+		for _, judge := range []func(*fleet.Fleet, *corev1.Node) check.Problem{uninitialized, uselessBMC, outOfService} {
+			if p := judge(f, &n); p.What != "" {
+				p.Topic, p.Node, p.Evidence = check.TopicNode, n.Name, sanitize.Lines(p.Evidence, 1)
+				s.Problems = append(s.Problems, p)
 			}
 		}
 		if lost.Is(&n) || lost.Ready(&n) == corev1.ConditionUnknown {
@@ -43,54 +45,79 @@ func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client,
 	tied, err := client.TiedPods(ctx)
 	for _, p := range tied {
 		if down[p.Node] {
-			s.Problems = append(s.Problems, status.Problem{
-				About: status.AboutNode,
-				Node:  p.Node, What: fmt.Sprintf("pod %s/%s cannot move: the volume of its claim %s is on this machine", p.Namespace, p.Name, p.Claim),
-				Remedy: "bring the machine back; if the data is lost for good, delete the claim and the pod",
+			s.Problems = append(s.Problems, check.Problem{
+				Topic: check.TopicNode,
+				Node:  p.Node, What: fmt.Sprintf("pod %s/%s cannot move", p.Namespace, p.Name),
+				Evidence: []string{"the volume of its claim " + p.Claim + " is on this machine"},
+				Remedy:   "bring the machine back; if the data is lost for good, delete the claim and the pod",
 			})
 		}
 	}
 	return err
 }
 
-func uninitialized(f *fleet.Fleet, n *corev1.Node) (what, remedy string) {
+func uninitialized(f *fleet.Fleet, n *corev1.Node) check.Problem {
 	if !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == components.Uninitialized }) {
-		return "", ""
+		return check.Problem{}
 	}
-	return "takes no pods, since no cloud controller has initialised it", map[config.Cloud]string{
+	return check.Problem{What: "takes no pods, since no cloud controller has initialised it", Remedy: map[config.Cloud]string{
 		config.OwnCloud: cloudLogs, config.ExternalCloud: "look at your cloud-controller-manager",
 		config.NoCloud: "kubectl taint node " + n.Name + " " + components.Uninitialized + "-",
-	}[f.Cluster.Cloud]
+	}[f.Cluster.Cloud]}
 }
 
 // uselessBMC reports what the cloud controller sees. That this computer reaches a BMC would prove nothing.
-func uselessBMC(f *fleet.Fleet, n *corev1.Node) (what, remedy string) {
-	const unknown = "the cluster cannot tell whether its machine is off: "
+func uselessBMC(f *fleet.Fleet, n *corev1.Node) check.Problem {
+	const unknown = "the cluster cannot tell whether its machine is off"
 	switch c := kube.Condition(n, bmc.Condition); {
 	case f.Cluster.Cloud != config.OwnCloud || fleet.IsCopy(f):
 	case c.Status == corev1.ConditionTrue:
-		return unknown + c.Message, bmc.Reason(c.Reason).Remedy() + "; " + byApply(f, "brings changes to the cluster")
+		return check.Problem{
+			What: unknown, Evidence: []string{c.Message},
+			Remedy: bmc.Reason(c.Reason).Remedy() + "; " + byApply(f, "brings changes to the cluster"),
+		}
 	case c.Type == "" && slices.ContainsFunc(f.Cluster.Nodes, func(d config.Node) bool { return d.Name == n.Name && d.BMC != nil }):
-		return unknown + "it has not asked the BMC yet", byApply(f, "brings the bmc block to the cluster") + "; " + cloudLogs
+		return check.Problem{
+			What: unknown, Evidence: []string{"it has not asked the BMC yet"},
+			Remedy: byApply(f, "brings the bmc block to the cluster") + "; " + cloudLogs,
+		}
 	}
-	return "", ""
+	return check.Problem{}
 }
 
-func outOfService(f *fleet.Fleet, n *corev1.Node) (what, remedy string) {
+func outOfService(f *fleet.Fleet, n *corev1.Node) check.Problem {
 	power := kube.Condition(n, bmc.Condition)
 	switch {
 	case lost.Is(n) && power.Reason == string(bmc.Off):
-		return "is out of service, since its machine is off", "slipway power on " + n.Name
+		return check.Problem{
+			What:   "is out of service, since its machine is off",
+			Remedy: "slipway power on " + n.Name,
+		}
 	case lost.Is(n) && f.Cluster.Cloud != config.OwnCloud:
-		return "is out of service", fmt.Sprintf("when the machine has started again: kubectl taint node %s %s- %s-", n.Name, corev1.TaintNodeOutOfService, lost.Taint)
+		return check.Problem{
+			What:   "is out of service",
+			Remedy: fmt.Sprintf("when the machine has started again: kubectl taint node %s %s- %s-", n.Name, corev1.TaintNodeOutOfService, lost.Taint),
+		}
 	case lost.Rebooted(n):
-		return "is out of service until it is Ready and its old pods are gone", "kubectl get pods -A --field-selector spec.nodeName=" + n.Name
+		return check.Problem{
+			What:   "is out of service until it is Ready and its old pods are gone",
+			Remedy: "kubectl get pods -A --field-selector spec.nodeName=" + n.Name,
+		}
 	case lost.Is(n):
-		return "is out of service until its machine has started again", "switch the machine on; if it is on, reboot it"
+		return check.Problem{
+			What:   "is out of service until its machine has started again",
+			Remedy: "switch the machine on; if it is on, reboot it",
+		}
 	case lost.Ready(n) != corev1.ConditionUnknown:
-		return "", ""
+		return check.Problem{}
 	case power.Status == corev1.ConditionFalse:
-		return "pods of StatefulSets cannot leave it: " + power.Message, "repair the machine or its network, or: slipway power off " + n.Name
+		return check.Problem{
+			What: "pods of StatefulSets cannot leave it", Evidence: []string{power.Message},
+			Remedy: "repair the machine or its network, or: slipway power off " + n.Name,
+		}
 	}
-	return "pods of StatefulSets cannot leave it, since its machine may still run them", "if you know that the machine is off: slipway node lost " + n.Name
+	return check.Problem{
+		What:   "pods of StatefulSets cannot leave it, since its machine may still run them",
+		Remedy: "if you know that the machine is off: slipway node lost " + n.Name,
+	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -18,7 +19,7 @@ import (
 func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
 	nodes, err := client.NodeNetworks(ctx)
 	if err != nil {
-		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+		s.Problems = append(s.Problems, fromError(err))
 		return
 	}
 	if nodes = slices.DeleteFunc(nodes, func(n kube.NodeNetwork) bool { return n.MTU < config.LeastMTU }); len(nodes) == 0 {
@@ -50,7 +51,10 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *stat
 		case p.From == "":
 			continue
 		case failures[i] != nil:
-			s.Problems = append(s.Problems, status.Problem{About: status.AboutPaths, Node: p.From, What: "the MTU could not be verified: " + failures[i].Error()})
+			s.Problems = append(s.Problems, check.Problem{
+				Topic: check.TopicPodTraffic, Node: p.From,
+				What: "the MTU could not be verified", Evidence: []string{failures[i].Error()},
+			})
 		case p.Largest > 0 && p.Largest < p.Size:
 			s.Problems = append(s.Problems, tooLarge(f, p))
 		}
@@ -58,7 +62,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *stat
 	}
 }
 
-func tooLarge(f *fleet.Fleet, p status.Path) status.Problem {
+func tooLarge(f *fleet.Fleet, p status.Path) check.Problem {
 	remedy := "let the network between them carry larger packets"
 	switch {
 	case p.Largest < config.LeastMTU:
@@ -68,6 +72,9 @@ func tooLarge(f *fleet.Fleet, p status.Path) status.Problem {
 	default:
 		remedy += fmt.Sprintf(", or write mtu = %d in the network block and apply", p.Largest)
 	}
-	return status.Problem{About: status.AboutMTU, Nodes: []string{p.From, p.To}, Node: p.From, Remedy: remedy,
-		What: fmt.Sprintf("large packets between its pods and those of %s are lost: the MTU is %d, but only %d bytes get through", p.To, p.Size, p.Largest)}
+	return check.Problem{
+		Topic: check.TopicMTU, Nodes: []string{p.From, p.To}, Node: p.From, Remedy: remedy,
+		What:     "large packets between its pods and those of " + p.To + " are lost",
+		Evidence: []string{fmt.Sprintf("the MTU is %d, but only %d bytes get through", p.Size, p.Largest)},
+	}
 }

@@ -14,9 +14,9 @@ import (
 func statusNoNetwork(ctx context.Context, f *fleet.Fleet, s *status.Status) bool {
 	var missing *install.NoNetworkError
 	if err := install.RequireNetwork(ctx, f); errors.As(err, &missing) {
-		s.Problems = append(s.Problems, status.Problem{What: missing.Error(), Remedy: missing.Remedy()})
+		s.Problems = append(s.Problems, fromMessage("", missing.Error(), missing.Remedy()))
 	} else if err != nil {
-		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+		s.Problems = append(s.Problems, fromError(err))
 	}
 	return missing != nil
 }

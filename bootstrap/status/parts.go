@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -38,13 +39,16 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			if err != nil {
 				mu.Lock()
 				defer mu.Unlock()
-				s.Problems = append(s.Problems, status.Problem{About: status.AboutMember, Node: m.Node.Name, What: err.Error(), Remedy: "/var/log/pods/kube-system_etcd-* on the machine shows why; " + byApply(f, "starts it again")})
+				p := fromMessage(check.TopicEtcdMember, err.Error(),
+					"/var/log/pods/kube-system_etcd-* on the machine shows why; "+byApply(f, "starts it again"))
+				p.Node = m.Node.Name
+				s.Problems = append(s.Problems, p)
 			}
 		})
 	}
 	wg.Wait()
 	if lost := new(admin.LostError); f.Here == "" && errors.As(admin.Lost(ctx, f, admin.Dataless), &lost) {
-		s.Problems = append(s.Problems, status.Problem{About: status.AboutQuorum, What: lost.Error(), Remedy: lost.Remedy()})
+		s.Problems = append(s.Problems, fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy()))
 	}
 	s.Problems = append(s.Problems, quorumLostHere(f, s.Etcd)...)
 	var newest uint64
@@ -120,8 +124,8 @@ func statusControlPlane(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 }
 
 // componentProblems tells what is not well on one machine, but for etcd, whose members have told it.
-func componentProblems(f *fleet.Fleet, c status.ControlPlane) []status.Problem {
-	var out []status.Problem
+func componentProblems(f *fleet.Fleet, c status.ControlPlane) []check.Problem {
+	var out []check.Problem
 	for _, part := range []struct {
 		pod string
 		is  *status.Component
@@ -132,9 +136,9 @@ func componentProblems(f *fleet.Fleet, c status.ControlPlane) []status.Problem {
 		if part.is == nil || part.is.Healthy {
 			continue
 		}
-		out = append(out, status.Problem{
-			About: status.Topic(part.pod),
-			Node:  c.Node, What: part.pod + ": " + part.is.Message,
+		out = append(out, check.Problem{
+			Topic: check.TopicComponent, Component: part.pod,
+			Node: c.Node, What: part.pod + ": " + part.is.Message,
 			Remedy: "/var/log/pods/kube-system_" + part.pod + "-* on the machine shows why; " + byApply(f, "starts it again"),
 		})
 	}
@@ -153,8 +157,8 @@ func statusHolders(f *fleet.Fleet, s *status.Status) {
 		}
 	}
 	if len(holders) != 1 {
-		s.Problems = append(s.Problems, status.Problem{
-			About:  status.AboutEndpoint,
+		s.Problems = append(s.Problems, check.Problem{
+			Topic:  check.TopicEndpoint,
 			What:   strings.TrimSpace(fmt.Sprintf("%d machines hold the endpoint's address %s %s", len(holders), f.Cluster.Endpoint.Addr(), strings.Join(holders, ", "))),
 			Remedy: "logs of the keepalived pods; VRRP (IP protocol 112) must pass between the balancers",
 		})

@@ -6,6 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 )
@@ -17,7 +18,7 @@ func statusPolicies(ctx context.Context, f *fleet.Fleet, client *kube.Client, s 
 	}
 	enforcing, err := client.ReadyWithFlag(ctx, components.PolicyDaemonSet, components.PolicyFlag)
 	if err != nil {
-		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
+		s.Problems = append(s.Problems, fromError(err))
 		return
 	}
 	var down []string
@@ -27,10 +28,11 @@ func statusPolicies(ctx context.Context, f *fleet.Fleet, client *kube.Client, s 
 		}
 	}
 	if len(down) > 0 {
-		s.Problems = append(s.Problems, status.Problem{
-			About: status.AboutPolicies, Nodes: down,
-			What:   "the enforcer of NetworkPolicies is not ready on " + fleet.List(down) + ": the rules there do not follow changes, and new pods may wait",
-			Remedy: "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " + byApply(f, "installs it if it is missing"),
+		s.Problems = append(s.Problems, check.Problem{
+			Topic: check.TopicPolicies, Nodes: down,
+			What:     "the enforcer of NetworkPolicies is not ready on " + fleet.List(down),
+			Evidence: []string{"the rules there do not follow changes, and new pods may wait"},
+			Remedy:   "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " + byApply(f, "installs it if it is missing"),
 		})
 	}
 }

@@ -35,7 +35,7 @@ func TestStatusNamesIgnoredLeases(t *testing.T) {
 				t.Fatalf("got %+v, want %d problems", s.Problems, c.ignored)
 			}
 			for _, p := range s.Problems {
-				if p.Node != "w-1" || !strings.Contains(p.What, "10.0.0.11/32") || !strings.Contains(p.Remedy, "ends the controller managers at their next start") {
+				if p.Node != "w-1" || !strings.Contains(p.Message(), "10.0.0.11/32") || !strings.Contains(p.Remedy, "ends the controller managers at their next start") {
 					t.Errorf("got %+v", p)
 				}
 			}

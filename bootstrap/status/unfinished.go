@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
@@ -20,7 +21,7 @@ func statusOperation(ctx context.Context, f *fleet.Fleet, s *status.Status) erro
 	o, err := lock.Others(f)
 	if err == nil && o != nil {
 		half := lock.HalfWayBy(*o)
-		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: half.What, Remedy: half.Hint}}, s.Problems...)
+		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.What, half.Hint)}, s.Problems...)
 	}
 	return err
 }
@@ -31,7 +32,7 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	s.Problems = append([]status.Problem{{About: status.AboutOperation, What: j.HalfWay(), Remedy: journal.RestoreRemedy(f, &j)}}, s.Problems...)
+	s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, j.HalfWay(), journal.RestoreRemedy(f, &j))}, s.Problems...)
 	return nil
 }
 
@@ -39,7 +40,7 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 	err := journal.GuardRecovery(f)
 	if half := new(journal.RecoveryError); errors.As(err, &half) {
-		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: half.What, Remedy: half.Hint}}, s.Problems...)
+		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.What, half.Hint)}, s.Problems...)
 		return nil
 	}
 	return err
@@ -48,7 +49,7 @@ func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 // statusRollout reports an unfinished change of version.
 func statusRollout(ctx context.Context, f *fleet.Fleet, s *status.Status, byHand *declaration.Upgrade) error {
 	if byHand != nil {
-		s.Problems = append(s.Problems, status.Problem{About: status.AboutOperation, What: byHand.String(), Remedy: "slipway upgrade plan shows what is left of it"})
+		s.Problems = append(s.Problems, fromMessage(check.TopicOperation, byHand.String(), "slipway upgrade plan shows what is left of it"))
 	}
 	if f.Here != "" {
 		return nil
@@ -64,7 +65,7 @@ func statusRollout(ctx context.Context, f *fleet.Fleet, s *status.Status, byHand
 	if err != nil || !j.Unfinished() {
 		return err
 	}
-	p := status.Problem{About: status.AboutOperation, What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished", j.From, j.To, j.Begun.Format(time.DateTime)),
+	p := check.Problem{Topic: check.TopicOperation, What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished", j.From, j.To, j.Begun.Format(time.DateTime)),
 		Remedy: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back", j.To)}
 	if j.Back {
 		p.What, p.Remedy = fmt.Sprintf("a change from Kubernetes %s to %s is being taken back, and that is unfinished", j.From, j.To), "slipway rollback finishes that"

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
@@ -25,14 +26,14 @@ func statusVolumes(f *fleet.Fleet, s *status.Status) {
 		dir := f.Cluster.VolumesOn(m.Node)
 		if m.Node.Role != config.LoadBalancer && m.Facts.VolumesDisk != "" {
 			what, remedy := preflight.MissingVolumesDisk(dir, m.Facts.VolumesDisk)
-			s.Problems = append(s.Problems, status.Problem{Node: m.Node.Name, What: what, Remedy: remedy})
+			s.Problems = append(s.Problems, check.Problem{Node: m.Node.Name, What: what, Remedy: remedy})
 			continue
 		}
 		free, total := m.Facts.DiskFree[dir], m.Facts.DiskTotal[dir]
 		if m.Node.Role == config.LoadBalancer || total == 0 || free >= leastFree || free*100 >= total*leastShare {
 			continue
 		}
-		s.Problems = append(s.Problems, status.Problem{
+		s.Problems = append(s.Problems, check.Problem{
 			Node: m.Node.Name, What: fmt.Sprintf("the disk with its volumes, %s, has only %.1f GiB free", dir, float64(free)/(1<<30)),
 			Remedy: "delete data or claims that are no longer needed, or give the directory a larger disk",
 		})

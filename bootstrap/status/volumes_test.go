@@ -20,7 +20,7 @@ func TestStatusVolumes(t *testing.T) {
 		statusVolumes(f, s)
 		var out []string
 		for _, p := range s.Problems {
-			out = append(out, p.Node+": "+p.What)
+			out = append(out, p.Node+": "+p.Message())
 		}
 		return strings.Join(out, "\n")
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
@@ -34,7 +35,7 @@ func sickEtcd() *status.Etcd {
 	e.Members[2].Used, e.Members[2].Alarms, e.Members[2].DBBytes, e.Members[2].Fsync = 0.99, []string{"NOSPACE"}, 8<<30, nil
 	e.Members = append(e.Members, status.EtcdMember{Name: "old", ID: "1f", Peer: "https://10.0.0.19:2380", Learner: true, Answers: true, Healthy: true, Version: "3.6.14"},
 		status.EtcdMember{Name: "cp-4", Node: "cp-4", Peer: "https://10.0.0.14:2380"})
-	e.Problems = []status.Problem{
+	e.Problems = []check.Problem{
 		{Node: "cp-2", What: "dial tcp 10.0.0.12:2379: i/o timeout", Remedy: "if it is gone for good, slipway etcd remove cp-2"},
 		{Node: "cp-3", What: "alarm NOSPACE", Remedy: "slipway etcd alarm recover makes room and takes it back"},
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui/look"
 )
@@ -20,11 +21,11 @@ func health(l look.Look, h status.Health, down string) string {
 }
 
 // problemList is what is wrong, with what to do about it.
-func problemList(s look.Stream, problems []status.Problem) string {
+func problemList(s look.Stream, problems []check.Problem) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n", s.Bold.Render("Problems"))
 	for _, p := range problems {
-		f := Failure{Error: p.What, Node: p.Node, Remedy: p.Remedy}
+		f := Failure{Error: p.Message(), Node: p.Node, Remedy: p.Remedy}
 		fmt.Fprintf(&b, "  %s %s\n", s.Bad.Render(s.Fail), failureBody(s, f, "    "))
 	}
 	return b.String()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/ui/look"
 )
@@ -76,20 +77,20 @@ func (s statusText) headline(st *status.Status) string {
 
 // untold are the messages of components that no problem repeats. Of a machine that cannot be reached, that is all there
 // is to say.
-func untold(st *status.Status) []status.Problem {
-	var out []status.Problem
+func untold(st *status.Status) []check.Problem {
+	var out []check.Problem
 	for _, p := range st.ControlPlane {
 		if slices.ContainsFunc(st.Nodes, func(n status.Node) bool { return n.Name == p.Node && !n.Reachable }) {
 			continue
 		}
 		for _, col := range componentColumns() {
 			c := col.of(p)
-			if c == nil || c.Message == "" || slices.ContainsFunc(st.Problems, func(told status.Problem) bool {
-				return told.Node == p.Node && strings.Contains(told.What, c.Message)
+			if c == nil || c.Message == "" || slices.ContainsFunc(st.Problems, func(told check.Problem) bool {
+				return told.Node == p.Node && strings.Contains(told.Message(), c.Message)
 			}) {
 				continue
 			}
-			out = append(out, status.Problem{Node: p.Node, What: col.name + ": " + c.Message})
+			out = append(out, check.Problem{Node: p.Node, What: col.name + ": " + c.Message})
 		}
 	}
 	return out

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
@@ -66,7 +67,7 @@ func degraded() *status.Status {
 	st.Certificates[3].Expires = noon.Add(-time.Hour)
 	st.Backups.MakeFailed = &status.Turn{Node: "cp-1", Began: noon.Add(-time.Minute), Error: "write /var/backups/slipway: no space left on device"}
 	st.Backups.Proven = nil
-	st.Problems = []status.Problem{
+	st.Problems = []check.Problem{
 		{Node: "cp-2", What: "ssh: connect to 10.0.0.12:22: connection timed out", Remedy: "power it on, or take it out of the file and apply"},
 		{Node: "cp-3", What: "haproxy: dial tcp 127.0.0.1:8405: connect: connection refused", Remedy: "its log shows why"},
 		{What: "etcd has 2 of 3 members: losing one more stops the cluster"},

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
@@ -141,7 +142,7 @@ func fillAlarms(ctx context.Context, q *Members, s *status.Etcd) error {
 // findProblems adds the problems that need a human, the gravest first.
 func findProblems(q *Members, s *status.Etcd) {
 	tell := func(node, remedy, what string, args ...any) {
-		s.Problems = append(s.Problems, status.Problem{Node: node, What: fmt.Sprintf(what, args...), Remedy: remedy})
+		s.Problems = append(s.Problems, check.Problem{Node: node, What: fmt.Sprintf(what, args...), Remedy: remedy})
 	}
 	if !q.hasQuorum() {
 		tell("", q.lostRemedy(), "%s; it takes no writes, and the API servers do not answer", q.lost())

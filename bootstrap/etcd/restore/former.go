@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -129,7 +129,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 	confirmed := slices.Contains(r.options.Gone, m.Node.Name)
 	refuse := func(what, remedy string) error {
-		return &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name, What: what, Remedy: remedy}}
+		return &fleet.UnfitError{Finding: check.Problem{Node: m.Node.Name, What: what, Remedy: remedy}}
 	}
 	if r.Here != "" {
 		return judgeHere(ctx, r.Fleet, m, confirmed)

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -135,7 +136,7 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	need := node.EtcdRestore{Size: size}.Room()
 	for _, m := range f.ControlPlanes() {
 		if free, known := m.Facts.DiskFree[layout.Etcd]; known && free < need {
-			unfit = append(unfit, &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name,
+			unfit = append(unfit, &fleet.UnfitError{Finding: check.Problem{Node: m.Node.Name,
 				What: fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there", layout.Etcd, free>>20, need>>20), Remedy: "free some space there"}})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
 )
@@ -47,7 +48,7 @@ func guardClock(skew time.Duration) error {
 	if skew < 0 {
 		way = "ahead of"
 	}
-	return &fleet.UnfitError{Finding: preflight.Finding{
+	return &fleet.UnfitError{Finding: check.Problem{
 		Node: name, What: fmt.Sprintf("its clock is %s %s the cluster's: certificates would not be valid yet, or no longer", skew.Abs().Round(time.Second), way),
 		Remedy: "set up time synchronisation (apt-get install chrony), here or on the control planes, and join again",
 	}}

@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -66,7 +66,7 @@ func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kub
 	case m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name:
 		return nil // another attempt of this machine
 	case m.Facts.Cluster == f.Certs.ClusterID():
-		return &fleet.UnfitError{Finding: preflight.Finding{
+		return &fleet.UnfitError{Finding: check.Problem{
 			Node: m.Node.Name, What: "this machine is in the cluster already, as node " + m.Facts.Node,
 			Remedy: "join with --node-name " + m.Facts.Node + " to finish or repair it, or take it out first: slipway reset",
 		}}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -51,7 +51,7 @@ func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
 		}
 		var found []error
 		refuse := func(name, what, remedy string) {
-			found = append(found, &fleet.UnfitError{Finding: preflight.Finding{Node: name, What: what, Remedy: remedy}})
+			found = append(found, &fleet.UnfitError{Finding: check.Problem{Node: name, What: what, Remedy: remedy}})
 		}
 		for _, guard := range guards {
 			if err := guard(ctx, client, refuse); err != nil {

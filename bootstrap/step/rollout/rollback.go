@@ -8,7 +8,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check"
 )
 
 // TakesBack are the versions between which a run with TakeBack goes, once it has a Plan.
@@ -38,7 +38,7 @@ func (r *Rollout) guardTakeBack(ctx context.Context) error {
 				return &fleet.NodeError{Name: m.Node.Name, Err: err}
 			}
 			for _, kind := range unknown {
-				found = append(found, &fleet.UnfitError{Finding: preflight.Finding{
+				found = append(found, &fleet.UnfitError{Finding: check.Problem{
 					Node: m.Node.Name, What: fmt.Sprintf("its API server stores %s, which Kubernetes %s cannot read", kind, r.Change.From),
 					Remedy: "the cluster cannot go back with its data; what it held before is in " + r.Change.Snapshot,
 				}})

@@ -6,7 +6,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
@@ -27,7 +27,7 @@ func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
 	if kubeversion.SameMinor(status.Storage, bundled) || !kubeversion.Older(bundled, status.Storage) {
 		return nil
 	}
-	return &fleet.UnfitError{Finding: preflight.Finding{
+	return &fleet.UnfitError{Finding: check.Problem{
 		Node: m.Node.Name,
 		What: fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read", kubeversion.MinorOf(status.Storage), bundled),
 		Remedy: fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: kubectl -n kube-system exec etcd-%s -- etcdctl "+

@@ -18,13 +18,13 @@ const (
 
 // Cluster says what is wrong with all of it.
 func Cluster(e *Evidence) *status.Diagnosis {
-	all := check(e)
+	all := runChecks(e)
 	link(all)
 	return report(e, all)
 }
 
-// check runs every check. Of two findings about one part, the earlier is the cause.
-func check(e *Evidence) (all []*finding) {
+// runChecks runs every check. Of two findings about one part, the earlier is the cause.
+func runChecks(e *Evidence) (all []*finding) {
 	for i := range e.Machines {
 		all = append(all, checkMachine(e, &e.Machines[i])...)
 	}
@@ -48,7 +48,7 @@ func link(all []*finding) {
 		}
 	}
 	for _, f := range all {
-		if f.weight != failure {
+		if f.Warning {
 			continue
 		}
 		same := byPart[f.part]
@@ -64,7 +64,7 @@ func link(all []*finding) {
 		}
 		candidates = slices.DeleteFunc(candidates, func(c *finding) bool { return c.root() == f })
 		if len(candidates) > 0 {
-			f.cause = candidates[max(0, slices.IndexFunc(candidates, func(c *finding) bool { return c.weight != suspect }))]
+			f.cause = candidates[max(0, slices.IndexFunc(candidates, func(c *finding) bool { return !c.harmless }))]
 		}
 	}
 }
@@ -89,9 +89,9 @@ func report(e *Evidence, all []*finding) *status.Diagnosis {
 	for _, f := range all {
 		switch {
 		case f.cause != nil:
-		case f.weight == failure || len(consequences[f]) > 0:
+		case !f.Warning || len(consequences[f]) > 0:
 			failures = merge(failures, f, consequences[f])
-		case f.weight == warning:
+		case !f.harmless:
 			warnings = merge(warnings, f, nil)
 		}
 	}
@@ -108,26 +108,26 @@ func report(e *Evidence, all []*finding) *status.Diagnosis {
 }
 
 func merge(shown []status.Finding, f *finding, consequences []*finding) []status.Finding {
-	what, remedy := sanitize.Line(f.what), sanitize.Line(f.remedy)
+	what, remedy := sanitize.Line(f.What), sanitize.Line(f.Remedy)
 	i := slices.IndexFunc(shown, func(s status.Finding) bool { return s.What == what && s.Remedy == remedy })
 	if i < 0 {
-		evidence := f.evidence
-		if j := slices.IndexFunc(consequences, func(c *finding) bool { return c.cause == f }); j >= 0 && f.weight != failure {
-			evidence = slices.Concat(evidence, consequences[j].evidence) // it shows whether f is really to blame
+		evidence := f.Evidence
+		if j := slices.IndexFunc(consequences, func(c *finding) bool { return c.cause == f }); j >= 0 && f.Warning {
+			evidence = slices.Concat(evidence, consequences[j].Evidence) // it shows whether f is really to blame
 		}
 		i, shown = len(shown), append(shown, status.Finding{
-			Warning: f.weight != failure && len(consequences) == 0, What: what, Remedy: remedy, Evidence: sanitize.Lines(unique(evidence), mostEvidence),
+			Warning: f.Warning && len(consequences) == 0, What: what, Remedy: remedy, Evidence: sanitize.Lines(unique(evidence), mostEvidence),
 		})
 	}
 	s := &shown[i]
 	for j, line := range s.Evidence { // findings are pasted into chats and tickets
 		s.Evidence[j] = redact.Shapes(line)
 	}
-	if name := sanitize.Line(f.node); name != "" && !slices.Contains(s.Nodes, name) {
+	if name := sanitize.Line(f.Node); name != "" && !slices.Contains(s.Nodes, name) {
 		s.Nodes = append(s.Nodes, name)
 	}
 	for _, c := range consequences[:min(len(consequences), mostConsequences)] {
-		if line := sanitize.Line(strings.TrimPrefix(c.node+": "+c.what, ": ")); line != what && !slices.Contains(s.Consequences, line) {
+		if line := sanitize.Line(strings.TrimPrefix(c.Node+": "+c.What, ": ")); line != what && !slices.Contains(s.Consequences, line) {
 			s.Consequences = append(s.Consequences, line)
 		}
 	}

@@ -55,7 +55,7 @@ func TestRoots(t *testing.T) {
 
 // TestCircle: a webhook that keeps its own pods from starting is still shown.
 func TestCircle(t *testing.T) {
-	all := []*finding{failure.about(webhook.of("a"), "a").maybeFrom(workload.of("b")), failure.about(workload.of("b"), "b").maybeFrom(webhook.of(anyOne))}
+	all := []*finding{failure(webhook.of("a"), "a").maybeFrom(workload.of("b")), failure(workload.of("b"), "b").maybeFrom(webhook.of(anyOne))}
 	link(all)
 	if found := report(new(Evidence), all).Findings; len(found) != 1 || len(found[0].Consequences) != 1 {
 		t.Error(found)

@@ -30,7 +30,7 @@ func claimSteps(e *Evidence, pvc *corev1.PersistentVolumeClaim) []step {
 }
 
 func (c claimCase) fails(format string, args ...any) *finding {
-	return failure.about(claim.of(id(c)), "claim %s %s", id(c), fmt.Sprintf(format, args...)).since(c.CreationTimestamp.Time).
+	return failure(claim.of(id(c)), "claim %s %s", id(c), fmt.Sprintf(format, args...)).since(c.CreationTimestamp.Time).
 		fix("kubectl -n %s describe pvc %s", c.Namespace, c.Name)
 }
 
@@ -55,7 +55,7 @@ func (c claimCase) consumer() *finding {
 		return nil
 	}
 	f := c.fails("waits until a pod that uses it has a node").seen("its class binds with WaitForFirstConsumer").fix("start a pod that mounts it, without nodeName")
-	f.weight, f.part = suspect, symptom.of("") // this is normal, and never the reason why a pod has no node
+	f.Warning, f.harmless, f.part = true, true, symptom.of("") // this is normal, and never the reason why a pod has no node
 	for _, p := range c.users() {
 		f.maybeFrom(workloadOf(p))
 	}

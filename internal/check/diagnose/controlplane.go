@@ -17,11 +17,11 @@ const slowFsync = 100 * time.Millisecond
 
 func checkControlPlane(e *Evidence) (out []*finding) {
 	if e.NoAPI != "" {
-		out = append(out, failure.about(api.of(""), "no API server answers").seen(e.NoAPI).maybeFrom(ofControlPlanes(e, apiServer)...).
+		out = append(out, failure(api.of(""), "no API server answers").seen(e.NoAPI).maybeFrom(ofControlPlanes(e, apiServer)...).
 			fix("run slipway doctor on a control plane, or with the cluster file"))
 	}
 	if e.Unlisted != "" {
-		out = append(out, failure.about(symptom.of(""), "the cluster's objects cannot be listed").seen(e.Unlisted).maybeFrom(ofControlPlanes(e, apiServer)...).
+		out = append(out, failure(symptom.of(""), "the cluster's objects cannot be listed").seen(e.Unlisted).maybeFrom(ofControlPlanes(e, apiServer)...).
 			fix("use an administrator's kubeconfig; if you do, look at the load of the API servers"))
 	}
 	for _, leader := range []struct {
@@ -31,16 +31,16 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 		if l := find(e.Leases.Items, metav1.NamespaceSystem, leader.name); l != nil && l.Spec.RenewTime != nil {
 			holder, _, _ := strings.Cut(ptr.Deref(l.Spec.HolderIdentity, ""), "_")
 			renewed := l.Spec.RenewTime.Add(-skewOf(e, holder))
-			out = append(out, failure.about(leader.does.of(""), "no %s is at work", leader.name).since(renewed).
+			out = append(out, failure(leader.does.of(""), "no %s is at work", leader.name).since(renewed).
 				seen(fmt.Sprintf("its Lease is held by %q, and was renewed %s", holder, e.ago(renewed))).
 				maybeFrom(ofControlPlanes(e, programKind(leader.name))...).fix("kubectl -n kube-system logs -l component=%s --prefix", leader.name))
 		}
 	}
 	for _, m := range e.Machines {
 		if m.Fsync > slowFsync && !m.SlowDiskAllowed {
-			f := warning.about(remark.of(""), "etcd's disk is slow").fix("give etcd an SSD of its own; slipway etcd status compares the members").
+			f := warning(remark.of(""), "etcd's disk is slow").fix("give etcd an SSD of its own; slipway etcd status compares the members").
 				seen(fmt.Sprintf("1 of 100 writes since its start took more than %s; 10ms is good", m.Fsync.Round(time.Millisecond)))
-			f.node, out = m.Name, append(out, f)
+			f.Node, out = m.Name, append(out, f)
 		}
 	}
 	return out
@@ -50,13 +50,13 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 func brokenEtcd(e *Evidence, f *finding, p node.Program) *finding {
 	switch {
 	case strings.Contains(p.Detail, "NOSPACE"):
-		f.what = "etcd is full and accepts no writes"
+		f.What = "etcd is full and accepts no writes"
 		f.fix("slipway etcd alarm recover")
 	case strings.Contains(p.Detail, "CORRUPT"):
-		f.what = "etcd's members hold different data"
+		f.What = "etcd's members hold different data"
 		f.fix("slipway etcd status shows which one differs")
 	case strings.Contains(p.Detail, "NO LEADER"):
-		f.part.kind, f.what = etcdVote, "etcd has no leader: this member does not reach a majority"
+		f.part.kind, f.What = etcdVote, "etcd has no leader: this member does not reach a majority"
 		f.maybeFrom(ofControlPlanes(e, etcdProcess)...).fix("check port 2380 between the control planes; slipway etcd status says more")
 	}
 	return f
@@ -66,12 +66,12 @@ func brokenEtcd(e *Evidence, f *finding, p node.Program) *finding {
 func checkUpgrade(e *Evidence) (out []*finding) {
 	for _, b := range e.Budgets.Items {
 		if why := kube.NeverMet(b); why != "" {
-			out = append(out, warning.about(symptom.of(""), "PodDisruptionBudget %s blocks every drain", id(&b)).seen(why).
+			out = append(out, warning(symptom.of(""), "PodDisruptionBudget %s blocks every drain", id(&b)).seen(why).
 				fix("run more replicas, or: kubectl -n %s edit pdb %s", b.Namespace, b.Name))
 		}
 	}
 	if len(e.Usage.Removed) > 0 {
-		out = append(out, warning.about(remark.of(""), "clients use APIs that the next version of Kubernetes removes").seen(e.Usage.Removed...).
+		out = append(out, warning(remark.of(""), "clients use APIs that the next version of Kubernetes removes").seen(e.Usage.Removed...).
 			fix("update them; the audit log marks their requests with k8s.io/removed-release"))
 	}
 	return out

@@ -17,21 +17,21 @@ import (
 // checkDrift reports what others have changed on a machine. It is the likeliest cause if the program that reads it fails.
 func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 	for _, c := range m.Drift {
-		f := warning.about(readerOf(c.ID).of(m.Name), "%s was changed", c.ID).fix("put it back: %s", e.Repair)
+		f := warning(readerOf(c.ID).of(m.Name), "%s was changed", c.ID).fix("put it back: %s", e.Repair)
 		if c.Action == node.Create {
-			f.what = c.ID + " is missing"
+			f.What = c.ID + " is missing"
 			f.seen("Slipway has put it there")
 		} else {
 			f.seen(changedLines(c.Before, c.After)...).seen(c.Reason)
 		}
 		switch {
 		case strings.HasPrefix(c.ID, "file "+layout.EtcdMark):
-			f.weight, f.what = failure, "etcd's data is missing from "+layout.Etcd
+			f.Warning, f.What = false, "etcd's data is missing from "+layout.Etcd
 			f.fix("mount the disk that holds it; slipway plan says what to do if it is lost")
 		case strings.HasPrefix(c.Reason, layout.Etcd):
-			f.what = "etcd's data belongs to another user"
+			f.What = "etcd's data belongs to another user"
 		case c.Action == node.Create && strings.HasPrefix(c.ID, "file "+layout.Manifests):
-			f.weight = failure
+			f.Warning = false
 		}
 		out = append(out, f)
 	}
@@ -41,9 +41,9 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 // checkObjectDrift does the same for Slipway's objects in the API.
 func checkObjectDrift(e *Evidence) (out []*finding) {
 	for _, c := range e.Drift {
-		f := warning.about(cfg.of(addonOf(c.ID)), "%s differs from the cluster file", c.ID).fix("slipway plan shows all differences; put it back: %s", e.Repair)
+		f := warning(cfg.of(addonOf(c.ID)), "%s differs from the cluster file", c.ID).fix("slipway plan shows all differences; put it back: %s", e.Repair)
 		if c.Create {
-			f.what = c.ID + " is missing"
+			f.What = c.ID + " is missing"
 			f.seen("the cluster file asks for it")
 		} else {
 			f.seen(changedLines(c.Before, c.After)...)

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
@@ -30,10 +29,10 @@ func checkWebhooks(e *Evidence) (out []*finding) {
 }
 
 func checkWebhook(e *Evidence, object, name string, at *admissionv1.ServiceReference, policy *admissionv1.FailurePolicyType) []*finding {
-	f := failure.about(webhook.of(name), "the admission webhook %s fails", name).seen("it belongs to "+object).
+	f := failure(webhook.of(name), "the admission webhook %s fails", name).seen("it belongs to "+object).
 		fix("repair its server; if that is gone for good: kubectl delete %s", object)
 	if ptr.Deref(policy, admissionv1.Fail) == admissionv1.Ignore {
-		f.weight = warning
+		f.Warning = true
 	}
 	if at != nil {
 		f.maybeFrom(service.of(at.Namespace+"/"+at.Name), paths.of(anyOne))
@@ -44,12 +43,12 @@ func checkWebhook(e *Evidence, object, name string, at *admissionv1.ServiceRefer
 		}
 	}
 	for _, p := range ptr.Deref(e.Status, status.Status{}).Problems {
-		if strings.Contains(p.What, fmt.Sprintf("failed calling webhook %q", name)) {
-			return []*finding{f.seen(p.What)}
+		if p.Webhook == name {
+			return []*finding{f.seen(p.Message())}
 		}
 	}
 	if took := e.Usage.Webhooks[name]; took >= slowWebhook {
-		f.weight, f.what = warning, "the admission webhook "+name+" is slow"
+		f.Warning, f.What = true, "the admission webhook "+name+" is slow"
 		f.fix("give its server more processor time, or narrow its rules: kubectl edit %s", object)
 		return []*finding{f.seen(fmt.Sprintf("a call takes %s on average", took.Round(100*time.Millisecond)))}
 	}
@@ -63,7 +62,7 @@ func checkAPIServices(e *Evidence) (out []*finding) {
 				continue
 			}
 			at := a.Spec.Service
-			f := failure.about(apiService.of(a.Metadata.Name), "APIService %s is unavailable", a.Metadata.Name).seen(c.Reason+": "+c.Message).
+			f := failure(apiService.of(a.Metadata.Name), "APIService %s is unavailable", a.Metadata.Name).seen(c.Reason+": "+c.Message).
 				since(c.LastTransitionTime.Time).maybeFrom(service.of(at.Namespace+"/"+at.Name), paths.of(anyOne)).
 				fix("slipway doctor service %s -n %s; if it is gone for good: kubectl delete apiservice %s", word(at.Name), word(at.Namespace), a.Metadata.Name)
 			if s := find(e.Services.Items, at.Namespace, at.Name); s != nil {

@@ -7,51 +7,55 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
-)
-
-// weight is how much a finding says by itself.
-type weight int
-
-const (
-	failure weight = iota
-	warning        // becomes a failure if it explains one
-	suspect        // is normal, and shown only if nothing else explains a failure
 )
 
 // settling is how long Kubernetes may take to do something before that is a finding.
 const settling = 30 * time.Second
 
-// finding is one thing that is wrong, before it is known whether it is a cause or a consequence.
+// finding is a problem with its place in the graph of causes. [link] decides whether it is a cause or a consequence.
 type finding struct {
-	weight
-	part     part
-	node     string
-	what     string
-	evidence []string
-	remedy   string
-	needs    []part    // beside those that its kind always needs
-	due      time.Time // before this, it may well pass by itself
-	cause    *finding
+	check.Problem
+	harmless bool      // only with Warning: the state is normal; see [suspect]
+	part     part      // what the problem is about
+	needs    []part    // possible causes, beside those of [part.needs]
+	due      time.Time // the finding is dropped before this time, since the problem may pass by itself
+	cause    *finding  // nil for a root cause
 }
 
-// about begins a finding.
-func (w weight) about(p part, format string, args ...any) *finding {
-	f := &finding{weight: w, part: p, what: fmt.Sprintf(format, args...)}
+// failure returns a finding that p does not work.
+func failure(p part, format string, args ...any) *finding {
+	f := &finding{Problem: check.Problem{What: fmt.Sprintf(format, args...)}, part: p}
 	if p.kind.perNode() {
-		f.node = p.name
+		f.Node = p.name
 	}
+	return f
+}
+
+// warning returns a finding that is reported as a warning, or as a failure if it explains one.
+func warning(p part, format string, args ...any) *finding {
+	f := failure(p, format, args...)
+	f.Warning = true
+	return f
+}
+
+// suspect returns a finding about something normal, such as a taint. It is reported only if nothing else explains a
+// failure.
+func suspect(p part, format string, args ...any) *finding {
+	f := warning(p, format, args...)
+	f.harmless = true
 	return f
 }
 
 // seen adds evidence, without the lines that are empty.
 func (f *finding) seen(lines ...string) *finding {
-	f.evidence = slices.DeleteFunc(append(f.evidence, lines...), func(line string) bool { return line == "" })
+	f.Evidence = slices.DeleteFunc(append(f.Evidence, lines...), func(line string) bool { return line == "" })
 	return f
 }
 
 func (f *finding) fix(format string, args ...any) *finding {
-	f.remedy = fmt.Sprintf(format, args...)
+	f.Remedy = fmt.Sprintf(format, args...)
 	return f
 }
 
@@ -85,7 +89,7 @@ type step struct {
 func follow(steps []step) (path []status.Step, found []*finding) {
 	for _, s := range steps {
 		if f := s.check(); f != nil {
-			return append(path, status.Step{Name: s.name, Failed: sanitize.Line(f.what)}), []*finding{f}
+			return append(path, status.Step{Name: s.name, Failed: sanitize.Line(f.What)}), []*finding{f}
 		}
 		path = append(path, status.Step{Name: s.name})
 	}

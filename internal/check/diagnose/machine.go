@@ -26,25 +26,25 @@ func checkMachine(e *Evidence, m *Machine) []*finding {
 	}
 	all := slices.Concat(checkGauges(m), checkCertificates(e, m), checkDrift(e, m), checkPrograms(e, m), checkNetwork(e, m))
 	if m.Skew.Abs() > mostSkew {
-		all = append(all, warning.about(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
+		all = append(all, warning(symptom.of(""), "its clock is %s off that of this computer", m.Skew.Abs().Round(time.Second)).
 			seen("it says "+m.Time.UTC().Format(time.DateTime)+" UTC").fix("timedatectl set-ntp true, on the one that is wrong"))
 	}
 	if len(m.Hung) > 0 {
-		all = append(all, failure.about(hardware.of(m.Name), "checks hang on the machine").seen(m.Hung...).fix("look for a dead disk or mount there: journalctl -k"))
+		all = append(all, failure(hardware.of(m.Name), "checks hang on the machine").seen(m.Hung...).fix("look for a dead disk or mount there: journalctl -k"))
 	}
 	if len(m.Kernel) > 0 {
-		all = append(all, warning.about(remark.of(""), "its kernel has reported errors in the last hour").seen(m.Kernel...).fix("journalctl -k on the machine"))
+		all = append(all, warning(remark.of(""), "its kernel has reported errors in the last hour").seen(m.Kernel...).fix("journalctl -k on the machine"))
 	}
 	for _, f := range all {
-		f.node = m.Name
+		f.Node = m.Name
 	}
 	return all[:min(len(all), mostFindings)]
 }
 
 func unreached(e *Evidence, m *Machine) *finding {
-	f := failure.about(hardware.of(m.Name), "the machine does not answer").seen(m.Unreached)
+	f := failure(hardware.of(m.Name), "the machine does not answer").seen(m.Unreached)
 	if beat := heartbeat(e, m.Name); e.Now.Sub(beat) < 12*time.Second { // a kubelet reports every 10 s
-		f.part, f.what = symptom.of(""), "the machine cannot be examined over SSH, although its kubelet runs"
+		f.part, f.What = symptom.of(""), "the machine cannot be examined over SSH, although its kubelet runs"
 		return f.fix("check sshd, the firewall and the disk on its console")
 	}
 	if e.NoAPI != "" && m.Role == config.ControlPlane {
@@ -62,7 +62,7 @@ func checkGauges(m *Machine) (out []*finding) {
 			g.Path = word(g.Path)
 		}
 		if g.ReadOnly {
-			out = append(out, failure.about(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
+			out = append(out, failure(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
 				fix("journalctl -k shows whether the disk fails; if it is sound: mount -o remount,rw %s", g.Path))
 		}
 		share := float64(g.Used) / float64(g.Total)
@@ -71,12 +71,12 @@ func checkGauges(m *Machine) (out []*finding) {
 			continue
 		}
 		what := strings.TrimSuffix(string(g.Kind)+" in "+g.Path, " in ")
-		f := warning.about(pressure.of(m.Name), "the machine is running out of %s", what)
+		f := warning(pressure.of(m.Name), "the machine is running out of %s", what)
 		switch {
 		case g.Kind == node.EtcdQuota:
-			f = warning.about(etcdProcess.of(m.Name), "etcd's database has almost reached its quota")
+			f = warning(etcdProcess.of(m.Name), "etcd's database has almost reached its quota")
 		case share >= 0.99:
-			f = failure.about(hardware.of(m.Name), "the machine has run out of %s", what)
+			f = failure(hardware.of(m.Name), "the machine has run out of %s", what)
 		}
 		used := fmt.Sprintf("%.0f %% full: %d of %d", 100*share, g.Used, g.Total)
 		if slices.Contains([]node.GaugeKind{node.DiskSpace, node.Memory, node.EtcdQuota}, g.Kind) {
@@ -95,17 +95,17 @@ func checkGauges(m *Machine) (out []*finding) {
 }
 
 func checkCertificates(e *Evidence, m *Machine) (out []*finding) {
-	soon := warning.about(symptom.of(""), "certificates expire within a week").fix("renew them: %s", e.Repair)
+	soon := warning(symptom.of(""), "certificates expire within a week").fix("renew them: %s", e.Repair)
 	for _, file := range slices.Sorted(maps.Keys(m.Certificates)) {
 		end := m.Certificates[file]
 		if until := file + " is valid until " + end.UTC().Format(time.DateTime); end.Before(m.Time) {
-			out = append(out, failure.about(readerOf(file).of(m.Name), "a certificate has expired").
+			out = append(out, failure(readerOf(file).of(m.Name), "a certificate has expired").
 				seen(until, "the machine's clock says "+m.Time.UTC().Format(time.DateTime)).fix("renew it: %s", e.Repair))
 		} else if end.Sub(m.Time) < renewBefore {
 			soon.seen(until)
 		}
 	}
-	if len(soon.evidence) > 0 {
+	if len(soon.Evidence) > 0 {
 		out = append(out, soon)
 	}
 	return out
@@ -127,16 +127,16 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 		case p.Trouble != "":
 			out = append(out, broken(m, p).fix("%s", logs))
 		case p.Name == "kube-scheduler" && strings.Contains(p.Said, "forbidden"):
-			out = append(out, suspect.about(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.Said).
+			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.Said).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
 		}
 		if p.Trouble == "" && p.Restarts >= mostRestarts {
-			out = append(out, warning.about(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))
+			out = append(out, warning(remark.of(""), "%s has restarted in the last minutes", p.Name).seen(fmt.Sprint(p.Restarts, " restarts so far")).fix("%s", logs))
 		}
 	}
 	return out
 }
 
 func broken(m *Machine, p node.Program) *finding {
-	return failure.about(programKind(p.Name).of(m.Name), "%s %s", p.Name, p.Trouble).seen(p.Detail, labelled("log", p.Said))
+	return failure(programKind(p.Name).of(m.Name), "%s %s", p.Name, p.Trouble).seen(p.Detail, labelled("log", p.Said))
 }

@@ -24,28 +24,28 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 		}
 	}
 	widest := widestMachine(e)
-	add(m.MTU > 0 && m.MTU < widest.MTU, suspect.about(firewall.of(m.Name), "its MTU is smaller than that of other nodes, so large packets may be lost").
+	add(m.MTU > 0 && m.MTU < widest.MTU, suspect(firewall.of(m.Name), "its MTU is smaller than that of other nodes, so large packets may be lost").
 		seen(interfaces(m), fmt.Sprintf("%s has MTU %d", widest.Name, widest.MTU)).
 		fix("give all machines on one link the same MTU, or lower mtu in the network block and apply"))
-	add(len(n.Firewall) > 0, suspect.about(firewall.of(m.Name), "its firewall drops packets, probably those of the cluster").seen(n.Firewall...).
+	add(len(n.Firewall) > 0, suspect(firewall.of(m.Name), "its firewall drops packets, probably those of the cluster").seen(n.Firewall...).
 		fix("nft list ruleset on the machine; nodes need TCP 6443, 10250 and 2379-2380, UDP 8472, VRRP, and forwarding"))
 	if m.Role == config.LoadBalancer {
 		return out
 	}
-	add(n.API != "", failure.about(wayToAPI.of(m.Name), "the kubelet cannot use the API").seen(n.API).
+	add(n.API != "", failure(wayToAPI.of(m.Name), "the kubelet cannot use the API").seen(n.API).
 		maybeFrom(expiredAPIServers(e, n.API)...).maybeFrom(ofControlPlanes(e, haproxy)...).
 		fix("check the server in %s, the load balancer, and the route to it", layout.KubeletConf))
-	add(n.CNI != "", failure.about(cni.of(m.Name), "new pods get no network").seen(n.CNI).
+	add(n.CNI != "", failure(cni.of(m.Name), "new pods get no network").seen(n.CNI).
 		fix("remove the files of other networks from %s, and restart the pod network's pod on this node", layout.PodNetworks))
-	add(n.NoForwarding, failure.about(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("sysctl -w net.ipv4.ip_forward=1"))
-	add(n.Proxy != "", failure.about(proxy.of(m.Name), "kube-proxy is not healthy").seen(n.Proxy).fix("%s", restartOn("kube-proxy", m.Name)))
-	add(n.NoProxyRules, suspect.about(proxy.of(m.Name), "kube-proxy's rules are gone").seen("nftables has no table or chain of kube-proxy").
+	add(n.NoForwarding, failure(podNetwork.of(m.Name), "IP forwarding is off").seen("net.ipv4.ip_forward = 0").fix("sysctl -w net.ipv4.ip_forward=1"))
+	add(n.Proxy != "", failure(proxy.of(m.Name), "kube-proxy is not healthy").seen(n.Proxy).fix("%s", restartOn("kube-proxy", m.Name)))
+	add(n.NoProxyRules, suspect(proxy.of(m.Name), "kube-proxy's rules are gone").seen("nftables has no table or chain of kube-proxy").
 		fix("%s; a firewall that flushes the ruleset does this", restartOn("kube-proxy", m.Name)))
 	const useResolver = "name a working nameserver there, then: kubectl -n kube-system rollout restart deployment coredns"
-	add(n.Resolver.Unfit != "", warning.about(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
-	add(n.Resolver.Silent != "", warning.about(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
+	add(n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
+	add(n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
-		add(l.Down && (l.Name == "flannel.1" || l.Name == "cni0"), failure.about(podNetwork.of(m.Name), "the interface %s is down", l.Name).
+		add(l.Down && (l.Name == "flannel.1" || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
 			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("flannel", m.Name)))
 	}
 	return append(out, checkRoutes(e, m)...)
@@ -96,12 +96,12 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 		if slices.ContainsFunc(e.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == other.Name }) {
 			continue
 		}
-		f := failure.about(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
+		f := failure(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
 		routed := false
 		for _, r := range m.Network.Routes {
 			if r.To.Overlaps(to) && (r.To.Bits() > to.Bits() || r.To == to && r.Drops) {
-				f.what = "a foreign route takes the packets for the pods of " + other.Name
-				return []*finding{f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole"))).fix("ip route del %s; %s", r.To, f.remedy)}
+				f.What = "a foreign route takes the packets for the pods of " + other.Name
+				return []*finding{f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole"))).fix("ip route del %s; %s", r.To, f.Remedy)}
 			}
 			routed = routed || r.To == to
 		}
@@ -115,8 +115,8 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 // checkSubnetLeases reports the nodes whose leases flannel ignores. No other finding may hide one as its effect.
 func checkSubnetLeases(e *Evidence) (out []*finding) {
 	for _, r := range e.IgnoredLeases {
-		f := failure.about(symptom.of(""), "flannel ignores the lease of %s", r.Node).seen(r.Reason).fix("%s", r.Remedy)
-		f.node = r.Node
+		f := failure(symptom.of(""), "flannel ignores the lease of %s", r.Node).seen(r.Reason).fix("%s", r.Remedy)
+		f.Node = r.Node
 		out = append(out, f)
 	}
 	return out
@@ -148,7 +148,7 @@ func checkDaemons(e *Evidence) (out []*finding) {
 			}
 		}
 		if len(without) > 0 {
-			out = append(out, failure.about(systemWorkload(name), "DaemonSet %s has no pod on %s", id(set), strings.Join(without, ", ")).
+			out = append(out, failure(systemWorkload(name), "DaemonSet %s has no pod on %s", id(set), strings.Join(without, ", ")).
 				seen(labelled("its nodeSelector", labels.Set(set.Spec.Template.Spec.NodeSelector).String())).
 				fix("check its nodeSelector, affinity and tolerations: kubectl -n kube-system edit daemonset %s", name))
 		}

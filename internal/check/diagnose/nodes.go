@@ -19,12 +19,12 @@ func checkNodes(e *Evidence) (out []*finding) {
 		}
 		for _, c := range n.Status.Conditions {
 			if strings.HasSuffix(string(c.Type), "Pressure") && c.Status == corev1.ConditionTrue {
-				out = append(out, failure.about(pressure.of(n.Name), "the kubelet evicts pods because of %s", c.Type).seen(c.Message).
+				out = append(out, failure(pressure.of(n.Name), "the kubelet evicts pods because of %s", c.Type).seen(c.Message).
 					maybeFrom(kubelet.of(n.Name)).fix("kubectl describe node %s shows what it lacks", n.Name))
 			}
 		}
 		if why := e.Kubelets[n.Name]; why != "" {
-			out = append(out, failure.about(kubeletPort.of(n.Name), "the API server cannot use the kubelet: kubectl logs and exec fail").
+			out = append(out, failure(kubeletPort.of(n.Name), "the API server cannot use the kubelet: kubectl logs and exec fail").
 				seen(why, pendingRequest(e, n.Name)).since(n.CreationTimestamp.Time).maybeFrom(cfg.of("approver"), systemWorkload("kubelet-approver")).
 				fix("check port 10250 of the machine, and kubectl get csr"))
 		}
@@ -34,7 +34,7 @@ func checkNodes(e *Evidence) (out []*finding) {
 }
 
 func notReady(e *Evidence, n *corev1.Node) *finding {
-	f := failure.about(readiness.of(n.Name), "the node is not Ready").fix("journalctl -u kubelet -n 50 on the machine")
+	f := failure(readiness.of(n.Name), "the node is not Ready").fix("journalctl -u kubelet -n 50 on the machine")
 	if why := kube.NotReady(n); kube.LacksNetwork(why) {
 		return f.seen(why).maybeFrom(cni.of(n.Name))
 	} else if beat := heartbeat(e, n.Name); why != "" {
@@ -42,7 +42,7 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 	} else if beat.IsZero() {
 		return nil
 	} else {
-		f.what = "the kubelet has stopped reporting"
+		f.What = "the kubelet has stopped reporting"
 		f.seen("its last heartbeat was " + e.ago(beat)).since(beat).maybeFrom(etcdProcess.of(anyOne))
 	}
 	for _, m := range e.Machines {
@@ -92,11 +92,11 @@ func pendingRequest(e *Evidence, name string) string {
 // closedToPods finds cordons, and taints that people have set.
 func closedToPods(e *Evidence, n *corev1.Node) (out []*finding) {
 	if n.Spec.Unschedulable && (e.Status == nil || e.Status.Operation == "") {
-		out = append(out, warning.about(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("kubectl uncordon %s", n.Name))
+		out = append(out, warning(cordon.of(n.Name), "the node is cordoned").seen("it is marked unschedulable, and takes no new pods").fix("kubectl uncordon %s", n.Name))
 	}
 	for _, t := range n.Spec.Taints {
 		if !strings.Contains(t.Key, "kubernetes.io/") && t.Effect != corev1.TaintEffectPreferNoSchedule {
-			out = append(out, suspect.about(cordon.of(n.Name), "the taint %s keeps pods away", t.ToString()).
+			out = append(out, suspect(cordon.of(n.Name), "the taint %s keeps pods away", t.ToString()).
 				fix("give the pods a toleration, or: kubectl taint node %s %s-", n.Name, t.Key))
 		}
 	}
@@ -108,7 +108,7 @@ func checkNamespaces(e *Evidence) (out []*finding) {
 		if n.DeletionTimestamp == nil {
 			continue
 		}
-		f := failure.about(symptom.of(""), "namespace %s stays Terminating", n.Name).since(n.DeletionTimestamp.Time).maybeFrom(controllers.of("")).
+		f := failure(symptom.of(""), "namespace %s stays Terminating", n.Name).since(n.DeletionTimestamp.Time).maybeFrom(controllers.of("")).
 			seen("it was deleted "+e.ago(n.DeletionTimestamp.Time), labelled("its finalizers", strings.Join(n.Finalizers, ", "))).
 			fix("start the controller that removes the finalizers; kubectl describe namespace %s shows what is left", n.Name)
 		for _, c := range n.Status.Conditions {

@@ -38,7 +38,7 @@ func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 	if o == (Object{}) {
 		return Cluster(e), nil
 	}
-	all := check(e)
+	all := runChecks(e)
 	steps := stepsOf(e, o, all)
 	if steps == nil && len(e.Namespaces.Items) == 0 {
 		d := Cluster(e)
@@ -56,13 +56,13 @@ func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 		if !slices.Contains(all, f) { // it takes the place of what was found of the same part, such as another pod of its workload
 			all = append(slices.DeleteFunc(all, func(other *finding) bool { return other.part == f.part }), f)
 		}
-		f.weight = failure
+		f.Warning, f.harmless = false, false
 		for link(all); f.cause != nil; f = f.cause {
 			chain = append(chain, f.cause)
 		}
 	}
 	for _, f := range all {
-		if o.Kind == "node" && f.node == o.Name && f.weight != suspect && !slices.Contains(chain, f) {
+		if o.Kind == "node" && f.Node == o.Name && !f.harmless && !slices.Contains(chain, f) {
 			chain = append(chain, f)
 		}
 	}
@@ -92,7 +92,7 @@ func nodeSteps(e *Evidence, name string, all []*finding) (steps []step) {
 	add := func(title string, kinds ...kind) {
 		steps = append(steps, step{title, func() *finding {
 			for _, f := range all {
-				if f.node == name && slices.Contains(kinds, f.part.kind) && (f.weight == failure || f.weight == warning && f.part.kind == cordon) {
+				if f.Node == name && slices.Contains(kinds, f.part.kind) && (!f.Warning || !f.harmless && f.part.kind == cordon) {
 					return f
 				}
 			}

@@ -40,7 +40,7 @@ func podSteps(e *Evidence, pod *corev1.Pod) []step {
 }
 
 func (p podCase) fails(format string, args ...any) *finding {
-	return failure.about(workloadOf(p.Pod), "pod %s %s", id(p), fmt.Sprintf(format, args...)).
+	return failure(workloadOf(p.Pod), "pod %s %s", id(p), fmt.Sprintf(format, args...)).
 		maybeFrom(configOf(p)...).fix("kubectl -n %s describe pod %s", p.Namespace, p.Name)
 }
 
@@ -107,14 +107,14 @@ func (p podCase) crash() *finding {
 		f := p.fails("crashes").seen(lastExit(c), tinyLimit(p.Pod, c.Name), p.log(c)).fix("kubectl -n %s logs %s -c %s --previous", p.Namespace, p.Name, word(c.Name))
 		switch probe := p.e.lastWarning(p, "Unhealthy"); {
 		case last.Reason == "OOMKilled":
-			f.what = "pod " + id(p) + " runs out of memory"
+			f.What = "pod " + id(p) + " runs out of memory"
 			return f.fix("raise the memory limit of its container %s", word(c.Name))
 		case strings.Contains(probe, "Liveness") || strings.Contains(probe, "Startup"):
 			f.seen(probe)
 			// A container that the kubelet stops exits cleanly, or dies of SIGKILL or SIGTERM.
 			if strings.Contains(probe, "Liveness") && slices.Contains([]int32{0, 137, 143}, last.ExitCode) {
-				f.what = "pod " + id(p) + " is restarted because its liveness probe fails"
-				f.fix("check the probe's port, path and delays, and the log: %s", f.remedy)
+				f.What = "pod " + id(p) + " is restarted because its liveness probe fails"
+				f.fix("check the probe's port, path and delays, and the log: %s", f.Remedy)
 			}
 		}
 		return p.needsCluster(f)
@@ -133,9 +133,9 @@ func (p podCase) ready() *finding {
 	}
 	f := p.fails("is not ready").seen(cmp.Or(probe, ready.Message)).since(from)
 	if p.Status.Phase == corev1.PodPending { // init containers take as long as they need
-		f.weight = warning
+		f.Warning = true
 	} else if p.Spec.RestartPolicy != corev1.RestartPolicyAlways { // a Job serves nobody
-		f.weight = suspect
+		f.Warning, f.harmless = true, true
 	}
 	for _, c := range containers(p.Pod) {
 		f.seen(p.log(c))

@@ -30,7 +30,7 @@ func (s serviceCase) allowed() *finding {
 			}
 		}
 	}
-	return warning.about(service.of(id(s)), "NetworkPolicy %s lets nobody reach Service %s", id(policies[0]), s.Name).
+	return warning(service.of(id(s)), "NetworkPolicy %s lets nobody reach Service %s", id(policies[0]), s.Name).
 		seen("it selects pod "+p.Name+", and no ingress rule allows a port of the Service").
 		fix("add an ingress rule: kubectl -n %s edit networkpolicy %s", s.Namespace, policies[0].Name)
 }
@@ -39,7 +39,7 @@ func (s serviceCase) allowed() *finding {
 func checkGuardedDNS(e *Evidence) (out []*finding) {
 	for _, p := range e.selected(metav1.NamespaceSystem, map[string]string{"k8s-app": "kube-dns"}) {
 		for _, policy := range policiesOf(e, p, networkingv1.PolicyTypeIngress) {
-			out = append(out, suspect.about(networkPolicy.of("dns"), "NetworkPolicy %s limits who reaches the cluster's DNS", id(policy)).seen("it selects pod "+p.Name).
+			out = append(out, suspect(networkPolicy.of("dns"), "NetworkPolicy %s limits who reaches the cluster's DNS", id(policy)).seen("it selects pod "+p.Name).
 				fix("allow UDP and TCP port 53 from all pods: kubectl -n kube-system edit networkpolicy %s", policy.Name))
 		}
 	}
@@ -55,7 +55,7 @@ func checkEgress(e *Evidence) (out []*finding) {
 		}) {
 			continue
 		}
-		out = append(out, warning.about(networkPolicy.of(id(policies[0])), "NetworkPolicy %s keeps pods from DNS", id(policies[0])).
+		out = append(out, warning(networkPolicy.of(id(policies[0])), "NetworkPolicy %s keeps pods from DNS", id(policies[0])).
 			seen("it selects pod "+p.Name+", and no egress rule allows UDP port 53").
 			fix("if they need names, add an egress rule: kubectl -n %s edit networkpolicy %s", p.Namespace, policies[0].Name))
 	}

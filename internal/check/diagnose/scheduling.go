@@ -20,9 +20,9 @@ func (p podCase) placement() *finding {
 	f := p.fails("is Pending: no node fits").seen(c.Message).since(p.CreationTimestamp.Time).maybeFrom(claimsOf(p.Pod)...)
 	switch {
 	case len(p.Spec.SchedulingGates) > 0:
-		f.weight, f.what = suspect, "pod "+id(p)+" waits for the scheduling gate "+p.Spec.SchedulingGates[0].Name
+		f.Warning, f.harmless, f.What = true, true, "pod "+id(p)+" waits for the scheduling gate "+p.Spec.SchedulingGates[0].Name
 	case c.Type == "":
-		f.what = "pod " + id(p) + " is Pending: no scheduler has placed it"
+		f.What = "pod " + id(p) + " is Pending: no scheduler has placed it"
 		if f.seen("its schedulerName is " + p.Spec.SchedulerName); p.Spec.SchedulerName == corev1.DefaultSchedulerName {
 			f.maybeFrom(scheduling.of(""), scheduler.of(anyOne))
 		}
@@ -51,7 +51,7 @@ func checkControllers(e *Evidence) (out []*finding) {
 		if why == "" {
 			return
 		}
-		f := failure.about(workload.of(id(o)), "%s %s cannot create pods", title, id(o)).seen(why).maybeFrom(configOf(o)...).
+		f := failure(workload.of(id(o)), "%s %s cannot create pods", title, id(o)).seen(why).maybeFrom(configOf(o)...).
 			fix("change its pods, or what refuses them: kubectl -n %s describe %s %s", o.GetNamespace(), strings.ToLower(title), o.GetName())
 		if strings.Contains(why, "failed calling webhook") {
 			f.maybeFrom(webhook.of(anyOne))

@@ -53,7 +53,7 @@ func serviceSteps(e *Evidence, svc *corev1.Service) []step {
 }
 
 func (s serviceCase) fails(format string, args ...any) *finding {
-	return failure.about(service.of(id(s)), "Service %s %s", id(s), fmt.Sprintf(format, args...)).since(s.CreationTimestamp.Time).
+	return failure(service.of(id(s)), "Service %s %s", id(s), fmt.Sprintf(format, args...)).since(s.CreationTimestamp.Time).
 		fix("kubectl -n %s edit service %s", s.Namespace, s.Name)
 }
 
@@ -67,7 +67,7 @@ func (s serviceCase) selects() *finding {
 	for _, d := range s.e.Deployments.Items {
 		if d.Namespace == s.Namespace && selector.Matches(labels.Set(d.Spec.Template.Labels)) {
 			if ptr.Deref(d.Spec.Replicas, 1) == 0 {
-				f.weight, f.what = suspect, fmt.Sprintf("Deployment %s is scaled to 0 replicas, so Service %s has no pods", id(&d), s.Name)
+				f.Warning, f.harmless, f.What = true, true, fmt.Sprintf("Deployment %s is scaled to 0 replicas, so Service %s has no pods", id(&d), s.Name)
 				f.fix("kubectl -n %s scale deployment %s --replicas=2", d.Namespace, d.Name)
 			} else {
 				f.seen("it matches Deployment "+d.Name+", which has no pods").fix("kubectl -n %s describe deployment %s", d.Namespace, d.Name)
@@ -79,7 +79,7 @@ func (s serviceCase) selects() *finding {
 	for _, p := range others[:min(3, len(others))] {
 		f.seen("pod " + p.Name + " has " + labels.FormatLabels(p.Labels))
 	}
-	f.weight = warning
+	f.Warning = true
 	return f
 }
 
@@ -102,7 +102,7 @@ func (s serviceCase) oneReady() *finding {
 func (s serviceCase) somePorts() *finding {
 	f := s.ports()
 	if f != nil && len(s.Spec.Ports) > 1 {
-		f.weight = warning
+		f.Warning = true
 	}
 	return f
 }
@@ -128,7 +128,7 @@ func (s serviceCase) endpoints() *finding {
 	}
 	f := s.fails("has no endpoints").seen("no EndpointSlice has a ready address for it").fix("kubectl -n %s get endpointslices", s.Namespace)
 	if len(s.ready) == 0 || s.Spec.PublishNotReadyAddresses {
-		f.weight = suspect
+		f.Warning, f.harmless = true, true
 		return f
 	}
 	return f.since(condition(s.ready[0], corev1.PodReady).LastTransitionTime.Time).maybeFrom(controllers.of(""))
@@ -146,6 +146,6 @@ func (s serviceCase) external() *finding {
 		return nil
 	}
 	f := s.fails("of type LoadBalancer has no external address").seen(cmp.Or(s.e.lastWarning(s), "nothing has tried to give it one"))
-	f.weight, f.part = warning, symptom.of("")
+	f.Warning, f.part = true, symptom.of("")
 	return f.fix("add an address_pool block to the cluster file, or make the pool larger")
 }

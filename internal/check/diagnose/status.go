@@ -2,9 +2,8 @@ package diagnose
 
 import (
 	"slices"
-	"strings"
 
-	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/check"
 )
 
 // checkStatus takes in the problems that slipway status has found. Most are symptoms, whose causes other checks know.
@@ -14,17 +13,14 @@ func checkStatus(e *Evidence) (out []*finding) {
 	}
 	for _, p := range e.Status.Problems {
 		// Other checks say more about these.
-		if p.About == status.AboutMachine || p.About == status.AboutAPI || p.About == status.AboutPods && len(e.Pods.Items) > 0 {
+		if p.Topic == check.TopicMachine || p.Topic == check.TopicAPI || p.Topic == check.TopicPods && len(e.Pods.Items) > 0 {
 			continue
 		}
-		if p.About == status.AboutSubnetLease && len(e.IgnoredLeases) > 0 {
+		if p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 {
 			continue
 		}
-		f := failure.about(symptom.of(""), "%s", p.What).fix("%s", p.Remedy)
-		if what, why, ok := strings.Cut(p.What, ": "); ok && strings.Count(what, " ") > 2 {
-			f.what, f.evidence = what, []string{why}
-		}
-		f.node = p.Node
+		f := &finding{Problem: p, part: symptom.of("")}
+		f.Evidence = slices.Clone(p.Evidence) // place may add to it
 		place(e, f, p)
 		out = append(out, f)
 	}
@@ -32,7 +28,7 @@ func checkStatus(e *Evidence) (out []*finding) {
 }
 
 // place says which part a problem is about, and what could cause it.
-func place(e *Evidence, f *finding, p status.Problem) {
+func place(e *Evidence, f *finding, p check.Problem) {
 	onNodes := func(kinds ...kind) {
 		for _, name := range append([]string{p.Node}, p.Nodes...) {
 			for _, k := range kinds {
@@ -40,26 +36,26 @@ func place(e *Evidence, f *finding, p status.Problem) {
 			}
 		}
 	}
-	switch p.About {
-	case status.AboutOperation:
+	switch p.Topic {
+	case check.TopicOperation:
 		f.part = operation.of("")
-	case status.AboutNode:
+	case check.TopicNode:
 		f.part = readiness.of(p.Node)
-	case status.AboutMember:
+	case check.TopicEtcdMember:
 		f.part = etcdVote.of(p.Node)
-	case status.AboutQuorum:
+	case check.TopicQuorum:
 		f.part, f.needs = quorum.of(""), ofControlPlanes(e, etcdProcess)
-	case status.AboutEndpoint:
+	case check.TopicEndpoint:
 		f.part, f.needs = endpoint.of(""), slices.Concat(ofControlPlanes(e, keepalived), ofControlPlanes(e, haproxy), ofControlPlanes(e, firewall))
 		f.maybeFrom(api.of(""))
-	case status.AboutWrites:
+	case check.TopicWrites:
 		f.maybeFrom(webhook.of(anyOne)).maybeFrom(ofControlPlanes(e, etcdVote)...)
-	case status.AboutAdmission:
+	case check.TopicAdmission:
 		f.maybeFrom(webhook.of(anyOne))
-	case status.AboutPaths:
+	case check.TopicPodTraffic:
 		f.part = paths.of(p.Node)
 		onNodes(podNetwork, firewall, cni)
-	case status.AboutMTU:
+	case check.TopicMTU:
 		f.part = paths.of("MTU")
 		for _, m := range e.Machines {
 			if slices.Contains(p.Nodes, m.Name) {
@@ -69,17 +65,17 @@ func place(e *Evidence, f *finding, p status.Problem) {
 				}
 			}
 		}
-	case status.AboutServices:
+	case check.TopicServices:
 		f.maybeFrom(cfg.of("kube-proxy"))
 		onNodes(proxy, podNetwork, firewall)
 		f.maybeFrom(ofControlPlanes(e, apiServer)...) // the test uses the Service kubernetes
-	case status.AboutNames:
+	case check.TopicDNS:
 		f.maybeFrom(service.of("kube-system/kube-dns"), systemWorkload("coredns"), cfg.of("dns"), networkPolicy.of("dns"), paths.of(anyOne))
 		onNodes(proxy, podNetwork, firewall)
-	case status.AboutPolicies:
+	case check.TopicPolicies:
 		f.maybeFrom(systemWorkload("flannel"), cfg.of("flannel"))
 		onNodes(readiness)
 	default:
-		f.part = programKind(string(p.About)).of(p.Node)
+		f.part = programKind(p.Component).of(p.Node)
 	}
 }

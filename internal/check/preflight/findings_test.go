@@ -7,6 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -25,14 +26,16 @@ func TestFindings(t *testing.T) {
 		remedyForeign = "slipway reset on that machine, or slipway destroy with the file and the state directory of its cluster, or use another machine"
 		remedyAddress = "correct the node's address (in the file, or by --address), or configure it on the machine; ssh_address is for reaching it by another"
 	)
-	fails := func(node, what, remedy string) []Finding { return []Finding{{Node: node, What: what, Remedy: remedy}} }
-	warns := func(node, what, remedy string) []Finding {
-		return []Finding{{Node: node, What: what, Remedy: remedy, Warning: true}}
+	fails := func(node, what, remedy string) []check.Problem {
+		return []check.Problem{{Node: node, What: what, Remedy: remedy}}
+	}
+	warns := func(node, what, remedy string) []check.Problem {
+		return []check.Problem{{Node: node, What: what, Remedy: remedy, Warning: true}}
 	}
 	for name, test := range map[string]struct {
 		on     string // the machine that breaks
 		damage func(*config.Cluster, *Machine)
-		want   []Finding
+		want   []check.Problem
 	}{
 		"architecture": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Arch = "arm64" },
 			fails("w-1", "architecture is arm64", "use an amd64 machine: bundles are built for amd64 so far")},
@@ -179,7 +182,7 @@ func TestFindings(t *testing.T) {
 		"leftovers": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			m.Facts.Leftovers = []string{"/etc/kubernetes/admin.conf", "/var/lib/etcd/member"}
 		},
-			[]Finding{
+			[]check.Problem{
 				{Node: "cp-1", What: "left by another cluster: /etc/kubernetes/admin.conf", Remedy: remedyCluster},
 				{Node: "cp-1", What: "left by another cluster: /var/lib/etcd/member", Remedy: remedyCluster},
 			}},

@@ -9,17 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
-
-// Finding is one thing that is wrong with a machine, or, as a warning, behind the times.
-type Finding struct {
-	Node    string
-	What    string
-	Remedy  string
-	Warning bool
-}
 
 // Machine is one node with what it said of itself.
 type Machine struct {
@@ -32,8 +25,8 @@ type Machine struct {
 
 // Check judges all machines, each by itself and against each other. clusterID is this cluster's;
 // a machine that belongs to it already is not asked again for free ports and empty directories.
-func Check(c *config.Cluster, clusterID string, machines []Machine) []Finding {
-	var out []Finding
+func Check(c *config.Cluster, clusterID string, machines []Machine) []check.Problem {
+	var out []check.Problem
 	for _, m := range machines {
 		j := judge{machine: m, cluster: c, ours: m.Facts.Cluster == clusterID && clusterID != ""}
 		j.all()
@@ -79,11 +72,11 @@ type judge struct {
 	machine  Machine
 	cluster  *config.Cluster
 	ours     bool
-	findings []Finding
+	findings []check.Problem
 }
 
 func (j *judge) fail(remedy, what string, args ...any) {
-	j.findings = append(j.findings, Finding{Node: j.machine.Node.Name, What: fmt.Sprintf(what, args...), Remedy: remedy})
+	j.findings = append(j.findings, check.Problem{Node: j.machine.Node.Name, What: fmt.Sprintf(what, args...), Remedy: remedy})
 }
 
 func (j *judge) warn(remedy, what string, args ...any) {
@@ -92,8 +85,8 @@ func (j *judge) warn(remedy, what string, args ...any) {
 }
 
 // twins finds machines that were cloned without being given an identity of their own.
-func twins(machines []Machine) []Finding {
-	var out []Finding
+func twins(machines []Machine) []check.Problem {
+	var out []check.Problem
 	seen := map[string]string{}
 	for _, m := range machines {
 		for what, value := range map[string]string{"machine-id": m.Facts.MachineID, "hostname": m.Facts.Hostname} {
@@ -106,9 +99,9 @@ func twins(machines []Machine) []Finding {
 			if what == "machine-id" {
 				remedy = "rm /etc/machine-id && systemd-machine-id-setup, then reboot"
 			}
-			out = append(out, Finding{Node: m.Node.Name, What: fmt.Sprintf("same %s as %s: %s", what, first, value), Remedy: remedy})
+			out = append(out, check.Problem{Node: m.Node.Name, What: fmt.Sprintf("same %s as %s: %s", what, first, value), Remedy: remedy})
 		}
 	}
-	slices.SortFunc(out, func(a, b Finding) int { return strings.Compare(a.Node+a.What, b.Node+b.What) })
+	slices.SortFunc(out, func(a, b check.Problem) int { return strings.Compare(a.Node+a.What, b.Node+b.What) })
 	return out
 }

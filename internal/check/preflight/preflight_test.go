@@ -6,6 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -80,7 +81,7 @@ func TestTwins(t *testing.T) {
 	machines := fit(c)
 	machines[1].Facts.MachineID, machines[2].Facts.MachineID = machines[0].Facts.MachineID, machines[0].Facts.MachineID
 	machines[2].Facts.Hostname = machines[1].Facts.Hostname
-	want := []Finding{
+	want := []check.Problem{
 		{Node: "lb-1", What: "same hostname as w-1: w-1", Remedy: "give each machine its own: hostnamectl hostname NAME"},
 		{Node: "lb-1", What: "same machine-id as cp-1: id of cp-1", Remedy: "rm /etc/machine-id && systemd-machine-id-setup, then reboot"},
 		{Node: "w-1", What: "same machine-id as cp-1: id of cp-1", Remedy: "rm /etc/machine-id && systemd-machine-id-setup, then reboot"},

@@ -27,26 +27,3 @@ type Step struct {
 	Name   string `json:"name"`
 	Failed string `json:"failed,omitempty"` // why
 }
-
-// Topic is what a Problem is about. The doctor finds its cause by that. Programs of the control plane go by their names.
-type Topic string
-
-const (
-	AboutMachine   Topic = "machine"
-	AboutNode      Topic = "node"
-	AboutPods      Topic = "pods"
-	AboutAPI       Topic = "api"
-	AboutMember    Topic = "member"
-	AboutQuorum    Topic = "quorum"
-	AboutEndpoint  Topic = "endpoint"
-	AboutWrites    Topic = "writes"
-	AboutAdmission Topic = "admission"
-	AboutPaths     Topic = "paths"
-	AboutMTU       Topic = "mtu"
-	AboutServices  Topic = "services"
-	AboutNames     Topic = "names"
-	AboutPolicies  Topic = "policies"
-	AboutOperation Topic = "operation"
-
-	AboutSubnetLease Topic = "subnet lease"
-)

@@ -1,22 +1,26 @@
 package status
 
-import "time"
+import (
+	"time"
+
+	"github.com/slipway/slipway/internal/check"
+)
 
 // Etcd is the members of one cluster's etcd at one moment. What could not be found out is zero, and told of in Problems.
 // Its JSON form is what "slipway etcd status -o json" and "slipway etcd members -o json" print.
 type Etcd struct {
-	Cluster   string       `json:"cluster"`
-	ID        string       `json:"id,omitempty"` // of etcd's cluster, hexadecimal
-	Time      time.Time    `json:"time"`
-	Health    Health       `json:"health"`             // down without quorum
-	Voters    int          `json:"voters"`             // members that have a vote
-	Voting    int          `json:"voting"`             // those of them that are healthy
-	Quorum    int          `json:"quorum"`             // how many must be
-	Tolerates int          `json:"tolerates"`          // how many more may fail
-	KnownFrom string       `json:"knownFrom"`          // member whose word the membership is; "" where none answers and the declared nodes stand in
-	Compared  *Comparison  `json:"compared,omitempty"` // of the members' data; nil where it was not made
-	Members   []EtcdMember `json:"members"`
-	Problems  []Problem    `json:"problems,omitempty"`
+	Cluster   string          `json:"cluster"`
+	ID        string          `json:"id,omitempty"` // of etcd's cluster, hexadecimal
+	Time      time.Time       `json:"time"`
+	Health    Health          `json:"health"`             // down without quorum
+	Voters    int             `json:"voters"`             // members that have a vote
+	Voting    int             `json:"voting"`             // those of them that are healthy
+	Quorum    int             `json:"quorum"`             // how many must be
+	Tolerates int             `json:"tolerates"`          // how many more may fail
+	KnownFrom string          `json:"knownFrom"`          // member whose word the membership is; "" where none answers and the declared nodes stand in
+	Compared  *Comparison     `json:"compared,omitempty"` // of the members' data; nil where it was not made
+	Members   []EtcdMember    `json:"members"`
+	Problems  []check.Problem `json:"problems,omitempty"`
 }
 
 // HasQuorum reports whether etcd takes writes.

@@ -2,7 +2,11 @@
 // Its JSON form is what "slipway status -o json" prints.
 package status
 
-import "time"
+import (
+	"time"
+
+	"github.com/slipway/slipway/internal/check"
+)
 
 // Status is one cluster at one moment. What could not be found out is zero, and told of in Problems.
 type Status struct {
@@ -19,8 +23,8 @@ type Status struct {
 	Backups   *Backups `json:"backups,omitempty"`   // nil where the file has no backup block
 	Operation string   `json:"operation,omitempty"` // who has the cluster for himself right now, to change it
 	// EndOfLife says that the oldest version in the cluster gets no more fixes, and what to upgrade to. It does not affect Health.
-	EndOfLife string    `json:"endOfLife,omitempty"`
-	Problems  []Problem `json:"problems,omitempty"`
+	EndOfLife string          `json:"endOfLife,omitempty"`
+	Problems  []check.Problem `json:"problems,omitempty"`
 }
 
 // Tests are what was found out by trying.
@@ -95,14 +99,4 @@ type Certificate struct {
 	Node    string    `json:"node,omitempty"` // empty for CAs
 	CA      bool      `json:"ca,omitempty"`
 	Expires time.Time `json:"expires"`
-}
-
-// Problem is what needs a human, with what to do.
-type Problem struct {
-	Node   string `json:"node,omitempty"`
-	What   string `json:"what"`
-	Remedy string `json:"remedy,omitempty"`
-
-	About Topic    `json:"-"`
-	Nodes []string `json:"-"` // where it shows, if on several
 }

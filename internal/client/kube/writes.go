@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -54,6 +55,17 @@ func (c *Client) WebhooksAnswer(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+var failedWebhook = regexp.MustCompile(`failed calling webhook "([^"]+)"`)
+
+// FailedWebhook returns the name of the admission webhook that the API server failed to call, or "" if err names none.
+// The API server gives that name only in its message. err must not be nil.
+func FailedWebhook(err error) string {
+	if match := failedWebhook.FindStringSubmatch(err.Error()); match != nil {
+		return match[1]
+	}
+	return ""
 }
 
 // AcceptsHostPath reports whether the namespace accepts a pod that mounts the files of its machine. It creates one as a

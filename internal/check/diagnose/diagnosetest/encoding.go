@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/diagnose"
-	"github.com/slipway/slipway/internal/check/status"
 )
 
 // document is Evidence with a JSON form for the fields that have none.
@@ -25,12 +25,8 @@ type answer[Q any] struct {
 	Answer   string
 }
 
-// problem is status.Problem without its tags, which hide two fields.
-type problem struct {
-	Node, What, Remedy string
-	About              status.Topic
-	Nodes              []string
-}
+// problem is a [check.Problem] without its MarshalJSON method, which leaves out most fields.
+type problem check.Problem
 
 // Marshal returns all of e as JSON. It does not change e.
 func Marshal(e *diagnose.Evidence) ([]byte, error) {
@@ -56,7 +52,7 @@ func Unmarshal(text []byte) (*diagnose.Evidence, error) {
 	e := &d.Evidence
 	e.Logs, e.Dials = mapped(d.Logs), mapped(d.Dials)
 	for _, p := range d.Problems {
-		e.Status.Problems = append(e.Status.Problems, status.Problem(p))
+		e.Status.Problems = append(e.Status.Problems, check.Problem(p))
 	}
 	return e, nil
 }

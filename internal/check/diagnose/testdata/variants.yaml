@@ -169,27 +169,27 @@
 
 - name: an operation has stopped
   patch:
-    Problems: [{About: operation, What: an upgrade has stopped, Remedy: ask slipway status}]
+    Problems: [{Topic: operation, What: an upgrade has stopped, Remedy: ask slipway status}]
   first: failure an upgrade has stopped
 
 - name: status finds a node not Ready whose kubelet is stopped
   patch:
     Machines: {w-1: {services: {kubelet: {trouble: is stopped}}}}
-    Problems: [{About: node, Node: w-1, What: is not Ready, Remedy: ask slipway status}]
+    Problems: [{Topic: node, Node: w-1, What: is not Ready, Remedy: ask slipway status}]
   first: 'failure w-1: kubelet is stopped'
   effect: 'w-1: is not Ready'
 
 - name: writes fail because etcd is full
   patch:
     Machines: {cp-1: {staticPods: {etcd: {trouble: is not healthy, detail: NOSPACE}}}}
-    Problems: [{About: writes, What: writes fail, Remedy: ask slipway status}]
+    Problems: [{Topic: writes, What: writes fail, Remedy: ask slipway status}]
   first: 'failure cp-1: etcd is full'
   effect: writes fail
 
 - name: policies are not enforced because flannel was changed
   patch:
     Drift: [{ID: DaemonSet kube-system/flannel, Before: a, After: b}]
-    Problems: [{About: policies, What: policies are not enforced, Remedy: ask slipway status}]
+    Problems: [{Topic: policies, What: policies are not enforced, Remedy: ask slipway status}]
   first: failure DaemonSet kube-system/flannel differs
   effect: policies are not enforced
 
@@ -259,14 +259,14 @@
 - name: an MTU that is too small for the overlay explains lost packets
   patch:
     Machines: {w-2: {MTU: 1499}}
-    Problems: [{About: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
+    Problems: [{Topic: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
   first: 'failure w-2: its MTU is smaller'
   effect: large packets are lost
 
 - name: a smaller MTU that fits the overlay does not
   patch:
     Machines: {w-1: {MTU: 9000}}
-    Problems: [{About: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
+    Problems: [{Topic: mtu, Node: w-1, Nodes: [w-1, w-2], What: large packets are lost, Remedy: ask slipway status}]
   first: 'failure w-1: large packets are lost'
 
 - name: the overlay interface is down
@@ -335,7 +335,7 @@
       items:
         - metadata: {name: guard}
           webhooks: [{name: guard.test, clientConfig: {service: {namespace: shop, name: web}}}]
-    Problems: [{About: admission, What: failed calling webhook "guard.test", Remedy: ask slipway status}]
+    Problems: [{Topic: admission, Webhook: guard.test, What: failed calling webhook "guard.test", Remedy: ask slipway status}]
   first: failure the admission webhook guard.test fails
   effect: failed calling webhook
 

@@ -1,0 +1,72 @@
+// Package check defines [Problem], the result of every check of a machine or a cluster.
+//
+// The packages below it hold the checks and their reports: preflight checks machines before a change, diagnose finds
+// root causes for "slipway doctor", and status holds the reports that commands print.
+package check
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+)
+
+// Problem is one thing that is wrong with a machine or a cluster, with what the user should do about it.
+// Its texts are for people. Code decides by Topic and the fields after it.
+type Problem struct {
+	Node     string   // the node that has the problem; "" if it is not about one node
+	What     string   // what is wrong, in one line
+	Evidence []string // observations that show it, such as the text of an error
+	Remedy   string   // what the user should do next
+	Warning  bool     // nothing is known to fail because of the problem
+
+	Topic     Topic    // what is affected; "" if no topic fits
+	Nodes     []string // the nodes on which the problem shows, if there are several
+	Component string   // for [TopicComponent], the name of the static pod, such as "kube-scheduler"
+	Webhook   string   // the admission webhook that the API server failed to call, if any
+}
+
+// Message returns What and the evidence as one text: "what: evidence; more evidence".
+func (p Problem) Message() string {
+	if len(p.Evidence) == 0 {
+		return p.What
+	}
+	return p.What + ": " + strings.Join(p.Evidence, "; ")
+}
+
+// MarshalJSON returns the form that "-o json" prints: the keys node, what and remedy. The value of what is
+// [Problem.Message].
+func (p Problem) MarshalJSON() ([]byte, error) {
+	var out bytes.Buffer
+	encoder := json.NewEncoder(&out)
+	encoder.SetEscapeHTML(false) // the caller's encoder decides that
+	err := encoder.Encode(struct {
+		Node   string `json:"node,omitempty"`
+		What   string `json:"what"`
+		Remedy string `json:"remedy,omitempty"`
+	}{p.Node, p.Message(), p.Remedy})
+	return out.Bytes(), err
+}
+
+// Topic is the part or function of a cluster that a [Problem] affects. Package diagnose uses it to look for the cause.
+type Topic string
+
+// The topics of problems.
+const (
+	TopicMachine     Topic = "machine"      // a machine cannot be reached
+	TopicNode        Topic = "node"         // a node has not joined, is not Ready, or cannot run or release pods
+	TopicPods        Topic = "pods"         // system pods are not ready
+	TopicAPI         Topic = "api"          // no API server is ready
+	TopicComponent   Topic = "component"    // a static pod other than etcd is unhealthy
+	TopicEtcdMember  Topic = "member"       // an etcd member is unhealthy
+	TopicQuorum      Topic = "quorum"       // etcd has no quorum
+	TopicEndpoint    Topic = "endpoint"     // no machine holds the virtual IP address, or several do
+	TopicWrites      Topic = "writes"       // the API accepts no writes
+	TopicAdmission   Topic = "admission"    // admission of a new pod fails
+	TopicPodTraffic  Topic = "paths"        // pods do not reach the pods of other nodes
+	TopicMTU         Topic = "mtu"          // large packets between pods are lost
+	TopicServices    Topic = "services"     // Services do not answer
+	TopicDNS         Topic = "names"        // the names of Services do not resolve
+	TopicPolicies    Topic = "policies"     // NetworkPolicies are not enforced
+	TopicOperation   Topic = "operation"    // an upgrade, restore or recovery is unfinished
+	TopicSubnetLease Topic = "subnet lease" // flannel ignores a node's subnet lease
+)
