@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/status"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
@@ -26,7 +27,11 @@ import (
 // mostAsked limits each kind of follow-up question.
 const mostAsked = 50
 
-func (x *Examination) readAPI(ctx context.Context, connect func(context.Context) (*kube.Client, error)) {
+// readAPI connects to the API and reads its objects into the evidence. If reading is not nil, the lists that status
+// also needs come from there.
+func (x *Examination) readAPI(
+	ctx context.Context, connect func(context.Context) (*kube.Client, error), reading *status.Reading,
+) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	client, err := connect(ctx)
@@ -41,7 +46,11 @@ func (x *Examination) readAPI(ctx context.Context, connect func(context.Context)
 		defer exit.OnPanic()
 		x.skip("removed APIs and slow webhooks", x.readUsage(ctx))
 	})
-	if s, err := client.Snapshot(ctx); err != nil {
+	overview := client.ReadOverview
+	if reading != nil {
+		overview = func(context.Context) (*kube.Overview, error) { return reading.Overview() }
+	}
+	if s, err := client.Snapshot(ctx, overview); err != nil {
 		x.Unlisted = err.Error()
 	} else {
 		x.Snapshot = *s

@@ -37,27 +37,24 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 	if err := f.LoadCerts(); err != nil {
 		x.skip("DNS, Services, paths between pods and backups", err)
 	}
-	finish := status.Begin(ctx, f)
+	reading := status.Begin(ctx, f)
 	var all sync.WaitGroup
 	all.Go(func() {
 		defer exit.OnPanic()
 		x.examineMachines(ctx, f)
 	})
 	if f.Certs == nil {
-		all.Go(func() {
-			defer exit.OnPanic()
-			x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return borrowAdmin(ctx, f) })
-		})
+		x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return borrowAdmin(ctx, f) }, nil)
 	} else {
 		all.Go(func() {
 			defer exit.OnPanic()
-			x.readAPI(ctx, f.AnyAPI)
+			x.readAPI(ctx, f.AnyAPI, reading)
 		})
 		all.Go(func() {
 			defer exit.OnPanic()
 			x.skip("Slipway's own objects", x.compareObjects(ctx, f))
 		})
-		x.Status = finish()
+		x.Status = reading.Status(ctx)
 	}
 	all.Wait()
 	return x.followUp(ctx, explained)
@@ -71,7 +68,7 @@ func Kubeconfig(ctx context.Context, file string, explained diagnose.Object) (*E
 	}
 	x := &Examination{Evidence: diagnose.Evidence{Name: "the cluster"}}
 	x.skip("machines, DNS and paths between pods", errors.New("a kubeconfig gives no access to machines"))
-	x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) })
+	x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) }, nil)
 	return x.followUp(ctx, explained)
 }
 

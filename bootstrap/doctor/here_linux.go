@@ -30,7 +30,7 @@ func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) 
 	if client, err := kube.ConnectAs(layout.AdminConf); err != nil {
 		x.skip("the cluster's objects", err)
 	} else {
-		x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) })
+		x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) }, nil)
 	}
 	return x.followUp(ctx, explained)
 }

@@ -165,9 +165,4 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.Turn) *check.Prob
 	}
 }
 
-func later(a, b time.Time) time.Time {
-	if a.Before(b) {
-		return b
-	}
-	return a
-}
+func later(a, b time.Time) time.Time { return slices.MaxFunc([]time.Time{a, b}, time.Time.Compare) }

@@ -26,24 +26,19 @@ func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	_ = fleet.Each(f.ControlPlanes(), func(m *fleet.Machine) error { // machines and members that do not answer are told of already
 		units, asked := backupUnits(ctx, f, m)
 		since := settingsWritten(ctx, m)
+		inEtcd, etcdErr := historyInEtcd(ctx, f, m)
+		onDisk, diskErr := historyOn(ctx, m)
 		mu.Lock()
+		defer mu.Unlock()
 		if asked {
 			seen.units = append(seen.units, nodeUnits{m.Node.Name, units})
 		}
-		if since.After(seen.since) {
-			seen.since = since
+		seen.since = later(seen.since, since)
+		if etcdErr == nil {
+			seen.history.Merge(inEtcd)
 		}
-		mu.Unlock()
-		for _, read := range []func(context.Context, *fleet.Machine) (schedule.History, error){
-			func(ctx context.Context, m *fleet.Machine) (schedule.History, error) { return historyInEtcd(ctx, f, m) },
-			func(ctx context.Context, m *fleet.Machine) (schedule.History, error) { return historyOn(ctx, m) },
-		} {
-			h, err := read(ctx, m)
-			mu.Lock()
-			if err == nil {
-				seen.history.Merge(h)
-			}
-			mu.Unlock()
+		if diskErr == nil {
+			seen.history.Merge(onDisk)
 		}
 		return nil
 	})

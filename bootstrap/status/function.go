@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -25,7 +26,9 @@ import (
 const mostTested = 12
 
 // testFunction tries what users need of the cluster. Parts that say they are healthy prove none of it.
-func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*status.Function, []check.Problem) {
+func testFunction(
+	ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview,
+) (*status.Function, []check.Problem) {
 	var writes, webhooks error
 	var api sync.WaitGroup
 	api.Go(func() {
@@ -36,14 +39,14 @@ func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*st
 		defer exit.OnPanic()
 		webhooks = client.WebhooksAnswer(ctx)
 	})
-	function, problems := testNetwork(ctx, f, client)
-	if f.Cluster.Network.HasProxy() { // its rules outlive it, so the old Services still answer
-		if _, err := client.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "kube-proxy", metav1.GetOptions{}); err != nil {
-			problems = append(problems, check.Problem{
-				Topic: check.TopicServices, What: "new Services may not answer", Evidence: []string{err.Error()},
-				Remedy: byApply(f, "installs kube-proxy"),
-			})
-		}
+	function, problems := testNetwork(ctx, f, client, o)
+	isProxy := func(d appsv1.DaemonSet) bool { return d.Namespace == metav1.NamespaceSystem && d.Name == "kube-proxy" }
+	// The rules of kube-proxy outlive it, so the old Services still answer.
+	if f.Cluster.Network.HasProxy() && !slices.ContainsFunc(o.DaemonSets.Items, isProxy) {
+		problems = append(problems, check.Problem{
+			Topic: check.TopicServices, What: "new Services may not answer",
+			Evidence: []string{`daemonsets.apps "kube-proxy" not found`}, Remedy: byApply(f, "installs kube-proxy"),
+		})
 	}
 	api.Wait()
 	function.Writes = writes == nil && webhooks == nil
@@ -64,21 +67,21 @@ func testFunction(ctx context.Context, f *fleet.Fleet, client *kube.Client) (*st
 	return function, problems
 }
 
-// testNetwork tests again after a failure, with other pods: the one that stood for a node may have ended, or be at fault itself.
-func testNetwork(ctx context.Context, f *fleet.Fleet, client *kube.Client) (function *status.Function, problems []check.Problem) {
-	nodes, err := client.NodeNetworks(ctx)
-	if err != nil {
-		return new(status.Function), []check.Problem{fromError(err)}
-	}
+// testNetwork tests DNS, Services and the traffic between pods from a sample of the nodes. After a failure it reads the
+// pods again and repeats the test from other pods: the first pod may have ended, or be at fault itself.
+func testNetwork(
+	ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview,
+) (*status.Function, []check.Problem) {
+	nodes := o.NodeNetworks()
 	tested := sample(nodes, f.Here)
-	var vantages []vantage
-	for range 2 {
-		if vantages, err = findVantages(ctx, client, f.Cluster.Network, tested, vantages); err != nil {
+	vantages := findVantages(o, f.Cluster.Network, tested, nil)
+	function, problems := judgeProbes(probeAll(ctx, f, vantages))
+	if len(problems) > 0 {
+		fresh, err := client.ReadOverview(ctx)
+		if err != nil {
 			return new(status.Function), []check.Problem{fromError(err)}
 		}
-		if function, problems = judgeProbes(probeAll(ctx, f, vantages)); len(problems) == 0 {
-			break
-		}
+		function, problems = judgeProbes(probeAll(ctx, f, findVantages(fresh, f.Cluster.Network, tested, vantages)))
 	}
 	function.Ready = len(nodes)
 	return function, problems

@@ -37,48 +37,77 @@ func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	return Begin(ctx, f)(), nil
+	return Begin(ctx, f).Status(ctx), nil
 }
 
 func newStatus(f *fleet.Fleet) *status.Status {
 	return &status.Status{Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent, Endpoint: f.Cluster.Endpoint.String()}
 }
 
-// Begin is the first half of Status: it connects to the machines. finish does the rest, and needs f.Certs. It only reads f, so others may
-// use the machines at the same time.
-func Begin(ctx context.Context, f *fleet.Fleet) (finish func() *status.Status) {
-	s := newStatus(f)
-	var change *declaration.Upgrade
+// Reading is one examination of a cluster. Status and doctor share it, so that each machine is reached once and each
+// list of the API is read once.
+type Reading struct {
+	fleet   *fleet.Fleet
+	found   *status.Status       // so far: the machines that cannot be reached
+	upgrade *declaration.Upgrade // an unfinished upgrade by hand; nil if there is none
+
+	// Overview returns the cluster's nodes, pods and workloads. The first call reads them from the API, and later calls
+	// return the same result. It needs the cluster's keys, and is safe for concurrent use.
+	Overview func() (*kube.Overview, error)
+}
+
+// Begin connects to the machines of f and gathers their facts. A machine that does not answer becomes a problem of
+// [Reading.Status]. ctx must last as long as the Reading is used.
+func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
+	r := &Reading{fleet: f, found: newStatus(f)}
 	if f.Certs != nil {
-		change = declaration.TryRefresh(ctx, f)
+		r.upgrade = declaration.TryRefresh(ctx, f)
 	}
-	reachAll(ctx, f, s)
+	reachAll(ctx, f, r.found)
 	fleet.PinAPI(ctx, f)
-	return func() *status.Status {
-		var parts, kept status.Status
-		var all sync.WaitGroup
-		all.Go(func() {
-			defer exit.OnPanic()
-			statusEtcd(ctx, f, &parts)
-			statusControlPlane(ctx, f, &parts)
-		})
-		all.Go(func() {
-			defer exit.OnPanic()
-			statusBackups(ctx, f, &kept)
-		})
-		statusNodes(ctx, f, s)
-		statusVolumes(f, s)
-		all.Wait()
-		s.Etcd, s.ControlPlane, s.Backups, s.Problems = parts.Etcd, parts.ControlPlane, kept.Backups, slices.Concat(s.Problems, parts.Problems, kept.Problems)
-		statusCertificates(f, s)
-		if err := errors.Join(statusRollout(ctx, f, s, change), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s)); err != nil {
-			s.Problems = append(s.Problems, check.Problem{
-				What: "it is not known whether an operation is unfinished", Evidence: []string{err.Error()},
-			})
+	r.Overview = sync.OnceValues(func() (*kube.Overview, error) {
+		ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))
+		defer cancel()
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return nil, err
 		}
-		s.Health, s.EndOfLife = health(s), endOfLife(kubeversion.Known(), s)
-		return s
+		return client.ReadOverview(ctx)
+	})
+	return r
+}
+
+// Status runs all checks and returns the report. Call it once. It needs the cluster's keys. It does not change the
+// fleet, so other goroutines may use the machines at the same time.
+func (r *Reading) Status(ctx context.Context) *status.Status {
+	f, s := r.fleet, r.found
+	var parts, kept status.Status
+	var all sync.WaitGroup
+	all.Go(func() {
+		defer exit.OnPanic()
+		statusEtcd(ctx, f, &parts)
+		o, _ := r.Overview() // statusNodes reports the error
+		statusControlPlane(ctx, f, cmp.Or(o, new(kube.Overview)), &parts)
+	})
+	all.Go(func() {
+		defer exit.OnPanic()
+		statusBackups(ctx, f, &kept)
+	})
+	statusNodes(ctx, f, r.Overview, s)
+	statusVolumes(f, s)
+	all.Wait()
+	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
+	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems)
+	statusCertificates(f, s)
+	err := errors.Join(
+		statusRollout(ctx, f, s, r.upgrade), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s))
+	if err != nil {
+		s.Problems = append(s.Problems, check.Problem{
+			What: "it is not known whether an operation is unfinished", Evidence: []string{err.Error()},
+		})
 	}
+	s.Health, s.EndOfLife = health(s), endOfLife(kubeversion.Known(), s)
+	return s
 }
 
 // reachAll connects to what answers; the rest become problems.
@@ -113,12 +142,14 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	}
 }
 
-func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, time.Minute)) // for all requests to a server that dies meanwhile
+// apiTimeout is the default limit for a series of requests to the API, whose server may die meanwhile.
+const apiTimeout = time.Minute
+
+// statusNodes fills in s.Nodes, and runs all checks that need the API.
+func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Overview, error), s *status.Status) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))
 	defer cancel()
-	declared := map[string]int{}
 	for _, m := range f.Machines {
-		declared[m.Node.Name] = len(s.Nodes)
 		s.Nodes = append(s.Nodes, status.Node{
 			Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(),
 			Reachable: m.Facts.Hostname != "" || m.Elsewhere(), OS: m.Facts.OS, Kernel: m.Facts.Kernel,
@@ -129,7 +160,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
 		return
 	}
-	live, err := client.NodeInfo(ctx)
+	o, err := overview()
 	if err != nil {
 		s.Problems = append(s.Problems, fromError(err))
 		return
@@ -138,12 +169,12 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	var failed []check.Problem
 	tests.Go(func() {
 		defer exit.OnPanic()
-		s.Function, failed = testFunction(ctx, f, client)
+		s.Function, failed = testFunction(ctx, f, client, o)
 	})
 	noNetwork := statusNoNetwork(ctx, f, s)
-	for _, n := range live {
-		i, known := declared[n.Name]
-		if !known {
+	for _, n := range o.NodeInfo() {
+		i := slices.IndexFunc(s.Nodes, func(declared status.Node) bool { return declared.Name == n.Name })
+		if i < 0 {
 			i = len(s.Nodes)
 			s.Nodes = append(s.Nodes, undeclared(f, n))
 		}
@@ -157,15 +188,15 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
 		}
 	}
-	if err := statusMachineLoss(ctx, f, client, s); err != nil {
+	if err := statusMachineLoss(ctx, f, client, o, s); err != nil {
 		s.Problems = append(s.Problems, fromError(err))
 	}
-	statusSubnetLeases(ctx, client, s)
-	statusMTU(ctx, f, client, s)
-	if err := client.SystemReady(ctx); err != nil {
+	statusSubnetLeases(o, s)
+	statusMTU(ctx, f, o, s)
+	if err := o.SystemReady(nil); err != nil {
 		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
 	}
-	statusPolicies(ctx, f, client, s)
+	statusPolicies(f, o, s)
 	statusAddresses(ctx, f, client, s)
 	tests.Wait()
 	s.Problems = append(s.Problems, failed...)
@@ -205,16 +236,11 @@ func statusCertificates(f *fleet.Fleet, s *status.Status) {
 
 // health sums up the status: down without an API server or quorum, degraded with any problem.
 func health(s *status.Status) status.Health {
-	voters := 0
-	for _, m := range s.Etcd {
-		if m.Healthy && !m.Learner {
-			voters++
-		}
-	}
+	voting := slices.ContainsFunc(s.Etcd, func(m status.Member) bool { return m.Healthy && !m.Learner })
 	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool { return c.APIServer != nil && c.APIServer.Healthy })
 	switch {
 	// One that reads through its leader is enough of a proof: there may be fewer members than the file has control planes.
-	case !serving || voters == 0:
+	case !serving || !voting:
 		return status.Down
 	case len(s.Problems) > 0:
 		return status.Degraded

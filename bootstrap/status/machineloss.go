@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -22,13 +21,9 @@ import (
 const cloudLogs = "kubectl -n kube-system logs -l k8s-app=" + components.CloudController
 
 // statusMachineLoss tells what keeps pods from leaving a dead machine, now or when one dies.
-func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) error {
-	nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return fmt.Errorf("list nodes: %w", err)
-	}
+func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview, s *status.Status) error {
 	down := map[string]bool{}
-	for _, n := range nodes.Items {
+	for _, n := range o.Nodes.Items {
 		for _, judge := range []func(*fleet.Fleet, *corev1.Node) check.Problem{uninitialized, uselessBMC, outOfService} {
 			if p := judge(f, &n); p.What != "" {
 				p.Topic, p.Node, p.Evidence = check.TopicNode, n.Name, sanitize.Lines(p.Evidence, 1)
@@ -42,7 +37,7 @@ func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client,
 	if len(down) == 0 {
 		return nil
 	}
-	tied, err := client.TiedPods(ctx)
+	tied, err := client.TiedPods(ctx, o.Pods.Items)
 	for _, p := range tied {
 		if down[p.Node] {
 			s.Problems = append(s.Problems, check.Problem{

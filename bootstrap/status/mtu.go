@@ -16,13 +16,9 @@ import (
 )
 
 // statusMTU lets each node send a packet of the pods' MTU to the next one, in a ring.
-func statusMTU(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
-	nodes, err := client.NodeNetworks(ctx)
-	if err != nil {
-		s.Problems = append(s.Problems, fromError(err))
-		return
-	}
-	if nodes = slices.DeleteFunc(nodes, func(n kube.NodeNetwork) bool { return n.MTU < config.LeastMTU }); len(nodes) == 0 {
+func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.Status) {
+	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool { return n.MTU < config.LeastMTU })
+	if len(nodes) == 0 {
 		return
 	}
 	s.Network = &status.Network{MTU: nodes[0].MTU}

@@ -15,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -78,19 +79,14 @@ func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status
 	}
 	out.ID, out.Leader, out.Learner, out.Version = fmt.Sprintf("%x", s.ID), s.ID == s.Leader, s.Learner, s.Version
 	out.DBBytes, out.InUse, out.Index = s.DBSize, s.DBSizeInUse, s.RaftIndex
-	if err = client.Voting(ctx); err == nil {
-		out.Healthy = true
-	}
+	err = client.Voting(ctx)
+	out.Healthy = err == nil
 	return out, err
 }
 
 // statusControlPlane asks each component on each machine for its health.
-func statusControlPlane(ctx context.Context, f *fleet.Fleet, s *status.Status) {
-	leaders := leaders(ctx, f)
-	balanced := map[string]bool{}
-	for _, n := range f.Cluster.LoadBalancers() {
-		balanced[n.Name] = true
-	}
+func statusControlPlane(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.Status) {
+	balancers := f.Cluster.LoadBalancers()
 	etcd := map[string]status.Member{}
 	for _, m := range s.Etcd {
 		etcd[m.Node] = m
@@ -107,10 +103,10 @@ func statusControlPlane(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		if m.Node.Role == config.ControlPlane && !m.Elsewhere() {
 			c.ControllerManager = component(listening(ctx, m, "127.0.0.1:10257"))
 			c.Scheduler = component(listening(ctx, m, "127.0.0.1:10259"))
-			c.ControllerManager.Leader = leaders["kube-controller-manager"] == m.Node.Name
-			c.Scheduler.Leader = leaders["kube-scheduler"] == m.Node.Name
+			c.ControllerManager.Leader = o.Leader("kube-controller-manager") == m.Node.Name
+			c.Scheduler.Leader = o.Leader("kube-scheduler") == m.Node.Name
 		}
-		if balanced[m.Node.Name] && !m.Elsewhere() {
+		if slices.ContainsFunc(balancers, func(n config.Node) bool { return n.Name == m.Node.Name }) && !m.Elsewhere() {
 			c.HAProxy = component(listening(ctx, m, "127.0.0.1:8405"))
 			c.Keepalived = component(alive(m, keepalived))
 			_, c.Keepalived.Leader = m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]
@@ -163,15 +159,6 @@ func statusHolders(f *fleet.Fleet, s *status.Status) {
 			Remedy: "logs of the keepalived pods; VRRP (IP protocol 112) must pass between the balancers",
 		})
 	}
-}
-
-// leaders tells which node holds each component's lease.
-func leaders(ctx context.Context, f *fleet.Fleet) map[string]string {
-	client, err := f.AnyAPI(ctx)
-	if err != nil {
-		return nil // told of already
-	}
-	return client.Leaders(ctx, "kube-controller-manager", "kube-scheduler")
 }
 
 func component(err error) *status.Component {

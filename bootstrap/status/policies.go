@@ -1,7 +1,6 @@
 package status
 
 import (
-	"context"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -12,15 +11,11 @@ import (
 )
 
 // statusPolicies names the nodes that are Ready although their enforcer of NetworkPolicies is not.
-func statusPolicies(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
+func statusPolicies(f *fleet.Fleet, o *kube.Overview, s *status.Status) {
 	if !f.Cluster.Network.EnforcesPolicies() {
 		return
 	}
-	enforcing, err := client.ReadyWithFlag(ctx, components.PolicyDaemonSet, components.PolicyFlag)
-	if err != nil {
-		s.Problems = append(s.Problems, fromError(err))
-		return
-	}
+	enforcing := o.ReadyWithFlag(components.PolicyDaemonSet, components.PolicyFlag)
 	var down []string
 	for _, n := range s.Nodes {
 		if n.Ready && !slices.Contains(enforcing, n.Name) {

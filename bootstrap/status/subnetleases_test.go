@@ -30,8 +30,12 @@ func TestStatusNamesIgnoredLeases(t *testing.T) {
 				ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: c.configMap},
 				Data:       map[string]string{"net-conf.json": `{"Network": "` + c.network + `"}`},
 			})}
+			o, err := client.ReadOverview(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
 			var s status.Status
-			if statusSubnetLeases(t.Context(), client, &s); len(s.Problems) != c.ignored {
+			if statusSubnetLeases(o, &s); len(s.Problems) != c.ignored {
 				t.Fatalf("got %+v, want %d problems", s.Problems, c.ignored)
 			}
 			for _, p := range s.Problems {
@@ -39,8 +43,8 @@ func TestStatusNamesIgnoredLeases(t *testing.T) {
 					t.Errorf("got %+v", p)
 				}
 			}
-			if pinged, err := client.NodeNetworks(t.Context()); err != nil || len(pinged) != 2-c.ignored {
-				t.Errorf("status pings %+v: %v", pinged, err)
+			if pinged := o.NodeNetworks(); len(pinged) != 2-c.ignored {
+				t.Errorf("status pings %+v", pinged)
 			}
 		})
 	}

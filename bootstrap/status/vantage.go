@@ -2,8 +2,6 @@ package status
 
 import (
 	"cmp"
-	"context"
-	"fmt"
 	"net/netip"
 	"slices"
 
@@ -25,19 +23,11 @@ type vantage struct {
 }
 
 // findVantages has one for each of nodes that can be tested. It avoids the pods of used, where a node has others.
-func findVantages(ctx context.Context, client *kube.Client, network config.Network, nodes []kube.NodeNetwork, used []vantage) ([]vantage, error) {
-	namespace := metav1.NamespaceAll
-	if !network.HasFlannel() { // it may have policies of its own kind, which rarely cover the system's pods
-		namespace = metav1.NamespaceSystem
-	}
-	pods, err := client.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return nil, fmt.Errorf("list pods: %w", err)
-	}
-	policies, err := client.Typed.NetworkingV1().NetworkPolicies(namespace).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return nil, fmt.Errorf("list NetworkPolicies: %w", err)
-	}
+func findVantages(o *kube.Overview, network config.Network, nodes []kube.NodeNetwork, used []vantage) []vantage {
+	// Another pod network may have policies of its own kind, which rarely cover the system's pods.
+	pods := slices.DeleteFunc(slices.Clone(o.Pods.Items), func(p corev1.Pod) bool {
+		return !network.HasFlannel() && p.Namespace != metav1.NamespaceSystem
+	})
 	rank := func(p corev1.Pod) int {
 		switch {
 		case slices.ContainsFunc(used, func(v vantage) bool { return v.pod.String() == p.Status.PodIP }):
@@ -47,10 +37,12 @@ func findVantages(ctx context.Context, client *kube.Client, network config.Netwo
 		}
 		return 0
 	}
-	slices.SortFunc(pods.Items, func(a, b corev1.Pod) int { // the oldest is the least likely to end now
+	slices.SortFunc(pods, func(a, b corev1.Pod) int { // the oldest is the least likely to end now
 		return cmp.Or(rank(a)-rank(b), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
 	})
-	return slices.DeleteFunc(chooseVantages(nodes, pods.Items, policies.Items), func(v vantage) bool { return !v.pod.IsValid() && !network.HasFlannel() }), nil
+	return slices.DeleteFunc(chooseVantages(nodes, pods, o.Policies.Items), func(v vantage) bool {
+		return !v.pod.IsValid() && !network.HasFlannel()
+	})
 }
 
 // chooseVantages takes each node's first pod that may talk to all.

@@ -25,8 +25,7 @@ func statusVolumes(f *fleet.Fleet, s *status.Status) {
 	for _, m := range f.Machines {
 		dir := f.Cluster.VolumesOn(m.Node)
 		if m.Node.Role != config.LoadBalancer && m.Facts.VolumesDisk != "" {
-			what, remedy := preflight.MissingVolumesDisk(dir, m.Facts.VolumesDisk)
-			s.Problems = append(s.Problems, check.Problem{Node: m.Node.Name, What: what, Remedy: remedy})
+			s.Problems = append(s.Problems, preflight.MissingVolumesDisk(m.Node.Name, dir, m.Facts.VolumesDisk))
 			continue
 		}
 		free, total := m.Facts.DiskFree[dir], m.Facts.DiskTotal[dir]

@@ -13,14 +13,12 @@ func checkStatus(e *Evidence) (out []*finding) {
 	}
 	for _, p := range e.Status.Problems {
 		// Other checks say more about these.
-		if p.Topic == check.TopicMachine || p.Topic == check.TopicAPI || p.Topic == check.TopicPods && len(e.Pods.Items) > 0 {
+		if p.Topic == check.TopicMachine || p.Topic == check.TopicAPI || p.Topic == check.TopicPods && len(e.Pods.Items) > 0 ||
+			p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 {
 			continue
 		}
-		if p.Topic == check.TopicSubnetLease && len(e.IgnoredLeases) > 0 {
-			continue
-		}
-		f := &finding{Problem: p, part: symptom.of("")}
-		f.Evidence = slices.Clone(p.Evidence) // place may add to it
+		f := failure(symptom.of(""), "%s", p.What).seen(p.Evidence...) // every problem of status degrades the cluster
+		f.Node, f.Remedy = p.Node, p.Remedy
 		place(e, f, p)
 		out = append(out, f)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -51,16 +52,20 @@ func (j *judge) slowDisk() {
 // volumesDisk only warns: one node's missing disk must not block a change or the repair of the whole cluster.
 func (j *judge) volumesDisk() {
 	if point := j.machine.Facts.VolumesDisk; point != "" {
-		what, remedy := MissingVolumesDisk(j.cluster.VolumesOn(j.machine.Node), point)
-		j.warn(remedy, "%s", what)
+		j.findings = append(j.findings, MissingVolumesDisk(j.machine.Node.Name, j.cluster.VolumesOn(j.machine.Node), point))
 	}
 }
 
-// MissingVolumesDisk describes a machine whose directory of volumes lacks the disk that belongs at the mount point.
-func MissingVolumesDisk(dir, point string) (what, remedy string) {
-	return fmt.Sprintf("the disk with its volumes is not mounted at %s, so no volume is made in %s", sanitize.Line(point), dir),
-		fmt.Sprintf("mount it. If it is lost for good, mount another or none, and run on the machine: install -D /dev/null '%s'",
-			strings.ReplaceAll(dir+"/"+layout.VolumesMark, "'", `'\''`))
+// MissingVolumesDisk returns the warning for a node whose volumes directory dir lacks the disk that should be mounted at
+// mountPoint.
+func MissingVolumesDisk(node, dir, mountPoint string) check.Problem {
+	return check.Problem{
+		Node: node, Warning: true,
+		What: fmt.Sprintf("the disk with its volumes is not mounted at %s, so no volume is made in %s",
+			sanitize.Line(mountPoint), dir),
+		Remedy: fmt.Sprintf("mount it. If it is lost for good, mount another or none, and run on the machine: "+
+			"install -D /dev/null '%s'", strings.ReplaceAll(dir+"/"+layout.VolumesMark, "'", `'\''`)),
+	}
 }
 
 // disks asks each file system for what goes below all the paths that it holds, once.

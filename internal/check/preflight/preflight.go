@@ -89,17 +89,17 @@ func twins(machines []Machine) []check.Problem {
 	var out []check.Problem
 	seen := map[string]string{}
 	for _, m := range machines {
-		for what, value := range map[string]string{"machine-id": m.Facts.MachineID, "hostname": m.Facts.Hostname} {
-			first, twice := seen[what+value]
-			if !twice {
-				seen[what+value] = m.Node.Name
-				continue
+		for _, id := range []struct{ what, value, remedy string }{
+			{"machine-id", m.Facts.MachineID, "rm /etc/machine-id && systemd-machine-id-setup, then reboot"},
+			{"hostname", m.Facts.Hostname, "give each machine its own: hostnamectl hostname NAME"},
+		} {
+			if first, twice := seen[id.what+id.value]; twice {
+				out = append(out, check.Problem{
+					Node: m.Node.Name, What: fmt.Sprintf("same %s as %s: %s", id.what, first, id.value), Remedy: id.remedy,
+				})
+			} else {
+				seen[id.what+id.value] = m.Node.Name
 			}
-			remedy := "give each machine its own: hostnamectl hostname NAME"
-			if what == "machine-id" {
-				remedy = "rm /etc/machine-id && systemd-machine-id-setup, then reboot"
-			}
-			out = append(out, check.Problem{Node: m.Node.Name, What: fmt.Sprintf("same %s as %s: %s", what, first, value), Remedy: remedy})
 		}
 	}
 	slices.SortFunc(out, func(a, b check.Problem) int { return strings.Compare(a.Node+a.What, b.Node+b.What) })

@@ -1,8 +1,6 @@
 package kube
 
 import (
-	"context"
-	"fmt"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -21,27 +19,19 @@ type NodeInfo struct {
 	Conditions    []string // those that are not as they should be
 }
 
-// NodeInfo lists all nodes with the number of their pods.
-func (c *Client) NodeInfo(ctx context.Context) ([]NodeInfo, error) {
-	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return nil, fmt.Errorf("list nodes: %w", err)
-	}
-	pods, err := c.Typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return nil, fmt.Errorf("list pods: %w", err)
-	}
+// NodeInfo returns a summary of each node, with the number of its pods that have not ended.
+func (o *Overview) NodeInfo() []NodeInfo {
 	count := map[string]int{}
-	for _, p := range pods.Items {
+	for _, p := range o.Pods.Items {
 		if p.Status.Phase != corev1.PodSucceeded && p.Status.Phase != corev1.PodFailed {
 			count[p.Spec.NodeName]++
 		}
 	}
 	var out []NodeInfo
-	for _, n := range nodes.Items {
+	for _, n := range o.Nodes.Items {
 		out = append(out, info(&n, count[n.Name]))
 	}
-	return out, nil
+	return out
 }
 
 func info(n *corev1.Node, pods int) NodeInfo {
@@ -74,17 +64,13 @@ func Condition(n *corev1.Node, which corev1.NodeConditionType) corev1.NodeCondit
 	return corev1.NodeCondition{}
 }
 
-// Leaders tells which node holds each of the named leases of kube-system. Those without a holder are left out.
-func (c *Client) Leaders(ctx context.Context, names ...string) map[string]string {
-	out := map[string]string{}
-	for _, name := range names {
-		lease, err := c.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
-		if err != nil || lease.Spec.HolderIdentity == nil {
-			continue
+// Leader returns the node that holds the named Lease of kube-system, or "" if the Lease is missing or has no holder.
+func (o *Overview) Leader(name string) string {
+	for _, lease := range o.Leases.Items {
+		if lease.Namespace == metav1.NamespaceSystem && lease.Name == name && lease.Spec.HolderIdentity != nil {
+			host, _, _ := strings.Cut(*lease.Spec.HolderIdentity, "_") // "cp-1_0b4f…": the host's name and a random part
+			return host
 		}
-		// "cp-1_0b4f…": the host's name and a random part.
-		host, _, _ := strings.Cut(*lease.Spec.HolderIdentity, "_")
-		out[name] = host
 	}
-	return out
+	return ""
 }

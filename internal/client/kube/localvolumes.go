@@ -13,8 +13,8 @@ import (
 // TiedPod can run on one node only, because the volume of a claim is there.
 type TiedPod struct{ Namespace, Name, Claim, Node string }
 
-// TiedPods lists such pods that have not ended, once for each claim.
-func (c *Client) TiedPods(ctx context.Context) (tied []TiedPod, err error) {
+// TiedPods reads the volumes, and returns those of pods that are tied to a node and have not ended, once for each claim.
+func (c *Client) TiedPods(ctx context.Context, pods []corev1.Pod) (tied []TiedPod, err error) {
 	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)
@@ -25,11 +25,10 @@ func (c *Client) TiedPods(ctx context.Context) (tied []TiedPod, err error) {
 			nodes[[2]string{claim.Namespace, claim.Name}] = onlyNode(v.Spec.NodeAffinity)
 		}
 	}
-	pods, err := c.Typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "status.phase!=Succeeded,status.phase!=Failed"})
-	if err != nil {
-		return nil, fmt.Errorf("list pods: %w", err)
-	}
-	for _, p := range pods.Items {
+	for _, p := range pods {
+		if p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed {
+			continue
+		}
 		for _, v := range p.Spec.Volumes {
 			if v.PersistentVolumeClaim == nil {
 				continue

@@ -33,14 +33,18 @@ func (c *Client) NodeNetworks(ctx context.Context) ([]NodeNetwork, error) {
 	if err != nil {
 		return nil, err
 	}
-	var out []NodeNetwork
-	for _, n := range nodes.Items {
-		if NotReady(&n) == "" && !slices.ContainsFunc(ignored, func(r subnetlease.Rejection) bool { return r.Node == n.Name }) {
+	return (&Overview{Nodes: *nodes, IgnoredLeases: ignored}).NodeNetworks(), nil
+}
+
+// NodeNetworks returns what [Client.NodeNetworks] does, without a request.
+func (o *Overview) NodeNetworks() (out []NodeNetwork) {
+	for _, n := range o.Nodes.Items {
+		if NotReady(&n) == "" && !slices.ContainsFunc(o.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == n.Name }) {
 			out = append(out, nodeNetwork(&n))
 		}
 	}
 	slices.SortFunc(out, func(a, b NodeNetwork) int { return strings.Compare(a.Name, b.Name) })
-	return out, nil
+	return out
 }
 
 func nodeNetwork(n *corev1.Node) NodeNetwork {

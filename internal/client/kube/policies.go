@@ -37,18 +37,15 @@ func (c *Client) DaemonSetHasFlag(ctx context.Context, name, flag string) (bool,
 	return hasFlag(d.Spec.Template.Spec, flag), nil
 }
 
-// ReadyWithFlag names the nodes on which a pod of Slipway's DaemonSet is ready and has the flag in its command.
-func (c *Client) ReadyWithFlag(ctx context.Context, name, flag string) (nodes []string, err error) {
-	pods, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=" + name})
-	if err != nil {
-		return nil, fmt.Errorf("list the pods of %s: %w", name, err)
-	}
-	for _, p := range pods.Items {
-		if podutils.IsPodReady(&p) && hasFlag(p.Spec, flag) {
+// ReadyWithFlag returns the nodes on which a pod of Slipway's named DaemonSet is ready and has the flag in its command.
+func (o *Overview) ReadyWithFlag(name, flag string) (nodes []string) {
+	for _, p := range o.Pods.Items {
+		ours := p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == name
+		if ours && podutils.IsPodReady(&p) && hasFlag(p.Spec, flag) {
 			nodes = append(nodes, p.Spec.NodeName)
 		}
 	}
-	return nodes, nil
+	return nodes
 }
 
 func hasFlag(pod corev1.PodSpec, flag string) bool {

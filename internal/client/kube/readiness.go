@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/errgroup"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -63,13 +64,22 @@ func (c *Client) SystemReady(ctx context.Context, only ...string) error {
 
 // SystemReadyWithout is SystemReady that expects nothing of the pods on some nodes.
 func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...string) error {
-	excused := map[string]int32{} // pods that are not ready, by workload
-	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
-	pods, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
+	o := new(Overview)
+	group, ctx := errgroup.WithContext(ctx)
+	startList(ctx, group, "pods", c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List, &o.Pods)
+	startList(ctx, group, "DaemonSets", c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).List, &o.DaemonSets)
+	startList(ctx, group, "Deployments", c.Typed.AppsV1().Deployments(metav1.NamespaceSystem).List, &o.Deployments)
+	if err := group.Wait(); err != nil {
 		return err
 	}
-	waiting := podsInTrouble(slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { // pods first: they say why
+	return o.SystemReady(away, only...)
+}
+
+// SystemReady returns what [Client.SystemReadyWithout] does, without a request.
+func (o *Overview) SystemReady(away []string, only ...string) error {
+	excused := map[string]int32{} // pods that are not ready, by workload
+	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
+	waiting := podsInTrouble(slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { // pods first: they say why
 		if slices.Contains(away, p.Spec.NodeName) {
 			if podTrouble(&p) != "" {
 				excused[WorkloadName(&p)]++
@@ -79,21 +89,13 @@ func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...
 		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
 		return !static && !counts(WorkloadName(&p))
 	}))
-	daemons, err := c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return err
-	}
-	for _, d := range daemons.Items {
+	for _, d := range inSystem(o.DaemonSets.Items) {
 		d.Status.NumberReady += excused[d.Name]
 		if counts(d.Name) && !daemonReady(&d) {
 			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready", d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled))
 		}
 	}
-	deployments, err := c.Typed.AppsV1().Deployments(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return err
-	}
-	for _, d := range deployments.Items {
+	for _, d := range inSystem(o.Deployments.Items) {
 		if want := *d.Spec.Replicas - excused[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
 			waiting = append(waiting, fmt.Sprintf("Deployment %s: %d of %d ready", d.Name, d.Status.ReadyReplicas, want))
 		}

@@ -71,19 +71,35 @@ type APIService struct {
 	Status struct{ Conditions []metav1.Condition }
 }
 
-// Snapshot reads all lists at once, from the server's cache. It is whole or nil: a missing list would look like missing objects.
-func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
+// Snapshot reads all lists in parallel, from the API server's cache. It takes those of an [Overview] from overview,
+// which is [Client.ReadOverview] unless the caller shares them with another reader. It fails if any list does: a
+// missing list would look like missing objects.
+func (c *Client) Snapshot(ctx context.Context, overview func(context.Context) (*Overview, error)) (*Snapshot, error) {
 	const admission = "apis/admissionregistration.k8s.io/v1/"
 	s := new(Snapshot)
 	all, listCtx := errgroup.WithContext(ctx)
+	all.Go(func() error {
+		defer exit.OnPanic()
+		o, err := overview(listCtx)
+		if err == nil {
+			s.Nodes, s.Pods, s.Deployments, s.DaemonSets = o.Nodes, o.Pods, o.Deployments, o.DaemonSets
+			s.Policies, s.Leases, s.IgnoredLeases = o.Policies, o.Leases, o.IgnoredLeases
+		}
+		return err
+	})
 	for at, into := range map[string]any{
-		"api/v1/nodes": &s.Nodes, "api/v1/namespaces": &s.Namespaces, "api/v1/events": &s.Warnings, "api/v1/pods": &s.Pods,
-		"api/v1/services": &s.Services, "api/v1/persistentvolumeclaims": &s.Claims, "apis/storage.k8s.io/v1/storageclasses": &s.Classes,
-		"apis/apps/v1/deployments": &s.Deployments, "apis/apps/v1/daemonsets": &s.DaemonSets, "apis/apps/v1/statefulsets": &s.StatefulSets,
-		"apis/policy/v1/poddisruptionbudgets": &s.Budgets, "apis/coordination.k8s.io/v1/leases": &s.Leases,
-		"apis/discovery.k8s.io/v1/endpointslices": &s.Slices, "apis/networking.k8s.io/v1/networkpolicies": &s.Policies,
-		"apis/certificates.k8s.io/v1/certificatesigningrequests": &s.Requests, "apis/apiregistration.k8s.io/v1/apiservices": &s.APIServices,
-		admission + "validatingwebhookconfigurations": &s.Validating, admission + "mutatingwebhookconfigurations": &s.Mutating,
+		"api/v1/namespaces":                                      &s.Namespaces,
+		"api/v1/events":                                          &s.Warnings,
+		"api/v1/services":                                        &s.Services,
+		"api/v1/persistentvolumeclaims":                          &s.Claims,
+		"apis/storage.k8s.io/v1/storageclasses":                  &s.Classes,
+		"apis/apps/v1/statefulsets":                              &s.StatefulSets,
+		"apis/policy/v1/poddisruptionbudgets":                    &s.Budgets,
+		"apis/discovery.k8s.io/v1/endpointslices":                &s.Slices,
+		"apis/certificates.k8s.io/v1/certificatesigningrequests": &s.Requests,
+		"apis/apiregistration.k8s.io/v1/apiservices":             &s.APIServices,
+		admission + "validatingwebhookconfigurations":            &s.Validating,
+		admission + "mutatingwebhookconfigurations":              &s.Mutating,
 	} {
 		all.Go(func() error {
 			defer exit.OnPanic()
@@ -101,10 +117,6 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 		})
 	}
 	if err := all.Wait(); err != nil {
-		return nil, err
-	}
-	var err error
-	if s.IgnoredLeases, err = c.ignoredLeases(ctx, s.Nodes.Items); err != nil {
 		return nil, err
 	}
 	return s, nil

@@ -13,15 +13,6 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-// IgnoredLeases returns the nodes whose leases flannel ignores, sorted by name. It returns none if the cluster has another pod network.
-func (c *Client) IgnoredLeases(ctx context.Context) ([]subnetlease.Rejection, error) {
-	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
-	if err != nil {
-		return nil, fmt.Errorf("list nodes: %w", err)
-	}
-	return c.ignoredLeases(ctx, nodes.Items)
-}
-
 // ignoredLeases judges nodes by the pod range in flannel's configuration. If that is unreadable or holds no node's range, it returns none: the
 // fault is then in the configuration, where the comparison with the cluster file finds it.
 func (c *Client) ignoredLeases(ctx context.Context, nodes []corev1.Node) ([]subnetlease.Rejection, error) {
