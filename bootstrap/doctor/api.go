@@ -32,7 +32,7 @@ const mostAsked = 50
 func (x *Examination) readAPI(
 	ctx context.Context, connect func(context.Context) (*kube.Client, error), reading *status.Reading,
 ) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	client, err := connect(ctx)
 	if x.Now = time.Now(); err != nil {
@@ -92,7 +92,7 @@ func borrowAdmin(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
 	})
 }
 
-// followUp asks what the evidence so far suggests, and completes the examination.
+// followUp runs the checks that depend on the evidence so far, and completes the examination.
 func (x *Examination) followUp(whole context.Context, explained diagnose.Object) (*Examination, error) {
 	ctx, cancel := context.WithTimeout(whole, 5*time.Second)
 	defer cancel()
@@ -102,7 +102,7 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 			nodes = append(nodes, n.Name)
 		}
 	}
-	dials := slices.DeleteFunc(diagnose.Dials(&x.Evidence, explained), func(d diagnose.Dial) bool { return x.hosts[d.From] == nil })
+	dials := slices.DeleteFunc(diagnose.DialsToTry(&x.Evidence, explained), func(d diagnose.Dial) bool { return x.hosts[d.From] == nil })
 	failing := diagnose.FailingContainers(&x.Evidence, explained)
 	var all sync.WaitGroup
 	all.Go(func() {

@@ -1,4 +1,5 @@
-// Package doctor collects evidence from a cluster's machines and its API, however broken they are. Package diagnose judges it.
+// Package doctor collects the evidence for "slipway doctor" from a cluster's machines and its API, even if they are
+// broken. Package diagnose finds the problems in that evidence.
 package doctor
 
 import (
@@ -16,10 +17,11 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// patience is the longest that a machine or the API is waited for.
-const patience = 30 * time.Second
+// timeout limits the wait for a machine or for the API.
+const timeout = 30 * time.Second
 
-// Examination is one look at a cluster. It uses the connections of whoever made it.
+// Examination is the evidence collected from a cluster, with the connections that [Examination.Pack] needs. It does
+// not own those connections: they must stay open while it is used.
 type Examination struct {
 	diagnose.Evidence
 	api   *kube.Client         // nil if none answers
@@ -27,7 +29,9 @@ type Examination struct {
 	mu    sync.Mutex           // guards what is collected in parallel
 }
 
-// Fleet examines the cluster of a file. explained is the object that is of special interest, if any is.
+// Fleet collects evidence from the machines of f and from the cluster's API, and runs the checks of "slipway
+// status". explained is the object that the user asked about; the zero value means the whole cluster. What cannot be
+// reached is recorded in the evidence. The only error is that of ctx.
 func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
 	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: "slipway apply"}, hosts: map[string]host.Host{}}
 	if f.Here != "" {
@@ -60,7 +64,8 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 	return x.followUp(ctx, explained)
 }
 
-// Kubeconfig examines any cluster, through its API alone.
+// Kubeconfig collects evidence from any cluster through its API alone, with the credentials of a kubeconfig file. It
+// returns an error if the file is unusable or ctx ends. See [Fleet] for explained.
 func Kubeconfig(ctx context.Context, file string, explained diagnose.Object) (*Examination, error) {
 	client, err := kube.ConnectAs(file)
 	if err != nil {
@@ -72,7 +77,7 @@ func Kubeconfig(ctx context.Context, file string, explained diagnose.Object) (*E
 	return x.followUp(ctx, explained)
 }
 
-// skip notes what could not be examined, unless why is nil.
+// skip records that what could not be examined. It does nothing if why is nil.
 func (x *Examination) skip(what string, why error) {
 	if why != nil {
 		x.mu.Lock()
@@ -82,7 +87,7 @@ func (x *Examination) skip(what string, why error) {
 }
 
 func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	machines := slices.DeleteFunc(slices.Clone(f.Machines), (*fleet.Machine).Elsewhere)
 	x.Machines = make([]diagnose.Machine, len(machines))
@@ -110,7 +115,7 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 
 // compareObjects finds what others have changed of Slipway's objects, by a dry run.
 func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error {
-	ctx, cancel := context.WithTimeout(ctx, patience/3)
+	ctx, cancel := context.WithTimeout(ctx, timeout/3)
 	defer cancel()
 	client, err := f.AnyAPI(ctx)
 	if err != nil || f.Here != "" { // the first is a finding; in the second case there is no file to compare with

@@ -22,7 +22,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.
 		return
 	}
 	s.Network = &status.Network{MTU: nodes[0].MTU}
-	paths, failures := make([]status.Path, len(nodes)), make([]error, len(nodes))
+	paths, failures := make([]status.MTUTest, len(nodes)), make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, from := range nodes {
 		s.Network.MTU = min(s.Network.MTU, from.MTU)
@@ -38,7 +38,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.
 		wg.Go(func() {
 			defer exit.OnPanic()
 			pong, err := m.Agent.Ping(ctx, ping)
-			paths[i], failures[i] = status.Path{From: from.Name, To: to.Name, Size: ping.Size, Largest: pong.Largest}, err
+			paths[i], failures[i] = status.MTUTest{From: from.Name, To: to.Name, Size: ping.Size, Largest: pong.Largest}, err
 		})
 	}
 	wg.Wait()
@@ -58,7 +58,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.
 	}
 }
 
-func tooLarge(f *fleet.Fleet, p status.Path) check.Problem {
+func tooLarge(f *fleet.Fleet, p status.MTUTest) check.Problem {
 	remedy := "let the network between them carry larger packets"
 	switch {
 	case p.Largest < config.LeastMTU:

@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// A disk with volumes needs somebody if it has less free than both of these. Nothing limits the size of a volume, so one that grows takes the
-// space of all.
+// A disk with volumes is reported if its free space is below both of these. Nothing limits the size of a volume, so
+// one that grows takes the space of all.
 const (
 	leastShare = 15 // percent
 	leastFree  = 10 << 30

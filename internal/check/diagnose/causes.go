@@ -16,7 +16,7 @@ const (
 	mostConsequences = 1000
 )
 
-// Cluster says what is wrong with all of it.
+// Cluster runs all checks on the evidence, and returns the root causes of the problems of the whole cluster.
 func Cluster(e *Evidence) *status.Diagnosis {
 	all := runChecks(e)
 	link(all)

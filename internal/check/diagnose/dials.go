@@ -16,9 +16,10 @@ import (
 // mostDialled is how many pods of an explained Service are tried, and from how many nodes.
 const mostDialled = 5
 
-// Dials are the connections that are worth trying. Some servers count an empty connection against its sender. So, but for the Service that
-// is to be explained, only ports are tried that the pod does not declare.
-func Dials(e *Evidence, explained Object) (out []Dial) {
+// DialsToTry returns the TCP connections that the caller should try, and record in [Answers.Dials]. For the explained
+// Service, these go to its cluster IP and its pods. For other Services they go only to target ports that the pod
+// does not declare, because some servers penalize a client for an empty connection.
+func DialsToTry(e *Evidence, explained Object) (out []Dial) {
 	for i := range e.Services.Items {
 		s := newServiceCase(e, &e.Services.Items[i])
 		asked := explained == Object{"service", s.Namespace, s.Name}
@@ -41,7 +42,7 @@ func Dials(e *Evidence, explained Object) (out []Dial) {
 	return out
 }
 
-// dialPod is from the pod's own node, which no NetworkPolicy stops.
+// dialPod returns a connection to p from its own node, which no NetworkPolicy blocks.
 func dialPod(p *corev1.Pod, port corev1.ServicePort) Dial {
 	return Dial{p.Spec.NodeName, net.JoinHostPort(p.Status.PodIP, fmt.Sprint(kube.PodPort(p, port.TargetPort)))}
 }
@@ -55,7 +56,7 @@ func declaredPorts(p *corev1.Pod) (ports []int32) {
 	return ports
 }
 
-// clusterIPDials are none if nodes are not meant to get through.
+// clusterIPDials returns connections from nodes to the cluster IP, or none if nodes are not meant to reach it.
 func (s serviceCase) clusterIPDials() (out []Dial) {
 	i := slices.IndexFunc(s.Spec.Ports, func(p corev1.ServicePort) bool { return p.Protocol == corev1.ProtocolTCP })
 	guarded := slices.ContainsFunc(s.ready, func(p *corev1.Pod) bool { return len(policiesOf(s.e, p, networkingv1.PolicyTypeIngress)) > 0 })

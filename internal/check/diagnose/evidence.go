@@ -1,4 +1,5 @@
-// Package diagnose turns what was seen of a cluster into findings, and finds the causes among them. It is pure: it asks nobody.
+// Package diagnose holds the checks of "slipway doctor". It finds problems in the [Evidence] about a cluster, and
+// reduces them to their root causes. It does no I/O.
 package diagnose
 
 import (
@@ -16,58 +17,58 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Evidence is all that was seen. Any of it may be missing.
+// Evidence is everything that was observed of a cluster and its machines. Any part may be missing.
 type Evidence struct {
-	Name     string
-	Now      time.Time
+	Name     string    // of the cluster, or of the only machine examined
+	Now      time.Time // when the API was read
 	Machines []Machine
 	Status   *status.Status // nil without the cluster's file and keys
 	Gaps
 	kube.Snapshot
 	Usage kube.Usage
-	Drift []kube.Change // of Slipway's own objects from the cluster file
+	Drift []kube.Change // how Slipway's own objects differ from the cluster file
 	Answers
-	Repair string // the command that makes machines and objects as they were declared
+	Repair string // the command that remedies suggest for restoring the declared state
 
 	podsIn map[string][]*corev1.Pod // by namespace
 }
 
-// Gaps say why something was not seen.
+// Gaps records which parts of the [Evidence] could not be collected, and why.
 type Gaps struct {
-	NoAPI     string // no API server answers
-	Unlisted  string // one does, but there is no snapshot
-	Unchecked []string
+	NoAPI     string   // the error, if no API server answers
+	Unlisted  string   // the error, if the API answers but its objects cannot be listed
+	Unchecked []string // other skipped checks, as "what: why"
 }
 
-// Machine is one that was to be examined.
+// Machine is the evidence from one machine: the results of its own checks, or why it could not be reached.
 type Machine struct {
 	Name            string
 	Role            config.Role // "" if it is not known
 	MTU             int         // of the interface with its node's address; 0 if it is not known
 	SlowDiskAllowed bool
-	Unreached       string        // why it told nothing
-	Skew            time.Duration // of its clock
+	Unreached       string        // the error, if the machine could not be examined
+	Skew            time.Duration // its clock minus that of this computer
 	node.Vitals
 }
 
-// Answers are to questions that the snapshot has raised. An error's text is "" for success.
+// Answers holds the results of the follow-up checks, which run after the API's objects are known.
 type Answers struct {
-	Logs     map[Container]string // the last error
-	Dials    map[Dial]string
-	Kubelets map[string]string // asked through the API server, by node
+	Logs     map[Container]string // the last error in the log of each failing container
+	Dials    map[Dial]string      // the error of each connection; "" for success
+	Kubelets map[string]string    // by node, the API server's error in reaching the kubelet; "" for success
 	// AcceptsHostPath says that the namespaces without a Pod Security label accept a pod that mounts its machine's files.
 	AcceptsHostPath bool
 }
 
-// Container is one whose log may say why it fails.
+// Container identifies one container of a pod.
 type Container struct{ Namespace, Pod, Name string }
 
-// Dial is a TCP connection from a node.
+// Dial is a TCP connection to try, from the node named From to the address To ("host:port").
 type Dial struct{ From, To string }
 
 func id(o metav1.Object) string { return o.GetNamespace() + "/" + o.GetName() }
 
-// find is nil if no item has that namespace and name.
+// find returns the item with that namespace and name, or nil.
 func find[T any, P interface {
 	*T
 	metav1.Object
@@ -80,7 +81,7 @@ func find[T any, P interface {
 	return nil
 }
 
-// selected are the pods with these labels that have not ended.
+// selected returns the pods with these labels that have not ended and are not being deleted.
 func (e *Evidence) selected(namespace string, selector map[string]string) (out []*corev1.Pod) {
 	if e.podsIn == nil {
 		e.podsIn = map[string][]*corev1.Pod{}

@@ -54,24 +54,25 @@ func (f *finding) seen(lines ...string) *finding {
 	return f
 }
 
+// fix sets the remedy.
 func (f *finding) fix(format string, args ...any) *finding {
 	f.Remedy = fmt.Sprintf(format, args...)
 	return f
 }
 
-// maybeFrom names more parts whose failure would explain it.
+// maybeFrom adds parts whose failure would explain f.
 func (f *finding) maybeFrom(parts ...part) *finding {
 	f.needs = append(f.needs, parts...)
 	return f
 }
 
-// since holds it back until it has lasted for settling.
+// since suppresses f until the problem, which began at t, has lasted for [settling].
 func (f *finding) since(t time.Time) *finding {
 	f.due = t.Add(settling)
 	return f
 }
 
-// labelled is "" if text is.
+// labelled returns "label: text", or "" if text is empty.
 func labelled(label, text string) string {
 	if text == "" {
 		return ""
@@ -107,7 +108,7 @@ func followAll[T any](e *Evidence, items []T, steps func(*Evidence, *T) []step) 
 
 var plainWord = regexp.MustCompile(`^[\w/][\w./:-]*$`)
 
-// word is a name that a machine has chosen, fit for a command that people paste.
+// word returns name if it is safe in a shell command that the user may paste, and otherwise "NAME".
 func word(name string) string {
 	if plainWord.MatchString(name) {
 		return name

@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ const (
 	mostSkew     = 10 * time.Second
 	mostFindings = 100 // of one machine, which may say what it likes
 	mostRestarts = 3
-	renewBefore  = 7 * 24 * time.Hour
 )
 
 func checkMachine(e *Evidence, m *Machine) []*finding {
@@ -90,23 +88,6 @@ func checkGauges(m *Machine) (out []*finding) {
 			node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
 			node.EtcdQuota: "slipway etcd defrag; if it is full already: slipway etcd alarm recover",
 		}[g.Kind]))
-	}
-	return out
-}
-
-func checkCertificates(e *Evidence, m *Machine) (out []*finding) {
-	soon := warning(symptom.of(""), "certificates expire within a week").fix("renew them: %s", e.Repair)
-	for _, file := range slices.Sorted(maps.Keys(m.Certificates)) {
-		end := m.Certificates[file]
-		if until := file + " is valid until " + end.UTC().Format(time.DateTime); end.Before(m.Time) {
-			out = append(out, failure(readerOf(file).of(m.Name), "a certificate has expired").
-				seen(until, "the machine's clock says "+m.Time.UTC().Format(time.DateTime)).fix("renew it: %s", e.Repair))
-		} else if end.Sub(m.Time) < renewBefore {
-			soon.seen(until)
-		}
-	}
-	if len(soon.Evidence) > 0 {
-		out = append(out, soon)
 	}
 	return out
 }

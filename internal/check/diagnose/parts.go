@@ -95,7 +95,7 @@ func (p part) needs() []part {
 	return nil
 }
 
-// programKind is that of a service or a static pod.
+// programKind returns the kind of the named service or static pod, or symptom if the name is unknown.
 func programKind(name string) kind {
 	if k, ok := map[string]kind{
 		"containerd": containerRuntime, "kubelet": kubelet, "etcd": etcdProcess, "kube-apiserver": apiServer,
@@ -106,7 +106,7 @@ func programKind(name string) kind {
 	return symptom
 }
 
-// readerOf is what depends on a machine's file or setting. The first word that its ID has decides.
+// readerOf returns the kind of part that depends on a machine's file or setting. The first matching word decides.
 func readerOf(resourceID string) kind {
 	for _, r := range []struct {
 		word string

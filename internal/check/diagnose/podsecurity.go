@@ -10,7 +10,8 @@ import (
 
 const enforceLabel = "pod-security.kubernetes.io/enforce"
 
-// UnlabelledNamespaces returns the user's namespaces that have the cluster's default Pod Security level.
+// UnlabelledNamespaces returns the namespaces without a Pod Security label, to which the cluster's default level
+// applies. It leaves out "kube-*" and terminating namespaces.
 func UnlabelledNamespaces(e *Evidence) (names []string) {
 	for _, n := range e.Namespaces.Items {
 		if n.Labels[enforceLabel] == "" && !strings.HasPrefix(n.Name, "kube-") && n.Status.Phase != corev1.NamespaceTerminating {

@@ -10,7 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// FailingContainers are those whose logs are worth reading: of one pod of each workload, and first of the pod that is to be explained.
+// FailingContainers returns the failing containers whose logs the caller should read into [Answers.Logs]. It takes
+// one pod of each workload, and puts the explained pod first.
 func FailingContainers(e *Evidence, explained Object) (out []Container) {
 	seen := map[part]bool{}
 	for i := range e.Pods.Items {

@@ -6,7 +6,8 @@ import (
 	"github.com/slipway/slipway/internal/check"
 )
 
-// checkStatus takes in the problems that slipway status has found. Most are symptoms, whose causes other checks know.
+// checkStatus turns the problems of "slipway status" into findings. Most are symptoms, whose causes other checks
+// find.
 func checkStatus(e *Evidence) (out []*finding) {
 	if e.Status == nil {
 		return nil
@@ -25,7 +26,7 @@ func checkStatus(e *Evidence) (out []*finding) {
 	return out
 }
 
-// place says which part a problem is about, and what could cause it.
+// place sets the part that f is about and its possible causes, by the topic of p.
 func place(e *Evidence, f *finding, p check.Problem) {
 	onNodes := func(kinds ...kind) {
 		for _, name := range append([]string{p.Node}, p.Nodes...) {

@@ -191,14 +191,14 @@ func TestDials(t *testing.T) {
 			want = append(want, diagnose.Dial{From: p.Spec.NodeName, To: p.Status.PodIP + ":8080"})
 		}
 	}
-	if got := diagnose.Dials(e, web); !slices.Equal(got, want) {
+	if got := diagnose.DialsToTry(e, web); !slices.Equal(got, want) {
 		t.Errorf("the explained Service: got %v, want %v", got, want)
 	}
-	if got := diagnose.Dials(e, diagnose.Object{}); len(got) > 0 {
+	if got := diagnose.DialsToTry(e, diagnose.Object{}); len(got) > 0 {
 		t.Errorf("a declared port: got %v, want none", got)
 	}
 	e.Services.Items[0].Spec.Ports[0].TargetPort.IntVal = 8000
-	if got := diagnose.Dials(e, diagnose.Object{}); len(got) != 1 || !strings.HasSuffix(got[0].To, ":8000") {
+	if got := diagnose.DialsToTry(e, diagnose.Object{}); len(got) != 1 || !strings.HasSuffix(got[0].To, ":8000") {
 		t.Errorf("an undeclared port: got %v, want that port of one pod", got)
 	}
 }

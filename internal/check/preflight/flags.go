@@ -8,14 +8,15 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeflags"
 )
 
-// FlagFinding is something about one flag of the file, or about one feature gate in its value.
+// FlagFinding is an error or a warning about one component flag or feature gate, with its position in the cluster
+// file.
 type FlagFinding struct {
 	config.Objection
 	Warning bool
 }
 
-// RefusedFlags are objections to flags that would take away a protection, and to flags and feature gates that c's version does not know: no program would
-// start with those.
+// RefusedFlags returns the findings of [JudgeFlags] that are errors: flags that would disable a protection, and
+// flags and feature gates with which a component of c's version would not start.
 func RefusedFlags(c *config.Cluster) (out []config.Objection, err error) {
 	found, err := JudgeFlags(c)
 	for _, f := range found {
@@ -26,7 +27,9 @@ func RefusedFlags(c *config.Cluster) (out []config.Objection, err error) {
 	return out, err
 }
 
-// JudgeFlags looks for flags of c that would take away a protection, and compares the others with those that the programs of its version take.
+// JudgeFlags checks the component flags and feature gates of c. It reports those that disable a protection, and
+// those that are unknown, removed or deprecated in c's Kubernetes version. It returns an error only if the built-in
+// lists of flags cannot be read.
 func JudgeFlags(c *config.Cluster) (found []FlagFinding, err error) {
 	for _, program := range slices.Sorted(maps.Keys(c.Flags)) {
 		set := maps.Clone(c.Flags[program])

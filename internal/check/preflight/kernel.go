@@ -12,7 +12,7 @@ import (
 // https://kubernetes.io/docs/reference/networking/virtual-ips/#proxy-mode-nftables
 const nftablesKernel = "5.13"
 
-// choice is what a network setting needs of the kernel.
+// choice lists the kernel features that a network setting needs.
 type choice struct {
 	features []string
 	chosen   func(config.Network) bool

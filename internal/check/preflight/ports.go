@@ -6,8 +6,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Ports are those that must be free on a bare machine of n's role.
-func Ports(c *config.Cluster, n config.Node) []int {
+// RequiredPorts returns the ports that must be free on n's machine before it joins, in ascending order.
+func RequiredPorts(c *config.Cluster, n config.Node) []int {
 	ports := []int{10250, 10248}
 	if n.Role != config.LoadBalancer {
 		ports = append(ports, 10246, 10249, 10256)

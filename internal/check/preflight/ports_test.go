@@ -36,13 +36,13 @@ func TestPortsAndRoutes(t *testing.T) {
 			c.Nodes = c.Nodes[:2]
 		}
 		i := slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == test.node })
-		if diff := cmp.Diff(test.want, Ports(&c, c.Nodes[i])); diff != "" {
+		if diff := cmp.Diff(test.want, RequiredPorts(&c, c.Nodes[i])); diff != "" {
 			t.Errorf("%s of %s: %s", test.node, test.kind, diff)
 		}
 	}
 	pools := *c
 	pools.AddressPools = []config.AddressPool{{Name: "public"}}
-	if diff := cmp.Diff(sorted(plain, 7946, 17472), Ports(&pools, c.Nodes[1])); diff != "" {
+	if diff := cmp.Diff(sorted(plain, 7946, 17472), RequiredPorts(&pools, c.Nodes[1])); diff != "" {
 		t.Errorf("with a pool of addresses: %s", diff)
 	}
 	pools.AddressPools[0].Peers = []config.Peer{{Router: netip.MustParseAddr("10.9.0.1")}, {Router: netip.MustParseAddr("10.9.0.2"), Nodes: map[string]string{"rack": "none"}}}

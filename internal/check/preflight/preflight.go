@@ -1,5 +1,5 @@
-// Package preflight judges machines before anything is changed on them: from their facts and the spec
-// alone, so that every finding of every machine is told at once, each with what to do about it.
+// Package preflight checks machines, component flags and version changes before anything is changed. It only looks
+// at gathered facts and the cluster file, and reports all problems at once, each with a remedy.
 package preflight
 
 import (
@@ -14,17 +14,18 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Machine is one node with what it said of itself.
+// Machine is the input of [Check] for one machine: its declaration and the facts that were gathered on it.
 type Machine struct {
 	Node  config.Node
 	Facts node.Facts
-	Skew  time.Duration // its clock less the operator's
-	Needs int64         // bytes that are still to be sent and unpacked
-	Taken bool          // it is a node of this cluster already, which kubeadm made: it is taken over as it is
+	Skew  time.Duration // its clock minus that of the operator's computer
+	Needs int64         // bytes of binaries and images that are still to be sent
+	Taken bool          // it is a kubeadm node of this cluster, which is being taken over
 }
 
-// Check judges all machines, each by itself and against each other. clusterID is this cluster's;
-// a machine that belongs to it already is not asked again for free ports and empty directories.
+// Check returns the problems of all machines, including duplicate hostnames and machine IDs. A problem that is not a
+// warning must stop the change. A machine that already belongs to the cluster with clusterID is not checked for free
+// ports and leftovers.
 func Check(c *config.Cluster, clusterID string, machines []Machine) []check.Problem {
 	var out []check.Problem
 	for _, m := range machines {
@@ -35,12 +36,14 @@ func Check(c *config.Cluster, clusterID string, machines []Machine) []check.Prob
 	return append(out, twins(machines)...)
 }
 
-// manyNodes is the number above which one worker stands for all of its /24: the ways between all of them grow as the square.
+// manyNodes is the cluster size above which routes are checked to only one worker of each /24. The number of routes
+// between all nodes grows quadratically.
 const manyNodes = 100
 
-// Asks is what each machine must look into: its ports, and the way to every other node and to its routers.
+// Asks returns the request for the facts that [Check] needs of node n: its ports, disks and backup schedules, and
+// its routes to the other nodes and to its BGP routers.
 func Asks(c *config.Cluster, n config.Node) node.Ask {
-	ask := node.Ask{Ports: Ports(c, n), Sync: n.Role == config.ControlPlane}
+	ask := node.Ask{Ports: RequiredPorts(c, n), Sync: n.Role == config.ControlPlane}
 	if !c.Volumes.Disabled && n.Role != config.LoadBalancer {
 		ask.Volumes = c.VolumesOn(n)
 	}
@@ -68,6 +71,7 @@ func Asks(c *config.Cluster, n config.Node) node.Ask {
 	return ask
 }
 
+// judge collects the problems of one machine.
 type judge struct {
 	machine  Machine
 	cluster  *config.Cluster
@@ -84,7 +88,7 @@ func (j *judge) warn(remedy, what string, args ...any) {
 	j.findings[len(j.findings)-1].Warning = true
 }
 
-// twins finds machines that were cloned without being given an identity of their own.
+// twins reports machines that have the hostname or machine ID of an earlier one, as clones do.
 func twins(machines []Machine) []check.Problem {
 	var out []check.Problem
 	seen := map[string]string{}

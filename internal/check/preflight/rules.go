@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/slipway/slipway/internal/config"
 )
@@ -14,9 +13,6 @@ const (
 	// What kubeadm asks of a control plane and of a node.
 	controlPlaneMemory = 1700 * mib
 	nodeMemory         = 700 * mib
-
-	// MaxSkew is by how much a machine's clock may be off.
-	MaxSkew = 10 * time.Second
 )
 
 func (j *judge) all() {
@@ -35,14 +31,14 @@ func (j *judge) all() {
 	j.occupied()
 }
 
-// roots are needed where people log in through a provider whose authority the file does not name.
+// roots warns of a control plane without system CA certificates, if an OIDC provider needs them.
 func (j *judge) roots() {
 	if j.machine.Node.Role == config.ControlPlane && j.machine.Facts.Roots == "" && j.cluster.TrustsSystem() {
 		j.warn("install the distribution's ca-certificates and apply again, or name the provider's authority: ca in its oidc block", "it trusts no authorities, so its API server takes no token of a provider whose oidc block names none")
 	}
 }
 
-// schedules are judged by the machine's own systemd, which also has the list of time zones.
+// schedules reports the backup schedules that the machine's systemd rejects.
 func (j *judge) schedules() {
 	for _, s := range slices.Sorted(maps.Keys(j.machine.Facts.Schedules)) {
 		j.fail("correct the schedule in the file's backup block, or install the machine's systemd whole", "its systemd does not take the schedule %q: %s", s, j.machine.Facts.Schedules[s])
@@ -84,12 +80,6 @@ func (j *judge) size() {
 	}
 }
 
-func (j *judge) clock() {
-	if skew := j.machine.Skew; skew.Abs() > MaxSkew {
-		j.fail("set up time synchronisation (apt-get install chrony), here or on the machine", "its clock is %s off the operator's: certificates would not be valid yet, or etcd unstable", skew.Round(time.Second))
-	}
-}
-
 func (j *judge) addresses() {
 	f, n := j.machine.Facts, j.machine.Node
 	if _, present := f.Addresses[n.Address.String()]; !present {
@@ -111,7 +101,7 @@ func (j *judge) addresses() {
 	}
 }
 
-// occupied finds what another tool left, or what still runs. On a machine of this cluster it is ours.
+// occupied reports a machine that belongs to another cluster, has files of one, or has a needed port in use.
 func (j *judge) occupied() {
 	f := j.machine.Facts
 	if j.ours {

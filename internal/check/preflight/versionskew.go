@@ -6,8 +6,9 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Hop says why a cluster cannot go from one version of Kubernetes to another in one step, and what to do instead. It
-// returns "" if it can. Control planes may not skip a minor version, and an upgrade never goes to a lower version.
+// Hop returns why a cluster cannot be upgraded from one Kubernetes version to another in one step, and what to do
+// instead. It returns "" if the upgrade is allowed. An upgrade may neither skip a minor version nor go to a lower
+// version.
 // https://kubernetes.io/releases/version-skew-policy/
 func Hop(from, to string) string {
 	switch {

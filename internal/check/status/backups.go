@@ -2,34 +2,35 @@ package status
 
 import "time"
 
-// Backups is what became of the archives that the control planes make by themselves.
+// Backups is the state of the scheduled backups: their schedules, and the latest successful and failed runs. A run
+// is nil if there has been none of its kind.
 type Backups struct {
-	Schedule    string `json:"schedule"`         // as systemd takes it
-	Verify      string `json:"verify,omitempty"` // of proofs
-	Made        *Turn  `json:"made,omitempty"`   // the last archive; nil: none yet
-	MakeFailed  *Turn  `json:"makeFailed,omitempty"`
-	Proven      *Turn  `json:"proven,omitempty"` // the last archive that was proven
-	ProofFailed *Turn  `json:"proofFailed,omitempty"`
+	Schedule    string `json:"schedule"`              // a systemd calendar expression
+	Verify      string `json:"verify,omitempty"`      // the schedule of verifications; "" for none
+	Made        *Turn  `json:"made,omitempty"`        // the last successful backup
+	MakeFailed  *Turn  `json:"makeFailed,omitempty"`  // the last failed backup
+	Proven      *Turn  `json:"proven,omitempty"`      // the last successful verification
+	ProofFailed *Turn  `json:"proofFailed,omitempty"` // the last failed verification
 }
 
-// Turn is what one control plane did.
+// Turn is the result of one scheduled backup or verification on one control plane.
 type Turn struct {
 	Node     string    `json:"node"`
 	Began    time.Time `json:"began"`
-	Ahead    bool      `json:"ahead,omitempty"` // it began in the future: the clock of its node is or was wrong, or the one here
-	Seconds  float64   `json:"seconds"`
-	Archive  string    `json:"archive,omitempty"` // its name
-	Places   []string  `json:"places,omitempty"`  // where it lies
+	Ahead    bool      `json:"ahead,omitempty"`   // Began is in the future, so a clock is or was wrong
+	Seconds  float64   `json:"seconds"`           // duration
+	Archive  string    `json:"archive,omitempty"` // the archive's name
+	Places   []string  `json:"places,omitempty"`  // where the archive is stored
 	Bytes    int64     `json:"bytes,omitempty"`
-	Revision int64     `json:"revision,omitempty"`
-	Kept     []string  `json:"kept,omitempty"`  // places where older archives were to go and did not, and why
-	Found    string    `json:"found,omitempty"` // what a proof has shown
-	Open     []string  `json:"open,omitempty"`  // what a proof could not look at
+	Revision int64     `json:"revision,omitempty"` // etcd's revision in the archive
+	Kept     []string  `json:"kept,omitempty"`     // where old archives could not be deleted, and why
+	Found    string    `json:"found,omitempty"`    // what a verification has confirmed
+	Open     []string  `json:"open,omitempty"`     // what a verification could not check
 	Error    string    `json:"error,omitempty"`
 }
 
-// Since reports whether a turn that failed was after one that went well, which may be nil. What is dated in the future counts as before
-// all that is not.
+// Since reports whether t began after good. It is false if t is nil, and otherwise true if good is nil. A run that
+// is dated in the future counts as older than one that is not.
 func (t *Turn) Since(good *Turn) bool {
 	if t == nil || good == nil {
 		return t != nil

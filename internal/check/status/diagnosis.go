@@ -2,17 +2,19 @@ package status
 
 import "time"
 
-// Diagnosis is what is wrong with a cluster or one of its objects, as "slipway doctor -o json" prints it.
+// Diagnosis is the report of "slipway doctor": the root causes of what is wrong with a cluster or one of its
+// objects.
 type Diagnosis struct {
 	Subject   string    `json:"subject"` // the cluster's name, or "pod shop/web"
 	Time      time.Time `json:"time"`
 	Health    Health    `json:"health"`              // warnings leave it healthy
-	Path      []Step    `json:"path,omitempty"`      // of one object; it ends at the first step that fails
+	Path      []Step    `json:"path,omitempty"`      // for one object: its steps, up to the first that fails
 	Findings  []Finding `json:"findings"`            // failures first, and among them the deepest cause
 	Unchecked []string  `json:"unchecked,omitempty"` // what could not be examined, and why
 }
 
-// Finding is one root cause.
+// Finding is one root cause in a [Diagnosis]. It merges the equal problems of several nodes, and lists the problems
+// that follow from them as Consequences.
 type Finding struct {
 	Warning      bool     `json:"warning,omitempty"` // nothing is known to fail because of it
 	Nodes        []string `json:"nodes,omitempty"`
@@ -22,8 +24,8 @@ type Finding struct {
 	Consequences []string `json:"consequences,omitempty"`
 }
 
-// Step is one thing that must hold for an object to work.
+// Step is one condition that must hold for a pod, node, Service or claim to work, with the result of its check.
 type Step struct {
 	Name   string `json:"name"`
-	Failed string `json:"failed,omitempty"` // why
+	Failed string `json:"failed,omitempty"` // why the condition does not hold; "" if it does
 }

@@ -6,40 +6,41 @@ import (
 	"github.com/slipway/slipway/internal/check"
 )
 
-// Etcd is the members of one cluster's etcd at one moment. What could not be found out is zero, and told of in Problems.
-// Its JSON form is what "slipway etcd status -o json" and "slipway etcd members -o json" print.
+// Etcd is the report of "slipway etcd status" and "slipway etcd members": the state of all members at one moment. A
+// value that could not be read is zero, and Problems says why.
 type Etcd struct {
 	Cluster   string          `json:"cluster"`
 	ID        string          `json:"id,omitempty"` // of etcd's cluster, hexadecimal
 	Time      time.Time       `json:"time"`
 	Health    Health          `json:"health"`             // down without quorum
 	Voters    int             `json:"voters"`             // members that have a vote
-	Voting    int             `json:"voting"`             // those of them that are healthy
-	Quorum    int             `json:"quorum"`             // how many must be
-	Tolerates int             `json:"tolerates"`          // how many more may fail
-	KnownFrom string          `json:"knownFrom"`          // member whose word the membership is; "" where none answers and the declared nodes stand in
-	Compared  *Comparison     `json:"compared,omitempty"` // of the members' data; nil where it was not made
+	Voting    int             `json:"voting"`             // voters that are healthy
+	Quorum    int             `json:"quorum"`             // healthy voters that etcd needs
+	Tolerates int             `json:"tolerates"`          // how many more voters may fail
+	KnownFrom string          `json:"knownFrom"`          // the member that gave the member list; "" if none answers
+	Compared  *Comparison     `json:"compared,omitempty"` // nil if the members' data was not compared
 	Members   []EtcdMember    `json:"members"`
 	Problems  []check.Problem `json:"problems,omitempty"`
 }
 
-// HasQuorum reports whether etcd takes writes.
+// HasQuorum reports whether a majority of the voters is healthy, which etcd needs to accept writes.
 func (e *Etcd) HasQuorum() bool { return e.Voting >= e.Quorum && e.Quorum > 0 }
 
-// Comparison is of the data of those members that could be compared, all at one revision.
+// Comparison is the result of comparing the hashes of the etcd members' data at one revision.
 type Comparison struct {
 	Revision int64  `json:"revision"`
-	Members  int    `json:"members"` // compared
+	Members  int    `json:"members"` // how many were compared
 	Agree    bool   `json:"agree"`
-	Hash     string `json:"hash,omitempty"` // theirs, where they agree: hexadecimal, over all data up to the revision
-	Why      string `json:"why,omitempty"`  // fewer than two could be compared
+	Hash     string `json:"hash,omitempty"` // the common hash, hexadecimal; "" unless they agree
+	Why      string `json:"why,omitempty"`  // why fewer than two members could be compared
 }
 
-// EtcdMember is one entry of the membership, or a control plane that has none.
+// EtcdMember is the detailed state of one etcd member. It also stands for a declared control plane that is not a
+// member, and then has no ID.
 type EtcdMember struct {
-	Name     string   `json:"name"`           // the node's, or what the member calls itself
-	Node     string   `json:"node,omitempty"` // declared; "" where no declared node is at its address
-	ID       string   `json:"id,omitempty"`   // hexadecimal, as etcdctl prints it; "" of one that is in no membership
+	Name     string   `json:"name"`           // the node's name, or else the member's own
+	Node     string   `json:"node,omitempty"` // the declared node at its address; "" if there is none
+	ID       string   `json:"id,omitempty"`   // hexadecimal, as etcdctl prints it
 	Peer     string   `json:"peer"`           // URL
 	Client   string   `json:"client,omitempty"`
 	Answers  bool     `json:"answers"`
@@ -48,65 +49,67 @@ type EtcdMember struct {
 	Leader   bool     `json:"leader,omitempty"`
 	Learner  bool     `json:"learner,omitempty"`
 	Version  string   `json:"version,omitempty"`
-	Storage  string   `json:"storage,omitempty"` // version of the database, 3.6
+	Storage  string   `json:"storage,omitempty"` // version of the database format, such as "3.6"
 	Term     uint64   `json:"term"`
 	Index    uint64   `json:"index"` // raft index committed
-	Lag      uint64   `json:"lag"`   // entries of the leader's that it has not applied yet
+	Lag      uint64   `json:"lag"`   // entries of the leader that it has not applied yet
 	Revision int64    `json:"revision"`
-	DBBytes  int64    `json:"dbBytes"`         // size of the database file
-	InUse    int64    `json:"inUse"`           // bytes of it in use; the rest goes with a defragmentation
-	Free     float64  `json:"free"`            // share of the file that is not in use, 0 to 1
-	Quota    int64    `json:"quota"`           // bytes at which it takes no more writes
-	Used     float64  `json:"quotaUsed"`       // share of the quota that the file takes, 0 to 1
-	Fsync    *float64 `json:"fsyncP99Seconds"` // of the log, 99 of 100 since it started; null where it is not known
-	Commit   *float64 `json:"commitP99Seconds"`
-	Hash     string   `json:"hash,omitempty"` // at the revision that was compared
+	DBBytes  int64    `json:"dbBytes"`          // size of the database file
+	InUse    int64    `json:"inUse"`            // bytes of the file in use; defragmentation frees the rest
+	Free     float64  `json:"free"`             // share of the file that is not in use, 0 to 1
+	Quota    int64    `json:"quota"`            // bytes at which it takes no more writes
+	Used     float64  `json:"quotaUsed"`        // share of the quota that the file takes, 0 to 1
+	Fsync    *float64 `json:"fsyncP99Seconds"`  // 99th percentile of WAL syncs in seconds; nil if unknown
+	Commit   *float64 `json:"commitP99Seconds"` // the same for commits of the database
+	Hash     string   `json:"hash,omitempty"`   // at the revision that was compared
 	Alarms   []string `json:"alarms,omitempty"`
 }
 
-// Snapshot is one of etcd's data that was taken, as "slipway etcd snapshot -o json" prints it.
+// Snapshot describes a snapshot file of etcd's data. It is the report of "slipway etcd snapshot".
 type Snapshot struct {
 	Path      string  `json:"path"`
-	Member    string  `json:"member"` // that gave it
+	Member    string  `json:"member"` // the member that the snapshot was taken from
 	Bytes     int64   `json:"bytes"`
 	Revision  int64   `json:"revision"`
-	Compacted int64   `json:"compacted"`
-	Hash      string  `json:"hash"`     // over all data up to the revision, hexadecimal
-	Compared  bool    `json:"compared"` // the member has the same at that revision
-	Quorum    bool    `json:"quorum"`   // without it, writes that others acknowledged may be missing
+	Compacted int64   `json:"compacted"` // the revision of the last compaction
+	Hash      string  `json:"hash"`      // over all data up to the revision, hexadecimal
+	Compared  bool    `json:"compared"`  // Hash was checked against the member's own
+	Quorum    bool    `json:"quorum"`    // etcd had quorum; if not, acknowledged writes may be missing
 	Seconds   float64 `json:"seconds"`
 }
 
-// Defragmented is what became of one member, as "slipway etcd defrag -o json" prints it.
+// Defragmented is the result of "slipway etcd defrag" for one member.
 type Defragmented struct {
 	Member  string  `json:"member"`
 	Before  int64   `json:"before"` // bytes of the database file
 	After   int64   `json:"after"`
 	Freed   int64   `json:"freed"`
-	Seconds float64 `json:"seconds"` // in which it did not answer
-	Skipped string  `json:"skipped,omitempty"`
+	Seconds float64 `json:"seconds"`           // how long the member did not answer
+	Skipped string  `json:"skipped,omitempty"` // why the member was left alone; "" if it was defragmented
 }
 
-// MembershipChange is what a change of it did, as "slipway etcd remove -o json" and "slipway etcd promote -o json" print it.
+// MembershipChange is the result of "slipway etcd remove" or "slipway etcd promote": the member, and the quorum
+// before and after.
 type MembershipChange struct {
 	Member string   `json:"member"`
 	ID     string   `json:"id"`
 	Before Majority `json:"before"`
 	After  Majority `json:"after"`
-	Notes  []string `json:"notes,omitempty"` // what there is still to do
+	Notes  []string `json:"notes,omitempty"` // what the user still has to do
 
-	Snapshot string `json:"snapshot,omitempty"` // of what etcd held before; "" where none was taken
+	Snapshot string `json:"snapshot,omitempty"` // the snapshot taken before the change; "" for none
 }
 
-// Majority is how many members vote, and how many of them may fail.
+// Majority holds the numbers that decide whether etcd has a quorum.
 type Majority struct {
-	Voters    int `json:"voters"`
-	Voting    int `json:"voting"`
-	Quorum    int `json:"quorum"`
-	Tolerates int `json:"tolerates"`
+	Voters    int `json:"voters"`    // members that have a vote
+	Voting    int `json:"voting"`    // voters that are healthy
+	Quorum    int `json:"quorum"`    // healthy voters that etcd needs
+	Tolerates int `json:"tolerates"` // how many more voters may fail
 }
 
-// Count is the majority of so many voters of which so many are healthy.
+// Count returns the quorum and the fault tolerance for the given numbers of voters and healthy voters. Both are 0
+// without voters.
 func Count(voters, healthy int) Majority {
 	m := Majority{Voters: voters, Voting: healthy}
 	if voters > 0 {
@@ -116,7 +119,7 @@ func Count(voters, healthy int) Majority {
 	return m
 }
 
-// Alarm is one that a member raised, as "slipway etcd alarm -o json" prints it.
+// Alarm is an active alarm of one etcd member, as "slipway etcd alarm" lists it.
 type Alarm struct {
 	Kind   string `json:"kind"` // NOSPACE, CORRUPT
 	Member string `json:"member"`

@@ -1,5 +1,5 @@
-// Package status is what can be said of a running cluster, as plain data.
-// Its JSON form is what "slipway status -o json" prints.
+// Package status holds the reports about a running cluster as plain data: the results of "slipway status", "slipway
+// doctor" and "slipway etcd". Their JSON form is what "-o json" prints.
 package status
 
 import (
@@ -8,10 +8,11 @@ import (
 	"github.com/slipway/slipway/internal/check"
 )
 
-// Status is one cluster at one moment. What could not be found out is zero, and told of in Problems.
+// Status is the report of "slipway status": the state of one cluster at one moment. A value that could not be read
+// is zero, and Problems says why.
 type Status struct {
 	Cluster      string         `json:"cluster"`
-	Kubernetes   string         `json:"kubernetes"` // version declared, 1.30.3
+	Kubernetes   string         `json:"kubernetes"` // the declared version, such as "1.30.3"
 	Endpoint     string         `json:"endpoint"`   // "10.0.0.100:6443"
 	Time         time.Time      `json:"time"`
 	Health       Health         `json:"health"`
@@ -19,37 +20,38 @@ type Status struct {
 	ControlPlane []ControlPlane `json:"controlPlane"` // one per control-plane or load-balancer node
 	Etcd         []Member       `json:"etcd"`
 	Certificates []Certificate  `json:"certificates"`
-	Tests
-	Backups   *Backups `json:"backups,omitempty"`   // nil where the file has no backup block
-	Operation string   `json:"operation,omitempty"` // who has the cluster for himself right now, to change it
+	TestResults
+	Backups   *Backups `json:"backups,omitempty"`   // nil if the cluster file has no backup block
+	Operation string   `json:"operation,omitempty"` // describes the command that holds the cluster's lock; "" if none
 	// EndOfLife says that the oldest version in the cluster gets no more fixes, and what to upgrade to. It does not affect Health.
 	EndOfLife string          `json:"endOfLife,omitempty"`
 	Problems  []check.Problem `json:"problems,omitempty"`
 }
 
-// Tests are what was found out by trying.
-type Tests struct {
+// TestResults holds the results of the active tests of "slipway status", which send packets and requests.
+type TestResults struct {
 	Network  *Network  `json:"network,omitempty"`  // nil where no node has announced an MTU
 	Function *Function `json:"function,omitempty"` // nil where no API server answers
 }
 
-// Health is the cluster in one word.
+// Health sums up the state of a cluster in one word. It decides the exit code of status and doctor.
 type Health string
 
+// The values of [Health].
 const (
-	Healthy  Health = "healthy"
+	Healthy  Health = "healthy"  // nothing is known to fail
 	Degraded Health = "degraded" // it serves, with something broken or at risk
 	Down     Health = "down"     // the API does not answer, or etcd has no quorum
 	Absent   Health = "absent"   // there is no cluster on these machines
 )
 
-// Node is one machine as a Kubernetes node.
+// Node is the state of one machine and of its Kubernetes Node.
 type Node struct {
 	Name       string   `json:"name"`
 	Role       string   `json:"role"`
 	Address    string   `json:"address"`
-	Reachable  bool     `json:"reachable"` // over SSH; on a machine of the cluster also true of the others, which are not tried
-	Joined     bool     `json:"joined"`    // the API knows it
+	Reachable  bool     `json:"reachable"` // SSH works; true of all other nodes when run on a node
+	Joined     bool     `json:"joined"`    // the API has a Node of this name
 	Ready      bool     `json:"ready"`
 	Cordoned   bool     `json:"cordoned,omitempty"`
 	Undeclared bool     `json:"undeclared,omitempty"` // in the cluster and not in the file
@@ -57,11 +59,12 @@ type Node struct {
 	Runtime    string   `json:"runtime,omitempty"`    // "containerd 2.4.2"
 	OS         string   `json:"os,omitempty"`
 	Kernel     string   `json:"kernel,omitempty"`
-	Pods       int      `json:"pods"`
-	Conditions []string `json:"conditions,omitempty"` // those that are not as they should be: "DiskPressure"
+	Pods       int      `json:"pods"`                 // how many have not ended
+	Conditions []string `json:"conditions,omitempty"` // abnormal ones, such as "DiskPressure"
 }
 
-// ControlPlane is the components on one node; nil are those that it has not.
+// ControlPlane is the health of the control plane and load balancer components on one node. A component is nil if
+// the node does not run it, or if it cannot be checked from here.
 type ControlPlane struct {
 	Node              string     `json:"node"`
 	Etcd              *Component `json:"etcd,omitempty"`
@@ -72,14 +75,14 @@ type ControlPlane struct {
 	Keepalived        *Component `json:"keepalived,omitempty"`
 }
 
-// Component is one program's health.
+// Component is the health of one static pod, such as the scheduler of one node.
 type Component struct {
 	Healthy bool   `json:"healthy"`
-	Leader  bool   `json:"leader,omitempty"` // holds the lease; for keepalived, the endpoint's address
-	Message string `json:"message,omitempty"`
+	Leader  bool   `json:"leader,omitempty"`  // it is the elected leader; keepalived holds the virtual IP
+	Message string `json:"message,omitempty"` // why it is unhealthy
 }
 
-// Member is one etcd member.
+// Member is the short state of one etcd member, as "slipway status" shows it. [EtcdMember] is the detailed one.
 type Member struct {
 	Node    string `json:"node"`
 	ID      string `json:"id"` // hexadecimal, as etcdctl prints it
@@ -88,12 +91,13 @@ type Member struct {
 	Healthy bool   `json:"healthy"`
 	Version string `json:"version,omitempty"`
 	DBBytes int64  `json:"dbBytes"` // size of the database file
-	InUse   int64  `json:"inUse"`   // bytes of it in use; the rest goes with a defragmentation
-	Index   uint64 `json:"index"`   // raft index applied
-	Lag     uint64 `json:"lag"`     // entries behind the leader
+	InUse   int64  `json:"inUse"`   // bytes of the file in use; defragmentation frees the rest
+	Index   uint64 `json:"index"`   // raft index
+	Lag     uint64 `json:"lag"`     // raft entries behind the most advanced member
 }
 
-// Certificate is one that expires: every CA, and each node's soonest leaf.
+// Certificate is the expiry time of one certificate. [Status] lists every CA, and for each node the certificate that
+// expires first.
 type Certificate struct {
 	Name    string    `json:"name"`           // "ca", "apiserver"
 	Node    string    `json:"node,omitempty"` // empty for CAs

@@ -1,14 +1,20 @@
 package kube
 
 import (
+	"context"
 	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"sync"
 	"testing"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
+	"k8s.io/client-go/rest"
 )
 
 // TestOverviewIgnoresOtherNamespaces checks that a user's objects are not taken for those of kube-system.
@@ -40,6 +46,38 @@ func TestOverviewIgnoresOtherNamespaces(t *testing.T) {
 	}
 	if got := o.ReadyWithFlag("flannel", "--policies"); !slices.Equal(got, []string{"cp-1"}) {
 		t.Errorf("ready on %q, want cp-1", got)
+	}
+}
+
+// TestSnapshotSharesOverview checks that a snapshot has the overview's objects, and that no list is read twice.
+func TestSnapshotSharesOverview(t *testing.T) {
+	var requested sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, twice := requested.LoadOrStore(r.URL.Path, true); twice {
+			t.Errorf("%s is read twice", r.URL.Path)
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = io.WriteString(w, `{"items": [{"metadata": {"name": "a"}}]}`)
+	}))
+	defer server.Close()
+	client, err := ConnectBy(&rest.Config{Host: server.URL, QPS: -1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	o, err := client.ReadOverview(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	s, err := client.Snapshot(t.Context(), func(context.Context) (*Overview, error) { return o, nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	lengths := []int{
+		len(s.Nodes.Items), len(s.Pods.Items), len(s.Deployments.Items), len(s.DaemonSets.Items),
+		len(s.Policies.Items), len(s.Leases.Items), len(s.Services.Items),
+	}
+	if slices.Contains(lengths, 0) {
+		t.Errorf("a list is empty: %v", lengths)
 	}
 }
 

@@ -40,8 +40,8 @@ func (c *Client) DaemonSetHasFlag(ctx context.Context, name, flag string) (bool,
 // ReadyWithFlag returns the nodes on which a pod of Slipway's named DaemonSet is ready and has the flag in its command.
 func (o *Overview) ReadyWithFlag(name, flag string) (nodes []string) {
 	for _, p := range o.Pods.Items {
-		ours := p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == name
-		if ours && podutils.IsPodReady(&p) && hasFlag(p.Spec, flag) {
+		if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == name &&
+			podutils.IsPodReady(&p) && hasFlag(p.Spec, flag) {
 			nodes = append(nodes, p.Spec.NodeName)
 		}
 	}

@@ -41,7 +41,8 @@ func Marshal(e *diagnose.Evidence) ([]byte, error) {
 	return json.Marshal(d)
 }
 
-// Unmarshal is the reverse of Marshal. An unknown field is an error: a renamed field would lose its recorded value.
+// Unmarshal decodes the evidence that [Marshal] wrote. An unknown field is an error, since a renamed field would
+// otherwise lose its recorded value.
 func Unmarshal(text []byte) (*diagnose.Evidence, error) {
 	var d document
 	decoder := json.NewDecoder(bytes.NewReader(text))

@@ -8,13 +8,15 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// Object is one that can be explained. The zero Object is the whole cluster.
+// Object identifies the pod, node, Service or claim that [Explain] examines. The zero Object means the whole
+// cluster.
 type Object struct {
 	Kind      string // pod, node, service or pvc
 	Namespace string // "" for a node
 	Name      string
 }
 
+// String returns the kind and the name, such as "pod shop/web" or "node w-1".
 func (o Object) String() string {
 	return o.Kind + " " + strings.TrimPrefix(o.Namespace+"/"+o.Name, "/")
 }
@@ -32,8 +34,10 @@ func (e *NotFoundError) Remedy() string {
 // ExitCode is for exit.Code.
 func (*NotFoundError) ExitCode() int { return exit.Input }
 
-// Explain follows an object's steps to the first that fails, and finds the cause of that. It does not wait for anything to settle.
-// If the API could not be read, it says why that is.
+// Explain returns why o does not work. It checks the object's steps up to the first that fails, and finds the root
+// cause of that failure. Unlike [Cluster], it also reports a failure that has only just begun.
+// For the zero Object, or if the API could not be read, it returns the findings of the whole cluster. It returns an
+// error if the cluster has no such object.
 func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 	if o == (Object{}) {
 		return Cluster(e), nil

@@ -22,7 +22,8 @@ type vantage struct {
 	noDNS   bool       // a NetworkPolicy may rightly keep it from the cluster's DNS
 }
 
-// findVantages has one for each of nodes that can be tested. It avoids the pods of used, where a node has others.
+// findVantages returns a vantage for each of nodes that can be tested. It avoids the pods of used if a node has
+// others.
 func findVantages(o *kube.Overview, network config.Network, nodes []kube.NodeNetwork, used []vantage) []vantage {
 	// Another pod network may have policies of its own kind, which rarely cover the system's pods.
 	pods := slices.DeleteFunc(slices.Clone(o.Pods.Items), func(p corev1.Pod) bool {

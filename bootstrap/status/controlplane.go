@@ -6,83 +6,17 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 )
 
 // errUnreached is the error of each part on a machine that could not be reached. The reason is reported once, with the machine.
 var errUnreached = errors.New("the machine cannot be reached")
-
-// statusEtcd asks every member about itself.
-func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
-	members := f.ControlPlanes()
-	s.Etcd = make([]status.Member, len(members))
-	var wg sync.WaitGroup
-	var mu sync.Mutex
-	for i, m := range members {
-		wg.Go(func() {
-			defer exit.OnPanic()
-			found, err := statusMember(ctx, f, m)
-			s.Etcd[i] = found
-			if m.Facts.EtcdData == node.EtcdDataMissing {
-				err = errors.New("its etcd data is missing: is the disk mounted that belongs at " + layout.Etcd + "?")
-			}
-			if err != nil {
-				mu.Lock()
-				defer mu.Unlock()
-				p := fromMessage(check.TopicEtcdMember, err.Error(),
-					"/var/log/pods/kube-system_etcd-* on the machine shows why; "+byApply(f, "starts it again"))
-				p.Node = m.Node.Name
-				s.Problems = append(s.Problems, p)
-			}
-		})
-	}
-	wg.Wait()
-	if lost := new(admin.LostError); f.Here == "" && errors.As(admin.Lost(ctx, f, admin.Dataless), &lost) {
-		s.Problems = append(s.Problems, fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy()))
-	}
-	s.Problems = append(s.Problems, quorumLostHere(f, s.Etcd)...)
-	var newest uint64
-	for _, m := range s.Etcd {
-		newest = max(newest, m.Index)
-	}
-	for i := range s.Etcd {
-		if s.Etcd[i].Index > 0 {
-			s.Etcd[i].Lag = newest - s.Etcd[i].Index
-		}
-	}
-}
-
-func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status.Member, error) {
-	out := status.Member{Node: m.Node.Name}
-	if m.Host == nil && !m.Elsewhere() {
-		return out, nil // told of already
-	}
-	client, err := m.Etcd()
-	if err != nil {
-		return out, err
-	}
-	defer client.Close()
-	s, err := client.Status(ctx)
-	if err != nil {
-		return out, err
-	}
-	out.ID, out.Leader, out.Learner, out.Version = fmt.Sprintf("%x", s.ID), s.ID == s.Leader, s.Learner, s.Version
-	out.DBBytes, out.InUse, out.Index = s.DBSize, s.DBSizeInUse, s.RaftIndex
-	err = client.Voting(ctx)
-	out.Healthy = err == nil
-	return out, err
-}
 
 // statusControlPlane asks each component on each machine for its health.
 func statusControlPlane(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.Status) {
@@ -119,7 +53,7 @@ func statusControlPlane(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s
 	statusHolders(f, s)
 }
 
-// componentProblems tells what is not well on one machine, but for etcd, whose members have told it.
+// componentProblems reports the unhealthy components of one machine, except etcd, which [statusEtcd] reports.
 func componentProblems(f *fleet.Fleet, c status.ControlPlane) []check.Problem {
 	var out []check.Problem
 	for _, part := range []struct {
@@ -182,7 +116,7 @@ func statusAPI(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 // keepalived is the program that holds the shared address. It listens nowhere, so its process is looked for.
 const keepalived = "keepalived"
 
-// alive is nil when a process of the program lived as the machine told its facts.
+// alive returns nil if the machine's facts list a process of the program.
 func alive(m *fleet.Machine, program string) error {
 	switch {
 	case m.Host == nil:
@@ -195,7 +129,7 @@ func alive(m *fleet.Machine, program string) error {
 	return nil
 }
 
-// listening is nil when something on the machine accepts connections at the address.
+// listening returns nil if the machine accepts connections at the address.
 func listening(ctx context.Context, m *fleet.Machine, address string) error {
 	if m.Host == nil {
 		return errUnreached

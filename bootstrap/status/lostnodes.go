@@ -20,7 +20,7 @@ import (
 
 const cloudLogs = "kubectl -n kube-system logs -l k8s-app=" + components.CloudController
 
-// statusMachineLoss tells what keeps pods from leaving a dead machine, now or when one dies.
+// statusMachineLoss reports what keeps pods from leaving a dead machine, now or when one dies.
 func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview, s *status.Status) error {
 	down := map[string]bool{}
 	for _, n := range o.Nodes.Items {

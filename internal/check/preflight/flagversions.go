@@ -125,7 +125,7 @@ func (j *flagJudge) after(has func(*kubeflags.Release) bool) int {
 	return -1
 }
 
-// leaves tells, as the end of a sentence, that the next release has not any more what the one that is to run has; "" where it does.
+// leaves returns a clause that says that the next release lacks the flag or gate, or "" if that release has it.
 func (j *flagJudge) leaves(has func(*kubeflags.Release) bool) string {
 	if next := j.now + 1; next < len(j.releases) && !has(j.releases[next]) {
 		return "; " + j.name(next) + " does not have it any more"
@@ -133,7 +133,7 @@ func (j *flagJudge) leaves(has func(*kubeflags.Release) bool) string {
 	return ""
 }
 
-// stage is a gate's, in words.
+// stage describes a gate's maturity and default, such as "beta and on by default".
 func stage(g kubeflags.Gate) string {
 	words := map[bool]string{true: "on", false: "off"}[g.On]
 	switch g.Stage {
@@ -150,8 +150,8 @@ func stage(g kubeflags.Gate) string {
 	return words + " by default"
 }
 
-// releasesOf are the known releases of what program belongs to, oldest first, and which of them a cluster of that version of Kubernetes runs; -1 where
-// that is not among them.
+// releasesOf returns the known releases of program, oldest first, and the index of the one that the given Kubernetes
+// version runs. The index is -1 if that release is unknown.
 func releasesOf(program, kubernetes string) (all []*kubeflags.Release, now int, err error) {
 	if program == "etcd" {
 		r, err := kubeflags.Etcd()

@@ -14,7 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node/vitals"
 )
 
-// Here examines this very machine, whoever has made it a node. On a control plane it reads the API, too. It needs root.
+// Here collects evidence from the machine that it runs on, which Slipway or kubeadm made a node. On a control plane
+// it also reads the API. It needs root. See [Fleet] for explained.
 func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) {
 	v := vitals.Take(ctx, machine.Machine{}, "")
 	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}

@@ -13,8 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// statusAddresses tells if MetalLB does not run everywhere. An apply does not wait for it, and Services may well answer until a machine fails. In a copy of
-// another cluster it is not to run.
+// statusAddresses reports MetalLB workloads that are not available. An apply does not wait for them, and Services
+// may answer until a machine fails. MetalLB does not run in a copy of another cluster.
 func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s *status.Status) {
 	if len(f.Cluster.AddressPools) == 0 || fleet.IsCopy(f) {
 		return
@@ -31,7 +31,7 @@ func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s
 	statusRouters(f, s)
 }
 
-// statusRouters tells which nodes a router does not know, and so sends nothing.
+// statusRouters reports the nodes that have no BGP session with their router.
 func statusRouters(f *fleet.Fleet, s *status.Status) {
 	for _, p := range config.Peers(f.Cluster.AddressPools) {
 		var silent []string
@@ -49,7 +49,7 @@ func statusRouters(f *fleet.Fleet, s *status.Status) {
 	}
 }
 
-// bgpServers are where routers listen that some nodes must have a session with.
+// bgpServers returns the BGP addresses of all declared routers.
 func bgpServers(c *config.Cluster) (out []netip.AddrPort) {
 	for _, p := range config.Peers(c.AddressPools) {
 		out = append(out, bgpServer(p))

@@ -25,7 +25,8 @@ import (
 // mostTested is the size of the sample in a large cluster. Each node of it pings all others.
 const mostTested = 12
 
-// testFunction tries what users need of the cluster. Parts that say they are healthy prove none of it.
+// testFunction tests API writes, admission, DNS, Services and the traffic between pods. Healthy components do not
+// prove that these work.
 func testFunction(
 	ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview,
 ) (*status.Function, []check.Problem) {
@@ -87,7 +88,7 @@ func testNetwork(
 	return function, problems
 }
 
-// sample is a new random choice each time, by name. It always has the node here.
+// sample returns up to [mostTested] random nodes, sorted by name. They include the node named here.
 func sample(nodes []kube.NodeNetwork, here string) []kube.NodeNetwork {
 	nodes = slices.Clone(nodes)
 	rand.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
@@ -135,7 +136,7 @@ func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes [
 	return probes
 }
 
-// reached is the machine of that node; nil if it did not answer, or is not declared.
+// reached returns the machine of the named node, or nil if it did not answer or is not declared.
 func reached(f *fleet.Fleet, name string) *fleet.Machine {
 	for _, m := range f.Machines {
 		if m.Node.Name == name && m.Agent != nil && m.Facts.Hostname != "" {

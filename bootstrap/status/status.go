@@ -1,4 +1,4 @@
-// Package status finds out how a cluster is, and what is wrong with it.
+// Package status runs the checks of "slipway status" against a cluster's machines, etcd and API.
 package status
 
 import (
@@ -15,15 +15,15 @@ import (
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
-// Status looks at the cluster, and writes nothing but a Lease of its own. A machine that cannot be reached, or a part that does not
-// answer, is a problem in what it returns, not an error.
+// Status checks the cluster of f and returns the report. It changes nothing in the cluster but one Lease of its own.
+// A machine or component that does not answer is a problem in the report, not an error. It returns an error if the
+// cluster's keys exist but cannot be loaded.
 func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	err := f.LoadCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
@@ -110,7 +110,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 	return s
 }
 
-// reachAll connects to what answers; the rest become problems.
+// reachAll connects to all machines and gathers their facts. It adds a problem to s for each that fails.
 func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	for _, n := range f.Cluster.Nodes {
 		f.Machines = append(f.Machines, f.NewMachine(n))
@@ -138,98 +138,6 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			s.Problems = append(s.Problems, check.Problem{
 				Topic: check.TopicMachine, Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: m.Unreached}).Error(), Remedy: remedy,
 			})
-		}
-	}
-}
-
-// apiTimeout is the default limit for a series of requests to the API, whose server may die meanwhile.
-const apiTimeout = time.Minute
-
-// statusNodes fills in s.Nodes, and runs all checks that need the API.
-func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Overview, error), s *status.Status) {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))
-	defer cancel()
-	for _, m := range f.Machines {
-		s.Nodes = append(s.Nodes, status.Node{
-			Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(),
-			Reachable: m.Facts.Hostname != "" || m.Elsewhere(), OS: m.Facts.OS, Kernel: m.Facts.Kernel,
-		})
-	}
-	client, err := f.AnyAPI(ctx)
-	if err != nil {
-		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
-		return
-	}
-	o, err := overview()
-	if err != nil {
-		s.Problems = append(s.Problems, fromError(err))
-		return
-	}
-	var tests sync.WaitGroup
-	var failed []check.Problem
-	tests.Go(func() {
-		defer exit.OnPanic()
-		s.Function, failed = testFunction(ctx, f, client, o)
-	})
-	noNetwork := statusNoNetwork(ctx, f, s)
-	for _, n := range o.NodeInfo() {
-		i := slices.IndexFunc(s.Nodes, func(declared status.Node) bool { return declared.Name == n.Name })
-		if i < 0 {
-			i = len(s.Nodes)
-			s.Nodes = append(s.Nodes, undeclared(f, n))
-		}
-		fill(&s.Nodes[i], n)
-		if explained := noNetwork && kube.LacksNetwork(n.NotReady); n.NotReady != "" && !explained {
-			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
-		}
-	}
-	for _, n := range s.Nodes {
-		if !n.Joined && n.Role != string(config.LoadBalancer) {
-			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
-		}
-	}
-	if err := statusMachineLoss(ctx, f, client, o, s); err != nil {
-		s.Problems = append(s.Problems, fromError(err))
-	}
-	statusSubnetLeases(o, s)
-	statusMTU(ctx, f, o, s)
-	if err := o.SystemReady(nil); err != nil {
-		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
-	}
-	statusPolicies(f, o, s)
-	statusAddresses(ctx, f, client, s)
-	tests.Wait()
-	s.Problems = append(s.Problems, failed...)
-}
-
-func fill(n *status.Node, info kube.NodeInfo) {
-	n.Joined, n.Ready, n.Cordoned = true, info.NotReady == "", info.Cordoned
-	n.Version, n.Runtime, n.Pods, n.Conditions = info.Version, info.Runtime, info.Pods, info.Conditions
-	if n.OS == "" {
-		n.OS, n.Kernel = info.OS, info.Kernel
-	}
-}
-
-// statusCertificates lists every authority and the soonest to expire of each node's certificates.
-// The nodes' certificates are those that their machines have.
-func statusCertificates(f *fleet.Fleet, s *status.Status) {
-	all := slices.DeleteFunc(f.Certs.Expiries(), func(e pki.Expiry) bool { return !e.CA })
-	for _, m := range f.Machines {
-		all = append(all, pki.DeployedExpiries(m.Node, m.Facts.Certificates)...)
-	}
-	soonest := map[string]int{}
-	for _, e := range all {
-		if time.Now().After(e.Renewed) {
-			s.Problems = append(s.Problems, check.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: byApply(f, "renews it")})
-		}
-		certificate := status.Certificate{Name: e.Name, Node: e.Node, CA: e.CA, Expires: e.NotAfter}
-		i, seen := soonest[e.Node]
-		switch {
-		case e.Node == "" || !seen:
-			soonest[e.Node] = len(s.Certificates)
-			s.Certificates = append(s.Certificates, certificate)
-		case e.NotAfter.Before(s.Certificates[i].Expires):
-			s.Certificates[i] = certificate
 		}
 	}
 }

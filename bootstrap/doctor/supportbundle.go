@@ -22,7 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// machineFiles are the scripts that print what is packed of each machine. They read no application's log.
+// machineFiles returns, by file name, the scripts that collect a machine's logs. None reads an application's log.
 func machineFiles() map[string]string {
 	return map[string]string{
 		"kubelet.log":    "journalctl -q -u kubelet -n 2000",
@@ -36,7 +36,8 @@ func machineFiles() map[string]string {
 	}
 }
 
-// Pack returns a tar.gz with what another person needs to help. All of it passes redact.
+// Pack returns a support bundle: a tar.gz with the findings, the cluster's objects, system logs that it reads from
+// the machines, and Slipway's version. It reads the cluster's Secrets to redact their values from every file.
 func (x *Examination) Pack(ctx context.Context, version string) ([]byte, error) {
 	secrets, err := x.secrets(ctx)
 	x.skip("the support bundle against the cluster's Secrets", err)
@@ -79,7 +80,7 @@ func (x *Examination) readMachines(ctx context.Context, filter *redact.Filter) m
 		for file, script := range machineFiles() {
 			all.Go(func() error {
 				defer exit.OnPanic()
-				ctx, cancel := context.WithTimeout(ctx, patience)
+				ctx, cancel := context.WithTimeout(ctx, timeout)
 				defer cancel()
 				var said host.Answer
 				err := h.Run(ctx, host.Command{Args: []string{"sh", "-c", script}, Stdout: &said, Root: true})

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/check/status"
@@ -53,26 +52,4 @@ func checkWebhook(e *Evidence, object, name string, at *admissionv1.ServiceRefer
 		return []*finding{f.seen(fmt.Sprintf("a call takes %s on average", took.Round(100*time.Millisecond)))}
 	}
 	return nil
-}
-
-func checkAPIServices(e *Evidence) (out []*finding) {
-	for _, a := range e.APIServices.Items {
-		for _, c := range a.Status.Conditions {
-			if c.Type != "Available" || c.Status == metav1.ConditionTrue {
-				continue
-			}
-			at := a.Spec.Service
-			f := failure(apiService.of(a.Metadata.Name), "APIService %s is unavailable", a.Metadata.Name).seen(c.Reason+": "+c.Message).
-				since(c.LastTransitionTime.Time).maybeFrom(service.of(at.Namespace+"/"+at.Name), paths.of(anyOne)).
-				fix("slipway doctor service %s -n %s; if it is gone for good: kubectl delete apiservice %s", word(at.Name), word(at.Namespace), a.Metadata.Name)
-			if s := find(e.Services.Items, at.Namespace, at.Name); s != nil {
-				f.maybeFrom(configOf(s)...)
-				for _, p := range newServiceCase(e, s).all {
-					f.maybeFrom(readiness.of(p.Spec.NodeName))
-				}
-			}
-			out = append(out, f)
-		}
-	}
-	return out
 }

@@ -9,5 +9,5 @@ import (
 	"github.com/slipway/slipway/internal/check/diagnose"
 )
 
-// Here fails: nodes run Linux.
+// Here returns [errors.ErrUnsupported], since only Linux machines can be nodes.
 func Here(context.Context, diagnose.Object) (*Examination, error) { return nil, errors.ErrUnsupported }

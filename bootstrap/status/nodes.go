@@ -1,0 +1,93 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// apiTimeout is the default limit for a series of requests to the API, whose server may die meanwhile.
+const apiTimeout = time.Minute
+
+// statusNodes fills in s.Nodes, and runs all checks that need the API.
+func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Overview, error), s *status.Status) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))
+	defer cancel()
+	for _, m := range f.Machines {
+		s.Nodes = append(s.Nodes, status.Node{
+			Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(),
+			Reachable: m.Facts.Hostname != "" || m.Elsewhere(), OS: m.Facts.OS, Kernel: m.Facts.Kernel,
+		})
+	}
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
+		return
+	}
+	o, err := overview()
+	if err != nil {
+		s.Problems = append(s.Problems, fromError(err))
+		return
+	}
+	var tests sync.WaitGroup
+	var failed []check.Problem
+	tests.Go(func() {
+		defer exit.OnPanic()
+		s.Function, failed = testFunction(ctx, f, client, o)
+	})
+	noNetwork := statusNoNetwork(ctx, f, s)
+	for _, n := range o.NodeInfo() {
+		i := slices.IndexFunc(s.Nodes, func(declared status.Node) bool { return declared.Name == n.Name })
+		if i < 0 {
+			i = len(s.Nodes)
+			s.Nodes = append(s.Nodes, undeclared(f, n))
+		}
+		fill(&s.Nodes[i], n)
+		if explained := noNetwork && kube.LacksNetwork(n.NotReady); n.NotReady != "" && !explained {
+			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
+		}
+	}
+	for _, n := range s.Nodes {
+		if !n.Joined && n.Role != string(config.LoadBalancer) {
+			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
+		}
+	}
+	if err := statusMachineLoss(ctx, f, client, o, s); err != nil {
+		s.Problems = append(s.Problems, fromError(err))
+	}
+	statusSubnetLeases(o, s)
+	statusMTU(ctx, f, o, s)
+	if err := o.SystemReady(nil); err != nil {
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
+	}
+	statusPolicies(f, o, s)
+	statusAddresses(ctx, f, client, s)
+	tests.Wait()
+	s.Problems = append(s.Problems, failed...)
+}
+
+func fill(n *status.Node, info kube.NodeInfo) {
+	n.Joined, n.Ready, n.Cordoned = true, info.NotReady == "", info.Cordoned
+	n.Version, n.Runtime, n.Pods, n.Conditions = info.Version, info.Runtime, info.Pods, info.Conditions
+	if n.OS == "" {
+		n.OS, n.Kernel = info.OS, info.Kernel
+	}
+}
+
+// undeclared returns a node that is in the API and not in the file. On a machine of a cluster without a file, that is a worker.
+func undeclared(f *fleet.Fleet, n kube.NodeInfo) status.Node {
+	out := status.Node{Name: n.Name, Address: n.Address, Undeclared: f.Here == ""}
+	if f.Here != "" {
+		out.Role, out.Reachable = string(config.Worker), true
+	}
+	return out
+}
