@@ -2,7 +2,6 @@ package apply
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -28,8 +27,7 @@ func (r *Apply) SealLeaves() ([]byte, error) {
 // guardUnsavedKeys refuses to create keys that would be lost if the run were interrupted.
 func guardUnsavedKeys(f *fleet.Fleet) error {
 	if f.Dir.KeysInMemory && (f.Bare() || f.TakingOver) {
-		return &fleet.FlagError{Flag: "keys-in-memory", Err: errors.New(
-			"the first apply creates the cluster's keys, and must save them before the machines have them. Run it once without this flag")}
+		return fleet.FlagErrorf("keys-in-memory", "the first apply creates the cluster's keys, and must save them before the machines have them. Run it once without this flag")
 	}
 	return nil
 }

@@ -23,33 +23,21 @@ type Destruction struct {
 	Owner string
 }
 
-// SkippedError are the machines that Destroy left as they are. Everything else was done.
-type SkippedError struct{ names []string }
-
-func (e *SkippedError) Error() string {
-	return "left as they are, since they do not answer: " + strings.Join(e.names, ", ")
+// skippedError returns the error about the machines that [Destroy] left as they are.
+func skippedError(names []string) error {
+	return exit.New(exit.Machine, "left as they are, since they do not answer: "+strings.Join(names, ", "),
+		"they still have their certificates, and what ran there starts again with them: "+
+			"destroy again when they answer, or keep them off the network and install them anew")
 }
 
-// ExitCode is for exit.Code.
-func (*SkippedError) ExitCode() int { return exit.Machine }
-
-// Remedy is what to do when they answer again.
-func (e *SkippedError) Remedy() string {
-	return "they still have their certificates, and what ran there starts again with them: destroy again when they answer, or keep them off the network and install them anew"
-}
-
-// skippable is a machine that does not answer, for a verb that could do without it.
-type skippable struct{ error }
-
-func (s skippable) Unwrap() error { return s.error }
-
-// Remedy is the other way out, beside bringing the machine back.
-func (s skippable) Remedy() string {
-	return "nothing was changed anywhere; bring the machine back, or add --skip-unreachable to leave it as it is and take the cluster off the others"
+// skippable adds --skip-unreachable as the remedy of err, which is about a machine that does not answer.
+func skippable(err error) error {
+	return exit.Wrap(err).WithRemedy("nothing was changed anywhere; bring the machine back, " +
+		"or add --skip-unreachable to leave it as it is and take the cluster off the others")
 }
 
 // Destroy takes the cluster off every machine, also those no longer declared, leaving them as they were found. The
-// state directory is moved aside at the end. Machines that were skipped are a *SkippedError, beside moved, and
+// state directory is moved aside at the end. Machines that were skipped are named in an error, beside moved, and
 // are remembered in a new state directory, so that destroying again finds them.
 func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string, err error) {
 	reached, skipped, err := FindTargets(ctx, f, how)
@@ -85,7 +73,7 @@ func retire(f *fleet.Fleet, now time.Time) (string, error) {
 	return aside, f.Dir.MoveAside(aside)
 }
 
-// leave remembers skipped machines in a new state directory, and is the *SkippedError about them.
+// leave remembers skipped machines in a new state directory, and returns the error about them.
 func leave(f *fleet.Fleet, skipped []*fleet.Machine) error {
 	var names []string
 	var left []statedir.Left
@@ -99,5 +87,5 @@ func leave(f *fleet.Fleet, skipped []*fleet.Machine) error {
 	if f.Dir, err = statedir.Open(f.Cluster.StateDir); err != nil {
 		return err
 	}
-	return errors.Join(f.Dir.PutNodes(nil, left...), &SkippedError{names})
+	return errors.Join(f.Dir.PutNodes(nil, left...), skippedError(names))
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
@@ -104,8 +105,8 @@ func TestSkippedAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = leave(r.Fleet, skipped)
-	var told *SkippedError
-	if !errors.As(err, &told) || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
+	var told *exit.Error
+	if !errors.As(err, &told) || exit.Code(err) != exit.Machine || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(filepath.Join(aside, "pki", "ca.crt")); err != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/statedir"
@@ -74,7 +75,7 @@ func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip b
 			}
 			if silent := new(host.UnreachableError); errors.As(err, &silent) && ctx.Err() == nil {
 				m.Unreached = err
-				err = skippable{err}
+				err = skippable(err)
 			}
 			if skip && m.Unreached != nil {
 				return nil
@@ -121,25 +122,18 @@ func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean
 		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
 			m.Left, m.Node.Name = is.Cluster, is.Node
 		case is.ClusterName == "" && f.Certs == nil:
-			refused = append(refused, &fleet.NodeError{Name: m.Node.Name, Err: unknownOwnerError{fleet.Foreign(m), is.Cluster}})
+			refused = append(refused, fleet.NodeError(m.Node.Name, unknownOwnerError(fleet.Foreign(m), is.Cluster)))
 		default:
-			refused = append(refused, &fleet.NodeError{Name: m.Node.Name, Err: fleet.Foreign(m)})
+			refused = append(refused, fleet.NodeError(m.Node.Name, fleet.Foreign(m)))
 		}
 		clean = append(clean, m)
 	}
 	return clean, errors.Join(refused...)
 }
 
-// unknownOwnerError is a machine whose cluster has a name that neither the machine nor the operator knows.
-type unknownOwnerError struct {
-	error
-	id string
-}
-
-func (e unknownOwnerError) Unwrap() error { return e.error }
-
-// Remedy returns what the user should do next.
-func (e unknownOwnerError) Remedy() string {
-	return fmt.Sprintf("nothing was changed, because nothing shows that this is the cluster of the file. "+
-		"If you are sure, add --owner %s, or run slipway reset on the machine", sanitize.Line(e.id))
+// unknownOwnerError adds a remedy to err, which says that a machine belongs to the unknown cluster with the given ID.
+func unknownOwnerError(err error, id string) error {
+	return exit.Wrap(err).WithRemedy(fmt.Sprintf(
+		"nothing was changed, because nothing shows that this is the cluster of the file. "+
+			"If you are sure, add --owner %s, or run slipway reset on the machine", sanitize.Line(id)))
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -46,8 +47,7 @@ func TestGuardData(t *testing.T) {
 				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.Declare(n, config.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data}})
 			}
 			err := guardData(r, test.lost, !test.serves)
-			refused := new(fleet.UnfitError)
-			if test.what == "" && err != nil || test.what != "" && (!errors.As(err, &refused) || !strings.Contains(err.Error(), test.what) || !strings.Contains(refused.Remedy(), test.remedy)) {
+			if test.what == "" && err != nil || test.what != "" && (!errors.Is(err, fleet.ErrUnfit) || !strings.Contains(err.Error(), test.what) || !strings.Contains(exit.Remedy(err), test.remedy)) {
 				t.Errorf("%v", err)
 			}
 		})

@@ -22,7 +22,7 @@ func (r *Apply) bringNetwork(ctx context.Context) error {
 	if err == nil {
 		err = install.RequireNetwork(ctx, r.Fleet)
 	}
-	if errors.As(err, new(*install.NoNetworkError)) { // the cluster serves, and people will put data into it
+	if errors.Is(err, install.ErrNoNetwork) { // the cluster serves, and people will put data into it
 		return errors.Join(err, r.markApplied(ctx))
 	}
 	return err

@@ -28,7 +28,7 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		}
 		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network})
 		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 		was, err := manifested(files)
 		if m.Taken {

@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -12,30 +13,26 @@ import (
 	"github.com/slipway/slipway/internal/bundle"
 )
 
-// NothingToTakeBackError is a cluster whose version was not changed by the last rollout that the state directory knows.
-type NothingToTakeBackError struct{ Why string }
+// ErrNothingToRollBack matches the error of a rollback that finds no change of version to undo.
+var ErrNothingToRollBack = errors.New("nothing to take back")
 
-func (e *NothingToTakeBackError) Error() string { return "nothing to take back: " + e.Why }
-
-// ExitCode is for exit.Code.
-func (*NothingToTakeBackError) ExitCode() int { return exit.Input }
-
-// Remedy is the way on.
-func (e *NothingToTakeBackError) Remedy() string {
-	return "slipway rollback undoes a change of the Kubernetes version; other settings go back with the file as it was, and slipway apply"
+func nothingToRollBack(why string) error {
+	return exit.Errorf(exit.Input, "%w: %s", ErrNothingToRollBack, why).WithRemedy(
+		"slipway rollback undoes a change of the Kubernetes version; " +
+			"other settings go back with the file as it was, and slipway apply")
 }
 
 // takeBack makes the run one from the journal's To back to its From.
 func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
 	switch {
 	case j.Begun.IsZero():
-		return &NothingToTakeBackError{"the version of this cluster was never changed"}
+		return nothingToRollBack("the version of this cluster was never changed")
 	case j.Inferred:
-		return &NothingToTakeBackError{fmt.Sprintf("the change from %s to %s is not in the cluster's record, so only the state directory that began it can take it back", j.From, j.To)}
+		return nothingToRollBack(fmt.Sprintf("the change from %s to %s is not in the cluster's record, so only the state directory that began it can take it back", j.From, j.To))
 	case j.Back && !j.Finished.IsZero():
-		return &NothingToTakeBackError{fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To)}
+		return nothingToRollBack(fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To))
 	case !j.Unfinished() && was != j.To:
-		return &NothingToTakeBackError{fmt.Sprintf("the cluster runs %s, and the last change was from %s to %s", was, j.From, j.To)}
+		return nothingToRollBack(fmt.Sprintf("the cluster runs %s, and the last change was from %s to %s", was, j.From, j.To))
 	}
 	j.Back, j.Finished = true, time.Time{}
 	r.Change = j

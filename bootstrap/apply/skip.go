@@ -124,20 +124,11 @@ func (r skipping) neededFor(p *plan.Plan, n config.Node) string {
 	return ""
 }
 
-// incompleteError is a run that did all that it could without some machines.
-type incompleteError struct{ Names []string }
-
-func (e *incompleteError) Error() string { return "skipped: " + fleet.List(e.Names) }
-
-// Remedy is the way on.
-func (*incompleteError) Remedy() string {
-	return "all other machines were handled. Run it again when these answer, or take them out of the file"
-}
-
 // Incomplete is nil if no machine was skipped.
 func (r *Apply) Incomplete() error {
 	if why := fleet.WhySkipped(r.Fleet); why != nil {
-		return errors.Join(why, &incompleteError{fleet.SkipLost(r.Fleet)})
+		return errors.Join(why, exit.New(exit.Failed, "skipped: "+fleet.List(fleet.SkipLost(r.Fleet)),
+			"all other machines were handled. Run it again when these answer, or take them out of the file"))
 	}
 	return nil
 }

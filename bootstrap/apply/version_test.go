@@ -52,7 +52,7 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 			if err != nil {
 				said = err.Error()
 			}
-			if nothing := new(NothingToTakeBackError); err != nil && !errors.As(err, &nothing) {
+			if err != nil && !errors.Is(err, ErrNothingToRollBack) {
 				t.Fatal(err)
 			}
 			if (test.refused == "") != (said == "") || !strings.Contains(said, test.refused) {

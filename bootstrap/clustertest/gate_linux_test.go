@@ -37,7 +37,7 @@ func TestFailedGate(t *testing.T) {
 					if struck {
 						p = w.Run(to.apply(t, w), Fault{})
 					}
-					if exit.Code(p.Err) != exit.PutBack {
+					if exit.Code(p.Err) != exit.Reverted {
 						t.Fatalf("the upgrade ends with %v, and not with a reverted node", p.Err)
 					}
 					time.Sleep(startTime)

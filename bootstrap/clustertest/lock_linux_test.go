@@ -44,7 +44,7 @@ func TestTwoOperators(t *testing.T) {
 				f.Meanwhile = func() {
 					p := w.Run(rival, Fault{})
 					// After the last change there is nothing to do, and so nothing to refuse.
-					if !errors.As(p.Err, new(*lock.OperationError)) && (p.Err != nil || len(p.Steps) > 0) {
+					if !errors.Is(p.Err, lock.ErrHeld) && (p.Err != nil || len(p.Steps) > 0) {
 						t.Errorf("the second apply ends with %v after %v, want a refusal", p.Err, p.Steps)
 					}
 				}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -56,7 +57,7 @@ func TestRecover(t *testing.T) {
 			if interrupted(t, first) {
 				err := w.Run(f.recover(t, w, "cp-2"), Fault{}).Err
 				// A recovery that was all but finished is not begun again.
-				if refused, ok := errors.AsType[*journal.RecoveryError](err); err != nil && (!ok || refused.Half || !w.Has("old")) {
+				if err != nil && (!errors.Is(err, journal.ErrRecovery) || exit.Code(err) == exit.Quorum || !w.Has("old")) {
 					t.Fatal(err)
 				}
 			}

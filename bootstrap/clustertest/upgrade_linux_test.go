@@ -39,7 +39,7 @@ func TestRollback(t *testing.T) {
 				Finish: func(t *testing.T, w *World, first *Process) {
 					if interrupted(t, first) {
 						err := w.Run(to.rollback(t, w), Fault{}).Err
-						if err != nil && !errors.As(err, new(*apply.NothingToTakeBackError)) {
+						if err != nil && !errors.Is(err, apply.ErrNothingToRollBack) {
 							t.Fatal(err)
 						}
 					}

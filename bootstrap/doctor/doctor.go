@@ -67,7 +67,7 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 func Kubeconfig(ctx context.Context, file string, explained diagnose.Object) (*Examination, error) {
 	client, err := kube.ConnectAs(file)
 	if err != nil {
-		return nil, &fleet.FlagError{Flag: "kubeconfig", Err: err}
+		return nil, fleet.FlagErrorf("kubeconfig", "%w", err)
 	}
 	x := &Examination{Evidence: diagnose.Evidence{Name: "the cluster"}}
 	x.skip("machines, DNS and paths between pods", errors.New("a kubeconfig gives no access to machines"))

@@ -46,7 +46,7 @@ func chooseDisk(ctx context.Context, d *drilling) error {
 			d.victims = []*fleet.Machine{m}
 			return nil
 		}
-		if !isUnfit(err) || d.Node != "" {
+		if !errors.Is(err, fleet.ErrUnfit) || d.Node != "" {
 			return err
 		}
 		d.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its disk is not filled: " + err.Error()})
@@ -71,11 +71,6 @@ func guardDisk(ctx context.Context, m *fleet.Machine) error {
 		return refuse("%s has %d GiB free, which is more than a drill fills", layout.Etcd, disk.Free>>30)
 	}
 	return nil
-}
-
-func isUnfit(err error) bool {
-	var why *fleet.UnfitError
-	return errors.As(err, &why)
 }
 
 func fillDisk(ctx context.Context, d *drilling) error {

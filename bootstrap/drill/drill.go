@@ -93,19 +93,23 @@ func guardTarget(f *fleet.Fleet) error {
 	to := f.Cluster.Kubernetes
 	switch {
 	case last.Unfinished() && last.Back:
-		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the change from %s to %s is being taken back, and that is unfinished: slipway rollback finishes it", last.From, last.To)}
+		return fleet.FlagErrorf("to", "the change from %s to %s is being taken back, and that is unfinished: slipway rollback finishes it",
+			last.From, last.To)
 	case last.Unfinished() && last.To != to:
-		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("a change from %s to %s is unfinished: --to %s finishes it", last.From, last.To, last.To)}
+		return fleet.FlagErrorf("to", "a change from %s to %s is unfinished: --to %s finishes it", last.From, last.To,
+			last.To)
 	case !last.Unfinished() && was.Kubernetes == to:
 		return nothingToUpgrade(to)
 	case !last.Unfinished() && was.Kubernetes != "" && preflight.Hop(was.Kubernetes, to) != "":
-		return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the cluster runs %s, and goes up one minor version at a time and never back: from there it cannot go to %s", was.Kubernetes, to)}
+		return fleet.FlagErrorf("to", "the cluster runs %s, and goes up one minor version at a time and never back: from there it cannot go to %s",
+			was.Kubernetes, to)
 	}
 	return nil
 }
 
 func nothingToUpgrade(to string) error {
-	return &fleet.FlagError{Flag: "to", Err: fmt.Errorf("the cluster runs %s already, so there is nothing to upgrade; slipway drill watch shows what clients see while you do something else", to)}
+	return fleet.FlagErrorf("to", "the cluster runs %s already, so there is nothing to upgrade; slipway drill watch shows what clients see while you do something else",
+		to)
 }
 
 // passTime waits in a stage of its own, so that the report shows what clients saw meanwhile.

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 	"github.com/slipway/slipway/internal/config"
@@ -47,11 +48,10 @@ func TestDrillTarget(t *testing.T) {
 				t.Fatal(err)
 			}
 			err := guardTarget(r)
-			var flag *fleet.FlagError
 			switch {
 			case test.want == "" && err != nil:
 				t.Error(err)
-			case test.want != "" && (!errors.As(err, &flag) || !strings.Contains(err.Error(), test.want)):
+			case test.want != "" && (exit.Code(err) != exit.Input || !strings.HasPrefix(err.Error(), "--to: ") || !strings.Contains(err.Error(), test.want)):
 				t.Errorf("%v, want %q", err, test.want)
 			}
 		})

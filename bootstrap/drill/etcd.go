@@ -23,7 +23,8 @@ func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Op
 			Detail: fmt.Sprintf("The drill %s takes %d control planes, and the file declares %d: with fewer, etcd does not survive it.", name, least, n)})
 	}
 	if o.Node != "" && !slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == o.Node }) {
-		return nil, &fleet.FlagError{Flag: "node", Err: fmt.Errorf("%q is none of the control planes: %s", o.Node, fleet.NodeNames(f.Cluster.ControlPlanes()))}
+		return nil, fleet.FlagErrorf("node", "%q is none of the control planes: %s", o.Node,
+			fleet.NodeNames(f.Cluster.ControlPlanes()))
 	}
 	return breakCluster(ctx, f, name, o, s)
 }

@@ -3,7 +3,6 @@ package drill
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -32,7 +31,7 @@ func MachineLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report
 		o.Node = able[len(able)-1].Name
 	}
 	if !slices.ContainsFunc(able, func(n config.Node) bool { return n.Name == o.Node }) {
-		return nil, &fleet.FlagError{Flag: "node", Err: fmt.Errorf("%q is none of the workers with a BMC: %s", o.Node, fleet.NodeNames(able))}
+		return nil, fleet.FlagErrorf("node", "%q is none of the workers with a BMC: %s", o.Node, fleet.NodeNames(able))
 	}
 	return breakCluster(ctx, f, "machine-loss", o, scenario{choose: chooseWorker, run: cutPower, away: true})
 }
@@ -40,7 +39,8 @@ func MachineLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report
 // chooseWorker refuses unless both this machine and the cloud controller can use the worker's BMC. That of a restored copy cannot.
 func chooseWorker(ctx context.Context, d *drilling) error {
 	if d.Node == d.loadNode(ctx) {
-		return &fleet.FlagError{Flag: "node", Err: fmt.Errorf("the load goes through %s, since this machine does not reach the endpoint: name another", d.Node)}
+		return fleet.FlagErrorf("node", "the load goes through %s, since this machine does not reach the endpoint: name another",
+			d.Node)
 	}
 	d.victims = slices.DeleteFunc(slices.Clone(d.Machines), func(m *fleet.Machine) bool { return m.Node.Name != d.Node })
 	client, err := d.AnyAPI(ctx)

@@ -3,7 +3,6 @@ package drill
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"net/netip"
 	"strconv"
@@ -31,7 +30,8 @@ func NodeLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, e
 func chooseNode(ctx context.Context, d *drilling) error {
 	via := d.loadNode(ctx)
 	if d.Node != "" && d.Node == via {
-		return &fleet.FlagError{Flag: "node", Err: fmt.Errorf("%s is what the load goes through, since this machine does not reach the endpoint: name another", via)}
+		return fleet.FlagErrorf("node", "%s is what the load goes through, since this machine does not reach the endpoint: name another",
+			via)
 	}
 	leader, err := etcdLeader(ctx, d.Fleet)
 	if err != nil {
@@ -56,7 +56,7 @@ func chooseNode(ctx context.Context, d *drilling) error {
 		}
 	}
 	if d.Node != "" || first == nil {
-		return &fleet.FlagError{Flag: "node", Err: errors.New("it is this very machine, which cannot be cut off from itself")}
+		return fleet.FlagErrorf("node", "it is this very machine, which cannot be cut off from itself")
 	}
 	d.victims = []*fleet.Machine{first}
 	return nil

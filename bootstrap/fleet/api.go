@@ -88,7 +88,7 @@ func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
 				return client, nil
 			}
 		}
-		reasons = append(reasons, &NodeError{m.Node.Name, err})
+		reasons = append(reasons, NodeError(m.Node.Name, err))
 	}
 	if reasons == nil {
 		return nil, errors.New("no API server is ready: none of the control planes was reached")

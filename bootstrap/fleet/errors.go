@@ -1,45 +1,36 @@
 package fleet
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/check/preflight"
 )
 
-// FlagError is a flag that cannot be what it is.
-type FlagError struct {
-	Flag string
-	Err  error
+// FlagErrorf returns an error with code [exit.Input] about the value of a flag, which is named without dashes.
+// It formats and wraps as [fmt.Errorf] does.
+func FlagErrorf(flag, format string, args ...any) error {
+	return exit.Errorf(exit.Input, "--%s: %w", flag, fmt.Errorf(format, args...))
 }
 
-func (e *FlagError) Error() string { return "--" + e.Flag + ": " + e.Err.Error() }
-
-// ExitCode is for exit.Code.
-func (*FlagError) ExitCode() int { return exit.Input }
-
-func (e *FlagError) Unwrap() error { return e.Err }
-
-// NodeError is what went wrong on one machine.
-type NodeError struct {
-	Name string
-	Err  error
+// NodeError returns err as an error about the named machine, or nil if err is nil. The message begins with the name.
+func NodeError(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	// Errors of the connection name the machine already: "cp-1 (10.0.0.11:22): …".
+	if text := err.Error(); !strings.HasPrefix(text, name+":") && !strings.HasPrefix(text, name+" (") {
+		err = fmt.Errorf("%s: %w", name, err)
+	}
+	return exit.Wrap(err).WithNode(name)
 }
 
-// UnfitError is one finding about a machine that forbids going on.
-type UnfitError struct{ Finding preflight.Finding }
+// ErrUnfit matches the errors that [Unfit] returns.
+var ErrUnfit = errors.New("a machine is unfit")
 
-func (e *UnfitError) Error() string {
-	return strings.TrimPrefix(e.Finding.Node+": "+e.Finding.What, ": ") // some findings are about the cluster
-}
-
-// ExitCode is for exit.Code.
-func (*UnfitError) ExitCode() int { return exit.Machine }
-
-func (e *UnfitError) Node() string { return e.Finding.Node }
-
-func (e *UnfitError) Remedy() string { return e.Finding.Remedy }
-
+// Unfit returns an error with code [exit.Machine] about a finding that forbids going on. name is the machine, or "" if
+// the finding is about the whole cluster.
 func Unfit(name, what, remedy string) error {
-	return &UnfitError{preflight.Finding{Node: name, What: what, Remedy: remedy}}
+	return exit.New(exit.Machine, strings.TrimPrefix(name+": "+what, ": "), remedy).WithNode(name).WithKind(ErrUnfit)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 func TestNodeErrorNamesTheMachineOnce(t *testing.T) {
@@ -23,17 +23,17 @@ func TestNodeErrorNamesTheMachineOnce(t *testing.T) {
 		{"w-1", "w-10 (10.0.0.30:22): TCP connect: no", "w-1: w-10 (10.0.0.30:22): TCP connect: no"},
 		{"read", "read facts: no", "read: read facts: no"},
 	} {
-		err := &fleet.NodeError{Name: test.node, Err: fmt.Errorf("%s%w", strings.TrimSuffix(test.text, "no"), cause)}
-		if err.Error() != test.want || err.Node() != test.node || !errors.Is(err, cause) {
+		err := fleet.NodeError(test.node, fmt.Errorf("%s%w", strings.TrimSuffix(test.text, "no"), cause))
+		if err.Error() != test.want || exit.Node(err) != test.node || !errors.Is(err, cause) {
 			t.Errorf("%q, want %q", err, test.want)
 		}
 	}
 }
 
 func TestUnfitError(t *testing.T) {
-	err := &fleet.UnfitError{Finding: preflight.Finding{Node: "w-1", What: "the disk is full", Remedy: "buy another"}}
-	if err.Error() != "w-1: the disk is full" || err.Node() != "w-1" || err.Remedy() != "buy another" {
-		t.Errorf("%q of %q: %q", err, err.Node(), err.Remedy())
+	err := fleet.Unfit("w-1", "the disk is full", "buy another")
+	if err.Error() != "w-1: the disk is full" || exit.Node(err) != "w-1" || exit.Remedy(err) != "buy another" {
+		t.Errorf("%q of %q: %q", err, exit.Node(err), exit.Remedy(err))
 	}
 }
 

@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -31,7 +32,7 @@ func (f *Fleet) ensureClients() error {
 }
 
 // FetchKeys reads the cluster's keys and its ID from the control planes that are connected. It returns nil if none of
-// them has the CA's key. The keys of a cluster that kubeadm made are a [*TakeOverError] unless takeOver is set.
+// them has the CA's key. The keys of a cluster that kubeadm made give [ErrTakeOver] unless takeOver is set.
 func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	var mu sync.Mutex
 	found := map[string]map[string][]byte{}
@@ -62,7 +63,7 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	case !hasCA:
 		return nil, nil
 	case !hasEncryptionKey && !takeOver: // Slipway's control planes have the key to their Secrets
-		return nil, &TakeOverError{slices.Sorted(maps.Keys(found))}
+		return nil, TakeOverError(slices.Sorted(maps.Keys(found)))
 	case !hasEncryptionKey:
 		rebuild = pki.Adopt
 	}
@@ -73,17 +74,12 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	return certs, certs.SetClusterID(id)
 }
 
-// TakeOverError is a cluster on the machines that Slipway did not make.
-type TakeOverError struct{ Nodes []string }
+// ErrTakeOver matches the errors that [TakeOverError] returns.
+var ErrTakeOver = errors.New("a cluster that Slipway did not make runs there")
 
-func (e *TakeOverError) Error() string {
-	return strings.Join(e.Nodes, ", ") + ": a cluster that Slipway did not make runs there"
-}
-
-// ExitCode is for exit.Code.
-func (*TakeOverError) ExitCode() int { return exit.Machine }
-
-// Remedy returns what the user should do next.
-func (e *TakeOverError) Remedy() string {
-	return "if it was made by kubeadm and is to be taken over with all that is in it, say so with --take-over, and let slipway plan show what that changes; or else remove it first (kubeadm reset), or use other machines"
+// TakeOverError returns the error about the named nodes, which run a cluster that Slipway did not make.
+func TakeOverError(nodes []string) error {
+	return exit.Errorf(exit.Machine, "%s: %w", strings.Join(nodes, ", "), ErrTakeOver).WithRemedy(
+		"if it was made by kubeadm and is to be taken over with all that is in it, say so with --take-over, and let " +
+			"slipway plan show what that changes; or else remove it first (kubeadm reset), or use other machines")
 }

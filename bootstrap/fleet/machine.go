@@ -66,20 +66,6 @@ func (f *Fleet) NewMachine(n config.Node) *Machine {
 	return m
 }
 
-func (e *NodeError) Error() string {
-	text := e.Err.Error()
-	// Errors of the connection name the machine already: "cp-1 (10.0.0.11:22): …".
-	if strings.HasPrefix(text, e.Name+":") || strings.HasPrefix(text, e.Name+" (") {
-		return text
-	}
-	return e.Name + ": " + text
-}
-
-// Node is the declared name of the machine.
-func (e *NodeError) Node() string { return e.Name }
-
-func (e *NodeError) Unwrap() error { return e.Err }
-
 // Each calls do for all machines in parallel and joins what fails, in the order of names. One
 // machine's failure does not stop the others: what they finish need not be done again.
 func Each(machines []*Machine, do func(*Machine) error) error {
@@ -89,7 +75,7 @@ func Each(machines []*Machine, do func(*Machine) error) error {
 		g.Go(func() error {
 			defer exit.OnPanic()
 			if err := do(m); err != nil {
-				failures[i] = &NodeError{m.Node.Name, err}
+				failures[i] = NodeError(m.Node.Name, err)
 			}
 			return nil
 		})

@@ -10,9 +10,9 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/host"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -85,7 +85,8 @@ func (m *Machine) CheckOwner() error {
 
 // Foreign returns the error for a machine that is not the node that the command names, with a remedy.
 func Foreign(m *Machine) error {
-	return &ownerError{&node.ForeignError{Owner: m.Facts.Owner(), Request: m.expectedOwner()}, m.fleet.Cluster}
+	err := &node.ForeignError{Owner: m.Facts.Owner(), Request: m.expectedOwner()}
+	return exit.Wrap(err).WithRemedy(ownerRemedy(err.Owner, err.Request, m.fleet.Cluster.StateDir))
 }
 
 // GuardOwners returns the errors of [Machine.CheckOwner] for all machines that are connected.
@@ -101,19 +102,10 @@ func GuardOwners(machines []*Machine) error {
 // IsForeign reports whether err says that a machine belongs to another cluster or is another node.
 func IsForeign(err error) bool { return errors.As(err, new(*node.ForeignError)) }
 
-// ownerError adds a remedy that fits the cluster file.
-type ownerError struct {
-	*node.ForeignError
-	cluster *config.Cluster
-}
-
-func (e *ownerError) Unwrap() error { return e.ForeignError }
-
-// Remedy returns what the user should do next.
-func (e *ownerError) Remedy() string {
-	owner, request := e.Owner, e.Request
+// ownerRemedy returns what the user should do about a machine of owner that a command took for request.
+func ownerRemedy(owner, request node.Owner, stateDir string) string {
 	const check = "nothing was changed. Check the node's address in the cluster file. "
-	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: mv %s %[1]s.old", e.cluster.StateDir)
+	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: mv %s %[1]s.old", stateDir)
 	switch {
 	case owner.ClusterName != "" && request.ClusterName != "" && owner.ClusterName != request.ClusterName:
 		return check + "To free the machine, remove it with the file of its own cluster, or run slipway reset on it"

@@ -10,14 +10,6 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// PathError is a path to which nothing can be written.
-type PathError struct{ path, why string }
-
-func (e *PathError) Error() string { return e.path + " " + e.why }
-
-// ExitCode is for exit.Code.
-func (*PathError) ExitCode() int { return exit.Input }
-
 // KeptPath is where what is kept of a cluster goes, absolute: the path that was asked for, or name in that folder of the state directory, or
 // in the folder that was asked for. What is there already is refused, unless force says otherwise.
 func KeptPath(f *Fleet, path, folder, name string, force bool) (string, error) {
@@ -34,12 +26,12 @@ func KeptPath(f *Fleet, path, folder, name string, force bool) (string, error) {
 	}
 	switch _, err := os.Stat(path); {
 	case err == nil && !force:
-		return "", &PathError{path, "is there already: name another, or replace it with --force"}
+		return "", exit.Errorf(exit.Input, "%s is there already: name another, or replace it with --force", path)
 	case err != nil && !errors.Is(err, os.ErrNotExist):
 		return "", err
 	}
 	if is, err := os.Stat(filepath.Dir(path)); err != nil || !is.IsDir() {
-		return "", &PathError{filepath.Dir(path), "is no folder"}
+		return "", exit.Errorf(exit.Input, "%s is no folder", filepath.Dir(path))
 	}
 	if _, _, err := safefile.SharedDestination(path); err != nil { // another user's link must not choose the place
 		return "", err

@@ -59,7 +59,7 @@ func Preflight(r *Fleet, p *plan.Plan) error {
 	}
 	for _, f := range preflight.Check(&judged, r.Certs.ClusterID(), machines) {
 		if !f.Warning {
-			unfit = append(unfit, &UnfitError{f})
+			unfit = append(unfit, Unfit(f.Node, f.What, f.Remedy))
 			continue
 		}
 		text := f.What + " (" + f.Remedy + ")"

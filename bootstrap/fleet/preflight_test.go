@@ -32,8 +32,7 @@ func TestPreflight(t *testing.T) {
 
 	r.Machines[0].Facts.Arch, r.Machines[1].Facts.DiskFree["/"] = "arm64", 0
 	err := fleet.Preflight(r, &plan.Plan{})
-	var unfit *fleet.UnfitError
-	if !errors.As(err, &unfit) || err.Error() != "cp-1: architecture is arm64\nw-1: 0 MiB free below /, 512 MiB are needed" {
+	if !errors.Is(err, fleet.ErrUnfit) || err.Error() != "cp-1: architecture is arm64\nw-1: 0 MiB free below /, 512 MiB are needed" {
 		t.Errorf("%v", err)
 	}
 }

@@ -76,7 +76,7 @@ func WhySkipped(f *Fleet) error {
 	var all []error
 	for _, name := range SkipLost(f) {
 		f.skipped.mu.Lock()
-		all = append(all, &NodeError{name, f.skipped.why[name]})
+		all = append(all, NodeError(name, f.skipped.why[name]))
 		f.skipped.mu.Unlock()
 	}
 	return errors.Join(all...)

@@ -91,33 +91,27 @@ func add(config, added *api.Config, context string) error {
 	} else if bytes.Equal(have.CertificateAuthorityData, cluster.CertificateAuthorityData) {
 		have.Server = cluster.Server // a proxy that the user has set stays
 	} else {
-		return &takenError{"cluster", name}
+		return takenError("cluster", name)
 	}
 	if have := config.Contexts[context]; have == nil {
 		config.Contexts[context] = &api.Context{Cluster: name, AuthInfo: context}
 	} else if have.Cluster != name || have.AuthInfo != context { // else it stays, with the namespace that the user has set
-		return &takenError{"context", context}
+		return takenError("context", context)
 	}
 	for other, uses := range config.Contexts {
 		if other != context && uses.AuthInfo == context {
-			return &takenError{"user", context}
+			return takenError("user", context)
 		}
 	}
 	config.AuthInfos[context] = added.AuthInfos[from.AuthInfo]
 	return nil
 }
 
-// takenError is another entry of the name that a new one needs.
-type takenError struct{ kind, name string }
-
-func (e *takenError) Error() string { return fmt.Sprintf("another %s of the name %q", e.kind, e.name) }
-
-// ExitCode is for exit.Code.
-func (*takenError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (e *takenError) Remedy() string {
-	return fmt.Sprintf("if it is of a cluster that is gone, delete it: kubectl config delete-%s %s; else use another file: --out FILE", e.kind, e.name)
+// takenError returns the error about an existing entry that has the name which a new entry needs.
+func takenError(kind, name string) error {
+	return exit.Errorf(exit.Input, "another %s of the name %q", kind, name).WithRemedy(fmt.Sprintf(
+		"if it is of a cluster that is gone, delete it: kubectl config delete-%s %s; else use another file: --out FILE",
+		kind, name))
 }
 
 // lock keeps kubectl and others from writing the file, in kubectl's way.

@@ -29,11 +29,11 @@ func Save(path string, kubeconfig []byte) error {
 	case errors.Is(err, fs.ErrPermission):
 		return err
 	case err != nil:
-		return &lostError{path, "it is no kubeconfig"}
+		return overwriteError(path, "it is no kubeconfig")
 	}
 	for _, name := range slices.Sorted(maps.Keys(have.Contexts)) {
 		if saved.Contexts[name] == nil {
-			return &lostError{path, fmt.Sprintf("it also has the context %q, which would be lost", name)}
+			return overwriteError(path, fmt.Sprintf("it also has the context %q, which would be lost", name))
 		}
 	}
 	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil { // ~/.kube, as kubectl makes it
@@ -42,17 +42,8 @@ func Save(path string, kubeconfig []byte) error {
 	return safefile.WriteSecret(path, kubeconfig, 0o600)
 }
 
-// lostError is a file that has more than what it would be replaced with.
-type lostError struct{ path, why string }
-
-func (e *lostError) Error() string {
-	return fmt.Sprintf("%s was not changed: %s", e.path, e.why)
-}
-
-// ExitCode is for exit.Code.
-func (*lostError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (*lostError) Remedy() string {
-	return "name another file with --out, or add --merge to add the cluster to a kubeconfig that is there"
+// overwriteError returns the error about a file that holds more than its replacement would.
+func overwriteError(path, why string) error {
+	return exit.New(exit.Input, path+" was not changed: "+why,
+		"name another file with --out, or add --merge to add the cluster to a kubeconfig that is there")
 }

@@ -31,14 +31,14 @@ func Lost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) 
 	if err := fleet.ProveDead(ctx, client, m); apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("%w; slipway status lists the nodes", err)
 	} else if err != nil {
-		return nil, &fleet.NodeError{Name: name, Err: err}
+		return nil, fleet.NodeError(name, err)
 	}
 	if err := agree(); err != nil {
 		return nil, err
 	}
 	loss := &Loss{Node: name}
 	if loss.Deleted, err = fleet.DeclareDead(ctx, client, m); err != nil {
-		return loss, &fleet.NodeError{Name: name, Err: err}
+		return loss, fleet.NodeError(name, err)
 	}
 	return loss, nil
 }

@@ -113,7 +113,7 @@ func guardOwner(ctx context.Context, f *fleet.Fleet, n config.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, ownerTimeout)
 	defer cancel()
 	if err := f.NewMachine(n).Reach(ctx); fleet.IsForeign(err) {
-		return &fleet.NodeError{Name: n.Name, Err: err}
+		return fleet.NodeError(n.Name, err)
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 		err = fleet.ReachControlPlanes(ctx, f)
 		f.Machines = nil
 	}
-	if errors.Is(err, statedir.ErrEmpty) || errors.As(err, new(*fleet.TakeOverError)) {
+	if errors.Is(err, statedir.ErrEmpty) || errors.Is(err, fleet.ErrTakeOver) {
 		s := newStatus(f)
 		s.Problems = append(s.Problems, status.Problem{What: "there is no state directory for this cluster, and no control plane that answers has its keys", Remedy: "slipway apply -f " + f.Cluster.File})
 		return s, nil
@@ -104,7 +104,7 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 				remedy = "check the node's address in the cluster file"
 			}
 			s.Problems = append(s.Problems, status.Problem{
-				About: status.AboutMachine, Node: m.Node.Name, What: (&fleet.NodeError{Name: m.Node.Name, Err: m.Unreached}).Error(), Remedy: remedy,
+				About: status.AboutMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.Unreached).Error(), Remedy: remedy,
 			})
 		}
 	}

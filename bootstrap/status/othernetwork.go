@@ -6,19 +6,21 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // statusNoNetwork reports whether the user has yet to bring a pod network. That is one problem, and not one of each node.
 func statusNoNetwork(ctx context.Context, f *fleet.Fleet, s *status.Status) bool {
-	var missing *install.NoNetworkError
-	if err := install.RequireNetwork(ctx, f); errors.As(err, &missing) {
-		s.Problems = append(s.Problems, status.Problem{What: missing.Error(), Remedy: missing.Remedy()})
+	err := install.RequireNetwork(ctx, f)
+	missing := errors.Is(err, install.ErrNoNetwork)
+	if missing {
+		s.Problems = append(s.Problems, status.Problem{What: err.Error(), Remedy: exit.Remedy(err)})
 	} else if err != nil {
 		s.Problems = append(s.Problems, status.Problem{What: err.Error()})
 	}
-	return missing != nil
+	return missing
 }
 
 func notReadyRemedy(f *fleet.Fleet, n kube.NodeInfo) string {

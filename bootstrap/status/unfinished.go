@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
@@ -20,7 +21,7 @@ func statusOperation(ctx context.Context, f *fleet.Fleet, s *status.Status) erro
 	o, err := lock.Others(f)
 	if err == nil && o != nil {
 		half := lock.HalfWayBy(*o)
-		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: half.What, Remedy: half.Hint}}, s.Problems...)
+		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: half.Error(), Remedy: exit.Remedy(half)}}, s.Problems...)
 	}
 	return err
 }
@@ -38,8 +39,8 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 // statusRecovery reports an unfinished recovery.
 func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 	err := journal.GuardRecovery(f)
-	if half := new(journal.RecoveryError); errors.As(err, &half) {
-		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: half.What, Remedy: half.Hint}}, s.Problems...)
+	if errors.Is(err, journal.ErrRecovery) {
+		s.Problems = append([]status.Problem{{About: status.AboutOperation, What: err.Error(), Remedy: exit.Remedy(err)}}, s.Problems...)
 		return nil
 	}
 	return err

@@ -21,7 +21,7 @@ func checkFlagRules(cmd *cobra.Command) error {
 		return nil
 	}
 	text := fmt.Sprintf("%s: see %s --help", strings.Join(wrong, "; "), cmd.CommandPath())
-	return &usageError{errors.New(text), insteadOf(cmd, "")}
+	return usageError(errors.New(text), insteadOf(cmd, ""))
 }
 
 func plainRule(told string) string {

@@ -13,18 +13,12 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// usageError is a command line that cannot be understood, with what to type instead.
-type usageError struct {
-	error
-	remedy string // "" for none
-}
-
-func (e *usageError) Remedy() string { return e.remedy }
-func (e *usageError) Unwrap() error  { return e.error }
+// usageError adds what to type instead to err, which is about a command line that cannot be understood.
+func usageError(err error, remedy string) error { return exit.Wrap(err).WithRemedy(remedy) }
 
 // wrongFlag explains what the flags' parser did not understand.
 func wrongFlag(cmd *cobra.Command, err error) error {
-	told := &usageError{fmt.Errorf("%w: see %s --help", err, cmd.CommandPath()), ""}
+	remedy := ""
 	if unknown := new(pflag.NotExistError); errors.As(err, &unknown) {
 		typed := "--" + unknown.GetSpecifiedName()
 		if short := unknown.GetSpecifiedShortnames(); short != "" {
@@ -35,12 +29,12 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 				}
 			}
 		}
-		told.remedy = insteadOf(cmd, typed)
-		if similar := hclfile.Closest(typed, flagNames(cmd)); told.remedy == "" && similar != "" {
-			told.remedy = "did you mean " + similar + "?"
+		remedy = insteadOf(cmd, typed)
+		if similar := hclfile.Closest(typed, flagNames(cmd)); remedy == "" && similar != "" {
+			remedy = "did you mean " + similar + "?"
 		}
 	}
-	return &exitError{exit.Input, told}
+	return &exitError{exit.Input, usageError(fmt.Errorf("%w: see %s --help", err, cmd.CommandPath()), remedy)}
 }
 
 // oneDash is the mistake of a long flag after a single dash, as Terraform has them: -out=FILE. It is nil if arg is none.
@@ -51,10 +45,10 @@ func oneDash(cmd *cobra.Command, arg string) error {
 		return nil
 	}
 	if cmd.Flags().Lookup(name) != nil {
-		return &usageError{fmt.Errorf("%s: flags of more than one letter begin with two dashes", arg), "type -" + arg}
+		return usageError(fmt.Errorf("%s: flags of more than one letter begin with two dashes", arg), "type -"+arg)
 	}
 	if remedy := insteadOf(cmd, "--"+name); remedy != "" {
-		return &usageError{fmt.Errorf("unknown flag: %s: see %s --help", arg, cmd.CommandPath()), remedy}
+		return usageError(fmt.Errorf("unknown flag: %s: see %s --help", arg, cmd.CommandPath()), remedy)
 	}
 	return nil
 }
@@ -105,7 +99,7 @@ func unknownVerb(cmd *cobra.Command, typed string) error {
 	if remedy == "" {
 		remedy = cmd.CommandPath() + " --help lists the commands"
 	}
-	return &usageError{fmt.Errorf("unknown command %q for %q", typed, cmd.CommandPath()), remedy}
+	return usageError(fmt.Errorf("unknown command %q for %q", typed, cmd.CommandPath()), remedy)
 }
 
 func flagNames(cmd *cobra.Command) (names []string) {

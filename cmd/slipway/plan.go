@@ -119,7 +119,7 @@ func readPlan(path string) (storedPlan, error) {
 	var s storedPlan
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return s, &exitError{exit.Input, &usageError{err, "apply takes a plan that slipway plan --out has saved; the cluster's file is given with -f"}}
+		return s, &exitError{exit.Input, usageError(err, "apply takes a plan that slipway plan --out has saved; the cluster's file is given with -f")}
 	}
 	if err := json.Unmarshal(text, &s); err != nil || s.Plan == nil {
 		return s, &exitError{exit.Input, fmt.Errorf("%s is not a plan that slipway plan --out wrote", path)}

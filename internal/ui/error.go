@@ -11,6 +11,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
@@ -23,7 +24,6 @@ type Failure struct {
 
 // Errors may tell more of themselves, found with errors.As.
 type (
-	located  interface{ Node() string }
 	remedied interface{ Remedy() string }
 	// diagnosed is an error that shows the lines of the user's file that it is about.
 	diagnosed interface {
@@ -103,14 +103,7 @@ func leaves(err error, prefix string) []Failure {
 		}
 		return out
 	}
-	f := Failure{Error: prefix + err.Error()}
-	if l := located(nil); errors.As(err, &l) {
-		f.Node = l.Node()
-	}
-	if r := remedied(nil); errors.As(err, &r) {
-		f.Remedy = r.Remedy()
-	}
-	return []Failure{f}
+	return []Failure{{Error: prefix + err.Error(), Node: exit.Node(err), Remedy: exit.Remedy(err)}}
 }
 
 func failureText(s look.Stream, failures []Failure) string {

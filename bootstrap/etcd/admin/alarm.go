@@ -1,13 +1,13 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
@@ -70,15 +70,8 @@ func (q *Members) nameOf(id uint64) string {
 	return fmt.Sprintf("%x", id)
 }
 
-// corruptError is a CORRUPT alarm that cannot be disarmed yet, or that forbids to defragment.
-type corruptError struct{ what, hint string }
-
-func (e *corruptError) Error() string { return e.what }
-
-// Remedy is the way on.
-func (e *corruptError) Remedy() string {
-	return cmp.Or(e.hint, "replace the member that differs from the majority first; --force takes the alarm back all the same")
-}
+// corruptRemedy is the remedy for a CORRUPT alarm that cannot be disarmed yet, or that forbids defragmentation.
+const corruptRemedy = "replace the member that differs from the majority first; --force takes the alarm back all the same"
 
 // Disarm clears all alarms, and returns those that there were. It keeps a CORRUPT alarm while the members' data differs or cannot be
 // compared, unless force is set.
@@ -111,12 +104,14 @@ func mayDisarmCorrupt(ctx context.Context, q *Members) error {
 	left := uncompared(q, s)
 	switch {
 	case s.Compared.Why != "":
-		return &corruptError{what: "alarm CORRUPT: whether members hold the same could not be found out: " + s.Compared.Why}
+		return exit.New(exit.Failed, "alarm CORRUPT: whether members hold the same could not be found out: "+s.Compared.Why,
+			corruptRemedy)
 	case !s.Compared.Agree:
-		return &corruptError{what: fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision, differing(s))}
+		return exit.New(exit.Failed, fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision, differing(s)),
+			corruptRemedy)
 	case len(left) > 0:
-		return &corruptError{fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, since it does not answer", s.Compared.Revision, fleet.List(left)),
-			"bring " + fleet.List(left) + " back, or replace it if it is gone for good; --force takes the alarm back all the same"}
+		return exit.New(exit.Failed, fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, since it does not answer", s.Compared.Revision, fleet.List(left)),
+			"bring "+fleet.List(left)+" back, or replace it if it is gone for good; --force takes the alarm back all the same")
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // suspect raises the alarm CORRUPT, as a member does that finds its data to differ from the others'.
@@ -33,7 +34,7 @@ func doubts(ctx context.Context, l *fleettest.EtcdLab) {
 // doubtsOf does not take it back as long as one is away, which may be the one that differs; unless forced.
 func doubtsOf(ctx context.Context, l *fleettest.EtcdLab, away string) {
 	suspect(ctx, l)
-	var differs *corruptError
+	var differs *exit.Error
 	_, err := Disarm(ctx, l.On(), false)
 	if !errors.As(err, &differs) || !strings.Contains(err.Error(), "data of "+away+" was not compared") || !strings.Contains(differs.Remedy(), "bring "+away+" back") {
 		l.T.Errorf("taken back without %s: %v", away, err)

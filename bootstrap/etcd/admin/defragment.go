@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 )
@@ -35,24 +36,10 @@ func (d DefragmentOptions) worthIt(size, used int64) bool {
 	return d.All || free >= d.Least && float64(free) >= d.Threshold*float64(size)
 }
 
-// unhealthyError is a member that is not healthy, although it has to be.
-type unhealthyError struct {
-	name string
-	err  error
-}
-
-func (e *unhealthyError) Error() string {
-	return e.name + ": etcd's member is not healthy: " + e.err.Error()
-}
-
-// Node is the member's.
-func (e *unhealthyError) Node() string { return e.name }
-
-func (e *unhealthyError) Unwrap() error { return e.err }
-
-// Remedy is the way on.
-func (e *unhealthyError) Remedy() string {
-	return "a member does not answer while it is defragmented, so the others must be well: slipway etcd status shows more"
+// unhealthyError returns the error about a member that must be healthy and is not.
+func unhealthyError(name string, err error) error {
+	return exit.Errorf(exit.Failed, "%s: etcd's member is not healthy: %w", name, err).WithNode(name).WithRemedy(
+		"a member does not answer while it is defragmented, so the others must be well: slipway etcd status shows more")
 }
 
 // Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it has handed over its
@@ -68,7 +55,8 @@ func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) ([]s
 	}
 	for _, a := range alarms {
 		if a.Kind == corrupt {
-			return nil, &corruptError{what: "alarm CORRUPT of " + q.nameOf(a.Member) + ": nothing is rewritten before that is mended"}
+			return nil, exit.New(exit.Failed, "alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is mended",
+				corruptRemedy)
 		}
 	}
 	return defragmentAll(ctx, f, q, how)
@@ -90,7 +78,7 @@ func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how Defragme
 			for _, e := range order {
 				one, err := defragmentOne(ctx, f, q, e, how, event.On(sink, e.name(), "defragment"))
 				if err != nil {
-					return &fleet.NodeError{Name: e.name(), Err: err}
+					return fleet.NodeError(e.name(), err)
 				}
 				done = append(done, one)
 			}
@@ -105,7 +93,7 @@ func (q *Members) allHealthy() error {
 	var sick []error
 	for _, e := range q.All {
 		if !e.healthy() && !e.Learner && e.ID != 0 {
-			sick = append(sick, &unhealthyError{e.name(), e.err})
+			sick = append(sick, unhealthyError(e.name(), e.err))
 		}
 	}
 	return errors.Join(sick...)

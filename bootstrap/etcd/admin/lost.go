@@ -82,7 +82,7 @@ func Lost(ctx context.Context, f *fleet.Fleet, without func(context.Context, *fl
 		default:
 			why, err := without(ctx, machines[at])
 			if err != nil {
-				return &fleet.NodeError{Name: machines[at].Node.Name, Err: err}
+				return fleet.NodeError(machines[at].Node.Name, err)
 			}
 			if why != "" {
 				lost.Gone = append(lost.Gone, machines[at].Node.Name+" "+why)

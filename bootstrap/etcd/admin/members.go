@@ -92,19 +92,10 @@ func (q *Members) HealthyVoters() (out []*Member) {
 	return out
 }
 
-// noQuorumError is an action that needs a quorum, while there is none.
-type noQuorumError struct {
-	act string
-	q   *Members
+// noQuorumError returns the error of an action that needs a quorum while q has none.
+func noQuorumError(action string, q *Members) error {
+	return exit.New(exit.Quorum, action+": "+q.lost(), q.lostRemedy())
 }
-
-func (e *noQuorumError) Error() string { return e.act + ": " + e.q.lost() }
-
-// ExitCode is for exit.Code.
-func (*noQuorumError) ExitCode() int { return exit.Quorum }
-
-// Remedy is the way on.
-func (e *noQuorumError) Remedy() string { return e.q.lostRemedy() }
 
 // lost tells how far the quorum is away: those that answer would vote if there were enough of them.
 func (q *Members) lost() string {
@@ -145,7 +136,7 @@ func (q *Members) needQuorum(act string) error {
 	if q.hasQuorum() {
 		return nil
 	}
-	return &noQuorumError{act, q}
+	return noQuorumError(act, q)
 }
 
 // find returns the member with that name or ID. The name may be its own or that of its node.
@@ -160,25 +151,5 @@ func (q *Members) find(called string) (*Member, error) {
 		}
 		names = append(names, fmt.Sprintf("%s (%x)", e.name(), e.ID))
 	}
-	return nil, &memberError{called, "no such member: there are " + strings.Join(names, ", ")}
-}
-
-// memberError is a member that was named on the command line and does not fit the action.
-type memberError struct{ name, why string }
-
-func (e *memberError) Error() string { return e.name + ": " + e.why }
-
-// ExitCode is for exit.Code.
-func (*memberError) ExitCode() int { return exit.Input }
-
-// noStateError is a cluster without a state directory here. The keys to its etcd are kept there.
-type noStateError struct{ dir, file string }
-
-func (e *noStateError) Error() string {
-	return e.dir + ": there is no state directory of this cluster, and no control plane that answers has its keys"
-}
-
-// Remedy is the way on.
-func (e *noStateError) Remedy() string {
-	return fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster", e.file)
+	return nil, exit.Errorf(exit.Input, "%s: no such member: there are %s", called, strings.Join(names, ", "))
 }

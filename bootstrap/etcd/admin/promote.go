@@ -8,6 +8,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 )
@@ -23,13 +24,13 @@ func Promote(ctx context.Context, f *fleet.Fleet, called string) (*status.Member
 		return nil, err
 	}
 	if !e.Learner {
-		return nil, &memberError{e.name(), "it votes already"}
+		return nil, exit.Errorf(exit.Input, "%s: it votes already", e.name())
 	}
 	if err := q.needQuorum("promote " + e.name()); err != nil {
 		return nil, err
 	}
 	if !e.healthy() {
-		return nil, &unhealthyError{e.name(), e.err}
+		return nil, unhealthyError(e.name(), e.err)
 	}
 	before := q.majority()
 	out := &status.MembershipChange{Member: e.name(), ID: fmt.Sprintf("%x", e.ID), Before: before, After: status.Count(before.Voters+1, before.Voting+1)}

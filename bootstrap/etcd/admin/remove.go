@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -26,28 +27,6 @@ type RemoveOptions struct {
 	// Agree is called before anything changes, with the planned result. An error cancels the removal.
 	Agree func(status.MembershipChange) error
 }
-
-// majorityError is a removal that would leave etcd without a quorum.
-type majorityError struct {
-	name string
-	why  string
-	hint string
-}
-
-func (e *majorityError) Error() string { return "remove " + e.name + ": " + e.why }
-
-// Remedy is the way on.
-func (e *majorityError) Remedy() string { return e.hint }
-
-// healthyError is a removal of a healthy member without --force.
-type healthyError struct{ name, hint string }
-
-func (e *healthyError) Error() string {
-	return "remove " + e.name + ": it is healthy, and a declared control plane: its machine would be left with an API server that has no etcd"
-}
-
-// Remedy is the way on.
-func (e *healthyError) Remedy() string { return e.hint }
 
 // Remove removes a member from etcd, if the others still have a quorum. On a machine of a cluster without a file, it also deletes a dead
 // control plane's Node and removes it from the declaration: joins and resets would wait for it. If it is interrupted, it can be run
@@ -142,16 +121,19 @@ func (q *Members) without(e *Member) status.Majority {
 func mayRemove(f *fleet.Fleet, q *Members, e *Member, after status.Majority, force bool) error {
 	switch {
 	case !e.Learner && after.Voters == 0:
-		return &majorityError{e.name(), "it is the only member", "slipway reset on the machine, or slipway destroy, takes a whole cluster off"}
+		return exit.New(exit.Failed, "remove "+e.name()+": it is the only member",
+			"slipway reset on the machine, or slipway destroy, takes a whole cluster off")
 	case !e.Learner && after.Voting < after.Quorum:
-		return &majorityError{e.name(), fmt.Sprintf("of the %d voters that remain %d are healthy, and %d must be", after.Voters, after.Voting, after.Quorum),
-			"bring another member back first, or remove one that is dead: slipway etcd members shows them"}
+		return exit.New(exit.Failed, "remove "+e.name()+": "+fmt.Sprintf("of the %d voters that remain %d are healthy, and %d must be", after.Voters, after.Voting, after.Quorum),
+			"bring another member back first, or remove one that is dead: slipway etcd members shows them")
 	case e.healthy() && e.M != nil && !force:
 		hint := "--force removes it all the same"
 		if f.Here != "" {
 			hint = "slipway reset on that machine takes it out of the cluster in order; " + hint
 		}
-		return &healthyError{e.name(), hint}
+		return exit.New(exit.Failed, "remove "+e.name()+": it is healthy, and a declared control plane: "+
+			"its machine would be left with an API server that has no etcd",
+			hint)
 	}
 	return nil
 }

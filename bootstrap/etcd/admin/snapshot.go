@@ -62,7 +62,7 @@ func TakeSnapshot(ctx context.Context, from []*Member, path string, sink event.S
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		reasons = append(reasons, &fleet.NodeError{Name: e.name(), Err: err})
+		reasons = append(reasons, fleet.NodeError(e.name(), err))
 	}
 	return nil, errors.Join(reasons...)
 }

@@ -84,7 +84,7 @@ func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machi
 		}
 		client, err := m.Etcd()
 		if err != nil {
-			return q, &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return q, fleet.NodeError(m.Node.Name, err)
 		}
 		f.OnClose(client.Close)
 		asked, of[m] = append(asked, m), &Member{M: m, Conn: client}

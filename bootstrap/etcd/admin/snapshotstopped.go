@@ -31,9 +31,9 @@ func snapshotLatest(ctx context.Context, f *fleet.Fleet, q *Members, path string
 	for _, m := range reached {
 		switch s := m.DataCheck; {
 		case s == nil || !s.Data:
-			reasons = append(reasons, &fleet.NodeError{Name: m.Node.Name, Err: errors.New("it has no etcd data")})
+			reasons = append(reasons, fleet.NodeError(m.Node.Name, errors.New("it has no etcd data")))
 		case s.Broken+s.Untried != "":
-			reasons = append(reasons, &fleet.NodeError{Name: m.Node.Name, Err: errors.New(cmp.Or(s.Broken, s.Untried))})
+			reasons = append(reasons, fleet.NodeError(m.Node.Name, errors.New(cmp.Or(s.Broken, s.Untried))))
 		default:
 			members = append(members, m)
 		}
@@ -49,10 +49,10 @@ func snapshotLatest(ctx context.Context, f *fleet.Fleet, q *Members, path string
 			if err == nil {
 				return taken, nil
 			}
-			reasons = append(reasons, &fleet.NodeError{Name: e.name(), Err: err})
+			reasons = append(reasons, fleet.NodeError(e.name(), err))
 		}
 	}
-	return nil, errors.Join(append([]error{&noQuorumError{"take a snapshot", q}}, reasons...)...)
+	return nil, errors.Join(append([]error{noQuorumError("take a snapshot", q)}, reasons...)...)
 }
 
 // SnapshotStopped writes a snapshot of all data that m's member has on disk. The machine makes it and checks it against what etcd reads from the

@@ -8,6 +8,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/status"
 )
@@ -73,17 +74,11 @@ func (q *Members) compact(ctx context.Context, sink event.Sink) error {
 	return nil
 }
 
-// fullError is a member whose database fills its quota even after defragmentation.
-type fullError struct{ name, what string }
-
-func (e *fullError) Error() string { return e.name + ": " + e.what }
-
-// Node is the member's.
-func (e *fullError) Node() string { return e.name }
-
-// Remedy is the way on.
-func (e *fullError) Remedy() string {
-	return "raise the quota (etcd { quota_gib = … } in the cluster's file, then slipway apply), or delete objects through the API once alarms are disarmed: deleting takes no room"
+// fullError returns the error about a member whose database fills its quota even after defragmentation.
+func fullError(name, what string) error {
+	return exit.New(exit.Failed, name+": "+what,
+		"raise the quota (etcd { quota_gib = … } in the cluster's file, then slipway apply), "+
+			"or delete objects through the API once alarms are disarmed: deleting takes no room").WithNode(name)
 }
 
 // hasRoom returns an error for each member that is still full: its alarm would be raised again at the next write.
@@ -95,7 +90,7 @@ func (q *Members) hasRoom(ctx context.Context) error {
 			return err
 		}
 		if seen.Quota > 0 && seen.DBSize >= seen.Quota {
-			full = append(full, &fullError{e.name(), fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20, seen.Quota>>20)})
+			full = append(full, fullError(e.name(), fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20, seen.Quota>>20)))
 		}
 	}
 	return errors.Join(full...)

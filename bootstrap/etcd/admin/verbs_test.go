@@ -13,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
@@ -109,23 +110,19 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 // loses takes members away, one after the other.
 func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	t := l.T
-	var healthy *healthyError
-	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-3"}); !errors.As(err, &healthy) {
+	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-3"}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "remove cp-3: it is healthy") {
 		t.Errorf("a healthy member was removed: %v", err)
 	}
-	var unknown *memberError
-	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-9"}); !errors.As(err, &unknown) || !strings.Contains(err.Error(), "cp-1 (") {
+	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-9"}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "cp-1 (") {
 		t.Errorf("%v", err)
 	}
 	l.Stop("cp-3")
 	doubtsOf(ctx, l, "cp-3")
-	var sick *unhealthyError
-	if _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); !errors.As(err, &sick) || sick.Node() != "cp-3" {
+	if _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); exit.Node(err) != "cp-3" || !strings.Contains(err.Error(), "member is not healthy") {
 		t.Errorf("defragmented without cp-3: %v", err)
 	}
 	// Those that remain would be two voters of which one is healthy.
-	var majority *majorityError
-	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-2", Force: true}); !errors.As(err, &majority) {
+	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-2", Force: true}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "voters that remain") {
 		t.Errorf("cp-2 was removed beside a dead one: %v", err)
 	}
 	r := l.On()
@@ -148,14 +145,13 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	if text := fmt.Sprint(s.Problems); !strings.Contains(text, "bring back cp-2: ") || strings.Contains(text, "slipway etcd remove") {
 		t.Errorf("what to do without quorum: %s", text)
 	}
-	var lost *noQuorumError
 	for name, do := range map[string]func() error{
 		"remove":  func() error { _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-2"}); return err },
 		"defrag":  func() error { _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); return err },
 		"recover": func() error { _, err := RecoverSpace(ctx, l.On(), false); return err },
 		"alarms":  func() error { _, err := Alarms(ctx, l.On()); return err },
 	} {
-		if err := do(); !errors.As(err, &lost) || !strings.Contains(err.Error(), "1 of 2 members answer, and 2 must") {
+		if err := do(); exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), "1 of 2 members answer, and 2 must") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -52,7 +52,8 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 			failures = append(failures, fmt.Errorf("fetch %s: %w", a.Path, err))
 		}
 	}
-	return "", nil, cmp.Or[error](errors.Join(failures...), &ArchiveError{"there is no file and no sound backup called " + name, "slipway etcd backups lists the backups"})
+	return "", nil, cmp.Or[error](errors.Join(failures...), exit.New(exit.Input, "there is no file and no sound backup called "+name,
+		"slipway etcd backups lists the backups"))
 }
 
 // newest leaves out the archives of the cluster's copies, which have the same keys.
@@ -69,7 +70,7 @@ func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (name s
 		}
 	}
 	if len(archives) == 0 {
-		return "", nil, &ArchiveError{"no backup of this cluster was found", "name an archive with --from"}
+		return "", nil, exit.New(exit.Input, "no backup of this cluster was found", "name an archive with --from")
 	}
 	latest := archives[0].Name
 	if p := history.Proven; p != nil && slices.ContainsFunc(archives, func(a KeptArchive) bool { return a.Name == p.Archive }) {

@@ -62,7 +62,7 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Made, err erro
 			if m, err = backupOf(ctx, f, from, path, how); err == nil || ctx.Err() != nil {
 				return err
 			}
-			reasons = append(reasons, &fleet.NodeError{Name: from.Node.Name, Err: err})
+			reasons = append(reasons, fleet.NodeError(from.Node.Name, err))
 		}
 		return fmt.Errorf("no control plane gave a backup: %w", errors.Join(append(reasons, fleet.Unreached(f))...))
 	})

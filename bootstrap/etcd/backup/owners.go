@@ -3,7 +3,6 @@ package backup
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -41,7 +40,8 @@ func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
 func Replace(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string) error {
 	i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
 	if i < 0 {
-		return &fleet.FlagError{Flag: "replaces", Err: fmt.Errorf("no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are", writer)}
+		return fleet.FlagErrorf("replaces", "no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are",
+			writer)
 	}
 	err := lock.Alone(ctx, f, "etcd backups --replaces", func(ctx context.Context) error {
 		return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Replace(ctx, member, writer) })
@@ -72,7 +72,7 @@ func owned(ctx context.Context, f *fleet.Fleet, work func(schedule.Owner, *etcd.
 		if err == nil {
 			return errors.Join(work(owner, member), member.Close())
 		}
-		reasons = append(reasons, &fleet.NodeError{Name: m.Node.Name, Err: err}, member.Close())
+		reasons = append(reasons, fleet.NodeError(m.Node.Name, err), member.Close())
 	}
 	return errors.Join(reasons...)
 }

@@ -21,17 +21,6 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// ArchiveError is an archive that is not there, or must not be used.
-type ArchiveError struct{ what, remedy string }
-
-func (e *ArchiveError) Error() string { return e.what }
-
-// Remedy is what to do.
-func (e *ArchiveError) Remedy() string { return e.remedy }
-
-// ExitCode is for exit.Code.
-func (*ArchiveError) ExitCode() int { return exit.Input }
-
 // Reader reads the objects in archives.
 type Reader struct {
 	verify.Options
@@ -78,7 +67,7 @@ func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 	case !errors.Is(err, verify.ErrNoPrograms):
 		return past, err
 	case r.Fleet == nil || !verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
-		return nil, &ArchiveError{err.Error(), "on a Linux machine, name a bundle of Kubernetes " + m.Versions.Kubernetes + " or of the next minor version with --bundle"}
+		return nil, exit.New(exit.Input, err.Error(), "on a Linux machine, name a bundle of Kubernetes "+m.Versions.Kubernetes+" or of the next minor version with --bundle")
 	}
 	if err := Reach(ctx, r.Fleet); err != nil {
 		return nil, err
@@ -93,14 +82,18 @@ func (r Reader) trusted(m archive.Manifest, name string) error {
 	called, dated := schedule.TimeOf(name)
 	switch by := m.SignedBy(); {
 	case by != "" && r.CAHash != "" && by != r.CAHash:
-		return &ArchiveError{name + " is of another cluster, or forged: this cluster's authority has not signed it", "use another archive"}
+		return exit.New(exit.Input, name+" is of another cluster, or forged: this cluster's authority has not signed it",
+			"use another archive")
 	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
-		return &ArchiveError{name + " is not the archive that its store has listed", "find out who can write there"}
+		return exit.New(exit.Input, name+" is not the archive that its store has listed",
+			"find out who can write there")
 	case r.Trust:
 	case by == "" || r.CAHash == "":
-		return &ArchiveError{"nothing proves who made " + name, "use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive"}
+		return exit.New(exit.Input, "nothing proves who made "+name,
+			"use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive")
 	case dated && m.Taken.Sub(called).Abs() > schedule.TurnWithin:
-		return &ArchiveError{name + " was taken at another time than its name says: " + m.Taken.Local().Format(time.DateTime), "if it is the one that you want: --trust-archive"}
+		return exit.New(exit.Input, name+" was taken at another time than its name says: "+m.Taken.Local().Format(time.DateTime),
+			"if it is the one that you want: --trust-archive")
 	}
 	return nil
 }
@@ -119,7 +112,7 @@ func Reach(ctx context.Context, f *fleet.Fleet) error {
 		return unreached
 	}
 	if err != nil {
-		return &ArchiveError{"there is no cluster on these machines", "slipway restore makes one from an archive"}
+		return exit.New(exit.Input, "there is no cluster on these machines", "slipway restore makes one from an archive")
 	}
 	return nil
 }

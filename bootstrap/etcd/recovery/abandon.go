@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -23,7 +24,8 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 	}
 	if !found { // one that was cut off before it changed anything is known to the control planes alone, until the next operation ends
 		err := lock.Alone(ctx, f, "etcd recover --abandon", func(context.Context) error { return nil })
-		return nil, errors.Join(err, &journal.RecoveryError{What: "no recovery is unfinished", Hint: "there is nothing to call off", Half: false})
+		return nil, errors.Join(err, journal.RecoveryError(exit.Failed, "no recovery is unfinished",
+			"there is nothing to call off"))
 	}
 	if err := mayGoOn(ctx, f, p, ""); err != nil {
 		return p, err
@@ -33,7 +35,8 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 	}
 	back, err := backWithData(ctx, f, p)
 	if err == nil && !p.Needless(back) {
-		err = &journal.RecoveryError{What: p.Survivor + " is a cluster of its own already, and the others are no majority that has its data", Hint: "finish the recovery: " + journal.RecoverCommand(f), Half: true}
+		err = journal.RecoveryError(exit.Quorum, p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
+			"finish the recovery: "+journal.RecoverCommand(f))
 	}
 	return p, err
 }
@@ -54,7 +57,7 @@ func replaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (boo
 	}
 	old, err := journal.Outdated(ctx, f, api)
 	if err == nil && old != "" {
-		err = &journal.RecoveryError{What: old, Hint: journal.ReadBack(f), Half: true}
+		err = journal.RecoveryError(exit.Quorum, old, journal.ReadBack(f))
 	}
 	return err == nil, err
 }

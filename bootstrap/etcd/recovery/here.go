@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -42,7 +43,8 @@ func othersHere(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *
 	if len(kept.Others) == 0 {
 		members, _, err := admin.AskMember(ctx, f, self)
 		if err != nil {
-			return nil, &journal.RecoveryError{What: "this machine's member of etcd does not answer: " + err.Error(), Hint: "start it: systemctl start containerd kubelet", Half: false}
+			return nil, journal.RecoveryError(exit.Failed, "this machine's member of etcd does not answer: "+err.Error(),
+				"start it: systemctl start containerd kubelet")
 		}
 		return admin.MemberNodes(members)
 	}
@@ -64,8 +66,8 @@ func guardHere(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []
 	var unsaid []string
 	for _, m := range f.Former {
 		if port := fleet.Lives(ctx, f, m, slices.Contains(gone, m.Node.Name)); port != 0 {
-			return &journal.RecoveryError{What: fmt.Sprintf("%s takes connections at %s, port %d", m.Node.Name, m.Node.Address, port),
-				Hint: "if it can be mended, mend it: nothing else is needed. If not, switch it off, or slipway reset on it, or it would be a second cluster", Half: p.GoesOn}
+			return journal.RecoveryError(refusalCode(p.GoesOn), fmt.Sprintf("%s takes connections at %s, port %d", m.Node.Name, m.Node.Address, port),
+				"if it can be mended, mend it: nothing else is needed. If not, switch it off, or slipway reset on it, or it would be a second cluster")
 		}
 		if !slices.Contains(gone, m.Node.Name) {
 			unsaid = append(unsaid, m.Node.Name)
@@ -73,12 +75,21 @@ func guardHere(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []
 	}
 	for _, name := range gone {
 		if !slices.ContainsFunc(f.Former, func(m *fleet.Machine) bool { return m.Node.Name == name }) {
-			return &journal.RecoveryError{What: "--gone names " + name + ", which is no other member of etcd", Hint: "expected of " + fleet.List(fleet.Names(f.Former)), Half: p.GoesOn}
+			return journal.RecoveryError(refusalCode(p.GoesOn), "--gone names "+name+", which is no other member of etcd",
+				"expected of "+fleet.List(fleet.Names(f.Former)))
 		}
 	}
 	if len(unsaid) > 0 {
-		return &journal.RecoveryError{What: fmt.Sprintf("whether %s are dead or this machine is cut off from them cannot be told from here", fleet.List(unsaid)),
-			Hint: "where they go on without this machine, they are the cluster. See to it that they are off for good, and say so with --gone, for each", Half: p.GoesOn}
+		return journal.RecoveryError(refusalCode(p.GoesOn), fmt.Sprintf("whether %s are dead or this machine is cut off from them cannot be told from here", fleet.List(unsaid)),
+			"where they go on without this machine, they are the cluster. See to it that they are off for good, and say so with --gone, for each")
 	}
 	return nil
+}
+
+// refusalCode returns the exit code of a refusal: [exit.Quorum] if a recovery is unfinished.
+func refusalCode(unfinished bool) int {
+	if unfinished {
+		return exit.Quorum
+	}
+	return exit.Failed
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -82,10 +83,11 @@ func needsNone(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	}
 	if !answers {
-		return &journal.RecoveryError{What: "no etcd member answers on any control plane that does", Hint: "start one: systemctl start containerd kubelet on a machine that has /var/lib/etcd/member; slipway restore makes a cluster of a backup where no data is left", Half: false}
+		return journal.RecoveryError(exit.Failed, "no etcd member answers on any control plane that does",
+			"start one: systemctl start containerd kubelet on a machine that has /var/lib/etcd/member; slipway restore makes a cluster of a backup where no data is left")
 	}
-	return &journal.RecoveryError{What: "etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
-		Hint: "they come to a quorum by themselves once they run and reach each other: see to ports 2379 and 2380 between them, and slipway apply starts what does not run. A member that is lost all the same is named with --gone", Half: false}
+	return journal.RecoveryError(exit.Failed, "etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
+		"they come to a quorum by themselves once they run and reach each other: see to ports 2379 and 2380 between them, and slipway apply starts what does not run. A member that is lost all the same is named with --gone")
 }
 
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
@@ -96,7 +98,8 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 		}
 		_, leader, err := admin.AskMember(ctx, f, m)
 		if err == nil && leader {
-			return true, &journal.RecoveryError{What: "etcd has its quorum: there is nothing to recover", Hint: "slipway status shows what is wrong; slipway apply mends it, and replaces control planes that are gone", Half: false}
+			return true, journal.RecoveryError(exit.Failed, "etcd has its quorum: there is nothing to recover",
+				"slipway status shows what is wrong; slipway apply mends it, and replaces control planes that are gone")
 		}
 		answers = answers || err == nil
 	}
@@ -111,13 +114,15 @@ func guardGivenUp(ctx context.Context, f *fleet.Fleet, names []string) error {
 	for _, name := range names {
 		m := planeOf(f, name)
 		if m == nil {
-			return &journal.RecoveryError{What: "--gone names " + name + ", which is no control plane", Hint: "expected of " + fleet.List(fleet.Names(f.AllControlPlanes())), Half: false}
+			return journal.RecoveryError(exit.Failed, "--gone names "+name+", which is no control plane",
+				"expected of "+fleet.List(fleet.Names(f.AllControlPlanes())))
 		}
 		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
 			continue
 		}
 		if _, _, err := admin.AskMember(ctx, f, m); err == nil {
-			return &journal.RecoveryError{What: "--gone names " + name + ", whose etcd member runs", Hint: "leave it out; if its data is no good all the same, stop it there first: mv /etc/kubernetes/manifests/etcd.yaml /root/", Half: false}
+			return journal.RecoveryError(exit.Failed, "--gone names "+name+", whose etcd member runs",
+				"leave it out; if its data is no good all the same, stop it there first: mv /etc/kubernetes/manifests/etcd.yaml /root/")
 		}
 	}
 	return nil
@@ -139,8 +144,8 @@ func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (kept *jou
 		err = reachHere(ctx, f, kept)
 	}
 	if errors.Is(err, statedir.ErrEmpty) {
-		err = &journal.RecoveryError{What: f.Cluster.StateDir + " knows no cluster, and no control plane that answers has its keys",
-			Hint: "run it where the cluster is applied from: its state directory holds the keys to etcd"}
+		err = journal.RecoveryError(exit.Failed, f.Cluster.StateDir+" knows no cluster, and no control plane that answers has its keys",
+			"run it where the cluster is applied from: its state directory holds the keys to etcd")
 	}
 	return kept, begun, err
 }
@@ -186,6 +191,6 @@ func guardMounted(f *fleet.Fleet, givenUp []string, half bool) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return &journal.RecoveryError{What: "the etcd data of " + fleet.List(missing) + " is missing: is the disk mounted?",
-		Hint: admin.MountHint + "If it is lost for good, say so with --gone " + strings.Join(missing, ","), Half: half}
+	return journal.RecoveryError(refusalCode(half), "the etcd data of "+fleet.List(missing)+" is missing: is the disk mounted?",
+		admin.MountHint+"If it is lost for good, say so with --gone "+strings.Join(missing, ","))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -84,7 +85,8 @@ func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 			if m.Reach(ctx) != nil { // as before
 				return ctx.Err()
 			}
-			return &journal.RecoveryError{What: "it answers again", Hint: "its etcd may come back with its data: run this again, which looks at it", Half: false}
+			return journal.RecoveryError(exit.Failed, "it answers again",
+				"its etcd may come back with its data: run this again, which looks at it")
 		})
 	})
 }
@@ -96,7 +98,7 @@ func keepManifests(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *jou
 	}
 	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
 	if err != nil {
-		return &fleet.NodeError{Name: m.Node.Name, Err: err}
+		return fleet.NodeError(m.Node.Name, err)
 	}
 	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 || len(p.APIServer) == 0 {
 		return fleet.Unfit(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest, "it was no whole control plane; --from names another")

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // A recovery that is unfinished is gone on with, unless the cluster has come back meanwhile: then it can be called off.
@@ -38,18 +39,20 @@ func goOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string,
 // takes minutes, and an interruption may have left the survivor's old member in place.
 func mayGoOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string) error {
 	if from != "" && from != p.Survivor {
-		return &journal.RecoveryError{What: "the recovery was begun from " + p.Survivor + ", and must be finished from there", Hint: "leave --from out", Half: true}
+		return journal.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", and must be finished from there",
+			"leave --from out")
 	}
 	m := planeOf(f, p.Survivor)
 	if m == nil || m.Host == nil {
-		return &journal.RecoveryError{What: "the recovery was begun from " + p.Survivor + ", which does not answer", Hint: "bring it back: what its etcd had before lies aside there", Half: true}
+		return journal.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", which does not answer",
+			"bring it back: what its etcd had before lies aside there")
 	}
 	if !p.Forced {
 		return nil
 	}
 	has, err := m.Agent.EtcdOrigin(ctx)
 	if err != nil {
-		return &fleet.NodeError{Name: p.Survivor, Err: err}
+		return fleet.NodeError(p.Survivor, err)
 	}
 	p.Forced = !has.Member || has.ID == p.Id()
 	return nil
@@ -67,7 +70,7 @@ func guardLiving(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, given
 	if p.Forced {
 		what = fmt.Sprintf("%s came back with data and are a majority of etcd's %d voters, while %s is a cluster of its own by now", names, p.Electorate(), p.Survivor)
 	}
-	return &journal.RecoveryError{What: what, Hint: fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s", journal.RecoverCommand(f), names), Half: true}
+	return journal.RecoveryError(exit.Quorum, what, fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s", journal.RecoverCommand(f), names))
 }
 
 // backWithData returns the other control planes of the cluster that answer and have data from which etcd can start.
@@ -79,7 +82,7 @@ func backWithData(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, give
 		}
 		why, err := admin.Unusable(ctx, f, m, givenUp)
 		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 		mu.Lock()
 		defer mu.Unlock()

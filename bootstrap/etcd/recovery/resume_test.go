@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
@@ -69,11 +70,10 @@ func TestGuardLiving(t *testing.T) {
 			}
 			c.p.Survivor = "cp-1"
 			err := guardLiving(t.Context(), r, &c.p, c.p.GivenUp)
-			half := new(journal.RecoveryError)
 			switch {
 			case c.refuse == "" && err != nil:
 				t.Error(err)
-			case c.refuse != "" && (!errors.As(err, &half) || !half.Half || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(half.Remedy(), "--abandon calls")):
+			case c.refuse != "" && (!errors.Is(err, journal.ErrRecovery) || exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), c.refuse) || !strings.Contains(exit.Remedy(err), "--abandon calls")):
 				t.Errorf("%v", err)
 			}
 		})
@@ -113,8 +113,7 @@ func TestGuardMounted(t *testing.T) {
 		t.Error(err)
 	}
 	r.Machines[0].Facts.EtcdData, r.Machines[1].Facts.EtcdData = node.EtcdDataMissing, node.EtcdDataMissing
-	refused := new(journal.RecoveryError)
-	if err := guardMounted(r, nil, false); !errors.As(err, &refused) || !strings.Contains(err.Error(), "cp-1 and cp-2 is missing") || !strings.Contains(refused.Remedy(), "--gone cp-1,cp-2") {
+	if err := guardMounted(r, nil, false); !errors.Is(err, journal.ErrRecovery) || !strings.Contains(err.Error(), "cp-1 and cp-2 is missing") || !strings.Contains(exit.Remedy(err), "--gone cp-1,cp-2") {
 		t.Errorf("%v", err)
 	}
 	if err := guardMounted(r, []string{"cp-1", "cp-2"}, false); err != nil {
@@ -153,8 +152,7 @@ func TestRestoreComesFirst(t *testing.T) {
 	if err := errors.Join(r.Dir.Save(r.Certs), r.Dir.Put(journal.RestoreFile, &journal.Restore{Begun: time.Now()})); err != nil {
 		t.Fatal(err)
 	}
-	restored := new(journal.RestoreError)
-	if _, err := Plan(t.Context(), r, Options{}); !errors.As(err, &restored) {
+	if _, err := Plan(t.Context(), r, Options{}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "restore") {
 		t.Errorf("during a restore: %v", err)
 	}
 }

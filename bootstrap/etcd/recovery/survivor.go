@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -34,20 +35,24 @@ func choose(f *fleet.Fleet, left []string, from string) (*journal.Recovery, erro
 		}
 		switch s := m.DataCheck; {
 		case s.Untried != "" && (from != "" || len(left) == 1):
-			return nil, &journal.RecoveryError{What: "the etcd data of " + m.Node.Name + " could not be looked into: " + s.Untried, Hint: "nothing is done without a copy of it: see to that, and run this again", Half: false}
+			return nil, journal.RecoveryError(exit.Failed, "the etcd data of "+m.Node.Name+" could not be looked into: "+s.Untried,
+				"nothing is done without a copy of it: see to that, and run this again")
 		case s.Untried != "":
-			return nil, &journal.RecoveryError{What: "whether " + m.Node.Name + " has the latest data cannot be told: " + s.Untried, Hint: "see to that, or name the survivor with --from; what the others have is moved aside, not deleted", Half: false}
+			return nil, journal.RecoveryError(exit.Failed, "whether "+m.Node.Name+" has the latest data cannot be told: "+s.Untried,
+				"see to that, or name the survivor with --from; what the others have is moved aside, not deleted")
 		case s.Data && s.Broken == "":
 			members = append(members, m)
 		}
 	}
 	if len(members) == 0 {
-		return nil, &journal.RecoveryError{What: "no member on " + cmp.Or(from, "any control plane") + " can start", Hint: "name one of " + fleet.List(left) + ", or leave --from out; slipway restore makes a cluster of a backup where no data is left", Half: false}
+		return nil, journal.RecoveryError(exit.Failed, "no member on "+cmp.Or(from, "any control plane")+" can start",
+			"name one of "+fleet.List(left)+", or leave --from out; slipway restore makes a cluster of a backup where no data is left")
 	}
 	best := admin.Latest(members)
 	out := &journal.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision, Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
 	if !f.Declares(out.Survivor) {
-		return nil, &journal.RecoveryError{What: out.Survivor + " has the data, and is not in the file", Hint: "put it back into the file until another has joined", Half: false}
+		return nil, journal.RecoveryError(exit.Failed, out.Survivor+" has the data, and is not in the file",
+			"put it back into the file until another has joined")
 	}
 	out.Reached, out.Others = reached(f, 0), others(f, out.Survivor)
 	return out, nil

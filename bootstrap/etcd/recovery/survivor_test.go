@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
@@ -82,8 +83,7 @@ func TestHalfRecovered(t *testing.T) {
 	if err := r.Dir.Put(journal.RecoveryFile, p); err != nil {
 		t.Fatal(err)
 	}
-	half := new(journal.RecoveryError)
-	if err := journal.GuardRecovery(r); !errors.As(err, &half) || !half.Half {
+	if err := journal.GuardRecovery(r); !errors.Is(err, journal.ErrRecovery) || exit.Code(err) != exit.Quorum {
 		t.Errorf("it is unfinished: %v", err)
 	}
 	for from, want := range map[string]string{"": "", "cp-1": "", "cp-2": "was begun from cp-1"} {

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -24,10 +25,10 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	}
 	if !j.Unfinished() {
-		return &journal.RestoreError{What: "no restore is unfinished", Hint: "there is nothing to abandon"}
+		return exit.New(exit.Input, "no restore is unfinished", "there is nothing to abandon")
 	}
 	if members := (&components.Input{Cluster: f.Cluster}).EtcdEntry(config.Node{}).Initial; f.Here == "" && (j.Members != members || len(j.Former) > 0) {
-		return &journal.RestoreError{What: j.HalfWay() + ", and it exchanged machines", Hint: journal.ReadBack(f)}
+		return exit.New(exit.Input, j.HalfWay()+", and it exchanged machines", journal.ReadBack(f))
 	}
 	if err := f.LoadCerts(); err != nil {
 		return err
@@ -46,10 +47,11 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	}
 	api, err := f.AnyAPI(ctx)
 	if err != nil {
-		return &journal.RestoreError{What: j.HalfWay() + ", and the cluster does not serve: " + err.Error(), Hint: journal.RestoreRemedy(f, &j)}
+		return exit.New(exit.Input, j.HalfWay()+", and the cluster does not serve: "+err.Error(),
+			journal.RestoreRemedy(f, &j))
 	}
 	if old, err := journal.Outdated(ctx, f, api); err != nil || old != "" {
-		return cmp.Or(err, error(&journal.RestoreError{What: j.HalfWay() + ", and " + old, Hint: journal.ReadBack(f)}))
+		return cmp.Or(err, error(exit.New(exit.Input, j.HalfWay()+", and "+old, journal.ReadBack(f))))
 	}
 	j.Finished = time.Now().UTC().Truncate(time.Second) // it stays, for the revisions that it may have given out
 	if err := f.Dir.Drop(journal.MembersFile); err != nil {
@@ -79,5 +81,6 @@ func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
 	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.EtcdData != node.EtcdDataHere }) {
 		return nil
 	}
-	return &journal.RestoreError{What: j.HalfWay() + ", and nobody has taken its place: the cluster may be partly restored", Hint: journal.RestoreRemedy(f, j)}
+	return exit.New(exit.Input, j.HalfWay()+", and nobody has taken its place: the cluster may be partly restored",
+		journal.RestoreRemedy(f, j))
 }

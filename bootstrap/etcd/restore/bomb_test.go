@@ -3,14 +3,13 @@ package restore
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -31,7 +30,7 @@ func TestRestoreRefusesBombs(t *testing.T) {
 	r.Cluster.Flags = map[string]map[string]string{"etcd": {"quota-backend-bytes": "8388608"}}
 	_, err := New(r, Options{Path: path}).Plan(context.Background())
 	fleettest.Says(t, err, "has 16 MiB", "can have 10 MiB at most")
-	if refused := new(journal.RestoreError); !errors.As(err, &refused) {
+	if exit.Code(err) != exit.Input || exit.Remedy(err) == "" {
 		t.Errorf("%T", err)
 	}
 }

@@ -9,8 +9,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -21,12 +20,12 @@ import (
 // judgeHere does what judgeFormer does, without SSH: it can only try the ports of m.
 func judgeHere(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, confirmed bool) error {
 	if port := fleet.Lives(ctx, f, m, confirmed); port != 0 {
-		return &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name, What: fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
-			Remedy: "it may be the cluster: where it serves, nothing need be restored, and two clusters must not run side by side. Else switch it off, or slipway reset on it"}}
+		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
+			"it may be the cluster: where it serves, nothing need be restored, and two clusters must not run side by side. Else switch it off, or slipway reset on it")
 	}
 	if !confirmed {
-		return &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name, What: fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here", m.Node.Address),
-			Remedy: "see to it that it stays off, or was taken off by slipway reset, and say so: --gone " + m.Node.Name}}
+		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here", m.Node.Address),
+			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
 	}
 	return nil
 }
@@ -41,7 +40,8 @@ func guardFromFile(ctx context.Context, client *kube.Client) error {
 		return err
 	}
 	if since, applied := kept.Annotations[declaration.FileAnnotation]; applied {
-		return &journal.RestoreError{What: "slipway apply looks after this cluster from a file, since " + since, Hint: "restore with that file: slipway restore -f FILE ARCHIVE"}
+		return exit.New(exit.Input, "slipway apply looks after this cluster from a file, since "+since,
+			"restore with that file: slipway restore -f FILE ARCHIVE")
 	}
 	return nil
 }

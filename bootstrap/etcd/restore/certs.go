@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -49,16 +49,18 @@ func (r *Restore) lostCerts(ctx context.Context) (certs *pki.Set, known bool, er
 	case err != nil:
 		return nil, false, err
 	case found == nil && s.name == "":
-		return nil, false, &journal.RestoreError{What: r.Dir.Path() + " holds no keys, no machine does, and neither does a bare snapshot", Hint: "restore an archive, or bring the state directory back"}
+		return nil, false, exit.New(exit.Input, r.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
+			"restore an archive, or bring the state directory back")
 	case found == nil:
-		return nil, false, &journal.RestoreError{What: "the state directory is empty, no machine holds the cluster's keys, and those in " + s.path + " are sealed", Hint: "open them with --identity FILE"}
+		return nil, false, exit.New(exit.Input, "the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
+			"open them with --identity FILE")
 	default:
 		certs = found
 	}
 	known = found.CAHash() == certs.CAHash()
 	if found != nil && !known && node.OriginalID(found.ClusterID()) == s.id {
-		return nil, false, &journal.RestoreError{What: s.path + " has the ID of the cluster on the machines, but another authority: somebody made it up",
-			Hint: "restore another one, and find out who can write to where it lay"}
+		return nil, false, exit.New(exit.Input, s.path+" has the ID of the cluster on the machines, but another authority: somebody made it up",
+			"restore another one, and find out who can write to where it lay")
 	}
 	id := s.id
 	if known && !r.Bare() || id == "" { // the machines may be a copy, or another cluster
@@ -77,8 +79,8 @@ func guardSameKeys(s *source, certs *pki.Set, dir string) error {
 		return err
 	}
 	if string(other.EncryptionKey) != string(certs.EncryptionKey) || string(other.ServiceAccount.Key) != string(certs.ServiceAccount.Key) {
-		return &journal.RestoreError{What: fmt.Sprintf("%s and %s hold different keys of one cluster: Secrets and tokens of the one could not be read with the other", s.path, dir),
-			Hint: "move the state directory aside, to have it rebuilt from the archive"}
+		return exit.New(exit.Input, fmt.Sprintf("%s and %s hold different keys of one cluster: Secrets and tokens of the one could not be read with the other", s.path, dir),
+			"move the state directory aside, to have it rebuilt from the archive")
 	}
 	return nil
 }

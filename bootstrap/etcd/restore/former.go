@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -113,14 +113,16 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 			if here, err := r.wasHere(name); err != nil {
 				return err
 			} else if here {
-				return &journal.RestoreError{What: "--gone " + name + ": it was this machine, by its name or its address", Hint: "leave it out of --gone: what it was ends with the restore"}
+				return exit.New(exit.Input, "--gone "+name+": it was this machine, by its name or its address",
+					"leave it out of --gone: what it was ends with the restore")
 			}
 		}
 		why := "no control plane of that name was part of the cluster"
 		if r.Declares(name) {
 			why = "it is in the file, at the address that it had: take its block out, or give it its new address"
 		}
-		return &journal.RestoreError{What: "--gone " + name + ": " + why, Hint: "name control planes that there were and that are not declared any more"}
+		return exit.New(exit.Input, "--gone "+name+": "+why,
+			"name control planes that there were and that are not declared any more")
 	}
 	return nil
 }
@@ -129,7 +131,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 	confirmed := slices.Contains(r.options.Gone, m.Node.Name)
 	refuse := func(what, remedy string) error {
-		return &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name, What: what, Remedy: remedy}}
+		return fleet.Unfit(m.Node.Name, what, remedy)
 	}
 	if r.Here != "" {
 		return judgeHere(ctx, r.Fleet, m, confirmed)

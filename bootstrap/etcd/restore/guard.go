@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -25,21 +26,24 @@ import (
 func (r *Restore) guardInputs() error {
 	s := r.source
 	if agreed := r.options.Agreed; agreed != "" && agreed != s.fileSum {
-		return &journal.RestoreError{What: s.path + " is not the file any more that you agreed to restore: somebody exchanged it meanwhile", Hint: "find out who can write to where it lies, and copy it to where nobody else can"}
+		return exit.New(exit.Input, s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
+			"find out who can write to where it lies, and copy it to where nobody else can")
 	}
 	if s.name != "" && s.name != r.Cluster.Name {
-		return &journal.RestoreError{What: fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.Cluster.Name), Hint: "restore it with the file and the state directory of its own cluster"}
+		return exit.New(exit.Input, fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.Cluster.Name),
+			"restore it with the file and the state directory of its own cluster")
 	}
 	if ahead := time.Until(s.taken); ahead > preflight.MaxSkew {
-		return &journal.RestoreError{What: fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong", s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
-			Hint: "set the clock right: certificates and leases go by it"}
+		return exit.New(exit.Input, fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong", s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
+			"set the clock right: certificates and leases go by it")
 	}
 	var taking journal.TakeOver
 	if _, err := r.Dir.Get(journal.TakeOverFile, &taking); err != nil {
 		return err
 	}
 	if taking.Unfinished {
-		return &journal.RestoreError{What: "the cluster is being taken over from kubeadm, which is unfinished", Hint: "finish it first: slipway apply --take-over"}
+		return exit.New(exit.Input, "the cluster is being taken over from kubeadm, which is unfinished",
+			"finish it first: slipway apply --take-over")
 	}
 	return r.guardSpec()
 }
@@ -57,7 +61,8 @@ func (r *Restore) guardSpec() error {
 		return err
 	}
 	if r.Here != "" && archived != nil && shared(r.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
-		return &journal.RestoreError{What: s.path + " changed while it was read", Hint: "copy it to where nobody else can write, and restore it from there"}
+		return exit.New(exit.Input, s.path+" changed while it was read",
+			"copy it to where nobody else can write, and restore it from there")
 	}
 	if !found && archived != nil {
 		was = journal.Wished(archived)
@@ -90,11 +95,11 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
 	} else if !kubeversion.SameMinor(s.kubernetes, f.Cluster.Kubernetes) {
 		if f.Here != "" {
-			return &journal.RestoreError{What: fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
-				Hint: "go back to that with --kubernetes " + s.kubernetes + ", and the bundle of it; upgrade afterwards"}
+			return exit.New(exit.Input, fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+				"go back to that with --kubernetes "+s.kubernetes+", and the bundle of it; upgrade afterwards")
 		}
-		return &journal.RestoreError{What: fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
-			Hint: fmt.Sprintf("write kubernetes = %q into the file, restore, and upgrade afterwards", s.kubernetes)}
+		return exit.New(exit.Input, fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+			fmt.Sprintf("write kubernetes = %q into the file, restore, and upgrade afterwards", s.kubernetes))
 	}
 	ours := f.Bundle.Manifest().Versions["etcd"]
 	if s.etcd == "" || ours == "" {
@@ -109,7 +114,8 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 		return fmt.Errorf("the bundle's version of etcd, %q: %w", ours, err)
 	}
 	if was.Major() != now.Major() || was.Minor() > now.Minor() {
-		return &journal.RestoreError{What: fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours), Hint: "take a bundle with a newer etcd"}
+		return exit.New(exit.Input, fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours),
+			"take a bundle with a newer etcd")
 	}
 	return nil
 }
@@ -118,13 +124,15 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 func guardCluster(s *source, certs *pki.Set) error {
 	remedy := "restore it with the file and the state directory of its own cluster"
 	if s.id != "" && s.id != node.OriginalID(certs.ClusterID()) {
-		return &journal.RestoreError{What: fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id, certs.ClusterID()), Hint: remedy}
+		return exit.New(exit.Input, fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id, certs.ClusterID()),
+			remedy)
 	}
 	if s.ca == "" {
 		return nil
 	}
 	if trusted, err := pki.Trusted([]byte(s.ca)); err != nil || trusted.CAHash() != certs.CAHash() {
-		return &journal.RestoreError{What: s.path + " is of another cluster: the authority that its pods trust is not the one here", Hint: remedy}
+		return exit.New(exit.Input, s.path+" is of another cluster: the authority that its pods trust is not the one here",
+			remedy)
 	}
 	return nil
 }
@@ -135,8 +143,8 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	need := node.EtcdRestore{Size: size}.Room()
 	for _, m := range f.ControlPlanes() {
 		if free, known := m.Facts.DiskFree[layout.Etcd]; known && free < need {
-			unfit = append(unfit, &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name,
-				What: fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there", layout.Etcd, free>>20, need>>20), Remedy: "free some space there"}})
+			unfit = append(unfit, fleet.Unfit(m.Node.Name, fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there", layout.Etcd, free>>20, need>>20),
+				"free some space there"))
 		}
 	}
 	return errors.Join(unfit...)
@@ -188,8 +196,8 @@ func guardVersionChange(f *fleet.Fleet) error {
 	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	return &journal.RestoreError{What: fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
-		Hint: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To)}
+	return exit.New(exit.Input, fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
+		fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To))
 }
 
 // findGoneWorkers adds workers to r.Gone that the file no longer declares.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -42,7 +42,8 @@ func (h Here) cluster(home string) (*config.Cluster, string, []config.Node, erro
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil, err
 	case fleet.Exists(home + "/inventory.json"):
-		return nil, "", nil, &journal.RestoreError{What: "slipway apply made this machine, from a cluster's file elsewhere", Hint: "where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, which takes the machine out of its cluster, and then restore on it"}
+		return nil, "", nil, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
+			"where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, which takes the machine out of its cluster, and then restore on it")
 	}
 	return h.newcomer()
 }
@@ -52,11 +53,12 @@ func (h Here) member(c *config.Cluster, here string) (*config.Cluster, string, [
 	self := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == here })]
 	switch {
 	case self.Role != config.ControlPlane:
-		return nil, "", nil, &journal.RestoreError{What: "this machine is a worker of its cluster", Hint: "restore on a control plane, or on a machine that is in no cluster: slipway reset makes this one such"}
+		return nil, "", nil, exit.New(exit.Input, "this machine is a worker of its cluster",
+			"restore on a control plane, or on a machine that is in no cluster: slipway reset makes this one such")
 	case h.Node != "" && h.Node != here:
-		return nil, "", nil, &fleet.FlagError{Flag: "node-name", Err: fmt.Errorf("this machine is %s in its cluster", here)}
+		return nil, "", nil, fleet.FlagErrorf("node-name", "this machine is %s in its cluster", here)
 	case h.Address.IsValid() && h.Address != self.Address:
-		return nil, "", nil, &fleet.FlagError{Flag: "address", Err: fmt.Errorf("this machine has the address %s in its cluster", self.Address)}
+		return nil, "", nil, fleet.FlagErrorf("address", "this machine has the address %s in its cluster", self.Address)
 	}
 	if err := h.guardSameCluster(c); err != nil {
 		return nil, "", nil, err
@@ -84,8 +86,8 @@ func (h Here) guardSameCluster(own *config.Cluster) error {
 	if archived.Name != own.Name || shared(own) == shared(archived) {
 		return nil
 	}
-	return &journal.RestoreError{What: fmt.Sprintf("%s and the declaration in %s differ in more than nodes and version: the cluster was looked after from elsewhere", declaration.File, h.Archive),
-		Hint: "restore with the file that says what the cluster is: slipway restore -f FILE ARCHIVE"}
+	return exit.New(exit.Input, fmt.Sprintf("%s and the declaration in %s differ in more than nodes and version: the cluster was looked after from elsewhere", declaration.File, h.Archive),
+		"restore with the file that says what the cluster is: slipway restore -f FILE ARCHIVE")
 }
 
 // shared writes the settings of c that all its machines share, for comparison.
@@ -101,11 +103,12 @@ func shared(c *config.Cluster) string {
 // newcomer is for a machine that is in no cluster: it reads the cluster from the archive.
 func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
 	if _, err := os.Stat(h.Archive); err != nil {
-		return nil, "", nil, &journal.RestoreError{What: err.Error(), Hint: "name an archive"}
+		return nil, "", nil, exit.New(exit.Input, err.Error(), "name an archive")
 	}
 	a, err := archive.Open(h.Archive)
 	if err != nil && h.bare() {
-		return nil, "", nil, &journal.RestoreError{What: h.Archive + " is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster", Hint: "restore an archive here, or the snapshot on a control plane that has its keys still"}
+		return nil, "", nil, exit.New(exit.Input, h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
+			"restore an archive here, or the snapshot on a control plane that has its keys still")
 	}
 	if err != nil {
 		return nil, "", nil, err
@@ -119,7 +122,8 @@ func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
 		return nil, "", nil, err
 	}
 	if balancers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool { return n.Role != config.LoadBalancer }); len(balancers) > 0 {
-		return nil, "", nil, &journal.RestoreError{What: fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one", h.Archive, balancers[0].Name), Hint: "restore with the cluster's file, over SSH: slipway restore -f FILE ARCHIVE"}
+		return nil, "", nil, exit.New(exit.Input, fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one", h.Archive, balancers[0].Name),
+			"restore with the cluster's file, over SSH: slipway restore -f FILE ARCHIVE")
 	}
 	self, err := h.self(c, from)
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // history relates a restore to the cluster's record.
@@ -47,8 +47,8 @@ func (h history) guardReverts(overrule string) error {
 	if h.fleet.Here != "" || len(reverts) == 0 || overrule == serial {
 		return nil
 	}
-	return &journal.RestoreError{What: "nothing was changed: " + strings.Join(reverts, ". "),
-		Hint: "update the cluster file, for example with git pull. If you mean to undo that work, add --overrule " + serial}
+	return exit.New(exit.Input, "nothing was changed: "+strings.Join(reverts, ". "),
+		"update the cluster file, for example with git pull. If you mean to undo that work, add --overrule "+serial)
 }
 
 // addRestore adds the restore to the record. It reads the record again: on new machines, only the restored data has the

@@ -1,11 +1,11 @@
 package restore
 
 import (
-	"errors"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -24,8 +24,8 @@ func (r *Restore) chooseIdentity() error {
 	r.inPlace = slices.ContainsFunc(r.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster == id })
 	switch {
 	case r.Replaces && r.inPlace && node.IsCopyID(id):
-		return &journal.RestoreError{What: "the machines are a restored copy already, and a restore does not change that",
-			Hint: "restore without --replaces-original, and then run slipway apply --replaces-original"}
+		return exit.New(exit.Input, "the machines are a restored copy already, and a restore does not change that",
+			"restore without --replaces-original, and then run slipway apply --replaces-original")
 	case r.Replaces:
 		id = node.OriginalID(id)
 	case begun.ID == id:
@@ -34,7 +34,7 @@ func (r *Restore) chooseIdentity() error {
 		r.copyOf, id = id, node.NewCopyID(id)
 	}
 	if r.Dir.KeysInMemory && !r.inPlace {
-		return &fleet.FlagError{Flag: "keys-in-memory", Err: errors.New("a restore on new machines must save the keys before the machines have them. Run it without this flag")}
+		return fleet.FlagErrorf("keys-in-memory", "a restore on new machines must save the keys before the machines have them. Run it without this flag")
 	}
 	return r.Certs.SetClusterID(id)
 }

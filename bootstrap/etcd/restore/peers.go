@@ -14,7 +14,7 @@ import (
 func knownMembers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (out []config.Node, err error) {
 	was, there, err := membership.ReadEntry(ctx, f, m)
 	if err != nil {
-		return nil, &fleet.NodeError{Name: m.Node.Name, Err: err}
+		return nil, fleet.NodeError(m.Node.Name, err)
 	}
 	client, err := m.Etcd()
 	if err != nil {

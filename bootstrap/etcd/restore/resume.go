@@ -8,6 +8,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -30,7 +31,8 @@ func (r *Restore) resume() error {
 		default:
 			return nil
 		}
-		return &journal.RestoreError{What: j.HalfWay() + ", " + other, Hint: journal.RestoreRemedy(r.Fleet, j) + ", with what was declared as it was; to begin anew with what is given now, add --anew"}
+		return exit.New(exit.Input, j.HalfWay()+", "+other,
+			journal.RestoreRemedy(r.Fleet, j)+", with what was declared as it was; to begin anew with what is given now, add --anew")
 	}
 	r.replaces = j.Unfinished()
 	now := time.Now().UTC()
@@ -70,5 +72,6 @@ func guardSeeded(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error 
 	if err != nil || left.Load() {
 		return err
 	}
-	return &journal.RestoreError{What: j.HalfWay() + ", and no control plane has its data any more: the cluster was restored or recovered otherwise since", Hint: "to replace what it holds now, add --anew"}
+	return exit.New(exit.Input, j.HalfWay()+", and no control plane has its data any more: the cluster was restored or recovered otherwise since",
+		"to replace what it holds now, add --anew")
 }

@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // guardSigned refuses an archive that the cluster's own authority has not signed: anyone who can write to the backup storage could put a forged
@@ -16,19 +16,21 @@ import (
 func (r *Restore) guardSigned(known bool) error {
 	s, options, hash := r.source, r.options, r.Certs.CAHash()
 	if options.CAHash != "" && options.CAHash != hash {
-		return &journal.RestoreError{What: fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path), Hint: "do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up"}
+		return exit.New(exit.Input, fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path),
+			"do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up")
 	}
 	r.signed = s.signedBy == hash && (known || options.CAHash != "")
 	switch {
 	case s.signedBy != "" && s.signedBy != hash:
-		return &journal.RestoreError{What: s.path + " is signed, and not by the authority of its cluster: somebody made it up", Hint: "restore another one, and find out who can write to where it lay"}
+		return exit.New(exit.Input, s.path+" is signed, and not by the authority of its cluster: somebody made it up",
+			"restore another one, and find out who can write to where it lay")
 	case r.signed, options.Trust, inside(filepath.Join(r.Dir.Path(), "snapshots"), options.Path):
 	case s.signedBy == "":
-		return &journal.RestoreError{What: fmt.Sprintf("nothing proves who made %s: it bears no signature. Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
-			Hint: "restore one that is signed; or say that you know where this one comes from, such as an earlier Slipway or your own etcdctl: --trust-archive"}
+		return exit.New(exit.Input, fmt.Sprintf("nothing proves who made %s: it bears no signature. Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
+			"restore one that is signed; or say that you know where this one comes from, such as an earlier Slipway or your own etcdctl: --trust-archive")
 	default:
-		return &journal.RestoreError{What: fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
-			Hint: "give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway join-command print it, and the manual says how to get it from any kubeconfig; or say that you know where the archive comes from: --trust-archive"}
+		return exit.New(exit.Input, fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
+			"give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway join-command print it, and the manual says how to get it from any kubeconfig; or say that you know where the archive comes from: --trust-archive")
 	}
 	if called, ok := schedule.TimeOf(filepath.Base(s.path)); ok && s.taken.Sub(called).Abs() > schedule.TurnWithin {
 		r.misnamed = fmt.Sprintf("%s was taken at %s, and is called as one of another time: somebody may have put an old archive in the place of a newer",
@@ -44,7 +46,7 @@ func (r *Restore) guardMisnamed() error {
 		return nil
 	}
 	if !options.Trust {
-		return &journal.RestoreError{What: misnamed, Hint: "look at the plan, without --yes; or say that it is the one that you want: --trust-archive"}
+		return exit.New(exit.Input, misnamed, "look at the plan, without --yes; or say that it is the one that you want: --trust-archive")
 	}
 	r.Sink.Emit(event.Event{Kind: event.Warning, Message: misnamed})
 	return nil

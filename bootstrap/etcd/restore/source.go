@@ -13,8 +13,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -60,7 +60,7 @@ const archiveMark = "manifest.json\x00"
 func openSource(path string, identities []string, largest int64) (*source, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, &journal.RestoreError{What: err.Error(), Hint: "name an archive, or a snapshot of etcd"}
+		return nil, exit.New(exit.Input, err.Error(), "name an archive, or a snapshot of etcd")
 	}
 	begin := make([]byte, len(archiveMark))
 	_, err = io.ReadFull(f, begin)
@@ -123,7 +123,7 @@ func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 	for _, path := range paths {
 		found, err := archive.ReadIdentities(path)
 		if err != nil {
-			return nil, &journal.RestoreError{What: err.Error(), Hint: "name a file of identities with --identity"}
+			return nil, exit.New(exit.Input, err.Error(), "name a file of identities with --identity")
 		}
 		keys = append(keys, found...)
 	}
@@ -132,8 +132,8 @@ func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 
 // tooLarge refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to fill disks.
 func tooLarge(path string, size, largest int64) error {
-	return &journal.RestoreError{What: fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most", path, size>>20, largest>>20),
-		Hint: "if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file"}
+	return exit.New(exit.Input, fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most", path, size>>20, largest>>20),
+		"if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file")
 }
 
 func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
@@ -143,7 +143,8 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 		}
 	}()
 	damaged := func(err error) error {
-		return &journal.RestoreError{What: fmt.Sprintf("snapshot %s: %v", f.Name(), err), Hint: "take another one: nothing of a damaged one can be relied upon"}
+		return exit.New(exit.Input, fmt.Sprintf("snapshot %s: %v", f.Name(), err),
+			"take another one: nothing of a damaged one can be relied upon")
 	}
 	size, err := etcd.CheckSnapshot(f)
 	if err != nil {

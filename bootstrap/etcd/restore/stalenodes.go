@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -35,10 +36,9 @@ func (r *Restore) settle(ctx context.Context) error {
 	if err := install.WaitRegistered(ctx, r.Fleet); err != nil {
 		return err
 	}
-	var missing *install.NoNetworkError
-	if err := install.RequireNetwork(ctx, r.Fleet); errors.As(err, &missing) {
+	if err := install.RequireNetwork(ctx, r.Fleet); errors.Is(err, install.ErrNoNetwork) {
 		// The restore must end: until then, the apply that would bring a network is refused.
-		r.Sink.Emit(event.Event{Kind: event.Warning, Message: missing.Error() + ": " + missing.Remedy()})
+		r.Sink.Emit(event.Event{Kind: event.Warning, Message: err.Error() + ": " + exit.Remedy(err)})
 		return nil
 	} else if err != nil {
 		return err

@@ -48,7 +48,7 @@ func updateBalancers(ctx context.Context, f *fleet.Fleet, api *kube.Client, this
 			continue
 		}
 		if err := updateBalancer(ctx, f, api, name, versions[name], program, sink); err != nil {
-			return &fleet.NodeError{Name: name, Err: err}
+			return fleet.NodeError(name, err)
 		}
 	}
 	return nil

@@ -47,8 +47,6 @@ func guardClock(skew time.Duration) error {
 	if skew < 0 {
 		way = "ahead of"
 	}
-	return &fleet.UnfitError{Finding: preflight.Finding{
-		Node: name, What: fmt.Sprintf("its clock is %s %s the cluster's: certificates would not be valid yet, or no longer", skew.Abs().Round(time.Second), way),
-		Remedy: "set up time synchronisation (apt-get install chrony), here or on the control planes, and join again",
-	}}
+	return fleet.Unfit(name, fmt.Sprintf("its clock is %s %s the cluster's: certificates would not be valid yet, or no longer", skew.Abs().Round(time.Second), way),
+		"set up time synchronisation (apt-get install chrony), here or on the control planes, and join again")
 }

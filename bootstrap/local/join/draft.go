@@ -59,7 +59,7 @@ func (b InitOptions) cluster() (c *config.Cluster, err error) {
 	if b.Endpoint != "" {
 		c.LoadBalancer.Kind = cmp.Or(b.LoadBalancer, config.VIP)
 		if c.Endpoint, c.EndpointName, err = config.ParseEndpoint(b.Endpoint); err != nil {
-			return nil, &fleet.FlagError{Flag: "endpoint", Err: err}
+			return nil, fleet.FlagErrorf("endpoint", "%w", err)
 		}
 	}
 	n := config.Node{Name: b.Node, Role: config.ControlPlane, Address: b.Address, Taints: []config.Taint{}}

@@ -40,28 +40,6 @@ type InitOptions struct {
 	TrustedBundles []string // digests of bundles and fingerprints of keys, besides those in File
 }
 
-// existsError refuses to start a cluster on a machine that is in one. Path is the cluster file if that cluster was started here with other
-// settings, and "" if the machine joined it, or slipway apply made it.
-type existsError struct{ Path string }
-
-func (e *existsError) Error() string {
-	if e.Path == "" {
-		return "this machine is in a cluster already, which was not begun on it"
-	}
-	return "a cluster was begun on this machine with other settings, which " + e.Path + " holds"
-}
-
-// ExitCode is for exit.Code.
-func (*existsError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (e *existsError) Remedy() string {
-	if e.Path == "" {
-		return "take it out of that cluster first, with slipway reset, or use another machine"
-	}
-	return "run init with those settings (init -f " + e.Path + ") to finish or repair it, slipway upgrade for another version of Kubernetes, or slipway reset to take it off first"
-}
-
 // NewCluster creates the cluster file with this machine as its only node, and saves it on the machine. With the same settings it returns the same
 // cluster again. With other settings it replaces a cluster of which nothing was installed yet, and refuses otherwise.
 func NewCluster(b InitOptions) (*config.Cluster, error) { return b.keep(layout.Home) }
@@ -98,9 +76,12 @@ func (b InitOptions) keep(home string) (*config.Cluster, error) {
 	case changed && begun && !same && grown(before, c) != nil:
 		return nil, grown(before, c)
 	case changed && !begun:
-		return nil, &existsError{}
+		return nil, exit.New(exit.Input, "this machine is in a cluster already, which was not begun on it",
+			"take it out of that cluster first, with slipway reset, or use another machine")
 	case changed && !same:
-		return nil, &existsError{file}
+		return nil, exit.New(exit.Input, "a cluster was begun on this machine with other settings, which "+file+" holds",
+			"run init with those settings (init -f "+file+") to finish or repair it, "+
+				"slipway upgrade for another version of Kubernetes, or slipway reset to take it off first")
 	case !same:
 		// Nothing was installed yet: only this machine has the keys, and nothing uses them.
 		if err := rmtree.RemoveAll(dir); err != nil {
@@ -130,22 +111,7 @@ func withdraw(home string) error {
 	return rmtree.RemoveAll(dir)
 }
 
-// grownError refuses to run init again after other control planes have joined.
-type grownError struct{ others []string }
-
-func (e *grownError) Error() string {
-	return "the cluster that was begun on this machine has other control planes by now: " + strings.Join(e.others, ", ")
-}
-
-// ExitCode is for exit.Code.
-func (*grownError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (e *grownError) Remedy() string {
-	return "init has nothing more to do here; slipway join --control-plane makes more of them, slipway reset takes this machine out"
-}
-
-// grown returns a grownError if the saved cluster is c with more control planes, and nil if not.
+// grown returns an error if the saved cluster is c with more control planes, and nil if not.
 func grown(kept []byte, c *config.Cluster) error {
 	before, err := declaration.ReadStored(declaration.File, kept, c.Bundle)
 	if err != nil {
@@ -162,5 +128,6 @@ func grown(kept []byte, c *config.Cluster) error {
 	if len(others) == 0 || !bytes.Equal(config.Write(&first), config.Write(c)) {
 		return nil
 	}
-	return &grownError{others}
+	return exit.New(exit.Input, "the cluster that was begun on this machine has other control planes by now: "+strings.Join(others, ", "),
+		"init has nothing more to do here; slipway join --control-plane makes more of them, slipway reset takes this machine out")
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -206,9 +207,9 @@ func TestBegunAlready(t *testing.T) {
 	if _, err := begin(second); err != nil {
 		t.Errorf("the same again: %v", err)
 	}
-	var exists *existsError
+	var exists *exit.Error
 	now, err := begin(first)
-	if !errors.As(err, &exists) || exists.Path != file || !strings.Contains(exists.Remedy(), "init -f "+file) || !strings.Contains(exists.Remedy(), "slipway reset") {
+	if !errors.As(err, &exists) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), file) || !strings.Contains(exists.Remedy(), "init -f "+file) || !strings.Contains(exists.Remedy(), "slipway reset") {
 		t.Errorf("%v", err)
 	}
 	if now != text {
@@ -218,7 +219,7 @@ func TestBegunAlready(t *testing.T) {
 	if err := os.Remove(state); err != nil { // as on a worker
 		t.Fatal(err)
 	}
-	if _, err := begin(second); !errors.As(err, &exists) || exists.Path != "" || !strings.Contains(exists.Remedy(), "slipway reset") {
+	if _, err := begin(second); !errors.As(err, &exists) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "was not begun on it") || !strings.Contains(exists.Remedy(), "slipway reset") {
 		t.Errorf("%v", err)
 	}
 }

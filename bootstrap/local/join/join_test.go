@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -102,8 +103,7 @@ func TestGuardClock(t *testing.T) {
 		10 * time.Minute: "10m0s behind the cluster's", -10 * time.Minute: "10m0s ahead of the cluster's",
 	} {
 		err := guardClock(skew)
-		var unfit *fleet.UnfitError
-		if want == "" && err != nil || want != "" && (!errors.As(err, &unfit) || !strings.Contains(err.Error(), want) || !strings.Contains(unfit.Remedy(), "chrony")) {
+		if want == "" && err != nil || want != "" && (!errors.Is(err, fleet.ErrUnfit) || !strings.Contains(err.Error(), want) || !strings.Contains(exit.Remedy(err), "chrony")) {
 			t.Errorf("%s: %v", skew, err)
 		}
 	}

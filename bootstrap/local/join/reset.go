@@ -35,21 +35,6 @@ type ResetOptions struct {
 	Force bool // reset the machine even if the cluster cannot be reached
 }
 
-// leavingError says that the cluster could not be told that this machine leaves.
-type leavingError struct{ err error }
-
-func (e *leavingError) Error() string { return "the cluster could not be told: " + e.err.Error() }
-
-// ExitCode is for exit.Code.
-func (*leavingError) ExitCode() int { return exit.Machine }
-
-func (e *leavingError) Unwrap() error { return e.err }
-
-// Remedy says what to do.
-func (e *leavingError) Remedy() string {
-	return "nothing was changed on this machine; try again when the cluster answers, or add --force to take the machine apart all the same: then its etcd member and its Node stay in the cluster until somebody removes them"
-}
-
 // Reset removes this machine from its cluster: its etcd member, its Node, and everything that was installed on it. Run again, it finishes what was
 // interrupted.
 func Reset(ctx context.Context, f *fleet.Fleet, how ResetOptions) error {
@@ -79,7 +64,9 @@ func Reset(ctx context.Context, f *fleet.Fleet, how ResetOptions) error {
 		return err
 	})
 	if err != nil && !how.Force {
-		return &leavingError{err}
+		return exit.Errorf(exit.Machine, "the cluster could not be told: %w", err).WithRemedy(
+			"nothing was changed on this machine; try again when the cluster answers, or add --force to take the machine " +
+				"apart all the same: then its etcd member and its Node stay in the cluster until somebody removes them")
 	}
 	if err != nil {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "the cluster still counts this machine as its own: " + err.Error()})

@@ -11,7 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -29,7 +28,8 @@ func (j Options) self() (n config.Node, err error) {
 	}
 	for key := range n.Labels {
 		if !components.OwnLabel(key) {
-			return n, &fleet.FlagError{Flag: "label", Err: fmt.Errorf("a node may not give itself the label %s; once it has joined, on a control plane: kubectl label node %s %s=%s", key, n.Name, key, n.Labels[key])}
+			return n, fleet.FlagErrorf("label", "a node may not give itself the label %s; once it has joined, on a control plane: kubectl label node %s %s=%s",
+				key, n.Name, key, n.Labels[key])
 		}
 	}
 	return n, err
@@ -66,10 +66,8 @@ func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kub
 	case m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name:
 		return nil // another attempt of this machine
 	case m.Facts.Cluster == f.Certs.ClusterID():
-		return &fleet.UnfitError{Finding: preflight.Finding{
-			Node: m.Node.Name, What: "this machine is in the cluster already, as node " + m.Facts.Node,
-			Remedy: "join with --node-name " + m.Facts.Node + " to finish or repair it, or take it out first: slipway reset",
-		}}
+		return fleet.Unfit(m.Node.Name, "this machine is in the cluster already, as node "+m.Facts.Node,
+			"join with --node-name "+m.Facts.Node+" to finish or repair it, or take it out first: slipway reset")
 	case m.Facts.Cluster != "":
 		return nil // preflight says what is wrong
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 )
 
@@ -42,7 +43,7 @@ func (r *Upgrade) Apply(ctx context.Context, to string) (u Progress, err error) 
 		return u, err
 	}
 	if c := r.change; c != nil && c.To == to && c.By != r.Here {
-		return u, &declaration.UpgradeError{What: c.String(), Hint: "on this machine, go on with: slipway upgrade node"}
+		return u, exit.New(exit.Input, c.String(), "on this machine, go on with: slipway upgrade node")
 	}
 	if err := r.chooseTarget(to); err != nil {
 		return u, err

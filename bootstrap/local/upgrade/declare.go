@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -53,9 +54,11 @@ func (r *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 		case other != nil && other.To == j.To && other.By == r.Here:
 			return nil
 		case other != nil:
-			return &declaration.UpgradeError{What: other.String() + ", since this run began", Hint: "slipway upgrade plan shows what is left of it"}
+			return exit.New(exit.Input, other.String()+", since this run began",
+				"slipway upgrade plan shows what is left of it")
 		case c.Kubernetes != j.From:
-			return &declaration.UpgradeError{What: fmt.Sprintf("the cluster is of %s by now, not %s", c.Kubernetes, j.From), Hint: "slipway upgrade plan shows what is possible"}
+			return exit.New(exit.Input, fmt.Sprintf("the cluster is of %s by now, not %s", c.Kubernetes, j.From),
+				"slipway upgrade plan shows what is possible")
 		}
 		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: r.Here, Begun: j.Begun, Snapshot: j.Snapshot})
 		if err != nil {

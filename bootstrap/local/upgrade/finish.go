@@ -54,7 +54,8 @@ func (r *Upgrade) Finish(ctx context.Context) (u Progress, err error) {
 		return u, err
 	}
 	if left := append(slices.Clone(u.ControlPlanes), u.Workers...); len(left) > 0 {
-		return u, &declaration.UpgradeError{What: fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.List(left), u.Version), Hint: "slipway upgrade node there, control planes first; a machine that is gone for good: kubectl delete node NAME"}
+		return u, exit.New(exit.Input, fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.List(left), u.Version),
+			"slipway upgrade node there, control planes first; a machine that is gone for good: kubectl delete node NAME")
 	}
 	u.Finished, u.Changed = true, true
 	return u, r.finish(ctx, client)

@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -27,19 +27,22 @@ func guardFlags(f *fleet.Fleet) error {
 func guardHop(from, to string) error {
 	known := kubeversion.Known()
 	if err := known.Check(to); err != nil {
-		return &declaration.UpgradeError{What: strings.TrimSuffix(err.Error(), "."), Hint: "slipway upgrade plan shows what is possible from here"}
+		return exit.New(exit.Input, strings.TrimSuffix(err.Error(), "."),
+			"slipway upgrade plan shows what is possible from here")
 	}
 	if preflight.Hop(from, to) == "" {
 		return nil
 	}
 	if kubeversion.Older(to, from) {
-		return &declaration.UpgradeError{What: fmt.Sprintf("the cluster runs %s, and does not go back to %s: what is stored may be in a form that the older does not know", from, to), Hint: "slipway upgrade plan shows what is possible from here"}
+		return exit.New(exit.Input, fmt.Sprintf("the cluster runs %s, and does not go back to %s: what is stored may be in a form that the older does not know", from, to),
+			"slipway upgrade plan shows what is possible from here")
 	}
 	remedy := "this slipway does not know the version between: use an older one first"
 	if next, ok := known.Next(from); ok {
 		remedy = "slipway upgrade apply " + next.Newest + " first, on all machines, and then go on"
 	}
-	return &declaration.UpgradeError{What: fmt.Sprintf("a cluster goes up one minor version at a time: it runs %s, and %s is too far", from, to), Hint: remedy}
+	return exit.New(exit.Input, fmt.Sprintf("a cluster goes up one minor version at a time: it runs %s, and %s is too far", from, to),
+		remedy)
 }
 
 // chooseTarget sets r.Change to the unfinished upgrade, or to a new one to that version, and r.Cluster to the new version. With "" and no
@@ -52,7 +55,7 @@ func (r *Upgrade) chooseTarget(to string) error {
 	from := r.Cluster.Kubernetes
 	switch c := r.change; {
 	case c != nil && to != "" && to != c.To:
-		return &declaration.UpgradeError{What: c.String(), Hint: "finish it first: slipway upgrade plan shows what is left of it"}
+		return exit.New(exit.Input, c.String(), "finish it first: slipway upgrade plan shows what is left of it")
 	case c != nil:
 		r.Change = &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 		if j.From == c.From && j.To == c.To && j.Begun.Equal(c.Begun) {
@@ -61,7 +64,8 @@ func (r *Upgrade) chooseTarget(to string) error {
 	case j.Unfinished() && !r.opened && (to == "" || to == j.To):
 		r.Change = &j
 	case j.Unfinished() && !r.opened && from != j.From:
-		return &declaration.UpgradeError{What: fmt.Sprintf("a change from %s to %s is unfinished", j.From, j.To), Hint: "finish it first: slipway upgrade apply " + j.To}
+		return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", j.From, j.To),
+			"finish it first: slipway upgrade apply "+j.To)
 	case to == "" || to == from:
 		return nil
 	default:

@@ -48,7 +48,7 @@ func (r *Upgrade) refresh(ctx context.Context) (heard bool, err error) {
 	for _, n := range hereFirst(r.Fleet, r.Cluster.ControlPlanes()) {
 		client, err := r.APIAt(ctx, n.Address)
 		if err != nil {
-			reasons = append(reasons, &fleet.NodeError{Name: n.Name, Err: err})
+			reasons = append(reasons, fleet.NodeError(n.Name, err))
 			continue
 		}
 		if err := r.readDeclaration(ctx, client.Typed); err != nil {

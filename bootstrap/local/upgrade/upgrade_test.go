@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/hclfile"
@@ -41,8 +42,8 @@ func TestGuardHop(t *testing.T) {
 			}
 			continue
 		}
-		refused := new(declaration.UpgradeError)
-		if !errors.As(err, &refused) || !strings.Contains(err.Error(), test.what) || !strings.Contains(refused.Remedy(), test.remedy) {
+		refused := new(exit.Error)
+		if !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), test.what) || !strings.Contains(refused.Remedy(), test.remedy) {
 			t.Errorf("%s to %s: %v", test.from, test.to, err)
 		}
 	}
@@ -141,7 +142,7 @@ func TestChooseTargetRefusesFlags(t *testing.T) {
 	r.Cluster.Kubernetes = versiontest.Previous()
 	r.Cluster.Flags = map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
 	refused := new(hclfile.Error)
-	if err := r.chooseTarget(kubeversion.Default()); !errors.As(err, &refused) || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), "of Kubernetes "+kubeversion.Default()+" has no flag --no-such-flag. slipway export writes") {
+	if err := r.chooseTarget(kubeversion.Default()); !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), "of Kubernetes "+kubeversion.Default()+" has no flag --no-such-flag. slipway export writes") {
 		t.Errorf("%v", err)
 	}
 	r = handRun(t, "cp-1")

@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -85,7 +86,8 @@ func useKubeletRights(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) err
 		return err
 	}
 	if !bytes.Contains(files[config], []byte(components.KubeletClientCurrent)) {
-		return &declaration.UpgradeError{What: "slipway apply looks after this machine, which joined by itself before", Hint: `write kubernetes = "…" into the cluster's file and apply it`}
+		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
+			`write kubernetes = "…" into the cluster's file and apply it`)
 	}
 	if f.Certs, err = pki.Trusted(files[authority]); err != nil {
 		return err
@@ -130,12 +132,10 @@ func (r *Upgrade) guardControlPlanes(ctx context.Context) error {
 	}
 	var reasons []error
 	for _, name := range slices.Sorted(maps.Keys(behind)) {
-		reasons = append(reasons, &fleet.NodeError{Name: name, Err: behind[name]})
+		reasons = append(reasons, fleet.NodeError(name, behind[name]))
 	}
-	return &declaration.UpgradeError{
-		What: fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", r.Change.To, errors.Join(reasons...)),
-		Hint: "slipway upgrade node on " + fleet.List(slices.Sorted(maps.Keys(behind))) + " first",
-	}
+	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", r.Change.To, errors.Join(reasons...)),
+		"slipway upgrade node on "+fleet.List(slices.Sorted(maps.Keys(behind)))+" first")
 }
 
 // changeWorker upgrades the worker as slipway apply would: images first, then it is drained, changed and awaited. If it fails, it is put back.

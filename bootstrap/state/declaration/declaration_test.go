@@ -15,6 +15,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -63,13 +64,13 @@ func TestApplyMarksTheCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	refused := new(UpgradeError)
+	refused := new(exit.Error)
 	kept, err := ConfigMap(t.Context(), client.Typed)
 	if err != nil {
 		t.Fatal(err)
 	}
 	err = GuardFromFile(kept)
-	if !errors.As(err, &refused) || !strings.Contains(err.Error(), "slipway apply looks after this cluster") || !strings.Contains(refused.Remedy(), "slipway plan -f FILE") {
+	if !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "slipway apply looks after this cluster") || !strings.Contains(refused.Remedy(), "slipway plan -f FILE") {
 		t.Errorf("%v", err)
 	}
 	if c, err := Read(t.Context(), client.Typed, ""); err != nil || c.Kubernetes != kubeversion.Default() || len(c.ControlPlanes()) != 2 {

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
@@ -85,9 +86,11 @@ func ownNode(home string) (c *config.Cluster, here config.Node, err error) {
 	c, name, err := Own()
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && fleet.Exists(filepath.Join(home, "inventory.json")):
-		return nil, here, &UpgradeError{"slipway apply made this machine, from a cluster's file elsewhere", `where that file is: write kubernetes = "…" into it, and slipway apply -f FILE`}
+		return nil, here, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
+			`where that file is: write kubernetes = "…" into it, and slipway apply -f FILE`)
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, here, &UpgradeError{"this machine is in no cluster that was made by hand", "run this on a machine that slipway init or join made; with a cluster's file, slipway apply -f FILE upgrades"}
+		return nil, here, exit.New(exit.Input, "this machine is in no cluster that was made by hand",
+			"run this on a machine that slipway init or join made; with a cluster's file, slipway apply -f FILE upgrades")
 	case err != nil:
 		return nil, here, err
 	}
@@ -109,5 +112,5 @@ func GuardRollbackHere() error {
 			remedy += fmt.Sprintf("; what etcd held before %s is in %s", j.To, j.Snapshot)
 		}
 	}
-	return &UpgradeError{what, remedy}
+	return exit.New(exit.Input, what, remedy)
 }

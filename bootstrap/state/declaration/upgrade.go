@@ -36,17 +36,6 @@ const (
 	FileAnnotation = "slipway.dev/applied-from-a-file"
 )
 
-// UpgradeError refuses an upgrade by hand that is not possible here, or not yet.
-type UpgradeError struct{ What, Hint string }
-
-func (e *UpgradeError) Error() string { return e.What }
-
-// ExitCode is for exit.Code.
-func (*UpgradeError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do instead.
-func (e *UpgradeError) Remedy() string { return e.Hint }
-
 func (c *Upgrade) String() string {
 	return fmt.Sprintf("a change from %s to %s is unfinished, begun on %s", c.From, c.To, c.By)
 }
@@ -67,8 +56,8 @@ func ReadUpgrade(kept *corev1.ConfigMap) (*Upgrade, error) {
 // GuardFromFile refuses an upgrade by hand of a cluster that slipway apply looks after.
 func GuardFromFile(kept *corev1.ConfigMap) error {
 	if since, applied := kept.Annotations[FileAnnotation]; applied {
-		return &UpgradeError{"slipway apply looks after this cluster from a file, since " + since,
-			`write kubernetes = "…" into that file and apply it: slipway plan -f FILE shows what it does`}
+		return exit.New(exit.Input, "slipway apply looks after this cluster from a file, since "+since,
+			`write kubernetes = "…" into that file and apply it: slipway plan -f FILE shows what it does`)
 	}
 	return nil
 }
@@ -86,7 +75,8 @@ func GuardUpgrade(ctx context.Context, client *kube.Client) error {
 	if c == nil || err != nil {
 		return err
 	}
-	return &UpgradeError{c.String() + ": no one version describes the cluster", "finish it first: slipway upgrade plan, on a control plane, shows what is left of it"}
+	return exit.New(exit.Input, c.String()+": no one version describes the cluster",
+		"finish it first: slipway upgrade plan, on a control plane, shows what is left of it")
 }
 
 // GuardJoin refuses to join during an upgrade: the new machine would be newer than some control planes.

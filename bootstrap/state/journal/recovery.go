@@ -2,6 +2,7 @@ package journal
 
 import (
 	"cmp"
+	"errors"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -44,24 +45,14 @@ type Other struct {
 
 const RecoveryFile = "recovery"
 
-// RecoveryError is a cluster that must not be recovered, or whose recovery must be finished first.
-type RecoveryError struct {
-	What, Hint string
-	Half       bool // a recovery is unfinished
+// ErrRecovery matches the errors that [RecoveryError] returns.
+var ErrRecovery = errors.New("the recovery of etcd is refused or unfinished")
+
+// RecoveryError returns the error about a cluster that must not be recovered, or whose recovery must be finished first.
+// code is [exit.Quorum] if a recovery is unfinished, and [exit.Failed] otherwise.
+func RecoveryError(code int, what, remedy string) error {
+	return exit.New(code, what, remedy).WithKind(ErrRecovery)
 }
-
-func (e *RecoveryError) Error() string { return e.What }
-
-// ExitCode is for exit.Code.
-func (e *RecoveryError) ExitCode() int {
-	if e.Half {
-		return exit.Quorum
-	}
-	return 0
-}
-
-// Remedy is the way on.
-func (e *RecoveryError) Remedy() string { return e.Hint }
 
 // GuardRecovery refuses to change a cluster while its recovery is unfinished.
 func GuardRecovery(f *fleet.Fleet) error {
@@ -69,8 +60,8 @@ func GuardRecovery(f *fleet.Fleet) error {
 	if begun, err := f.Dir.Get(RecoveryFile, &kept); err != nil || !begun {
 		return err
 	}
-	return &RecoveryError{"the recovery of etcd from " + kept.Survivor + " is unfinished, begun " + kept.Begun.Format(time.DateTime),
-		"finish it: " + RecoverCommand(f), true}
+	return RecoveryError(exit.Quorum, "the recovery of etcd from "+kept.Survivor+" is unfinished, begun "+kept.Begun.Format(time.DateTime),
+		"finish it: "+RecoverCommand(f))
 }
 
 // Needless reports whether the cluster is whole enough without a recovery, now that those are back.

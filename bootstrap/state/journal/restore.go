@@ -64,24 +64,13 @@ func (j *Restore) Unfinished() bool { return !j.Begun.IsZero() && j.Finished.IsZ
 // Token is that of the membership that the restore makes: what is left of the one before cannot speak with it.
 func (j *Restore) Token(cluster string) string { return cluster + "-" + j.ID }
 
-// RestoreError is a restore that is refused, or one that something else has to wait for.
-type RestoreError struct{ What, Hint string }
-
-func (e *RestoreError) Error() string { return e.What }
-
-// ExitCode is for exit.Code.
-func (*RestoreError) ExitCode() int { return exit.Input }
-
-// Remedy is the way on.
-func (e *RestoreError) Remedy() string { return e.Hint }
-
 // GuardRestore refuses all else while a restore is unfinished.
 func GuardRestore(f *fleet.Fleet) error {
 	var j Restore
 	if _, err := f.Dir.Get(RestoreFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	return &RestoreError{j.HalfWay(), RestoreRemedy(f, &j)}
+	return exit.New(exit.Input, j.HalfWay(), RestoreRemedy(f, &j))
 }
 
 func (j *Restore) HalfWay() string {

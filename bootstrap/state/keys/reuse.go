@@ -102,7 +102,7 @@ func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	return g.Check(ctx, client.Typed, event.Discard)
 }
 
-// Check reads the cluster's record of certificates, and changes nothing. The error is a [fleet.UnfitError] that names the
+// Check reads the cluster's record of certificates, and changes nothing. The error is [fleet.ErrUnfit] that names the
 // certificates in the way. Check warns if the record may lack some.
 func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink event.Sink) error {
 	if g.isEmpty() {

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/distro/kube/issued"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -100,8 +101,7 @@ func TestGuardReuse(t *testing.T) {
 			_, err := GuardReuse(t.Context(), f, []string{"another"})
 			if c.taken != "" {
 				fleettest.Says(t, err, c.says)
-				unfit, ok := errors.AsType[*fleet.UnfitError](err)
-				if !ok || !strings.Contains(strings.ReplaceAll(unfit.Remedy(), "'", ""), "--allow-reuse "+c.taken) {
+				if !errors.Is(err, fleet.ErrUnfit) || !strings.Contains(strings.ReplaceAll(exit.Remedy(err), "'", ""), "--allow-reuse "+c.taken) {
 					t.Fatalf("%#v does not name the flag for %s", err, c.taken)
 				}
 				_, err = GuardReuse(t.Context(), f, []string{c.taken, "10.0.0.21"})

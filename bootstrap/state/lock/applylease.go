@@ -48,7 +48,7 @@ func takeOverApply(ctx context.Context, f *fleet.Fleet, other node.Operation) er
 		if err == nil {
 			f.Operation.Unfinished = true
 		}
-		if !errors.As(err, new(*OperationError)) || time.Now().After(end) {
+		if !errors.Is(err, ErrHeld) || time.Now().After(end) {
 			return err
 		}
 		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",

@@ -45,7 +45,7 @@ func Alone(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Con
 		return err
 	}
 	err = do(ctx)
-	if taken := new(OperationError); errors.As(context.Cause(ctx), &taken) {
+	if taken := context.Cause(ctx); errors.Is(taken, ErrHeld) {
 		return errors.Join(taken, err)
 	}
 	return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, err == nil))
@@ -106,7 +106,8 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 			return release, nil
 		}
 		release()
-		return nil, &OperationError{what + "; nothing was changed", "slipway status shows what is wrong with the API. If nobody else is at work, use --break-lock with apply, rollback, restore, etcd recover or destroy"}
+		return nil, heldError(what+"; nothing was changed",
+			"slipway status shows what is wrong with the API. If nobody else is at work, use --break-lock with apply, rollback, restore, etcd recover or destroy")
 	}
 	return release, nil
 }

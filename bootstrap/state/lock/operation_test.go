@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -30,8 +31,7 @@ func TestOthersOperation(t *testing.T) {
 	}
 
 	left.Operator = "ann@ops:/srv/a (1)\x1b[2J"
-	var refused *OperationError
-	if err := GuardFacts(r, false); !errors.As(err, &refused) || !strings.Contains(refused.Remedy(), "--break-lock") ||
+	if err := GuardFacts(r, false); !errors.Is(err, ErrHeld) || !strings.Contains(exit.Remedy(err), "--break-lock") ||
 		!strings.Contains(err.Error(), "slipway restore by ann@ops:/srv/a (1) [2J, begun 2026-12-17 12:00:00 UTC, at the step stop-etcd") {
 		t.Errorf("%v", err)
 	}

@@ -50,7 +50,7 @@ func PeerAPIs(ctx context.Context, f *fleet.Fleet, nodes []config.Node) ([]*kube
 			peers[0], peers[i] = peers[i], peers[0]
 			return peers, nil
 		}
-		reasons = append(reasons, &fleet.NodeError{Name: n.Name, Err: err})
+		reasons = append(reasons, fleet.NodeError(n.Name, err))
 	}
 	return nil, fmt.Errorf("no other control plane's API server is ready: %w", errors.Join(reasons...))
 }

@@ -38,7 +38,7 @@ type Log struct {
 func Sync(ctx context.Context, f *fleet.Fleet) (l *Log, err error) {
 	err = f.Stage("record", func(event.Sink) error {
 		err := fleet.ReachControlPlanes(ctx, f)
-		if err != nil && !errors.Is(err, statedir.ErrEmpty) && !errors.As(err, new(*fleet.TakeOverError)) {
+		if err != nil && !errors.Is(err, statedir.ErrEmpty) && !errors.Is(err, fleet.ErrTakeOver) {
 			return err
 		}
 		if l, err = Read(ctx, f); err != nil {

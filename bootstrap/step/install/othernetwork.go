@@ -2,31 +2,32 @@ package install
 
 import (
 	"context"
+	"errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
 
-// NoNetworkError is a cluster that runs, and to which the user has not brought a pod network yet.
-type NoNetworkError struct{ byHand bool }
+// ErrNoNetwork matches the error about a running cluster in which the user has not installed a pod network yet.
+var ErrNoNetwork = errors.New(
+	`the cluster is up, but no node can become Ready: network.plugin is "none", and no pod network is installed`)
 
-func (*NoNetworkError) Error() string {
-	return `the cluster is up, but no node can become Ready: network.plugin is "none", and no pod network is installed`
-}
-
-// Remedy says how to bring one.
-func (e *NoNetworkError) Remedy() string {
-	if e.byHand {
-		return "install one with kubectl or Helm (KUBECONFIG=" + layout.AdminConf + "), then run the same slipway init again"
+// noNetworkError returns [ErrNoNetwork] with the remedy for slipway init (byHand) or for slipway apply.
+func noNetworkError(byHand bool) error {
+	if byHand {
+		return exit.Wrap(ErrNoNetwork).WithRemedy(
+			"install one with kubectl or Helm (KUBECONFIG=" + layout.AdminConf + "), then run the same slipway init again")
 	}
-	return "add one to manifests in the cluster file, or install it with kubectl or Helm (slipway kubeconfig gives access); then run slipway apply"
+	return exit.Wrap(ErrNoNetwork).WithRemedy("add one to manifests in the cluster file, " +
+		"or install it with kubectl or Helm (slipway kubeconfig gives access); then run slipway apply")
 }
 
-// RequireNetwork is a *NoNetworkError if it is in vain to wait for Ready nodes. They must have told of themselves: see WaitRegistered.
+// RequireNetwork returns [ErrNoNetwork] if it is in vain to wait for Ready nodes. They must have told of themselves: see WaitRegistered.
 func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
 	if f.Cluster.Network.HasFlannel() {
 		return nil
@@ -38,7 +39,7 @@ func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
 	if missing, err := client.NetworkMissing(ctx); err != nil || !missing {
 		return err
 	}
-	return &NoNetworkError{byHand: f.Here != ""}
+	return noNetworkError(f.Here != "")
 }
 
 // WaitRegistered waits until all is there that a pod network of the user's may need: the nodes, their labels and taints, and the endpoint. With

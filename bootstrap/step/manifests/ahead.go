@@ -19,7 +19,7 @@ func (m *Manifests) PutAhead(ctx context.Context) error {
 	}
 	return m.Stage("pod-network", func(sink event.Sink) error {
 		failed := m.putWithNetwork(ctx, client, sink)
-		if failed == nil || ctx.Err() != nil || errors.As(failed, new(*install.NoNetworkError)) {
+		if failed == nil || ctx.Err() != nil || errors.Is(failed, install.ErrNoNetwork) {
 			return failed
 		}
 		if none, err := client.NoNodeHasNetwork(ctx); err != nil || none {

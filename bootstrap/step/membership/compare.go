@@ -126,7 +126,7 @@ func votingClient(ctx context.Context, f *fleet.Fleet) (*etcd.Client, []etcd.Mem
 				return client, members, nil
 			}
 		}
-		reasons = append(reasons, &fleet.NodeError{Name: m.Node.Name, Err: errors.Join(err, client.Close())})
+		reasons = append(reasons, fleet.NodeError(m.Node.Name, errors.Join(err, client.Close())))
 	}
 	return nil, nil, fmt.Errorf("no etcd member votes: %w", errors.Join(reasons...))
 }
@@ -142,7 +142,7 @@ func (c *MemberChanges) findJoining(ctx context.Context) error {
 		}
 		data, err := fleet.HasEtcdData(ctx, m)
 		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 		// A member that has lost only its log leaves a database, which the new member must not start with.
 		if m.Facts.EtcdData == node.EtcdDataMissing || known && member.Client != "" && !data {

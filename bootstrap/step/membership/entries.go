@@ -34,7 +34,7 @@ func LoadEntries(ctx context.Context, f *fleet.Fleet) error {
 		}
 		was, there, err := ReadEntry(ctx, f, m)
 		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 		if there && was != in.EtcdEntry(m.Node) {
 			f.Entries[m.Node.Name] = was
@@ -92,7 +92,7 @@ func (c *MemberChanges) keepFirstEntries(ctx context.Context) error {
 		}
 		found, there, err := ReadEntry(ctx, c.Fleet, m)
 		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 		if !there {
 			found = old.EtcdEntry(m.Node)

@@ -28,7 +28,7 @@ func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
 	for _, m := range f.ControlPlanes() {
 		entry, there, err := ReadEntry(ctx, f, m)
 		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 		if there {
 			initial = append(initial, strings.Split(entry.Initial, ",")...)

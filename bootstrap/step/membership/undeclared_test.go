@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"errors"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/plan"
@@ -90,8 +90,7 @@ func TestForget(t *testing.T) {
 	}
 	for name, why := range map[string]string{"w-1": "take its block out first", "w-9": "no machine of that name"} {
 		r.Forget = []string{"w-6", name}
-		var wrong *forgetError
-		if err := r.FindGone(t.Context(), &plan.Plan{}); !errors.As(err, &wrong) || wrong.name != name || !strings.Contains(err.Error(), why) {
+		if err := r.FindGone(t.Context(), &plan.Plan{}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "forget "+name+": ") || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"errors"
-	"fmt"
 
 	"golang.org/x/sync/errgroup"
 
@@ -30,7 +29,7 @@ func startAndVote(ctx context.Context, name string, start, vote func(context.Con
 		return err
 	})
 	if err := g.Wait(); err != nil {
-		return &stuckMemberError{name, votes, err}
+		return stuckMemberError(name, votes, err)
 	}
 	return nil
 }
@@ -51,29 +50,14 @@ func Promote(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, s
 	}})
 }
 
-// stuckMemberError is a control plane that joined etcd, but did not become ready.
-type stuckMemberError struct {
-	name  string
-	votes bool
-	err   error
-}
-
-func (e *stuckMemberError) Error() string {
-	if e.votes {
-		return fmt.Sprintf("%s has its vote in etcd and counts for the quorum, but it did not become ready: %v", e.name, e.err)
+// stuckMemberError returns the error about a control plane that joined etcd, but did not become ready.
+func stuckMemberError(name string, votes bool, err error) error {
+	if votes {
+		return exit.Errorf(exit.Failed, "%s has its vote in etcd and counts for the quorum, but it did not become ready: %w",
+			name, err).WithNode(name).WithRemedy("repair the machine and apply again, which continues with it. " +
+			"Do not switch it off: etcd counts on it. To remove it instead, take it out of the file and apply")
 	}
-	return fmt.Sprintf("%s has no vote in etcd yet, and does not count for the quorum: %v", e.name, e.err)
-}
-
-// Node is its name.
-func (e *stuckMemberError) Node() string { return e.name }
-
-func (e *stuckMemberError) Unwrap() error { return e.err }
-
-// Remedy is the way on.
-func (e *stuckMemberError) Remedy() string {
-	if e.votes {
-		return "repair the machine and apply again, which continues with it. Do not switch it off: etcd counts on it. To remove it instead, take it out of the file and apply"
-	}
-	return "repair the machine and apply again, which continues with it; or take it out of the file and apply, which removes it from etcd"
+	return exit.Errorf(exit.Failed, "%s has no vote in etcd yet, and does not count for the quorum: %w",
+		name, err).WithNode(name).WithRemedy("repair the machine and apply again, which continues with it; " +
+		"or take it out of the file and apply, which removes it from etcd")
 }

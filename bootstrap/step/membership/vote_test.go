@@ -5,6 +5,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // TestStartAndVote: once a member votes, nobody may be told that it has no vote, or that the others' quorum is what it was.
@@ -17,11 +19,11 @@ func TestStartAndVote(t *testing.T) {
 		t.Error(err)
 	}
 
-	var stuck *stuckMemberError
-	if err := startAndVote(t.Context(), "cp-4", fails, waits); !errors.As(err, &stuck) || stuck.votes || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
+	var stuck *exit.Error
+	if err := startAndVote(t.Context(), "cp-4", fails, waits); !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has no vote") || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
 		t.Errorf("failed before the vote: %v", err)
 	}
-	if err := startAndVote(t.Context(), "cp-4", waits, fails); !errors.As(err, &stuck) || stuck.votes {
+	if err := startAndVote(t.Context(), "cp-4", waits, fails); !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has no vote") {
 		t.Errorf("did not come to vote: %v", err)
 	}
 
@@ -29,7 +31,7 @@ func TestStartAndVote(t *testing.T) {
 	err := startAndVote(t.Context(), "cp-4",
 		func(context.Context) error { <-voted; return broken },
 		func(context.Context) error { close(voted); return nil })
-	if !errors.As(err, &stuck) || !stuck.votes || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
+	if !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has its vote") || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
 		t.Fatalf("failed after the vote: %v", err)
 	}
 	if said := err.Error() + stuck.Remedy(); !strings.Contains(said, "counts for the quorum") || !strings.Contains(said, "Do not switch it off") {

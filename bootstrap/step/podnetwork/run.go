@@ -3,7 +3,6 @@ package podnetwork
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 )
@@ -63,7 +63,7 @@ func (c *Change) Run(ctx context.Context, f *fleet.Fleet) error {
 				}})
 			}
 			if err := pass(ctx, f, event.On(sink, name, Stage), steps); err != nil {
-				return &StoppedError{name, err}
+				return stoppedError(name, err)
 			}
 		}
 		return nil
@@ -131,23 +131,10 @@ func troubledFirst(ctx context.Context, client *kube.Client, nodes []kube.NodeNe
 	return append(first, rest...)
 }
 
-// StoppedError is a node that did not come through.
-type StoppedError struct {
-	name string
-	err  error
-}
-
-func (e *StoppedError) Error() string {
-	return fmt.Sprintf("%s: the change of the network stops at this node: %v", e.name, e.err)
-}
-
-func (e *StoppedError) Unwrap() error { return e.err }
-
-// Node is its name.
-func (e *StoppedError) Node() string { return e.name }
-
-// Remedy is the way on.
-func (e *StoppedError) Remedy() string {
-	return "the node keeps the new settings, and its pods may be cut off. To go back, apply the file as it was. To go on, mend the cause and apply again: " +
-		"look at firewalls between the nodes, and at the logs of flannel and kube-proxy on this one"
+// stoppedError returns the error about the node at which a change of the network failed.
+func stoppedError(name string, err error) error {
+	return exit.Errorf(exit.Failed, "%s: the change of the network stops at this node: %w", name, err).
+		WithNode(name).WithRemedy("the node keeps the new settings, and its pods may be cut off. " +
+		"To go back, apply the file as it was. To go on, mend the cause and apply again: " +
+		"look at firewalls between the nodes, and at the logs of flannel and kube-proxy on this one")
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -51,7 +50,7 @@ func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
 		}
 		var found []error
 		refuse := func(name, what, remedy string) {
-			found = append(found, &fleet.UnfitError{Finding: preflight.Finding{Node: name, What: what, Remedy: remedy}})
+			found = append(found, fleet.Unfit(name, what, remedy))
 		}
 		for _, guard := range guards {
 			if err := guard(ctx, client, refuse); err != nil {
@@ -161,7 +160,7 @@ func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func
 		}
 		usage, err := client.Usage(ctx, r.Change.To)
 		if err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 		for _, api := range usage.Removed {
 			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more", "find the client in the audit log (k8s.io/deprecated) and update it; the count begins anew when the API server restarts")

@@ -8,7 +8,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/check/preflight"
 )
 
 // TakesBack are the versions between which a run with TakeBack goes, once it has a Plan.
@@ -35,13 +34,11 @@ func (r *Rollout) guardTakeBack(ctx context.Context) error {
 			answered = true
 			unknown, err := client.StoredBeyond(ctx, r.Change.Forms)
 			if err != nil {
-				return &fleet.NodeError{Name: m.Node.Name, Err: err}
+				return fleet.NodeError(m.Node.Name, err)
 			}
 			for _, kind := range unknown {
-				found = append(found, &fleet.UnfitError{Finding: preflight.Finding{
-					Node: m.Node.Name, What: fmt.Sprintf("its API server stores %s, which Kubernetes %s cannot read", kind, r.Change.From),
-					Remedy: "the cluster cannot go back with its data; what it held before is in " + r.Change.Snapshot,
-				}})
+				found = append(found, fleet.Unfit(m.Node.Name, fmt.Sprintf("its API server stores %s, which Kubernetes %s cannot read", kind, r.Change.From),
+					"the cluster cannot go back with its data; what it held before is in "+r.Change.Snapshot))
 			}
 		}
 		if !answered {
@@ -64,7 +61,7 @@ func guardSilent(ctx context.Context, r *Rollout) error {
 		if err == nil {
 			return nil
 		}
-		silent = append(silent, &fleet.NodeError{Name: m.Node.Name, Err: err})
+		silent = append(silent, fleet.NodeError(m.Node.Name, err))
 	}
 	return fleet.Unfit("", fmt.Sprintf("etcd does not serve, so nothing tells whether Kubernetes %s can read what is stored: %v", r.Change.From, errors.Join(silent...)),
 		"bring the cluster back with the version that it has, as slipway status says, and then roll back")

@@ -29,7 +29,7 @@ func (e *RolloutError) Error() string {
 // ExitCode is for exit.Code.
 func (e *RolloutError) ExitCode() int {
 	if e.PutBack() {
-		return exit.PutBack
+		return exit.Reverted
 	}
 	return 0
 }

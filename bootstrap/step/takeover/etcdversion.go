@@ -6,7 +6,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
@@ -27,11 +26,8 @@ func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
 	if kubeversion.SameMinor(status.Storage, bundled) || !kubeversion.Older(bundled, status.Storage) {
 		return nil
 	}
-	return &fleet.UnfitError{Finding: preflight.Finding{
-		Node: m.Node.Name,
-		What: fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read", kubeversion.MinorOf(status.Storage), bundled),
-		Remedy: fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: kubectl -n kube-system exec etcd-%s -- etcdctl "+
+	return fleet.Unfit(m.Node.Name, fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read", kubeversion.MinorOf(status.Storage), bundled),
+		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: kubectl -n kube-system exec etcd-%s -- etcdctl "+
 			"--cacert %[2]s/etcd/ca.crt --cert %[2]s/etcd/healthcheck-client.crt --key %[2]s/etcd/healthcheck-client.key downgrade enable %[3]s",
-			m.Node.Name, layout.PKI, kubeversion.MinorOf(bundled)),
-	}}
+			m.Node.Name, layout.PKI, kubeversion.MinorOf(bundled)))
 }

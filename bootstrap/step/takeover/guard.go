@@ -11,7 +11,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -27,7 +26,7 @@ func guardMachine(ctx context.Context, m *fleet.Machine, c *config.Cluster, p *p
 		return err
 	}
 	unfit := func(remedy, what string, args ...any) error {
-		return &fleet.UnfitError{Finding: preflight.Finding{Node: m.Node.Name, What: fmt.Sprintf(what, args...), Remedy: remedy}}
+		return fleet.Unfit(m.Node.Name, fmt.Sprintf(what, args...), remedy)
 	}
 	is, err := cgroupDriver(files[layout.KubeletConfig])
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 )
 
 // Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its certificate authority.
-// It sets f.TakingOver. If the user has not asked for a takeover, now or when it was started, it refuses with a *fleet.TakeOverError.
+// It sets f.TakingOver. If the user has not asked for a takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
 func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
 	var kept journal.TakeOver
 	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
@@ -42,7 +42,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
 		return err
 	}
 	if names := takenNames(f); !asked && len(names) > 0 {
-		return &fleet.TakeOverError{Nodes: names}
+		return fleet.TakeOverError(names)
 	}
 	var out []config.Objection
 	f.TakingOver = kept.Unfinished || len(takenNames(f)) > 0
@@ -95,13 +95,13 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	for _, m := range f.Machines {
 		if m.Taken {
 			if err := guardMachine(ctx, m, f.Cluster, p); err != nil {
-				return &fleet.NodeError{Name: m.Node.Name, Err: err}
+				return fleet.NodeError(m.Node.Name, err)
 			}
 		}
 	}
 	for _, m := range f.ControlPlanes() {
 		if err := guardEtcd(ctx, m, f.Bundle.Manifest().Versions["etcd"]); err != nil {
-			return &fleet.NodeError{Name: m.Node.Name, Err: err}
+			return fleet.NodeError(m.Node.Name, err)
 		}
 	}
 	p.Warnings = append(p.Warnings, fmt.Sprintf("kubeadm's files on each machine are copied to %s before the first is replaced; its objects that are replaced are kept in %s",

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
@@ -49,7 +50,7 @@ func TestTakeOverIsAskedFor(t *testing.T) {
 	r := onKubeadm(t)
 	hash := r.Certs.CAHash()
 	_, err := fleet.FetchKeys(context.Background(), r, false)
-	if foreign := new(fleet.TakeOverError); !errors.As(err, &foreign) || !strings.Contains(foreign.Remedy(), "--take-over") {
+	if !errors.Is(err, fleet.ErrTakeOver) || !strings.Contains(exit.Remedy(err), "--take-over") {
 		t.Fatalf("%v", err)
 	}
 	certs, err := fleet.FetchKeys(context.Background(), r, true)
@@ -65,7 +66,7 @@ func TestFindTaken(t *testing.T) {
 		t.Fatalf("bare machines: %v", err)
 	}
 	r.Machines[1].Facts.Leftovers = []string{"/etc/kubernetes/kubelet.conf"}
-	if err := Find(ctx, r, false); !errors.As(err, new(*fleet.TakeOverError)) || r.TakingOver { // as after a plan that was never applied
+	if err := Find(ctx, r, false); !errors.Is(err, fleet.ErrTakeOver) || r.TakingOver { // as after a plan that was never applied
 		t.Fatalf("without being asked for: %v", err)
 	}
 	if err := Find(ctx, r, true); err != nil || !r.TakingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !Starting(r) {
@@ -169,7 +170,7 @@ func TestGuardMachine(t *testing.T) {
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v", want, err)
 		}
-		if unfit := new(fleet.UnfitError); want != "" && (!errors.As(err, &unfit) || unfit.Remedy() == "") {
+		if want != "" && (!errors.Is(err, fleet.ErrUnfit) || exit.Remedy(err) == "") {
 			t.Errorf("%s: without a remedy: %v", want, err)
 		}
 	}

@@ -1,19 +1,17 @@
-// Package exit holds the exit codes of slipway. An error says itself which one it stands for.
+// Package exit holds the exit codes of slipway, and [Error], which carries an exit code, a node and a remedy.
 package exit
-
-import "errors"
 
 // The exit codes that every verb keeps to.
 const (
-	Done    = 0
-	Failed  = 1
-	Changes = 2 // plan: changes are pending
-	Input   = 3 // the user's file, flags or answers are wrong
-	Machine = 4 // a machine is unreachable or unfit
-	Quorum  = 5 // etcd has lost its quorum
-	PutBack = 6 // a node did not come through a change and was put back, and the rollout stopped there
-	Goals   = 7 // drill: it went through, and a goal is missed
-	Skipped = 8 // all is done, but for machines that do not answer
+	Done     = 0
+	Failed   = 1
+	Changes  = 2 // plan: changes are pending
+	Input    = 3 // the user's file, flags or answers are wrong
+	Machine  = 4 // a machine is unreachable or unfit
+	Quorum   = 5 // etcd has lost its quorum
+	Reverted = 6 // a node did not come through a change and was reverted, and the rollout stopped there
+	Goals    = 7 // drill: it went through, and a goal is missed
+	Skipped  = 8 // all is done, but for machines that do not answer
 )
 
 // Coder is an error that knows its exit code. 0 leaves it to what the error wraps.
@@ -23,7 +21,7 @@ type Coder interface {
 }
 
 // gravest are the codes in the order in which they win where several errors are joined.
-var gravest = [...]int{Quorum, PutBack, Input, Machine}
+var gravest = [...]int{Quorum, Reverted, Input, Machine}
 
 // Code is the exit code that err stands for: that of the outermost error that has one.
 func Code(err error) int {
@@ -47,16 +45,7 @@ func collect(err error, found map[int]bool) {
 			return
 		}
 	}
-	switch e := err.(type) { //nolint:errorlint // as above
-	case interface{ Unwrap() []error }:
-		for _, one := range e.Unwrap() {
-			if one != nil {
-				collect(one, found)
-			}
-		}
-	default:
-		if inner := errors.Unwrap(err); inner != nil {
-			collect(inner, found)
-		}
+	for _, inner := range wrapped(err) {
+		collect(inner, found)
 	}
 }
