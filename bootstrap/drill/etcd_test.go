@@ -77,7 +77,7 @@ func TestEtcdDrillRefuses(t *testing.T) {
 			}
 		})
 	}
-	if !isUnfit(errors.Join(fleet.Unfit("cp-1", "what", "remedy"))) || errors.Is(errors.New("other"), fleet.ErrUnfit) {
+	if !errors.Is(errors.Join(fleet.Unfit("cp-1", "what", "remedy")), fleet.ErrUnfit) || errors.Is(errors.New("other"), fleet.ErrUnfit) {
 		t.Error("a disk that is refused is not told from one that cannot be asked about")
 	}
 }
