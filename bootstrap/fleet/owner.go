@@ -85,8 +85,12 @@ func (m *Machine) CheckOwner() error {
 
 // Foreign returns the error for a machine that is not the node that the command names, with a remedy.
 func Foreign(m *Machine) error {
+	stateDir := ""
+	if c := m.fleet.Cluster; c != nil {
+		stateDir = c.StateDir
+	}
 	err := &node.ForeignError{Owner: m.Facts.Owner(), Request: m.expectedOwner()}
-	return exit.Wrap(err).WithRemedy(ownerRemedy(err.Owner, err.Request, m.fleet.Cluster.StateDir))
+	return exit.Wrap(err).WithRemedy(ownerRemedy(err.Owner, err.Request, stateDir))
 }
 
 // GuardOwners returns the errors of [Machine.CheckOwner] for all machines that are connected.
