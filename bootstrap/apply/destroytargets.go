@@ -16,7 +16,7 @@ import (
 )
 
 // FindTargets connects to the machines that [Destroy] cleans, and checks their owners. It changes no machine.
-// skipped are those that do not answer. A declared machine of another cluster or node is a [*node.ForeignError].
+// skipped are those that do not answer. A declared machine of another cluster or node is [node.ErrForeign].
 func FindTargets(ctx context.Context, f *fleet.Fleet, how Destruction) (reached, skipped []*fleet.Machine, err error) {
 	if _, err := f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return nil, nil, err

@@ -151,19 +151,20 @@ func (d *drilling) cleanUp(ctx context.Context) error {
 	return d.Stage("clear", func(sink event.Sink) error {
 		ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
 		defer cancel()
-		var strange *traffic.StrangeError
+		foreign := false
 		err := wait.Wait(ctx, sink, wait.Condition{Name: "nothing of a drill is in the cluster", Test: func(ctx context.Context) error {
 			client, err := d.AnyAPI(ctx)
 			if err != nil {
 				return err
 			}
-			if err = traffic.Clear(ctx, client.Typed); errors.As(err, &strange) {
+			if err = traffic.Clear(ctx, client.Typed); errors.Is(err, traffic.ErrForeignNamespace) {
+				foreign = true
 				return nil // waiting would not help
 			}
 			return err
 		}})
-		if strange != nil {
-			return strange
+		if foreign {
+			return traffic.ErrForeignNamespace
 		}
 		return err
 	})

@@ -56,8 +56,8 @@ func (f *Fleet) connectAll(ctx context.Context) error {
 // ReachControlPlanes makes the declared control planes the fleet's machines, connects to them, and sets f.Certs.
 // The keys come from the state directory, or else from the control planes. Nothing is saved.
 //
-// A control plane that cannot be reached is no error: see [Machine.Unreached]. One that belongs to another cluster is a
-// [*node.ForeignError], unless its name is in lost. The error is [statedir.ErrEmpty] if nobody has keys.
+// A control plane that cannot be reached is no error: see [Machine.Unreached]. One that belongs to another cluster gives
+// [node.ErrForeign], unless its name is in lost. The error is [statedir.ErrEmpty] if nobody has keys.
 func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
 	var empty error
 	if f.Certs == nil {
@@ -105,7 +105,7 @@ func ReachHere(ctx context.Context, f *Fleet) (*Machine, error) {
 }
 
 // Reach connects to m and checks its owner. If the machine belongs to another cluster or is another node, the error is
-// a [*node.ForeignError], and m stays without a connection.
+// [node.ErrForeign], and m stays without a connection.
 func (m *Machine) Reach(ctx context.Context) error {
 	if err := m.connect(ctx, true); err != nil {
 		return err

@@ -71,7 +71,7 @@ func clusterNameIn(kubeconfig []byte) string {
 	return config.Contexts[config.CurrentContext].Cluster
 }
 
-// CheckOwner returns a [*node.ForeignError] if m.Facts name another cluster or node than the command does.
+// CheckOwner returns [node.ErrForeign] if m.Facts name another cluster or node than the command does.
 // While the fleet has no keys, its cluster ID is unknown, and only names are compared.
 func (m *Machine) CheckOwner() error {
 	owner, expected := m.Facts.Owner(), m.expectedOwner()
@@ -89,8 +89,8 @@ func Foreign(m *Machine) error {
 	if c := m.fleet.Cluster; c != nil {
 		stateDir = c.StateDir
 	}
-	err := &node.ForeignError{Owner: m.Facts.Owner(), Request: m.expectedOwner()}
-	return exit.Wrap(err).WithRemedy(ownerRemedy(err.Owner, err.Request, stateDir))
+	owner, request := m.Facts.Owner(), m.expectedOwner()
+	return exit.Wrap(node.ForeignError(owner, request)).WithRemedy(ownerRemedy(owner, request, stateDir))
 }
 
 // GuardOwners returns the errors of [Machine.CheckOwner] for all machines that are connected.
@@ -104,7 +104,7 @@ func GuardOwners(machines []*Machine) error {
 }
 
 // IsForeign reports whether err says that a machine belongs to another cluster or is another node.
-func IsForeign(err error) bool { return errors.As(err, new(*node.ForeignError)) }
+func IsForeign(err error) bool { return errors.Is(err, node.ErrForeign) }
 
 // ownerRemedy returns what the user should do about a machine of owner that a command took for request.
 func ownerRemedy(owner, request node.Owner, stateDir string) string {

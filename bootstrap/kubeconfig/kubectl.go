@@ -95,13 +95,13 @@ func findKubectl(f *fleet.Fleet, dir string) (string, error) {
 // openBundle opens the cluster's bundle. The error is fs.ErrNotExist if there is none whose programs run on this machine, and says why.
 func openBundle(f *fleet.Fleet) error {
 	if runtime.GOOS != "linux" {
-		return &bundle.AbsentError{Why: "the programs in a bundle run on Linux only"}
+		return bundle.AbsentError("the programs in a bundle run on Linux only")
 	}
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
 	if arch := f.Bundle.Manifest().Arch; arch != runtime.GOARCH {
-		return &bundle.AbsentError{Why: fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s", f.Bundle.Path(), arch, runtime.GOARCH)}
+		return bundle.AbsentError(fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s", f.Bundle.Path(), arch, runtime.GOARCH))
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func (f *clusterFlags) safe() error {
 		return nil
 	}
 	err := safefile.Check(f.file)
-	if unsafe := new(safefile.Error); errors.As(err, &unsafe) {
+	if errors.Is(err, safefile.ErrUnsafe) {
 		return fmt.Errorf("%w: to use it all the same, name it: -f %s", err, f.file)
 	}
 	return nil // what else is wrong with it is told with the file

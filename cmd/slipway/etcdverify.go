@@ -89,10 +89,10 @@ signature without --ca-hash. They are listed.`,
 			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, trusted, feed)
 			report, err := verify.Prove(cmd.Context(), how)
 			feed.Close()
-			if large := new(archive.TooLargeError); errors.As(err, &large) {
+			if errors.Is(err, archive.ErrTooLarge) {
 				return fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
 			}
-			if errors.As(err, new(*release.UntrustedError)) {
+			if errors.Is(err, release.ErrUntrusted) {
 				return coded(err)
 			}
 			if err != nil {

@@ -107,7 +107,7 @@ func (s blobSource) writeEntry(out *tar.Writer, d string) error {
 	case got != d && s.file != "":
 		return fmt.Errorf("its bytes in the cache are %s: remove %s and build again", got, s.file)
 	case got != d:
-		return &blob.CorruptError{Digest: d, Got: got}
+		return blob.CorruptError(d, got)
 	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -34,7 +35,7 @@ func ReadVersion(path string) (string, error) {
 }
 
 // Find returns the path of the bundle of a Kubernetes version, as List finds it. If there is none, the error is
-// an *AbsentError that names the places, the other versions there, and how to get the bundle.
+// an [AbsentError] that names the places, the other versions there, and how to get the bundle.
 func Find(specDir, exePath, version string) (string, error) {
 	bundles, err := List(specDir, exePath)
 	if err != nil || bundles[version] != "" {
@@ -52,8 +53,8 @@ func Find(specDir, exePath, version string) (string, error) {
 	if minor, _ := kubeversion.Known().Find(version); minor.EndOfLife {
 		name += " (end of life: only for a cluster that runs it already)"
 	}
-	return "", &AbsentError{fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
-		name, FileName(version, usualArch), strings.Join(dirs, ", "), others, version)}
+	return "", AbsentError(fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
+		name, FileName(version, usualArch), strings.Join(dirs, ", "), others, version))
 }
 
 var fileName = regexp.MustCompile(`^slipway-([0-9.]+)-(.+)\.bundle$`)
@@ -106,8 +107,5 @@ func places(specDir, exePath string) ([]string, error) {
 	return unique, nil
 }
 
-// AbsentError says why there is no bundle that can be used here. It is fs.ErrNotExist.
-type AbsentError struct{ Why string }
-
-func (e *AbsentError) Error() string      { return e.Why }
-func (*AbsentError) Is(target error) bool { return target == fs.ErrNotExist }
+// AbsentError returns an error that says why no bundle can be used here. It matches [fs.ErrNotExist].
+func AbsentError(why string) error { return exit.New(exit.Failed, why, "").WithKind(fs.ErrNotExist) }

@@ -35,7 +35,7 @@ type Bundle struct {
 type section struct{ offset, size int64 }
 
 // Open opens a bundle, and does not ask who built it: use [OpenTrusted] if its programs are to be run. One that other users may have
-// made or changed is a *safefile.Error. Open reads the manifest, the index and the CRDs, but no other blob.
+// made or changed is [safefile.ErrUnsafe]. Open reads the manifest, the index and the CRDs, but no other blob.
 // A file that is no bundle, is of another format version, or lacks blobs
 // that its manifest names is an error that says so.
 func Open(path string) (*Bundle, error) {

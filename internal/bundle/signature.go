@@ -56,7 +56,7 @@ func OpenTrusted(path string, trusted []string, sink event.Sink) (*Bundle, error
 	return b, nil
 }
 
-// CheckTrust returns a [*release.UntrustedError] unless b is released, or trusted names its digest or its signer: see
+// CheckTrust returns [release.ErrUntrusted] unless b is released, or trusted names its digest or its signer: see
 // [release.Origin.Check]. It warns of added images that neither the signature nor a trusted digest covers.
 //
 // The result holds for as long as b is open, even if the file changes: b keeps the manifest in memory, and every blob
@@ -70,7 +70,7 @@ func CheckTrust(b *Bundle, trusted []string, sink event.Sink) error {
 			// containerd finds an image by its name, even if the name has a digest. So this one could replace a pinned image.
 			if _, pinned, ok := strings.Cut(i.Ref, "@"); ok && i.Added && pinned != i.Manifest.Digest {
 				return fmt.Errorf("the added image %s has another digest than its name says, so the bundle counts as unsigned: %w",
-					i.Ref, &release.UntrustedError{Origin: release.Origin{Path: b.path, Digest: b.manifest.Digest}})
+					i.Ref, release.UntrustedError(release.Origin{Path: b.path, Digest: b.manifest.Digest}))
 			}
 		}
 		sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf(

@@ -114,7 +114,7 @@ func (b *Bundle) verifyBlob(ctx context.Context, d string, content digest.Digest
 		return err
 	}
 	if got := hash.Digest().String(); got != d {
-		return &blob.CorruptError{Digest: d, Got: got}
+		return blob.CorruptError(d, got)
 	}
 	if content == "" {
 		return nil

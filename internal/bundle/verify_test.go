@@ -48,8 +48,7 @@ func TestAChangedByteInABlobIsNamed(t *testing.T) {
 				t.Fatal(err)
 			}
 			err = blob.Store{Dir: t.TempDir()}.Receive(&sent)
-			var corrupt *blob.CorruptError
-			if !errors.As(err, &corrupt) || corrupt.Digest != o.blob.Digest {
+			if !errors.Is(err, blob.ErrCorrupt) || !strings.Contains(err.Error(), "blob "+o.blob.Digest+" is corrupt") {
 				t.Errorf("%s changed and received: %v", o.name, err)
 			}
 			flip(t, path, offset)

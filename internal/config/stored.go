@@ -15,10 +15,10 @@ const maxStored = 1 << 20
 
 // ReadStored reads a declaration that Write made and that was kept where others may have changed it: in an archive, in the cluster's API,
 // on a machine. It is data. It may hold literals only, of the settings that Write writes, and nothing but the text is read: no
-// file and no environment. Of opts, Vars, VarFiles and NoSSH have no meaning here. The error is nil or a *StoredError, which calls the text by that name.
+// file and no environment. Of opts, Vars, VarFiles and NoSSH have no meaning here. The error is nil or an [*exit.Error], which calls the text by that name.
 func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 	if len(text) > maxStored {
-		return nil, &StoredError{name: name, problems: []string{fmt.Sprintf("it is larger than %d KiB", maxStored>>10)}}
+		return nil, unusableError(name, []string{fmt.Sprintf("it is larger than %d KiB", maxStored>>10)}, false)
 	}
 	r := hclfile.NewData(name, text, fileType())
 	c := assemble(r, name, opts.ofData())
@@ -47,48 +47,37 @@ func (o LoadOptions) ofData() LoadOptions {
 	return o
 }
 
-// StoredError is a declaration that was kept somewhere and cannot be read. It says where and what is wrong, and quotes nothing: the text
-// may be an attacker's, and the error may end where others read it.
-type StoredError struct {
-	name     string
-	problems []string // never empty, in the order of the text
-	version  bool     // one of them is that this program does not make the version
+// unusableError returns the error about a stored declaration that cannot be read. It quotes nothing, because the text
+// may be an attacker's. version says whether one of the problems is an unsupported version of Kubernetes.
+func unusableError(name string, problems []string, version bool) error {
+	shown := problems[:min(len(problems), mostProblems)]
+	text := name + " cannot be used: " + strings.Join(shown, "; ")
+	if more := len(problems) - len(shown); more > 0 {
+		text += fmt.Sprintf("; and %d more", more)
+	}
+	if version {
+		return exit.New(exit.Input, text,
+			"use a slipway that makes clusters of that version; slipway restore makes it one of another: --kubernetes VERSION")
+	}
+	return exit.New(exit.Input, text, "use the slipway that wrote it, or one of the same time; if that cannot read it "+
+		"either, somebody has changed it: find out who before you rely on what lies beside it")
 }
 
 // mostProblems is how many are told of: the rest would say no more.
 const mostProblems = 5
 
-func (e *StoredError) Error() string {
-	shown := e.problems[:min(len(e.problems), mostProblems)]
-	text := e.name + " cannot be used: " + strings.Join(shown, "; ")
-	if more := len(e.problems) - len(shown); more > 0 {
-		text += fmt.Sprintf("; and %d more", more)
-	}
-	return text
-}
-
-// ExitCode is for exit.Code.
-func (*StoredError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (e *StoredError) Remedy() string {
-	if e.version {
-		return "use a slipway that makes clusters of that version; slipway restore makes it one of another: --kubernetes VERSION"
-	}
-	return "use the slipway that wrote it, or one of the same time; if that cannot read it either, somebody has changed it: find out who before you rely on what lies beside it"
-}
-
 // storedError keeps of each diagnostic the place and the headline. What HCL itself says may quote the text.
-func storedError(name string, r *hclfile.Reader, diags hcl.Diagnostics) *StoredError {
-	e := &StoredError{name: name}
+func storedError(name string, r *hclfile.Reader, diags hcl.Diagnostics) error {
+	var problems []string
+	version := false
 	for _, d := range diags {
 		what, ours := d.Extra.(hclfile.Headline)
 		if !ours {
 			what = "Not HCL"
 		}
-		e.version = e.version || strings.HasPrefix(string(what), string(unsupported))
+		version = version || strings.HasPrefix(string(what), string(unsupported))
 		at := hclfile.Subject(d).Start
-		e.problems = append(e.problems, fmt.Sprintf("line %d%s: %s", at.Line, r.Setting(at), what))
+		problems = append(problems, fmt.Sprintf("line %d%s: %s", at.Line, r.Setting(at), what))
 	}
-	return e
+	return unusableError(name, problems, version)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
@@ -73,8 +74,8 @@ func TestStoredIsNotEvaluated(t *testing.T) {
 		"nothing at all":     {nil, "line 1: No cluster block"},
 	} {
 		got, err := ReadStored("it", c.text, LoadOptions{Vars: map[string]string{"x": "hunter2"}, VarFiles: []string{secret}})
-		var told *StoredError
-		if !errors.As(err, &told) || got != nil {
+		var told *exit.Error
+		if !errors.As(err, &told) || !strings.Contains(told.Error(), " cannot be used: ") || got != nil {
 			t.Errorf("%s: %+v, %v", name, got, err)
 			continue
 		}

@@ -71,30 +71,16 @@ func leftover(version, kind, namespace, name string, object map[string]any) Left
 	return Leftover{kind, namespace, name, u}
 }
 
-// RefusedError is a cluster that Slipway cannot follow, with every reason.
-type RefusedError struct{ findings []Finding }
-
-func (e *RefusedError) Error() string {
-	var out []string
-	for _, f := range e.findings {
-		out = append(out, f.What+" ("+f.Remedy+")")
-	}
-	return "the cluster cannot be taken over as it is:\n- " + strings.Join(out, "\n- ")
-}
-
-// ExitCode is for exit.Code.
-func (*RefusedError) ExitCode() int { return exit.Machine }
-
-// Refused is a *RefusedError if any of findings is a refusal.
+// Refused returns an error that lists the refusals among findings, or nil if there are none.
 func Refused(findings []Finding) error {
-	var refused []Finding
+	var refused []string
 	for _, f := range findings {
 		if f.Refused {
-			refused = append(refused, f)
+			refused = append(refused, f.What+" ("+f.Remedy+")")
 		}
 	}
 	if len(refused) == 0 {
 		return nil
 	}
-	return &RefusedError{refused}
+	return exit.Errorf(exit.Machine, "the cluster cannot be taken over as it is:\n- %s", strings.Join(refused, "\n- "))
 }

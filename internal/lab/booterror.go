@@ -5,19 +5,13 @@ package lab
 import (
 	"fmt"
 	"path/filepath"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// bootError is a machine that does not come up.
-type bootError struct {
-	error
-	machine instance
-}
-
-func (e *bootError) Unwrap() error { return e.error }
-
-// Remedy says what helps beside taking the whole lab down: until then, every further Up waits for the machine again.
-func (e *bootError) Remedy() string {
-	l := e.machine.lab
+// bootError adds a remedy to err, which says that m does not come up. Until m is removed, every Up waits for it again.
+func bootError(err error, m instance) error {
+	l := m.lab
 	which := " --dir " + l.dir
 	if usual, err := filepath.Abs(DefaultDir(l.state.Name)); err == nil && usual == l.dir {
 		which = " --name " + l.state.Name
@@ -25,5 +19,6 @@ func (e *bootError) Remedy() string {
 			which = ""
 		}
 	}
-	return fmt.Sprintf("slipway lab down%s %s removes this machine alone, and slipway lab up makes it anew", which, e.machine.Name)
+	return exit.Wrap(err).WithRemedy(fmt.Sprintf(
+		"slipway lab down%s %s removes this machine alone, and slipway lab up makes it anew", which, m.Name))
 }

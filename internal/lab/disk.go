@@ -29,7 +29,7 @@ func (m instance) ensureDisk(ctx context.Context) error {
 	if err := m.install(ctx); ctx.Err() != nil {
 		return fmt.Errorf("install %s: %w", m.Name, ctx.Err())
 	} else if err != nil {
-		return &bootError{fmt.Errorf("install %s: %w", m.Name, err), m}
+		return bootError(fmt.Errorf("install %s: %w", m.Name, err), m)
 	}
 	return writeFile(done, nil, 0o644)
 }

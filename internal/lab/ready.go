@@ -38,7 +38,7 @@ func (m instance) ready(ctx context.Context, sink event.Sink) error {
 				if caller.Err() != nil {
 					return fmt.Errorf("machine %s (%s) has not booted yet: %w", m.Name, m.Address, caller.Err())
 				}
-				return &bootError{fmt.Errorf("machine %s (%s) does not boot: %w\nend of %s:\n%s", m.Name, m.Address, last, m.console(), m.consoleTail()), m}
+				return bootError(fmt.Errorf("machine %s (%s) does not boot: %w\nend of %s:\n%s", m.Name, m.Address, last, m.console(), m.consoleTail()), m)
 			case <-time.After(50 * time.Millisecond):
 			}
 		}

@@ -3,11 +3,14 @@
 package lab
 
 import (
+	"errors"
 	"maps"
 	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // A machine's cable keeps its name when others go, and a new machine gets a free one.
@@ -52,7 +55,7 @@ func TestRemedyOfABrokenMachine(t *testing.T) {
 		"slipway lab down --dir /srv/lab b removes": {dir: "/srv/lab", state: state{Name: "two"}},
 	} {
 		l.state.Machines = []Machine{{Name: "b", Address: netip.MustParseAddr("10.77.0.2")}}
-		if got := (&bootError{nil, l.instance(0)}).Remedy(); !strings.HasPrefix(got, want) {
+		if got := exit.Remedy(bootError(errors.New("no boot"), l.instance(0))); !strings.HasPrefix(got, want) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -27,14 +28,14 @@ type Owner struct {
 	Node        string `json:"node"`
 }
 
-// Admit returns a [*ForeignError] unless the machine is in no cluster, or the request names its cluster and its node.
+// Admit returns [ErrForeign] unless the machine is in no cluster, or the request names its cluster and its node.
 // An empty cluster ID or node in the request matches nothing. Cluster names are compared if both are known.
 func (o Owner) Admit(request Owner) error {
 	renamed := o.ClusterName != "" && request.ClusterName != "" && o.ClusterName != request.ClusterName
 	if o.Cluster == "" || o.Cluster == request.Cluster && o.Node == request.Node && !renamed {
 		return nil
 	}
-	return &ForeignError{Owner: o, Request: request}
+	return ForeignError(o, request)
 }
 
 // String is safe to print, although the fields come from a machine.
@@ -53,15 +54,13 @@ func (o Owner) String() string {
 	return sanitize.Line(fmt.Sprintf("node %s of %s (%s)", cmp.Or(o.Node, "(unnamed)"), cluster, id))
 }
 
-// ForeignError is a request for a machine that belongs to another cluster or is another node.
-type ForeignError struct{ Owner, Request Owner }
+// ErrForeign matches the errors that [ForeignError] returns.
+var ErrForeign = errors.New("the machine has another owner")
 
-func (e *ForeignError) Error() string {
-	return fmt.Sprintf("this machine is %s, but the command is for %s", e.Owner, e.Request)
+// ForeignError returns the error about a request for a machine that belongs to another cluster or is another node.
+func ForeignError(owner, request Owner) error {
+	return exit.Errorf(exit.Machine, "this machine is %s, but the command is for %s", owner, request).WithKind(ErrForeign)
 }
-
-// ExitCode is for exit.Code.
-func (*ForeignError) ExitCode() int { return exit.Machine }
 
 // NewCopyID returns a new ID for a restored copy of the cluster with that ID.
 func NewCopyID(id string) string { return OriginalID(id) + "-" + strings.ToLower(rand.Text()[:8]) }

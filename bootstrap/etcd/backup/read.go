@@ -62,7 +62,7 @@ func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 	r.Path, r.Quota = file, config.MaxEtcdQuota
 	past.Contents, err = verify.Read(ctx, r.Options, query)
 	switch {
-	case errors.As(err, new(*release.UntrustedError)) && r.Fleet != nil && verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+	case errors.Is(err, release.ErrUntrusted) && r.Fleet != nil && verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
 		// A control plane reads the archive with the programs that it runs already.
 	case !errors.Is(err, verify.ErrNoPrograms):
 		return past, err

@@ -21,6 +21,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
@@ -85,7 +86,7 @@ func TestRestoreHereWithoutBalancer(t *testing.T) {
 	named := Here{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
 	_, _, _, err = named.cluster(t.TempDir())
 	fleettest.Says(t, err, `Unsupported Kubernetes version, expected a patch release of `+kubeversion.Known().String())
-	if told := new(config.StoredError); !errors.As(err, &told) || !strings.Contains(told.Remedy(), "--kubernetes") {
+	if told := new(exit.Error); !errors.As(err, &told) || !strings.Contains(told.Error(), " cannot be used: ") || !strings.Contains(told.Remedy(), "--kubernetes") {
 		t.Error(err)
 	}
 	named.Kubernetes = kubeversion.Default()

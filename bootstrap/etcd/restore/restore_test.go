@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
-	"errors"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -80,7 +80,7 @@ func TestRestoreKeys(t *testing.T) {
 
 	_, identity := fleettest.NewArchive(t, fleettest.New(t), nil)
 	_, err = openSource(r.options.Path, []string{identity}, 1<<20)
-	if wrong := new(archive.WrongKeyError); !errors.As(err, &wrong) {
+	if exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "its keys are sealed to") {
 		t.Errorf("opened with another's key: %v", err)
 	}
 

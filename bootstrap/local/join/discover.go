@@ -23,7 +23,7 @@ func discover(ctx context.Context, f *fleet.Fleet, j Options, sink event.Sink) (
 	defer cancel()
 	waited := wait.Wait(within, sink, wait.Condition{Name: "the endpoint answers", Test: func(context.Context) error {
 		found, err = kube.Discover(ctx, j.Endpoint, j.Token, j.CAHashes)
-		if refused := new(kube.JoinError); errors.As(err, &refused) && refused.Unreachable {
+		if errors.Is(err, kube.ErrNoAnswer) {
 			return err
 		}
 		return nil

@@ -49,7 +49,7 @@ type Options struct {
 
 // Join makes this machine a worker or a control plane of a cluster that is open for joining. The token proves the machine to the cluster, and the
 // hash proves the cluster to the machine; neither is saved. The kubelet then gets its own certificates and renews them. Join can be interrupted at any
-// moment: joining again finishes, also with another token. What the user can fix is a *kube.JoinError, a *hclfile.Error or [fleet.ErrUnfit], and
+// moment: joining again finishes, also with another token. What the user can fix has the exit code [exit.Input] or [exit.Machine], and
 // comes before anything has changed.
 func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration) error {
 	r := &fleet.Fleet{TrustedBundles: j.TrustedBundles, Sink: sink, Timeout: timeout}

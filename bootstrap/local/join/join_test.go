@@ -165,8 +165,8 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 			},
 		} {
 			err := use(fleettest.New(t))
-			var told *config.StoredError
-			if !errors.As(err, &told) || strings.Contains(fmt.Sprintf("%+v %#v", err, told), "hunter2") {
+			var told *exit.Error
+			if !errors.As(err, &told) || !strings.Contains(told.Error(), " cannot be used: ") || strings.Contains(fmt.Sprintf("%+v %#v", err, told), "hunter2") {
 				t.Errorf("%s, %s: %v", name, who, err)
 			}
 		}

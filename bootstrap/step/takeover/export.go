@@ -15,7 +15,7 @@ import (
 )
 
 // Export writes the cluster file of a kubeadm cluster, for slipway plan --take-over. What Slipway would do differently stands in it as
-// comments. If Slipway cannot take over the cluster, the error is a *kubeadm.RefusedError with all reasons.
+// comments. If Slipway cannot take over the cluster, the error lists all reasons.
 func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
 	client, err := kube.ConnectAs(kubeconfig)
 	if err != nil {

@@ -5,8 +5,8 @@ import (
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base64"
-	"errors"
 	"flag"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +16,8 @@ import (
 
 	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 var update = flag.Bool("update", false, "write golden files")
@@ -185,8 +187,11 @@ func TestWrongKey(t *testing.T) {
 	a := open(t, write(t, contents(t, recipient)))
 	for _, identities := range [][]Identity{nil, {stranger}, {stranger, stranger}} {
 		_, err := a.Secrets(identities...)
-		var wrong *WrongKeyError
-		if !errors.As(err, &wrong) || wrong.Tried != len(identities) || !strings.Contains(err.Error(), recipient.String()) {
+		tried := fmt.Sprintf("none of the %d identities", len(identities))
+		if len(identities) == 1 {
+			tried = "the identity that was given"
+		}
+		if exit.Code(err) != exit.Input || !strings.Contains(err.Error(), tried) || !strings.Contains(err.Error(), recipient.String()) {
 			t.Errorf("%d identities: %v", len(identities), err)
 		}
 	}

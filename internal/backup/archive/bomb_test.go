@@ -45,15 +45,14 @@ func TestBomb(t *testing.T) {
 		t.Fatalf("this is no bomb: it has %d bytes", a.Size())
 	}
 	dir := t.TempDir()
-	var large *TooLargeError
-	if err := a.ExtractSnapshot(filepath.Join(dir, "etcd.db"), 100<<20); !errors.As(err, &large) || large.Size != 300<<20+sha256.Size {
+	if err := a.ExtractSnapshot(filepath.Join(dir, "etcd.db"), 100<<20); !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "unpacks to 300 MiB") {
 		t.Errorf("got %v", err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("%v is left, %v", left, err)
 	}
 	var out counter
-	if err := a.WriteSnapshot(&out, 100<<20); !errors.As(err, &large) || out > 0 {
+	if err := a.WriteSnapshot(&out, 100<<20); !errors.Is(err, ErrTooLarge) || out > 0 {
 		t.Errorf("%d bytes were written, %v", out, err)
 	}
 	if err := a.WriteSnapshot(&out, 300<<20+sha256.Size); err != nil || out != 300<<20+sha256.Size {

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -29,48 +30,30 @@ func (e *DamagedError) Remedy() string {
 	return "take another archive: nothing of a damaged one can be relied upon"
 }
 
-// TooLargeError is an archive whose snapshot is larger than whoever reads it can take.
-type TooLargeError struct {
-	Path       string
-	Size, Most int64 // bytes
+// ErrTooLarge matches the error about an archive whose snapshot is larger than the reader allows.
+var ErrTooLarge = errors.New("the snapshot is too large")
+
+// tooLargeError returns an [ErrTooLarge]. size and limit are in bytes.
+func tooLargeError(path string, size, limit int64) error {
+	return exit.Errorf(exit.Failed, "archive %s: its snapshot unpacks to %d MiB, and etcd's quota allows for %d MiB at most",
+		path, size>>20, limit>>20).WithKind(ErrTooLarge)
 }
 
-func (e *TooLargeError) Error() string {
-	return fmt.Sprintf("archive %s: its snapshot unpacks to %d MiB, and etcd's quota allows for %d MiB at most", e.Path, e.Size>>20, e.Most>>20)
+// errFormat matches the error about an archive in a format that this program does not know.
+var errFormat = errors.New("unknown format")
+
+func formatError(format int) error {
+	return exit.Errorf(exit.Input, "it is in format %d, this program reads formats up to %d", format, Format).
+		WithRemedy("use the slipway that wrote it, or a newer one").WithKind(errFormat)
 }
 
-// FormatError is an archive in a format that this program does not know.
-type FormatError struct{ Format int }
-
-func (e *FormatError) Error() string {
-	return fmt.Sprintf("it is in format %d, this program reads formats up to %d", e.Format, Format)
-}
-
-// ExitCode is for exit.Code.
-func (*FormatError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (e *FormatError) Remedy() string { return "use the slipway that wrote it, or a newer one" }
-
-// WrongKeyError is an archive that is sealed to others than those who tried to open it.
-type WrongKeyError struct {
-	Path       string
-	Recipients []string // whom it is sealed to
-	Tried      int
-}
-
-func (e *WrongKeyError) Error() string {
+// wrongKeyError returns the error about an archive that none of the given identities opens.
+func wrongKeyError(path string, recipients []string, identities int) error {
 	tried := "the identity that was given is none of them"
-	if e.Tried != 1 {
-		tried = fmt.Sprintf("none of the %d identities that were given is among them", e.Tried)
+	if identities != 1 {
+		tried = fmt.Sprintf("none of the %d identities that were given is among them", identities)
 	}
-	return fmt.Sprintf("archive %s: its keys are sealed to %s: %s", e.Path, strings.Join(sanitize.Lines(e.Recipients, mostRecipients), ", "), tried)
-}
-
-// ExitCode is for exit.Code.
-func (*WrongKeyError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (e *WrongKeyError) Remedy() string {
-	return "give the identity of one of these recipients with --identity"
+	return exit.Errorf(exit.Input, "archive %s: its keys are sealed to %s: %s",
+		path, strings.Join(sanitize.Lines(recipients, mostRecipients), ", "), tried).
+		WithRemedy("give the identity of one of these recipients with --identity")
 }

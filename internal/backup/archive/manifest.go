@@ -140,7 +140,7 @@ func decodeManifest(text []byte) (m Manifest, err error) {
 		return m, fmt.Errorf("%s: %w", manifestEntry, err)
 	}
 	if is.Format != Format && is.Format != unsignedFormat {
-		return m, &FormatError{Format: is.Format}
+		return m, formatError(is.Format)
 	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()

@@ -118,7 +118,7 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 		return m, err
 	}
 	if m, err = decodeManifest(text); err != nil {
-		if format := new(FormatError); errors.As(err, &format) {
+		if errors.Is(err, errFormat) {
 			return m, fmt.Errorf("archive %s: %w", a.path, err)
 		}
 		return m, a.damaged("%v", err)
@@ -210,11 +210,11 @@ func (c *counted) Read(p []byte) (int, error) {
 }
 
 // WriteSnapshot writes etcd's snapshot, with the sum behind it as etcd sent it, to w. One that says that it has more than most bytes is
-// a *TooLargeError, before anything is written: some KiB can unpack to any size, and what the archive says of itself is no limit. An
+// [ErrTooLarge], before anything is written: some KiB can unpack to any size, and what the archive says of itself is no limit. An
 // error after the last byte is possible: what was written counts only when it returns nil.
 func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	if size := a.manifest.Snapshot.Size; size > most {
-		return &TooLargeError{Path: a.path, Size: size, Most: most}
+		return tooLargeError(a.path, size, most)
 	}
 	unpacked, err := blob.Decompress(io.NewSectionReader(a.snapshot, 0, a.snapshot.Size()))
 	if err != nil {

@@ -48,10 +48,10 @@ func seal(s sealed, recipients []Recipient) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Secrets decrypts the keys: files by their paths on a control plane, as pki.Rebuild takes them. The error is a
-// *WrongKeyError where the archive is sealed to others.
+// Secrets decrypts the keys: files by their paths on a control plane, as pki.Rebuild takes them. The error is an
+// input error where the archive is sealed to others.
 func (a *Archive) Secrets(identities ...Identity) (map[string][]byte, error) {
-	wrong := &WrongKeyError{Path: a.path, Recipients: a.manifest.Recipients, Tried: len(identities)}
+	wrong := wrongKeyError(a.path, a.manifest.Recipients, len(identities))
 	if len(identities) == 0 {
 		return nil, wrong
 	}

@@ -17,27 +17,20 @@ type Selection struct {
 	Names     []string // KIND/NAME, or KIND for all of it
 }
 
-// NotFoundError is something that was named, and is not in the archive.
-type NotFoundError struct{ What string }
-
-func (e *NotFoundError) Error() string { return "the archive has no " + e.What }
-
-// Remedy names the two usual reasons.
-func (*NotFoundError) Remedy() string {
-	return "check the name and -n; if the backup was taken after the deletion, use an older one: slipway etcd backups lists them"
+// notFoundError returns the error about something that was named and is not in the archive.
+func notFoundError(what string) error {
+	return exit.New(exit.Input, "the archive has no "+what, "check the name and -n; "+
+		"if the backup was taken after the deletion, use an older one: slipway etcd backups lists them")
 }
-
-// ExitCode is for exit.Code.
-func (*NotFoundError) ExitCode() int { return exit.Input }
 
 // Of lists the selected objects. Each name must match some.
 func (sel Selection) Of(s *Set) ([]*Object, error) {
 	if sel.Namespace != "" && s.byKey[key{namespaceKind, "", sel.Namespace}] == nil {
-		return nil, &NotFoundError{"namespace " + sel.Namespace}
+		return nil, notFoundError("namespace " + sel.Namespace)
 	}
 	for _, name := range sel.Names {
 		if !slices.ContainsFunc(s.all, func(o *Object) bool { return sel.calls(name, o) }) {
-			return nil, &NotFoundError{name}
+			return nil, notFoundError(name)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(s.all), func(o *Object) bool { return !sel.has(o) }), nil

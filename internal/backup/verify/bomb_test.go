@@ -21,7 +21,7 @@ func TestBomb(t *testing.T) {
 	var told []string
 	sink := event.SinkFunc(func(e event.Event) { told = append(told, e.Subject) })
 	_, err := Prove(t.Context(), Options{Path: path, Keys: files, Temp: t.TempDir(), Quota: 32 << 20, Sink: sink})
-	if large := new(archive.TooLargeError); !errors.As(err, &large) {
+	if !errors.Is(err, archive.ErrTooLarge) {
 		t.Errorf("got %v", err)
 	}
 	for _, subject := range told {

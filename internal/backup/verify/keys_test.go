@@ -234,7 +234,7 @@ func TestUntrustedBundleEndsTheProof(t *testing.T) {
 	}
 	files, id := keysOf(t)
 	path, _ := archiveOf(t, files, id, declaration)
-	refusal := new(release.UntrustedError)
+	refusal := release.UntrustedError(release.Origin{})
 	find := func(string) (*bundle.Bundle, error) { return nil, refusal }
 	if _, err := Prove(t.Context(), Options{Path: path, Keys: files, FindBundle: find, Temp: t.TempDir()}); !errors.Is(err, refusal) {
 		t.Errorf("error %v, expected the refusal", err)

@@ -83,7 +83,7 @@ func (p *program) stop() {
 func (p *program) alive() error {
 	select {
 	case <-p.ended:
-		return &EndedError{p.name, p.cmd.ProcessState.String(), p.lastWords()}
+		return fmt.Errorf("%s ended over the restored data (%s): %s", p.name, p.cmd.ProcessState.String(), p.lastWords())
 	default:
 		return nil
 	}
@@ -101,11 +101,4 @@ func (p *program) lastWords() string {
 func lastLine(text []byte) string {
 	lines := bytes.Split(bytes.TrimSpace(text), []byte("\n"))
 	return sanitize.Line(string(lines[len(lines)-1]))
-}
-
-// EndedError is a program that does not run over what was restored.
-type EndedError struct{ name, how, said string }
-
-func (e *EndedError) Error() string {
-	return fmt.Sprintf("%s ended over the restored data (%s): %s", e.name, e.how, e.said)
 }

@@ -145,10 +145,10 @@ func (r *run) restore(ctx context.Context) (err error) {
 		return r.serve(ctx)
 	}
 	b, why := r.programs()
-	if unsafe := new(safefile.Error); errors.As(why, &unsafe) {
+	if errors.Is(why, safefile.ErrUnsafe) {
 		return why
 	}
-	if untrusted := new(release.UntrustedError); errors.As(why, &untrusted) {
+	if errors.Is(why, release.ErrUntrusted) {
 		return why
 	}
 	if b == nil {

@@ -61,7 +61,7 @@ func TestACorruptBlobIsNotLinked(t *testing.T) {
 		t.Fatal(err)
 	}
 	to := filepath.Join(dir, "linked")
-	if err := s.Link(d, to); !errors.As(err, new(*CorruptError)) {
+	if err := s.Link(d, to); !errors.Is(err, ErrCorrupt) {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {

@@ -1,6 +1,7 @@
 package blob
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -8,18 +9,16 @@ import (
 	digest "github.com/opencontainers/go-digest"
 )
 
-// CorruptError is a blob whose bytes are not those that its digest names.
-type CorruptError struct {
-	Digest string
-	Got    string // the digest of what is there; "" where that was not worked out
-}
+// ErrCorrupt matches the errors that [CorruptError] returns.
+var ErrCorrupt = errors.New("corrupt")
 
-func (e *CorruptError) Error() string {
-	msg := "blob " + e.Digest + " is corrupt"
-	if e.Got != "" {
-		msg += ": its bytes are " + e.Got
+// CorruptError returns the error about a blob whose bytes do not have the digest want. got is the digest that they
+// have, or "" if it is unknown.
+func CorruptError(want, got string) error {
+	if got == "" {
+		return fmt.Errorf("blob %s is %w", want, ErrCorrupt)
 	}
-	return msg
+	return fmt.Errorf("blob %s is %w: its bytes are %s", want, ErrCorrupt, got)
 }
 
 // reader checks a stored blob while it is read.
@@ -44,7 +43,7 @@ func (r *reader) Read(p []byte) (int, error) {
 	case r.verifier.Verified():
 		r.err = io.EOF
 	default:
-		r.err = &CorruptError{Digest: r.digest}
+		r.err = CorruptError(r.digest, "")
 		if err := os.Remove(r.file.Name()); err != nil && !os.IsNotExist(err) {
 			r.err = fmt.Errorf("%w, and %w", r.err, err)
 		}

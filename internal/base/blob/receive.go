@@ -20,8 +20,8 @@ import (
 const staleAfter = time.Hour
 
 // Receive stores the blobs of a tar stream whose entries are named by EntryName, to the stream's end.
-// Each is checked while it is written and appears only once it is whole: a changed byte is a
-// *CorruptError, and blobs before it stay. A blob that is there already is replaced.
+// Each is checked while it is written and appears only once it is whole: a changed byte is
+// [ErrCorrupt], and blobs before it stay. A blob that is there already is replaced.
 //
 // A blob is on the disk before it gets its name, so a power cut leaves no partial one. A stream cut
 // off between two entries is no error here; ask Missing for what did not come.
@@ -88,7 +88,7 @@ func (s Store) store(d string, r io.Reader) (err error) {
 		return fmt.Errorf("blob %s: %w", d, err)
 	}
 	if got := hash.Digest().String(); got != d {
-		return &CorruptError{Digest: d, Got: got}
+		return CorruptError(d, got)
 	}
 	if err := durable.Rename(tmp.Name(), path); err != nil {
 		return fmt.Errorf("blob %s: %w", d, err)

@@ -69,7 +69,7 @@ func (s Store) Missing(digests []string) ([]string, error) {
 }
 
 // Open returns the blob's bytes. A Read that comes to the end of bytes which do not match the digest
-// returns a *CorruptError instead of io.EOF and removes the blob, so that it will be sent again:
+// returns [ErrCorrupt] instead of io.EOF and removes the blob, so that it will be sent again:
 // use nothing of what was read before io.EOF. A blob that is not there is fs.ErrNotExist.
 func (s Store) Open(d string) (io.ReadCloser, error) { return s.open(d) }
 

@@ -94,8 +94,7 @@ func TestReceiveRefusesEveryChangedByte(t *testing.T) {
 		changed := []byte(content)
 		changed[i] ^= 1
 		err := s.Receive(bytes.NewReader(stream(t, []string{name}, string(changed))))
-		var corrupt *CorruptError
-		if !errors.As(err, &corrupt) || corrupt.Digest != d {
+		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "blob "+d+" is corrupt") {
 			t.Fatalf("byte %d: %v", i, err)
 		}
 		if left := files(t, s); len(left) != 0 {
@@ -181,8 +180,7 @@ func TestOpenRemovesACorruptBlob(t *testing.T) {
 	}
 	defer r.Close()
 	_, err = io.ReadAll(r)
-	var corrupt *CorruptError
-	if !errors.As(err, &corrupt) || corrupt.Digest != d {
+	if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), "blob "+d+" is corrupt") {
 		t.Fatal(err)
 	}
 	if missing, err := s.Missing([]string{d}); err != nil || len(missing) != 1 {

@@ -11,7 +11,7 @@ import (
 )
 
 // Open opens the regular file at path for reading. If users other than root and the one who runs this program can write to it, to a
-// folder on the way to it, or own any of them, the error is an *Error. With sudo, the one who called sudo is trusted as well.
+// folder on the way to it, or own any of them, the error is [ErrUnsafe]. With sudo, the one who called sudo is trusted as well.
 func Open(path string) (*os.File, error) { return caller().open(path) }
 
 // Check is nil for a file that Open opens.
@@ -26,7 +26,7 @@ func Check(path string) error {
 // Owned is nil for what belongs to root, to the user who runs this program, or with sudo to who called it.
 func Owned(path string, info fs.FileInfo) error {
 	if f := caller().owned(path, info); f != nil {
-		return f
+		return errors.New(f.String())
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (t trusted) open(path string) (*os.File, error) {
 		return nil, err
 	}
 	if len(faults) > 0 {
-		return nil, &Error{Path: path, trusted: t.names(), faults: faults}
+		return nil, unsafeError(path, t.names(), faults)
 	}
 	// Nobody else can have changed the way since, for each folder was judged before what is in it.
 	judged, err := os.Lstat(real)

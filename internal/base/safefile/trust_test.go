@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/needtest"
 )
 
@@ -170,8 +171,7 @@ func TestSudosCallerIsTrusted(t *testing.T) {
 func TestRemedyFits(t *testing.T) {
 	for mode, want := range map[uint32]string{0o777: "chmod go-w ROOT/x; or, if you know", 0o1777: "if you know that the file is good, copy it"} {
 		root := build(t, []entry{folder("x", 0, 0, mode), file("x/b", 0, 0, 0o644)})
-		var unsafe *Error
-		if err := Check(filepath.Join(root, "x/b")); !errors.As(err, &unsafe) || !strings.HasPrefix(unsafe.Remedy(), strings.Replace(want, "ROOT", root, 1)) {
+		if err := Check(filepath.Join(root, "x/b")); !errors.Is(err, ErrUnsafe) || !strings.HasPrefix(exit.Remedy(err), strings.Replace(want, "ROOT", root, 1)) {
 			t.Errorf("%o: %v", mode, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package release
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -26,7 +27,7 @@ type Origin struct {
 	Signer string // fingerprint of the key with a valid signature; "" if there is no signature
 }
 
-// Check returns an [*UntrustedError] unless the release key has signed the bundle, or trusted holds its digest or its signer.
+// Check returns [ErrUntrusted] unless the release key has signed the bundle, or trusted holds its digest or its signer.
 // trusted must come from the operator, never from a cluster or an archive. A program that was built locally has no release
 // key. It accepts every bundle if trusted is empty.
 func (o Origin) Check(trusted []string) error {
@@ -41,25 +42,20 @@ func (o Origin) Check(trusted []string) error {
 	case o.Signer != "" && (o.Signer == key || slices.Contains(trusted, o.Signer)):
 		return nil
 	}
-	return &UntrustedError{o}
+	return UntrustedError(o)
 }
 
-// UntrustedError refuses a bundle that is neither released nor named by the operator.
-type UntrustedError struct{ Origin }
+// ErrUntrusted matches the errors that [UntrustedError] returns.
+var ErrUntrusted = errors.New("not trusted")
 
-func (e *UntrustedError) Error() string {
+// UntrustedError returns the error that refuses a bundle which is neither released nor named by the operator.
+func UntrustedError(o Origin) error {
 	why := "it has no signature"
-	if e.Signer != "" {
-		why = "it is signed with the unknown key " + e.Signer
+	if o.Signer != "" {
+		why = "it is signed with the unknown key " + o.Signer
 	}
-	return fmt.Sprintf("bundle %s is not trusted: %s, and neither --trust-bundle nor trusted_bundles names its digest, %s", e.Path, why, e.Digest)
-}
-
-// ExitCode is for exit.Code.
-func (*UntrustedError) ExitCode() int { return exit.Input }
-
-// Remedy returns what the user should do next.
-func (e *UntrustedError) Remedy() string {
-	return fmt.Sprintf("use a released bundle, or compare the digest with the one that its builder saw; if they are equal, add this flag:\n"+
-		"  --trust-bundle=%[1]s\nor this line to the cluster block of the cluster file:\n  trusted_bundles = [%[1]q]", e.Digest)
+	remedy := fmt.Sprintf("use a released bundle, or compare the digest with the one that its builder saw; if they are equal, add this flag:\n"+
+		"  --trust-bundle=%[1]s\nor this line to the cluster block of the cluster file:\n  trusted_bundles = [%[1]q]", o.Digest)
+	return exit.Errorf(exit.Input, "bundle %s is %w: %s, and neither --trust-bundle nor trusted_bundles names its digest, %s",
+		o.Path, ErrUntrusted, why, o.Digest).WithRemedy(remedy)
 }

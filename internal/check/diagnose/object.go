@@ -19,19 +19,6 @@ func (o Object) String() string {
 	return o.Kind + " " + strings.TrimPrefix(o.Namespace+"/"+o.Name, "/")
 }
 
-// NotFoundError is an object that the cluster does not have.
-type NotFoundError struct{ Object }
-
-func (e *NotFoundError) Error() string { return "there is no " + e.String() }
-
-// Remedy lists those that there are.
-func (e *NotFoundError) Remedy() string {
-	return "kubectl get " + e.Kind + " -A lists them; -n names the namespace"
-}
-
-// ExitCode is for exit.Code.
-func (*NotFoundError) ExitCode() int { return exit.Input }
-
 // Explain follows an object's steps to the first that fails, and finds the cause of that. It does not wait for anything to settle.
 // If the API could not be read, it says why that is.
 func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
@@ -48,7 +35,8 @@ func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 		}
 		return d, nil
 	} else if steps == nil {
-		return nil, &NotFoundError{o}
+		return nil, exit.New(exit.Input, "there is no "+o.String(),
+			"kubectl get "+o.Kind+" -A lists them; -n names the namespace")
 	}
 	path, chain := follow(steps)
 	if len(chain) > 0 {

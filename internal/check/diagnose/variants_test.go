@@ -3,7 +3,6 @@ package diagnose_test
 import (
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -165,8 +164,7 @@ func TestExplainUnknownObject(t *testing.T) {
 	for _, name := range []string{"pod shop/absent", "pvc shop/web", "service default/web", "node w-9"} {
 		o := parseObject(e, name)
 		_, err := diagnose.Explain(e, o)
-		notFound, ok := errors.AsType[*diagnose.NotFoundError](err)
-		if !ok || err.Error() != "there is no "+name || exit.Code(err) != exit.Input || !strings.Contains(notFound.Remedy(), "get "+o.Kind) {
+		if err == nil || err.Error() != "there is no "+name || exit.Code(err) != exit.Input || !strings.Contains(exit.Remedy(err), "get "+o.Kind) {
 			t.Errorf("%s: got the error %v", name, err)
 		}
 	}

@@ -6,19 +6,9 @@ import (
 	"fmt"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
-
-// LearnerError is a learner of which nothing came: etcd takes no second one beside it.
-type LearnerError struct{ Peer string }
-
-func (e *LearnerError) Error() string {
-	return "the member at " + e.Peer + " began to join etcd and did not finish"
-}
-
-// Remedy is what to do then.
-func (e *LearnerError) Remedy() string {
-	return "on that machine, run the join again or slipway reset; if it is gone for good, on a control plane: slipway etcd members, then slipway etcd remove ID"
-}
 
 // AddLearner makes room for a member that will answer at the peer URL: a learner, which counts for no quorum. The
 // membership is returned, with it. One that is there already, from a join that was cut off, is used again.
@@ -37,7 +27,9 @@ func (c *Client) AddLearner(ctx context.Context, peer string) (self Member, all 
 		}
 	}
 	if other != nil {
-		return Member{}, nil, &LearnerError{other.Peer}
+		return Member{}, nil, exit.New(exit.Failed, "the member at "+other.Peer+" began to join etcd and did not finish",
+			"on that machine, run the join again or slipway reset; "+
+				"if it is gone for good, on a control plane: slipway etcd members, then slipway etcd remove ID")
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()

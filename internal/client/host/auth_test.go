@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/pem"
-	"errors"
 	"net"
 	"os"
 	"os/exec"
@@ -17,27 +16,27 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/agent"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
 )
 
-// locked expects an *AuthError that says each of want.
-func locked(t *testing.T, o host.Options, want ...string) *host.AuthError {
+// locked expects a failed login that says each of want.
+func locked(t *testing.T, o host.Options, want ...string) error {
 	t.Helper()
 	h, err := host.Connect(t.Context(), o)
 	if err == nil {
 		_ = h.Close()
 	}
-	var bad *host.AuthError
-	if !errors.As(err, &bad) {
-		t.Fatalf("error %v, expected an *AuthError", err)
+	if exit.Code(err) != exit.Machine || !strings.Contains(err.Error(), ": log in as ") {
+		t.Fatalf("error %v, expected a failed login", err)
 	}
 	for _, w := range append(want, "cp-1 (", o.User) {
 		if !strings.Contains(err.Error(), w) {
 			t.Errorf("error %q does not say %q", err, w)
 		}
 	}
-	return bad
+	return err
 }
 
 func TestWrongKey(t *testing.T) {
@@ -47,8 +46,8 @@ func TestWrongKey(t *testing.T) {
 	path, public := hosttest.NewKey(t, t.TempDir(), "wrong", "ed25519")
 	o.PrivateKey = path
 	bad := locked(t, o, path, ssh.FingerprintSHA256(public), "authorized_keys")
-	if len(bad.Tried) != 1 {
-		t.Errorf("tried %q", bad.Tried)
+	if !strings.Contains(bad.Error(), ": tried key ") || strings.Count(bad.Error(), "SHA256:") != 1 {
+		t.Errorf("expected one key: %v", bad)
 	}
 	o.PrivateKey = ""
 	locked(t, o, "no private key named", "SSH_AUTH_SOCK is not set")

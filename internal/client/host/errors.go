@@ -52,47 +52,16 @@ func (*UnreachableError) ExitCode() int { return exit.Machine }
 
 func (e *UnreachableError) Unwrap() error { return e.Err }
 
-// AuthError is a machine that refused every key, or for which there was none to offer.
-type AuthError struct {
-	Host  string
-	User  string
-	Tried []string // what was offered, in order: "key /home/a/.ssh/id_ed25519 (ssh-ed25519 SHA256:…)"
-	Err   error    // nil: the machine accepted none of Tried
-}
-
-func (e *AuthError) Error() string {
-	msg := fmt.Sprintf("%s: log in as %s", e.Host, e.User)
-	if e.Err != nil {
-		msg += ": " + e.Err.Error()
-	}
-	if len(e.Tried) > 0 {
-		msg += ": tried " + strings.Join(e.Tried, ", ") +
+// authError returns the error about a machine that refused every key, or for which there was no key to offer.
+// tried describes the keys that were offered, in order. err must not be nil.
+func authError(host, user string, tried []string, err error) error {
+	advice := ""
+	if len(tried) > 0 {
+		advice = ": tried " + strings.Join(tried, ", ") +
 			"; add one of these keys to that user's authorized_keys, or name another user or private key"
 	}
-	return msg
+	return exit.Errorf(exit.Machine, "%s: log in as %s: %w%s", host, user, err, advice)
 }
-
-// ExitCode is for exit.Code.
-func (*AuthError) ExitCode() int { return exit.Machine }
-
-func (e *AuthError) Unwrap() error { return e.Err }
-
-// SudoError is a machine whose user cannot become root.
-type SudoError struct {
-	Host   string
-	User   string
-	Reason string // what is wrong and how to mend it
-	Err    error  // what sudo said
-}
-
-func (e *SudoError) Error() string {
-	return fmt.Sprintf("%s: become root by sudo as %s: %s (%v)", e.Host, e.User, e.Reason, e.Err)
-}
-
-// ExitCode is for exit.Code.
-func (*SudoError) ExitCode() int { return exit.Machine }
-
-func (e *SudoError) Unwrap() error { return e.Err }
 
 // name is how messages call a machine: "cp-1 (10.0.0.11:22)", or its address alone.
 func name(node, address string, port int) string {

@@ -50,7 +50,7 @@ type SSH struct {
 }
 
 // Connect logs in to the machine that o describes, through its bastions. Errors are
-// *UnreachableError, *HostKeyError, *AuthError, or about files that o names.
+// *UnreachableError, *HostKeyError, a failed login, or about files that o names.
 // ctx bounds connecting only.
 func Connect(ctx context.Context, o Options) (*SSH, error) {
 	o.setDefaults()

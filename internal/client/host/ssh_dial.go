@@ -41,7 +41,7 @@ const reconnects = 4
 func (d *dialer) dial(ctx context.Context, name string, via *link, hop Hop) (*link, error) {
 	offer, err := d.keys.load(hop.PrivateKey)
 	if err != nil {
-		return nil, &AuthError{Host: name, User: hop.User, Err: err}
+		return nil, authError(name, hop.User, nil, err)
 	}
 	var l *link
 	err = d.connect(ctx, name, via, hop, func(limit context.Context, conn *pulse, addr string) error {
@@ -151,7 +151,7 @@ func (d *dialer) login(ctx, limit context.Context, name string, conn net.Conn, a
 	case limit.Err() != nil || broken(err):
 		return nil, d.unreachable(ctx, limit, name, PhaseAuth, err)
 	default:
-		return nil, &AuthError{Host: name, User: user, Tried: offer.names, Err: err}
+		return nil, authError(name, user, offer.names, err)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 
 // Run implements Host. At most eight commands run at once; others wait their turn.
 // A program that does not exist is a *RunError of status 127; a login or sudo that fails is not
-// a RunError but a *SudoError or *UnreachableError.
+// a RunError; its exit code is [exit.Machine].
 func (s *SSH) Run(ctx context.Context, c Command) error {
 	if err := c.check(); err != nil {
 		return fmt.Errorf("%s: %w", s, err)

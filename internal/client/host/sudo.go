@@ -7,6 +7,8 @@ import (
 	"errors"
 	"strings"
 	"sync"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // mark is the environment variable that a command and all it starts carry on a machine, so that
@@ -69,7 +71,8 @@ func (s *sudo) verify(ctx context.Context, run func(context.Context, Command) er
 	err := run(ctx, probe)
 	var failed *RunError
 	if errors.As(err, &failed) {
-		s.refused = &SudoError{Host: s.host, User: s.user, Reason: s.reason(failed), Err: failed}
+		s.refused = exit.Errorf(exit.Machine, "%s: become root by sudo as %s: %s (%w)", s.host, s.user, s.reason(failed),
+			failed)
 		return s.refused
 	}
 	s.verified = err == nil

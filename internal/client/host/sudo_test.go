@@ -2,7 +2,6 @@ package host_test
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/host/hosttest"
@@ -130,9 +130,8 @@ func TestSudoRefused(t *testing.T) {
 			h := connect(t, o)
 			for range 2 { // the second time without asking sudo again
 				err := h.Run(t.Context(), host.Command{Args: []string{"id"}, Root: true, Stdin: strings.NewReader("data")})
-				var bad *host.SudoError
-				if !errors.As(err, &bad) {
-					t.Fatalf("error %v, expected a *SudoError", err)
+				if exit.Code(err) != exit.Machine || !strings.Contains(err.Error(), ": become root by sudo as ") {
+					t.Fatalf("error %v, expected that sudo fails", err)
 				}
 				if msg := err.Error(); !strings.Contains(msg, c.want) || !strings.Contains(msg, "cp-1 (") || !strings.Contains(msg, o.User) {
 					t.Errorf("error %q, expected the machine, the user and %q", msg, c.want)

@@ -35,32 +35,19 @@ type Discovery struct {
 	Skew   time.Duration // of the server's clock, less this machine's
 }
 
-// JoinError is a cluster that cannot be joined as asked, and what to do about it.
-type JoinError struct {
-	what, remedy string
-	Unreachable  bool // nobody answered
-}
-
-func (e *JoinError) Error() string  { return e.what }
-func (e *JoinError) Remedy() string { return e.remedy }
-
-// ExitCode is for exit.Code.
-func (e *JoinError) ExitCode() int {
-	if e.Unreachable {
-		return exit.Machine
-	}
-	return exit.Input
-}
+// ErrNoAnswer matches the error of [Discover] if no API server answers at the endpoint.
+var ErrNoAnswer = errors.New("the endpoint does not answer")
 
 const newToken = "on a control plane, slipway join-command prints a command that is good for a day"
 
 // Discover finds a cluster's authority and checks it twice: that cluster-info is signed with the token, and that the
 // authority in it has one of the hashes ("sha256:" and hex of its public key info), as kubeadm join does:
 // https://kubernetes.io/docs/reference/setup-tools/kubeadm/kubeadm-join/#token-based-discovery-with-ca-pinning
-// Only then is it trusted. Failures that the user can mend are a *JoinError.
+// Only then is it trusted. Failures that the user can mend have a remedy.
 func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Discovery, error) {
 	if !bootstraputil.IsValidBootstrapToken(token) {
-		return nil, &JoinError{what: "this is no token: one has six characters, a dot and sixteen, lower-case letters and digits", remedy: newToken}
+		return nil, exit.New(exit.Input, "this is no token: one has six characters, a dot and sixteen, lower-case letters and digits",
+			newToken)
 	}
 	d := &Discovery{}
 	info, err := d.info(ctx, &rest.Config{Host: "https://" + endpoint, Timeout: 30 * time.Second, TLSClientConfig: rest.TLSClientConfig{Insecure: true}})
@@ -70,11 +57,13 @@ func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Di
 	id, secret, _ := strings.Cut(token, ".")
 	signature, signed := info.Data[bootstrapapi.JWSSignatureKeyPrefix+id]
 	if !signed {
-		return nil, &JoinError{what: "the cluster knows no token " + id + ": it has expired, was deleted, or is another cluster's", remedy: newToken}
+		return nil, exit.New(exit.Input, "the cluster knows no token "+id+": it has expired, was deleted, or is another cluster's",
+			newToken)
 	}
 	text := info.Data[bootstrapapi.KubeConfigKey]
 	if !jws.DetachedTokenIsValid(signature, text, id, secret) {
-		return nil, &JoinError{what: "what " + endpoint + " says is not signed with this token", remedy: "the token was mistyped, or another answers in the cluster's place: " + newToken}
+		return nil, exit.New(exit.Input, "what "+endpoint+" says is not signed with this token",
+			"the token was mistyped, or another answers in the cluster's place: "+newToken)
 	}
 	if err := d.read(text); err != nil {
 		return nil, err
@@ -91,13 +80,11 @@ func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.Conf
 	}
 	info, err := client.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo, metav1.GetOptions{})
 	if apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsNotFound(err) {
-		return nil, &JoinError{what: config.Host + " is not open for joining: " + err.Error(), remedy: newToken}
+		return nil, exit.New(exit.Input, config.Host+" is not open for joining: "+err.Error(), newToken)
 	}
 	if lost := new(url.Error); errors.As(err, &lost) {
-		return nil, &JoinError{
-			what: config.Host + " does not answer as a cluster: " + lost.Err.Error(), Unreachable: true,
-			remedy: "compare the endpoint with what slipway join-command prints on a control plane; see that a control plane runs and no firewall is in between",
-		}
+		return nil, exit.New(exit.Machine, config.Host+" does not answer as a cluster: "+lost.Err.Error(),
+			"compare the endpoint with what slipway join-command prints on a control plane; see that a control plane runs and no firewall is in between").WithKind(ErrNoAnswer)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("ask %s which cluster it is: %w", config.Host, err)
@@ -161,8 +148,8 @@ func (d *Discovery) pin(endpoint string, hashes []string) error {
 		d.CA, err = cert.EncodeCertificates(certs...)
 		return err
 	}
-	return &JoinError{what: fmt.Sprintf("the authority of %s has the hash %s, expected %s", endpoint, got, strings.Join(hashes, " or ")),
-		remedy: "the hash was mistyped, or another answers in the cluster's place; compare with slipway join-command on a control plane"}
+	return exit.New(exit.Input, fmt.Sprintf("the authority of %s has the hash %s, expected %s", endpoint, got, strings.Join(hashes, " or ")),
+		"the hash was mistyped, or another answers in the cluster's place; compare with slipway join-command on a control plane")
 }
 
 // PublicKeyHash is how an authority is pinned: "sha256:" and hex of its public key info.

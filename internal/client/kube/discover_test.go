@@ -16,6 +16,8 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 	"k8s.io/cluster-bootstrap/token/jws"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 const (
@@ -119,12 +121,12 @@ func TestDiscoverRefuses(t *testing.T) {
 				test.spoil(o)
 			}
 			d, err := o.discover(t, token, hash)
-			var refused *JoinError
+			var refused *exit.Error
 			if d != nil && err == nil || !errors.As(err, &refused) {
 				t.Fatalf("%+v, %v", d, err)
 			}
-			if !strings.Contains(err.Error(), test.want) || !strings.Contains(refused.Remedy(), test.remedy) || refused.Unreachable != test.unreachable {
-				t.Errorf("%v\n→ %s, unreachable %t", err, refused.Remedy(), refused.Unreachable)
+			if !strings.Contains(err.Error(), test.want) || !strings.Contains(refused.Remedy(), test.remedy) || errors.Is(err, ErrNoAnswer) != test.unreachable {
+				t.Errorf("%v\n→ %s, unreachable %t", err, refused.Remedy(), errors.Is(err, ErrNoAnswer))
 			}
 			if _, secret, _ := strings.Cut(token, "."); strings.Contains(err.Error()+refused.Remedy(), secret) {
 				t.Errorf("the error tells the token: %v", err)

@@ -12,6 +12,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 	bootstraputil "k8s.io/cluster-bootstrap/token/util"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // expiresAnnotation says when a handover must not be used any more, also while nobody has deleted it yet.
@@ -69,9 +71,9 @@ func (c *Client) expiring(ctx context.Context, what string, expires time.Time) (
 const newCertificateKey = "on a control plane, slipway join-command --control-plane prints a command that is good for two hours"
 
 // WrongKey is a certificate key that does not open what was handed over.
-func WrongKey(why string) *JoinError { return &JoinError{what: why, remedy: newCertificateKey} }
+func WrongKey(why string) error { return exit.New(exit.Input, why, newCertificateKey) }
 
-// HandedOver reads what HandOver kept, unless that has expired: a *JoinError.
+// HandedOver reads what HandOver kept, unless that has expired: then the error is that of [WrongKey].
 func HandedOver(ctx context.Context, client kubernetes.Interface, name string, now time.Time) (map[string][]byte, error) {
 	secret, err := client.CoreV1().Secrets(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	switch {

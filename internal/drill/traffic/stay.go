@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // ErrGoing is a namespace that is still being emptied: ask again.
@@ -28,7 +30,7 @@ func Clear(ctx context.Context, client kubernetes.Interface) error {
 		return err
 	}
 	if ns.Labels["app.kubernetes.io/part-of"] != Namespace {
-		return &StrangeError{}
+		return ErrForeignNamespace
 	}
 	if ns.DeletionTimestamp == nil {
 		if err := client.CoreV1().Namespaces().Delete(ctx, Namespace, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
@@ -43,17 +45,9 @@ func Clear(ctx context.Context, client kubernetes.Interface) error {
 	return fmt.Errorf("namespace %s %w", Namespace, ErrGoing)
 }
 
-// StrangeError is a namespace of the drill's name that is somebody's own.
-type StrangeError struct{}
-
-func (*StrangeError) Error() string {
-	return "the cluster has a namespace " + Namespace + " that no drill made"
-}
-
-// Remedy is the way out.
-func (*StrangeError) Remedy() string {
-	return "a drill puts all that it needs into a namespace of that name, and removes it afterwards: rename yours, or delete it"
-}
+// ErrForeignNamespace is the error about a namespace called [Namespace] that no drill made.
+var ErrForeignNamespace error = exit.New(exit.Failed, "the cluster has a namespace "+Namespace+" that no drill made",
+	"a drill puts all that it needs into a namespace of that name, and removes it afterwards: rename yours, or delete it")
 
 // Settle creates the namespace with the canary in it, and gives the URL at which its Service answers.
 func Settle(ctx context.Context, client kubernetes.Interface, c Canary) (string, error) {

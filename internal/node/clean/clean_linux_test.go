@@ -44,7 +44,7 @@ func TestCleanLeavesTheMachineAsItWas(t *testing.T) {
 	nodetest.Write(t, m, "/proc/sys/vm/overcommit_memory", "1\n")
 
 	for _, owner := range []node.Owner{{}, {Node: "cp-1"}, {Cluster: "one"}, {Cluster: "another", Node: "cp-1"}} {
-		if err := Clean(context.Background(), m, node.Cleaning{Owner: owner}); !errors.As(err, new(*node.ForeignError)) {
+		if err := Clean(context.Background(), m, node.Cleaning{Owner: owner}); !errors.Is(err, node.ErrForeign) {
 			t.Errorf("%+v: %v", owner, err)
 		}
 	}

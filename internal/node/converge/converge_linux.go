@@ -19,7 +19,7 @@ import (
 // Converge makes the machine what s says: what is ours and no longer wanted goes, then the
 // resources are made in order, then everything is compared once more, and anything left is an
 // error. It locks the machine. It may be killed at any point: run again, it finishes.
-// A machine of another cluster is a *ForeignError, and nothing is touched.
+// A machine of another cluster gives [node.ErrForeign], and nothing is touched.
 func Converge(ctx context.Context, m machine.Machine, s node.State) error {
 	if s.Part {
 		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)

@@ -141,14 +141,13 @@ func TestAMachineOfAnotherClusterIsRefused(t *testing.T) {
 	other := nodetest.State(nodetest.File("/etc/a", "b"))
 	other.Cluster = "two"
 	err := converge.Converge(context.Background(), m, other)
-	var foreign *node.ForeignError
-	if !errors.As(err, &foreign) || foreign.Owner.Cluster != "one" || !strings.Contains(err.Error(), "id two") {
+	if !errors.Is(err, node.ErrForeign) || !strings.Contains(err.Error(), "id one") || !strings.Contains(err.Error(), "id two") {
 		t.Errorf("%v", err)
 	}
 	if got := nodetest.Read(t, m, "/etc/a"); got != "a" {
 		t.Errorf("it was touched: %q", got)
 	}
-	if _, err := converge.Diff(context.Background(), m, other); !errors.As(err, &foreign) {
+	if _, err := converge.Diff(context.Background(), m, other); !errors.Is(err, node.ErrForeign) {
 		t.Errorf("diff: %v", err)
 	}
 }

@@ -13,7 +13,7 @@ import (
 
 // Diff tells what differs between the machine and s: that it is Unfinished, orphans to delete, last made first,
 // then the resources of s in order. It changes nothing and takes no lock.
-// A machine of another cluster is a *ForeignError.
+// A machine of another cluster gives [node.ErrForeign].
 func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/slipway/slipway/internal/base/blob"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -136,7 +137,7 @@ func (b binary) unpack(ctx context.Context, path string, user int, packed io.Rea
 	defer unpacked.Close()
 	return files.Replace(path, b.Mode, user, func(w io.Writer) error {
 		err := b.copy(w, unpacked)
-		if wrong := new(wrongBytesError); errors.As(err, &wrong) {
+		if errors.Is(err, errWrongBytes) {
 			return fmt.Errorf("blob %s: %w: build the bundle again", b.Blob.Digest, err)
 		}
 		if err != nil {
@@ -146,21 +147,17 @@ func (b binary) unpack(ctx context.Context, path string, user int, packed io.Rea
 	})
 }
 
-// wrongBytesError is an executable that is not the wanted one.
-type wrongBytesError struct{ got, want string }
+// errWrongBytes matches the error about an executable that is not the wanted one.
+var errWrongBytes = errors.New("wrong executable")
 
-func (e *wrongBytesError) Error() string {
-	return fmt.Sprintf("an executable with sha256 %s, expected %s", e.got, e.want)
-}
-
-// copy copies the executable from r to w, and tells at its end by a *wrongBytesError if it is not b's.
+// copy copies the executable from r to w, and tells at its end by errWrongBytes if it is not b's.
 func (b binary) copy(w io.Writer, r io.Reader) error {
 	sum := sha256.New()
 	if _, err := io.CopyBuffer(io.MultiWriter(w, sum), io.LimitReader(r, b.Size+1), make([]byte, 256<<10)); err != nil {
 		return err
 	}
 	if got := hex.EncodeToString(sum.Sum(nil)); got != b.SHA256 {
-		return &wrongBytesError{got, b.SHA256}
+		return exit.Errorf(exit.Failed, "an executable with sha256 %s, expected %s", got, b.SHA256).WithKind(errWrongBytes)
 	}
 	return nil
 }

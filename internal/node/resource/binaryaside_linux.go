@@ -67,7 +67,7 @@ func (b binary) takeBack(p *Pass, path string) (bool, error) {
 		return false, err
 	}
 	err = errors.Join(b.place(p, f, path), f.Close())
-	if wrong := new(wrongBytesError); errors.As(err, &wrong) {
+	if errors.Is(err, errWrongBytes) {
 		return false, os.Remove(aside(p.Machine, b.Path, b.SHA256)) // damaged: it comes from where it came from before
 	}
 	return err == nil, err

@@ -50,7 +50,7 @@ func (b binary) take(ctx context.Context, p *Pass, path string) error {
 			return err
 		}
 		err = errors.Join(b.place(p, from, path), from.Close())
-		if wrong := new(wrongBytesError); !errors.As(err, &wrong) {
+		if !errors.Is(err, errWrongBytes) {
 			return err
 		}
 		p.Emit(event.Event{Kind: event.Warning, Subject: "image " + b.In.Ref, Message: b.In.Path + " was changed: it is made anew"})
