@@ -1,11 +1,7 @@
 package config
 
 import (
-	"cmp"
-	"path/filepath"
-
 	"github.com/hashicorp/hcl/v2"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -69,33 +65,4 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.checkKnownHosts(top.Sub("ssh"))
 	d.digest, d.sources = r.Digest(), r.Sources()
 	return d.Cluster
-}
-
-func (d *draft) readCluster(top hclfile.Section) {
-	s := top.Sub("cluster")
-	if s.Block == nil {
-		d.Errorf(d.file.DefRange, "No cluster block", "The file must declare one cluster: cluster \"prod\" { kubernetes = %q }", d.opts.Minors.Default())
-		d.unsure = true
-		return
-	}
-	d.clusterAt = s.Block.DefRange
-	d.Places.Cluster, d.Places.Kubernetes = d.clusterAt, s.At("kubernetes")
-	d.Name = s.Block.Label
-	if wrong := validation.IsDNS1123Label(d.Name); len(wrong) > 0 && !s.Block.Unlabelled() {
-		d.Errorf(s.Block.LabelRange, "Bad cluster name", "%q is not a name that can stand in certificates and paths: expected lower-case letters, digits and -, at most 63, such as prod-1.", d.Name)
-		d.Name = ""
-	}
-	d.readVersion(s)
-	d.readEndpoint(s)
-	d.StateDir = filepath.Join(d.Dir(), ".slipway", d.Name)
-	if path, ok := s.File("state", "state folder", nil); ok {
-		d.StateDir = path
-	}
-	if path, ok := s.File("bundle", "bundle", nil); ok {
-		d.Bundle = path
-	}
-	d.TrustedBundles = readTrustedBundles(s)
-	d.Manifests = readManifests(s)
-	d.StateDir = cmp.Or(d.opts.StateDir, d.StateDir)
-	d.Bundle = cmp.Or(d.opts.Bundle, d.Bundle)
 }

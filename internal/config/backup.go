@@ -21,6 +21,12 @@ type Backup struct {
 	S3         *S3      // nil: in the directory only
 }
 
+// Defaults of the backup block.
+const (
+	defaultRetain    = 14
+	defaultDirectory = "/var/backups/slipway"
+)
+
 const mostRetain = 10000
 
 func (d *draft) readBackup(s hclfile.Section) *Backup {

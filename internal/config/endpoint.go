@@ -13,6 +13,9 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
+// apiPort is the port of the API server on its own node, and of the endpoint unless it names another.
+const apiPort = 6443
+
 // readEndpoint reads "10.0.0.100:6443", "[fd00::100]:6443", "api.example.com:6443", or any of them without port.
 func (d *draft) readEndpoint(s hclfile.Section) {
 	d.endpointAt = s.At("endpoint")
@@ -37,6 +40,17 @@ func ParseEndpoint(text string) (addr netip.AddrPort, name string, err error) {
 		return addr, "", fmt.Errorf("%q is no endpoint: %s Expected an address or a name with a port, such as 10.0.0.100:6443 or api.example.com:6443", text, wrong)
 	}
 	return netip.AddrPortFrom(a, port), name, nil
+}
+
+// EndpointText is the endpoint as ParseEndpoint reads it, "" where none is declared.
+func (c *Cluster) EndpointText() string {
+	switch {
+	case c.EndpointName != "":
+		return net.JoinHostPort(c.EndpointName, strconv.Itoa(int(c.Endpoint.Port())))
+	case c.Endpoint.IsValid():
+		return c.Endpoint.String()
+	}
+	return ""
 }
 
 func parseEndpoint(text string) (addr netip.Addr, name string, port uint16, wrong string) {

@@ -19,6 +19,9 @@ const (
 	maxQuotaGiB = 8
 )
 
+// etcd
+const defaultQuotaGiB = 8
+
 // MaxEtcdQuota is the largest quota, in bytes, that quota_gib gives.
 const MaxEtcdQuota = maxQuotaGiB << 30
 

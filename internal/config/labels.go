@@ -1,7 +1,6 @@
 package config
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -9,11 +8,6 @@ import (
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
-
-// Taint is one node taint.
-type Taint struct {
-	Key, Value, Effect string
-}
 
 // labels reads labels of nodes. Those that Kubernetes or Slipway sets itself are refused:
 // the two would overwrite each other for ever.
@@ -58,75 +52,8 @@ func (n Node) isOneOf(labels map[string]string) bool {
 	return true
 }
 
-// taints reads taints as kubectl writes them: key=value:Effect or key:Effect. Nil means that
-// nothing was said, which leaves a control plane its usual taint; an empty list takes that away.
-func taints(s hclfile.Section, role Role) []Taint {
-	items, ok := s.List("taints")
-	if !ok {
-		return nil
-	}
-	if role == LoadBalancer && len(items) > 0 {
-		s.Errorf(s.At("taints"), "Taints on a load balancer", "A load-balancer node does not join the cluster, so it has no taints. Remove them.")
-		return nil
-	}
-	out := []Taint{}
-	for _, it := range items {
-		t, wrong := parseTaint(it.Value)
-		if wrong == "" && slices.ContainsFunc(out, func(o Taint) bool { return o.Key == t.Key && o.Effect == t.Effect }) {
-			wrong = "there is one of that key and effect already"
-		}
-		if wrong != "" {
-			s.Errorf(it.At, "Bad taint", "%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\".", it.Value, hclfile.Sentence(wrong))
-			continue
-		}
-		out = append(out, t)
-	}
-	return out
-}
-
 // brief leaves out the examples and the pattern that Kubernetes adds to its rules.
 func brief(rule string) string {
 	text, _, _ := strings.Cut(rule, " (e.g.")
 	return text
-}
-
-// ParseTaint reads a taint as it is written in a file: key=value:Effect or key:Effect.
-func ParseTaint(text string) (Taint, error) {
-	t, wrong := parseTaint(text)
-	if wrong != "" {
-		return t, fmt.Errorf("%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\"", text, hclfile.Sentence(wrong))
-	}
-	return t, nil
-}
-
-func parseTaint(text string) (t Taint, wrong string) {
-	effects := []string{"NoSchedule", "PreferNoSchedule", "NoExecute"}
-	i := strings.LastIndexByte(text, ':')
-	if i < 0 {
-		return t, "it names no effect"
-	}
-	t.Key, t.Value, _ = strings.Cut(text[:i], "=")
-	t.Effect = text[i+1:]
-	if !slices.Contains(effects, t.Effect) {
-		return t, "the effect must be " + hclfile.AnyOf(effects) + "." + hclfile.Suggest(t.Effect, effects)
-	}
-	if bad := content.IsLabelKey(t.Key); len(bad) > 0 {
-		return t, "bad key: " + brief(bad[0])
-	}
-	if bad := content.IsLabelValue(t.Value); len(bad) > 0 {
-		return t, "bad value: " + brief(bad[0])
-	}
-	if strings.HasPrefix(t.Key, "node.kubernetes.io/") {
-		return t, "taints of node.kubernetes.io/ are set and removed by Kubernetes itself"
-	}
-	return t, ""
-}
-
-// String is the taint as kubectl writes it: key=value:Effect, or key:Effect.
-func (t Taint) String() string {
-	key := t.Key
-	if t.Value != "" {
-		key += "=" + t.Value
-	}
-	return key + ":" + t.Effect
 }

@@ -25,6 +25,13 @@ type LoadBalancing struct {
 	Port      int    // node_local: loopback port, 7443 by default, which cannot clash with an API server on all addresses
 }
 
+// load_balancer
+const (
+	defaultRouterID = 51
+	// defaultLocalPort differs from the API server's, which on a control plane may listen on loopback too.
+	defaultLocalPort = 7443
+)
+
 func lbKinds() []string { return []string{string(VIP), string(NodeLocal), string(External)} }
 
 // lbSettings are the attributes that each kind understands.

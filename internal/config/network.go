@@ -31,6 +31,16 @@ type Network struct {
 	ExternalIPsSet bool
 }
 
+// DefaultNetwork has ranges of the family of the nodes' addresses, 4 or 6.
+func DefaultNetwork(family int) Network {
+	n := Network{Proxy: "nftables", Backend: "vxlan", DNS: "cluster.local", NodePorts: "30000-32767"}
+	n.Pods, n.Services = netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("10.96.0.0/16")
+	if family == 6 {
+		n.Pods, n.Services = netip.MustParsePrefix("fd00:10:244::/48"), netip.MustParsePrefix("fd00:10:96::/112")
+	}
+	return n
+}
+
 // EnforcesPolicies reports whether Slipway's own enforcer of NetworkPolicies runs.
 func (n Network) EnforcesPolicies() bool { return n.HasFlannel() && !n.IgnorePolicies }
 

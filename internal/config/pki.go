@@ -22,6 +22,8 @@ const (
 	year = 365 * day
 )
 
+func defaultPKI() PKI { return PKI{Algorithm: "ecdsa-p256", CALifetime: 10 * year, Lifetime: year} }
+
 func readPKI(s hclfile.Section) PKI {
 	p := defaultPKI()
 	p.Algorithm = s.Choice("algorithm", p.Algorithm, "ecdsa-p256", "rsa-2048", "rsa-3072", "rsa-4096")

@@ -1,9 +1,7 @@
 package config
 
 import (
-	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -143,24 +141,6 @@ func (d *draft) readLogin(s hclfile.Section, r *Registry) {
 	case s.Has("password_file") && !s.Has("user"):
 		d.Errorf(s.At("password_file"), "Password without a user", "Whose password is it? Set user.")
 	}
-}
-
-func checkPassword(path string) error {
-	_, err := ReadPassword(path)
-	return err
-}
-
-// ReadPassword reads a password: the one line of a file that nobody else may read.
-func ReadPassword(path string) (string, error) {
-	content, err := hclfile.SecretFile(path)
-	if err != nil {
-		return "", err
-	}
-	password := bytes.TrimRight(content, "\r\n")
-	if len(password) == 0 || bytes.ContainsAny(password, "\r\n\x00") {
-		return "", errors.New("expected one line, and nothing but the password on it")
-	}
-	return string(password), nil
 }
 
 func (w writer) registry(r Registry) {

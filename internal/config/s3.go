@@ -23,6 +23,9 @@ type S3 struct {
 	CA          string // absolute path on the operator's machine of the server's authority, "" for the system's
 }
 
+// defaultRegion is the region that S3 servers without regions accept.
+const defaultRegion = "us-east-1"
+
 func (d *draft) readS3(s hclfile.Section) *S3 {
 	out := &S3{Region: defaultRegion}
 	if text, ok := s.Text("endpoint"); ok {

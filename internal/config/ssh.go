@@ -30,6 +30,10 @@ type Bastion struct {
 	PrivateKey string
 }
 
+func defaultSSH() SSH { return SSH{User: "root", Port: 22, Timeout: 10 * time.Second} }
+
+const usualKnownHosts = "~/.ssh/known_hosts"
+
 // readSSH reads an ssh block over base: the defaults for the cluster's, the cluster's for a node's.
 func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
 	out := base

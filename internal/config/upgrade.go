@@ -16,6 +16,10 @@ type Upgrade struct {
 	DeleteBarePods bool          // that no controller would make again, when a worker is drained
 }
 
+func defaultUpgrade() Upgrade {
+	return Upgrade{MaxUnavailable: "1", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
+}
+
 // Batch is how many of so many workers may be away at once: at least one.
 func (u Upgrade) Batch(workers int) int {
 	if percent, ok := strings.CutSuffix(u.MaxUnavailable, "%"); ok {

@@ -15,6 +15,9 @@ type Volumes struct {
 	Directory string // on each node that names none, absolute
 }
 
+// defaultVolumes is outside of Slipway's own folder: volumes outlive the cluster.
+const defaultVolumes = "/var/lib/volumes"
+
 func readVolumes(s hclfile.Section) Volumes {
 	v := Volumes{Directory: defaultVolumes}
 	if enabled, ok := s.Bool("enabled"); ok {

@@ -4,8 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 )
 
 // Spare is how many bytes stay free of a file system that something large is written to. etcd's data may lie there, too, and images, logs
@@ -35,4 +38,14 @@ func Room(path, what string, bytes int64, free func(path string) (int64, error))
 			"delete what is not needed, or make it larger", what, path, there>>20, need>>20, int64(Spare)>>20)
 	}
 	return nil
+}
+
+// Free is how many bytes can be written to the file system that the path is on, without what is kept back for root: that is to be let be.
+func Free(path string) (int64, error) {
+	var on unix.Statfs_t
+	if err := unix.Statfs(path, &on); err != nil {
+		return 0, err
+	}
+	block := uint64(on.Bsize)
+	return int64(min(on.Bavail, math.MaxInt64/block) * block), nil // file systems that know no bounds say so in large numbers
 }

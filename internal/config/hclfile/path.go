@@ -85,19 +85,3 @@ func (s Section) Content(name, kind string) (text, from string, ok bool) {
 	s.inputs.add("content", text, content)
 	return string(content), text, true
 }
-
-// SecretFile refuses a file that others may read, as ssh does.
-func SecretFile(path string) ([]byte, error) {
-	content, err := ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("%s. Expected a file that your user can read; a relative path is taken from the cluster file's folder", Reason(err))
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return nil, fmt.Errorf("its mode is %04o, so others than you may read it. Set it right: chmod 600 %s", mode, path)
-	}
-	return content, nil
-}

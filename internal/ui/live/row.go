@@ -80,30 +80,6 @@ func (v view) detail(s *stage, width int) string {
 	return v.Dim.Render(v.Trim(s.subject, width))
 }
 
-// figures is the width kept for a gauge's numbers, so that the bars of all rows end in one column.
-const figures = 30
-
-// gauge is a bar with its numbers, and the subject where there is room.
-func (v view) gauge(s *stage, done, total int64, width int) string {
-	room, longest := figures, 24
-	numbers := fmt.Sprintf("%3d%%  %s", min(done, total)*100/total, look.Amount(done, total))
-	if !look.IsBytes(total) { // what is counted says more by its subject than by a bar
-		numbers, longest = look.Amount(done, total), 8
-		room = 2*len(fmt.Sprint(total)) + 1
-	} else if rate := s.rate(v.now); rate > 0 {
-		numbers += "  " + look.Bytes(rate) + "/s"
-	}
-	bar := min(longest, width-room-1)
-	if bar < 6 {
-		return v.Trim(strings.TrimSpace(numbers), width)
-	}
-	out := v.Bar(done, total, bar) + " " + numbers
-	if left := width - bar - 1 - room - 2; left >= 16 && s.subject != "" {
-		out += strings.Repeat(" ", max(0, room-len(numbers))+2) + v.Dim.Render(v.Trim(s.subject, left))
-	}
-	return out
-}
-
 // outcome is what remains to be said of a node when all is over.
 func (v view) outcome(l *lane, s *stage) string {
 	switch {

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/charmbracelet/x/ansi"
 )
 
 // Duration is d as people say it: 0.4s, 31.2s, 1m04s, 1h02m.
@@ -68,44 +66,4 @@ func Plural(n int, noun string) string {
 		noun += "s"
 	}
 	return fmt.Sprintf("%d %s", n, noun)
-}
-
-// Pad fills s with spaces to width columns, or cuts it there.
-func (g glyphs) Pad(s string, width int) string {
-	s = g.Trim(s, width)
-	return s + strings.Repeat(" ", max(0, width-ansi.StringWidth(s)))
-}
-
-// Trim cuts s to width columns in its middle, where paths and messages can spare most.
-func (g glyphs) Trim(s string, width int) string {
-	n := ansi.StringWidth(s)
-	if n <= width {
-		return s
-	}
-	if width < 8 {
-		return ansi.Truncate(s, max(0, width), "")
-	}
-	tail := (width - 1) * 3 / 5
-	return ansi.Truncate(s, width-1-tail, "") + g.Cut + ansi.TruncateLeft(s, n-tail, "")
-}
-
-// TrimEnd cuts s at its end to width columns.
-func (g glyphs) TrimEnd(s string, width int) string {
-	if len([]rune(s)) <= width {
-		return s
-	}
-	return strings.TrimRight(string([]rune(s)[:max(0, width-1)]), ", ") + g.Cut
-}
-
-// Bar is done of total as width columns.
-func (l Look) Bar(done, total int64, width int) string {
-	if total <= 0 || width <= 0 {
-		return ""
-	}
-	full := int(min(done, total) * int64(width) / total)
-	if full >= width {
-		return l.Good.Render(strings.Repeat(l.BarDone, width))
-	}
-	return l.Accent.Render(strings.Repeat(l.BarDone, full)+l.BarHead) +
-		l.Dim.Render(strings.Repeat(l.BarRest, width-full-1))
 }

@@ -82,6 +82,19 @@ func (t *tracker) stage(node, name string, now time.Time) *stage {
 	return s
 }
 
+// named lists the stages of that name on all lanes.
+func (t *tracker) named(name string) []*stage {
+	var out []*stage
+	for _, l := range append([]*lane{t.cluster}, t.lanes...) {
+		for _, s := range l.stages {
+			if s.name == name {
+				out = append(out, s)
+			}
+		}
+	}
+	return out
+}
+
 // take adds e to the picture and returns the stage that it is about.
 func (t *tracker) take(e event.Event, now time.Time) *stage {
 	if e.Kind == event.Warning {

@@ -1,6 +1,8 @@
 package live
 
 import (
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
@@ -55,4 +57,28 @@ func (p *progress) rate(now time.Time) int64 {
 		return int64(float64(max(0, p.moved)) / d.Seconds())
 	}
 	return 0
+}
+
+// figures is the width kept for a gauge's numbers, so that the bars of all rows end in one column.
+const figures = 30
+
+// gauge is a bar with its numbers, and the subject where there is room.
+func (v view) gauge(s *stage, done, total int64, width int) string {
+	room, longest := figures, 24
+	numbers := fmt.Sprintf("%3d%%  %s", min(done, total)*100/total, look.Amount(done, total))
+	if !look.IsBytes(total) { // what is counted says more by its subject than by a bar
+		numbers, longest = look.Amount(done, total), 8
+		room = 2*len(fmt.Sprint(total)) + 1
+	} else if rate := s.rate(v.now); rate > 0 {
+		numbers += "  " + look.Bytes(rate) + "/s"
+	}
+	bar := min(longest, width-room-1)
+	if bar < 6 {
+		return v.Trim(strings.TrimSpace(numbers), width)
+	}
+	out := v.Bar(done, total, bar) + " " + numbers
+	if left := width - bar - 1 - room - 2; left >= 16 && s.subject != "" {
+		out += strings.Repeat(" ", max(0, room-len(numbers))+2) + v.Dim.Render(v.Trim(s.subject, left))
+	}
+	return out
 }

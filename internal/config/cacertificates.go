@@ -1,0 +1,31 @@
+package config
+
+import (
+	"strings"
+
+	"k8s.io/client-go/util/cert"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// authorities reads certificates: the path of their file, or, as file() gives it, what is in it.
+func authorities(s hclfile.Section, name string) string {
+	text, from, ok := s.Content(name, "certificate")
+	if !ok {
+		return ""
+	}
+	certs, err := cert.ParseCertsPEM([]byte(text))
+	switch {
+	case strings.Contains(text, "PRIVATE KEY-----"):
+		s.Errorf(s.At(name), "Secret in the file", "%s holds a private key, and every node may read this setting. Name a file that holds the authority's certificate alone.", from)
+	case err != nil:
+		s.Errorf(s.At(name), "Unusable certificate", "%s holds no certificate in PEM form that can be read: %s.", from, err)
+	case len(certs) > 20:
+		s.Errorf(s.At(name), "Too many certificates", "%s holds %d, and becomes part of the cluster's declaration. Name the server's own authority.", from, len(certs))
+	default:
+		if pem, err := cert.EncodeCertificates(certs...); err == nil { // without what stands between them
+			return string(pem)
+		}
+	}
+	return ""
+}
