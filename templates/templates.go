@@ -12,8 +12,8 @@ import (
 //go:embed files
 var files embed.FS
 
-// Render fills the template files/name with data. A key that data lacks is an error,
-// so that a renamed field cannot leave a hole in a machine's configuration.
+// Render executes the embedded template files/name with data, and returns the text. A key that data lacks is an error,
+// so that a renamed field cannot leave a gap in a node's configuration.
 func Render(name string, data any) ([]byte, error) {
 	text, err := files.ReadFile("files/" + name)
 	if err != nil {

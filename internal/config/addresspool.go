@@ -11,32 +11,32 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// AddressPool is an address_pool block: addresses for Services of type LoadBalancer.
+// AddressPool is an address_pool block: the addresses that Services of type LoadBalancer can get.
 type AddressPool struct {
 	Name   string
 	Ranges []AddressRange // in the file's order; none overlap
-	Peers  []Peer         // routers that learn where its addresses are; none: a node answers ARP requests for each
+	Peers  []Peer         // BGP routers to announce the addresses to; without any, a node answers ARP
 }
 
-// AddressRange holds all addresses from First to Last.
+// AddressRange is an inclusive range of IP addresses.
 type AddressRange struct{ First, Last netip.Addr }
 
-// String is FIRST-LAST, as the file and MetalLB have it.
+// String returns the range as "FIRST-LAST", the form that the cluster file and MetalLB use.
 func (r AddressRange) String() string { return r.First.String() + "-" + r.Last.String() }
 
 func (r AddressRange) overlaps(o AddressRange) bool {
 	return r.First.Compare(o.Last) <= 0 && o.First.Compare(r.Last) <= 0
 }
 
-// taken is what others have of the addresses that a pool may not hold, and how an error names it.
+// taken is a range of addresses that is in use, so that no pool may contain it.
 type taken struct {
 	AddressRange
 	what    string
 	at      hcl.Range
-	forward bool // it may be a router's, which forwards what arrives there
+	forward bool // a BGP router may have this address, because it forwards to the cluster
 }
 
-// readAddressPools comes after the nodes and the network, which have addresses already.
+// readAddressPools reads the address_pool blocks. The nodes and the network must have been read.
 func (d *draft) readAddressPools(top hclfile.Section) {
 	if top.Block == nil {
 		return
@@ -81,7 +81,7 @@ func (d *draft) readAddressPools(top hclfile.Section) {
 	}
 }
 
-// takenAddresses are those of the endpoint, of the nodes, and of pods and Services.
+// takenAddresses returns the addresses of the nodes and the endpoint, and the ranges of pods and Services.
 func (d *draft) takenAddresses() (out []taken) {
 	one := func(a netip.Addr, what string, at hcl.Range, forward bool) {
 		if a.IsValid() {
@@ -135,7 +135,7 @@ func parseRange(text string) (r AddressRange, wrong string) {
 	return r, ""
 }
 
-// rangeOf holds all addresses of p.
+// rangeOf returns the range of all addresses in p.
 func rangeOf(p netip.Prefix) AddressRange {
 	last := p.Masked().Addr().AsSlice()
 	for bit := p.Bits(); bit < len(last)*8; bit++ {

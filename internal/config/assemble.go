@@ -7,7 +7,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// draft is a Cluster being read, and where its parts stand, for errors that concern several of them.
+// draft is a [Cluster] that is being read, with the source positions that checks across blocks need.
 type draft struct {
 	*hclfile.Reader
 	*Cluster

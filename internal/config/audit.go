@@ -12,20 +12,20 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Audit is the audit block: what the API servers record, and where it goes beside their own logs.
+// Audit is the audit block: which requests the API servers record, and where they send the records.
 type Audit struct {
-	Policy  string // an audit.k8s.io/v1 Policy in YAML; "" for Slipway's
+	Policy  string // an audit.k8s.io/v1 Policy in YAML; "" for Slipway's default policy
 	Webhook AuditWebhook
 }
 
-// AuditWebhook is a server that is sent what is recorded. The zero value is none.
+// AuditWebhook is a server to which the API servers send audit events. The zero value means no webhook.
 type AuditWebhook struct {
 	URL string // https
-	CA  string // certificates (PEM) that the server's is checked against
+	CA  string // PEM certificates that verify the server
 }
 
-// plainPolicy is the policy without comments and whatever else means nothing, as it can be kept. It is read as an API server reads it, which does not
-// start with one that it cannot use, and overlooks a setting that it does not know.
+// plainPolicy validates an audit policy and returns it as YAML without comments. It rejects unknown fields, which an
+// API server would ignore.
 func plainPolicy(text []byte) (string, error) {
 	if err := yaml.UnmarshalStrict(text, &auditv1.Policy{}); err != nil {
 		return "", err

@@ -11,14 +11,14 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Backup is the backup block: archives that the control planes make by themselves.
+// Backup is the backup block: the scheduled backups that the control planes make.
 type Backup struct {
-	Schedule   string   // OnCalendar of systemd's
-	Verify     string   // the same, for proofs; "" for none
-	Retain     int      // archives kept in each place
-	Recipients []string // age1…, or lines of SSH public keys
+	Schedule   string   // when to back up, as a systemd OnCalendar expression
+	Verify     string   // when to verify a backup, in the same form; "" for never
+	Retain     int      // number of archives to keep in each store
+	Recipients []string // public keys to encrypt to: age1… or SSH public key lines
 	Directory  string   // on the control planes, absolute
-	S3         *S3      // nil: in the directory only
+	S3         *S3      // nil to keep archives in Directory only
 }
 
 // Defaults of the backup block.
@@ -61,7 +61,8 @@ func (d *draft) readBackup(s hclfile.Section) *Backup {
 	return b
 }
 
-// schedule reads an OnCalendar expression; "" where there is none, or a wrong one, which is reported.
+// schedule reads an OnCalendar expression. It returns "" if the attribute is absent or invalid, and reports an invalid
+// one.
 func schedule(s hclfile.Section, name string) string {
 	text, ok := s.Text(name)
 	if !ok {
@@ -74,7 +75,7 @@ func schedule(s hclfile.Section, name string) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// checkRecipient is what is wrong with a recipient, by the same libraries as what seals; "" if nothing is.
+// checkRecipient returns why age cannot encrypt to the recipient text, or "" if it can.
 func checkRecipient(text string) (problem string) {
 	text = strings.TrimSpace(text)
 	shown := text
@@ -102,7 +103,7 @@ func checkRecipient(text string) (problem string) {
 	return fmt.Sprintf("%q is neither age1… nor a line of an SSH public key, ssh-ed25519 … or ssh-rsa …", shown)
 }
 
-// backup leaves out the paths of the operator's files: what is in them lies on the control planes.
+// backup writes the backup block without the paths of the operator's files. The control planes have the contents.
 func (w writer) backup(k *Backup) {
 	if k == nil {
 		return

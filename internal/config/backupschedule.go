@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// checkSchedule refuses what systemd would not take for OnCalendar=. Names of time zones are for the machines to judge, which have
-// the list of them.
+// checkSchedule returns an error if text is not a systemd OnCalendar expression. It does not check the name of a time
+// zone, because only the nodes have the list.
 // https://www.freedesktop.org/software/systemd/man/latest/systemd.time.html#Calendar%20Events
 func checkSchedule(text string) error {
 	if slices.Contains([]string{"minutely", "hourly", "daily", "weekly", "monthly", "quarterly", "semiannually", "yearly", "annually"}, strings.ToLower(text)) {

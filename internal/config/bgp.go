@@ -12,20 +12,20 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Peer is a router that learns by BGP which nodes lead to the addresses of a pool.
+// Peer is a BGP router to which nodes announce the addresses of an [AddressPool].
 type Peer struct {
 	Router         netip.Addr        // IPv4
-	ASN, RouterASN int               // of the cluster, and of the router: autonomous system numbers
-	HoldTime       time.Duration     // after which the router gives up a silent node
-	Nodes          map[string]string // labels of the nodes that speak with it; nil for all
-	MD5            bool              // both sides sign with a password
-	PasswordFile   string            // absolute path on the operator's machine, "" where the cluster was read from somewhere else
+	ASN, RouterASN int               // autonomous system numbers of the cluster and of the router
+	HoldTime       time.Duration     // how long the router keeps the routes of a silent node
+	Nodes          map[string]string // labels of the nodes that peer with the router; nil for all
+	MD5            bool              // the session uses TCP MD5 authentication
+	PasswordFile   string            // absolute path on the operator's machine; "" in a stored declaration
 }
 
-// Has reports whether n speaks with the router.
+// Has reports whether node n peers with the router: n is no load-balancer node, and has all labels in p.Nodes.
 func (p Peer) Has(n Node) bool { return n.isOneOf(p.Nodes) }
 
-// Peers are those of all pools, each once, in the file's order.
+// Peers returns the BGP peers of all pools in the file's order, with each router once.
 func Peers(pools []AddressPool) (out []Peer) {
 	for _, pool := range pools {
 		for _, p := range pool.Peers {
@@ -40,7 +40,7 @@ func Peers(pools []AddressPool) (out []Peer) {
 // defaultHoldTime is three times the shortest interval that BGP knows. Routers send traffic to a dead node for that long.
 const defaultHoldTime = 9 * time.Second
 
-// declaredPeer is a Peer, and where it stands.
+// declaredPeer is a [Peer] with its pool and its source position.
 type declaredPeer struct {
 	Peer
 	pool string
@@ -120,7 +120,7 @@ func parseRouter(text string) (a netip.Addr, wrong string) {
 	return a, ""
 }
 
-// maxMD5 is how many bytes the kernel takes.
+// maxMD5 is the kernel's limit for a TCP MD5 password, in bytes.
 const maxMD5 = 80
 
 func bgpPassword(path string) error {

@@ -12,19 +12,19 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// BMC is the bmc block of a node: its machine's management controller. Only the operator's file has it. Write leaves it out, since every
-// node may read the declaration.
+// BMC is the bmc block of a node: how to reach the machine's baseboard management controller. [Write] omits it, because
+// every node can read the stored declaration.
 type BMC struct {
 	Address      string // host, with a port unless that is 443
 	User         string
 	PasswordFile string // absolute
 	CA           string // absolute path; "" for none
 	Fingerprint  string // "sha256:" and lower-case digits; "" for none
-	System       string // "" if the BMC manages only one
-	Fence        bool
+	System       string // ID of the Redfish system; "" if the BMC manages only one
+	Fence        bool   // the cluster may power the machine off when it stops responding
 }
 
-// HasBMCs reports whether any node has one.
+// HasBMCs reports whether any node has a bmc block.
 func (c *Cluster) HasBMCs() bool {
 	return slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.BMC != nil })
 }

@@ -8,7 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// authorities reads certificates: the path of their file, or, as file() gives it, what is in it.
+// authorities reads an attribute that holds CA certificates, as a path or as PEM text. It returns them as PEM, or "" if
+// the attribute is absent or invalid.
 func authorities(s hclfile.Section, name string) string {
 	text, from, ok := s.Content(name, "certificate")
 	if !ok {

@@ -6,13 +6,14 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Cloud says whose cloud-controller-manager the cluster has.
+// Cloud says which cloud-controller-manager the cluster runs.
 type Cloud string
 
+// The values of provider in the cloud block.
 const (
-	OwnCloud      Cloud = "slipway"
-	ExternalCloud Cloud = "external" // the user runs one
-	NoCloud       Cloud = "none"
+	OwnCloud      Cloud = "slipway"  // Slipway runs its own cloud-controller-manager; the default
+	ExternalCloud Cloud = "external" // the user runs a cloud-controller-manager
+	NoCloud       Cloud = "none"     // the cluster has no cloud-controller-manager
 )
 
 func (d *draft) readCloud(s hclfile.Section) {
@@ -23,14 +24,14 @@ func (d *draft) readCloud(s hclfile.Section) {
 	d.Cloud = Cloud(s.Choice("provider", string(otherwise), string(OwnCloud), string(ExternalCloud), string(NoCloud)))
 }
 
-// CloudLabel is a label that clouds give their nodes.
+// CloudLabel maps an attribute of the node block, such as zone, to the well-known node label that it sets.
 type CloudLabel struct {
 	Attribute string // of the node block
-	Key       string
+	Key       string // the label's key
 	OldKey    string // deprecated. Upstream's controller still sets it, and copies its value to Key.
 }
 
-// CloudLabels are zone, region and instance type.
+// CloudLabels returns the well-known node labels for zone, region and instance type.
 func CloudLabels() []CloudLabel {
 	return []CloudLabel{
 		{"zone", "topology.kubernetes.io/zone", "failure-domain.beta.kubernetes.io/zone"},
@@ -39,7 +40,7 @@ func CloudLabels() []CloudLabel {
 	}
 }
 
-// readCloudLabels adds those attributes to the node's labels.
+// readCloudLabels adds the attributes of [CloudLabels] to the node's labels.
 func readCloudLabels(s hclfile.Section, n *Node) {
 	for _, l := range CloudLabels() {
 		value, ok := s.Text(l.Attribute)

@@ -1,5 +1,7 @@
-// Package config turns a cluster file into a Cluster. What it returns is complete (defaults filled in), checked, and not changed by anyone afterwards.
-// Each block of the file has its own file here: its settings, how they are read and checked, and how they are written.
+// Package config reads, validates and writes the cluster file. [Read] returns a [Cluster] with its defaults filled in.
+//
+// Each block of the cluster file has its own Go file, with the block's type, defaults, validation and writer.
+// docs/spec.md describes the blocks for users.
 package config
 
 import (
@@ -13,49 +15,49 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Cluster is one cluster as declared.
+// Cluster is the declared configuration of one cluster: the contents of a cluster file, with defaults filled in.
 type Cluster struct {
 	Name         string
 	Kubernetes   string         // version without "v": 1.30.3
 	Endpoint     netip.AddrPort // where clients reach the API; zero with node_local and no endpoint
-	EndpointName string         // set instead of Endpoint's address when the endpoint is a DNS name; the port is Endpoint's
+	EndpointName string         // DNS name of the endpoint, if it has no address; Endpoint has the port
 	StateDir     string         // operator's state directory, absolute
-	Bundle       string         // path of the bundle file, absolute; "" to look beside the file and the binary
+	Bundle       string         // absolute path of the bundle; "" to search beside the file and the binary
 	LoadBalancer LoadBalancing
 	Network      Network
-	Forwards     []Forward // domains whose names other servers know, in the file's order
+	Forwards     []Forward // DNS forwarding rules, in the file's order
 	SSH          SSH
 	PKI          PKI
 	Etcd         Etcd
-	Flags        map[string]map[string]string // of the control plane's programs, beside Slipway's: value by flag by program
+	Flags        map[string]map[string]string // extra flags of control-plane components: Flags[component][flag] = value
 	OIDC         []OIDC                       // in the file's order
 	PodSecurity  PodSecurity
 	Audit        Audit
 	Kubelet      Kubelet
 	Volumes      Volumes
 	Cloud        Cloud
-	AddressPools []AddressPool // in the file's order; none: no Service has an address outside of the cluster
-	Metrics      bool          // those of schedulers, controller managers and etcd can be read from other machines
+	AddressPools []AddressPool // in the file's order
+	Metrics      bool          // expose the metrics of scheduler, controller manager and etcd to other machines
 	Registries   []Registry    // in the file's order
 	Proxy        Proxy
-	Runtimes     []Runtime // beside runc, in the file's order
+	Runtimes     []Runtime // container runtimes in addition to runc, in the file's order
 	Upgrade      Upgrade
 	Drill        Drill
-	Backup       *Backup        // nil: none by schedule
+	Backup       *Backup        // nil without scheduled backups
 	Manifests    []ManifestPath // in the file's order
 	Nodes        []Node         // in the file's order
 	File         string         // path the cluster was read from
-	Places       Places         // in the file
+	Places       Places         // source positions, for error messages
 	digest       string
-	sources      map[string]*hcl.File // to show Places in
+	sources      map[string]*hcl.File // for the snippets in error messages
 
 	// TrustedBundles are digests of bundles and fingerprints of keys that the operator trusts. They are never part of a
 	// stored declaration: Write leaves them out, and ReadStored refuses them.
 	TrustedBundles []string
 }
 
-// Digest is "sha256:…" over everything that was read to make the cluster: the file, files of variables,
-// variables, and what file() and fileexists() gave. A stored plan carries it, to know the file again.
+// Digest returns a "sha256:…" hash of all inputs of the cluster: the file, variables, variable files, and the results
+// of file() and fileexists(). A saved plan records it to detect that the inputs have changed.
 func (c *Cluster) Digest() string { return c.digest }
 
 // ControlPlanes lists the control-plane nodes in the file's order.
@@ -64,7 +66,8 @@ func (c *Cluster) ControlPlanes() []Node { return c.withRole(ControlPlane) }
 // Workers lists the worker nodes in the file's order.
 func (c *Cluster) Workers() []Node { return c.withRole(Worker) }
 
-// LoadBalancers lists the nodes that hold a VIP: those of that role, or else the control planes.
+// LoadBalancers returns the nodes that can hold the virtual IP address: the load-balancer nodes or, without any, the
+// control planes. It returns nil unless the load balancer's kind is [VIP].
 func (c *Cluster) LoadBalancers() []Node {
 	if c.LoadBalancer.Kind != VIP {
 		return nil

@@ -16,8 +16,8 @@ func componentNames() []string {
 
 var flagName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]*$`)
 
-// readComponents reads the flags that the file adds to those of the control plane's programs, or sets otherwise. Whether a cluster can have them is judged
-// where it is changed: what looks at a cluster, or takes it away, must work with a file that was right once.
+// readComponents reads the component blocks. It checks only the syntax of flags. Commands that change the cluster check
+// whether a flag is allowed, so that status and destroy still work with an outdated file.
 func (d *draft) readComponents(top hclfile.Section) {
 	if top.Block == nil {
 		return

@@ -12,15 +12,15 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Forward is a forward block: a domain whose names other servers know.
+// Forward is a forward block in the dns block: CoreDNS forwards queries for Domain to Servers.
 type Forward struct {
 	Domain  string
-	Servers []string // addresses, some with a port, of which any one is asked
+	Servers []string // IP addresses, each with an optional port
 }
 
-const mostServers = 15 // that CoreDNS takes for one domain
+const mostServers = 15 // CoreDNS's limit for one domain
 
-// readForwards reads the domains that other servers know than those of the cluster's network.
+// readForwards reads the forward blocks. It rejects domains that overlap the cluster's own.
 func readForwards(s hclfile.Section, cluster Network) (forwards []Forward) {
 	if s.Block == nil {
 		return nil
@@ -55,7 +55,8 @@ func readForwards(s hclfile.Section, cluster Network) (forwards []Forward) {
 	return forwards
 }
 
-// answers tells whose names in domain only the cluster's DNS knows; "" if there are none. Pods and Services also have names by their addresses.
+// answers returns "Services" or "pods" if domain contains their DNS names, including reverse names. Otherwise it
+// returns "".
 func (n Network) answers(domain string) string {
 	if under(domain, n.DNS) || under(n.DNS, domain) {
 		return "Services"
@@ -100,7 +101,7 @@ func reverseRange(domain string) netip.Prefix {
 	return p
 }
 
-// checkNameServer is what is wrong with a server; "" if nothing is.
+// checkNameServer returns why text is not the address of a name server, or "" if it is.
 func checkNameServer(text string) (problem string) {
 	host := text
 	if h, _, err := net.SplitHostPort(text); err == nil && validHostPort(text) {

@@ -7,9 +7,9 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Drill is the drill block: what may be done to the cluster to learn from it.
+// Drill is the drill block: the drills that may run against the cluster without --agree.
 type Drill struct {
-	Allow []string // drills: "upgrade", "watch"
+	Allow []string // names of drills, such as "upgrade" or "node-loss"
 }
 
 // drills are those that a file can allow.
@@ -29,7 +29,8 @@ func readDrill(s hclfile.Section) (d Drill) {
 	return d
 }
 
-// Agree is nil when the file allows the drill, or whoever runs it named the cluster. Else it is an *Error with the remedy.
+// Agree returns nil if the drill may run: the drill block allows it, or named, the value of --agree, is the cluster's
+// name. Otherwise it returns an error that says how to allow the drill.
 func (c *Cluster) Agree(drill, named string) error {
 	if slices.Contains(c.Drill.Allow, drill) || named == c.Name {
 		return nil

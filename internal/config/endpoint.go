@@ -33,7 +33,8 @@ func (d *draft) readEndpoint(s hclfile.Section) {
 	d.Endpoint, d.EndpointName = netip.AddrPortFrom(addr, port), name
 }
 
-// ParseEndpoint reads what the endpoint attribute takes, for a flag. Where it is a name, addr has the port alone.
+// ParseEndpoint parses an API endpoint: an IP address or a DNS name, with an optional port that defaults to 6443. For a
+// DNS name it returns the name, and addr holds only the port.
 func ParseEndpoint(text string) (addr netip.AddrPort, name string, err error) {
 	a, name, port, wrong := parseEndpoint(text)
 	if wrong != "" {
@@ -42,7 +43,8 @@ func ParseEndpoint(text string) (addr netip.AddrPort, name string, err error) {
 	return netip.AddrPortFrom(a, port), name, nil
 }
 
-// EndpointText is the endpoint as ParseEndpoint reads it, "" where none is declared.
+// EndpointText returns the API endpoint as "host:port", or "" if the cluster has none. It is the reverse of
+// [ParseEndpoint].
 func (c *Cluster) EndpointText() string {
 	switch {
 	case c.EndpointName != "":

@@ -6,27 +6,27 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Etcd is the etcd block.
+// Etcd is the etcd block: the settings of the cluster's etcd members.
 type Etcd struct {
-	QuotaBytes    int64 // size of the database at which it takes no more writes; 0: etcd's default
-	AllowSlowDisk bool  // make control planes of machines whose disk is too slow for etcd
+	QuotaBytes    int64 // database size at which etcd rejects writes; 0 for etcd's default
+	AllowSlowDisk bool  // accept control planes whose disk is too slow for etcd
 }
 
-// The least is etcd's own default, the most what etcd suggests, and warns above.
+// The minimum is etcd's own default. The maximum is the largest quota that etcd recommends.
 // https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota
 const (
 	minQuotaGiB = 2
 	maxQuotaGiB = 8
 )
 
-// etcd
+// defaultQuotaGiB is the default of quota_gib.
 const defaultQuotaGiB = 8
 
-// MaxEtcdQuota is the largest quota, in bytes, that quota_gib gives.
+// MaxEtcdQuota is the largest etcd database quota that quota_gib can set, in bytes.
 const MaxEtcdQuota = maxQuotaGiB << 30
 
-// EtcdQuota is the quota, in bytes, that etcd is started with: that of a flag, where the file sets one, goes before quota_gib. As with
-// etcd, 0 is its default and a negative one none.
+// EtcdQuota returns the database quota that etcd is started with, in bytes. The flag quota-backend-bytes overrides
+// quota_gib. As in etcd, 0 selects etcd's default and a negative value disables the quota.
 func (c *Cluster) EtcdQuota() int64 {
 	if quota, err := strconv.ParseInt(c.Flags["etcd"]["quota-backend-bytes"], 0, 64); err == nil {
 		return quota

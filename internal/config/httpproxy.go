@@ -8,11 +8,12 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Proxy is the proxy block: how machines fetch images from networks that they do not reach by themselves. The zero value is none.
+// Proxy is the proxy block: the HTTP proxy through which nodes pull images. The zero value means no proxy. For
+// kube-proxy, see [Network].
 type Proxy struct {
 	HTTP    string   // URL for http:// addresses
 	HTTPS   string   // URL for https:// addresses
-	NoProxy []string // names, addresses and ranges that are reached without it, beside the cluster's own
+	NoProxy []string // hosts, addresses and ranges that bypass the proxy, in addition to the cluster's own
 }
 
 func readProxy(s hclfile.Section) (p Proxy) {

@@ -20,8 +20,8 @@ type Kubelet struct {
 	PodPidsLimit                int // processes and threads of one pod; 0: Slipway's default
 }
 
-// DefaultPodPidsLimit is how many processes and threads one pod may have. Without a limit, a pod that keeps starting processes takes the whole machine
-// down. The other defaults of the kubelet block are the kubelet's own.
+// DefaultPodPidsLimit is the default limit of processes and threads in one pod. Without a limit, a pod that keeps
+// starting processes takes the whole machine down. The other defaults of the kubelet block are the kubelet's own.
 const DefaultPodPidsLimit = 4096
 
 // evictionSignals are what the kubelet can watch.

@@ -12,7 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// unsupported is the headline of a version that this program does not make.
+// unsupported is the headline of the error about an unsupported Kubernetes version.
 const unsupported hclfile.Headline = "Unsupported Kubernetes version"
 
 func (d *draft) readVersion(s hclfile.Section) {
@@ -34,8 +34,8 @@ func (d *draft) readVersion(s hclfile.Section) {
 	d.Report(s.At("kubernetes"), string(unsupported), stored, "Slipway accepts any patch release of %s, and this is %q. %s", known, v, known.Hint(v))
 }
 
-// WriteVersion makes the file say that version, and leaves everything else in it as it is. It refuses where the version is not
-// written out in the file.
+// WriteVersion sets the Kubernetes version in the cluster file on disk, and keeps the rest of the file. It fails if the
+// version there is an expression and not a quoted version. It does not change c.
 func (c *Cluster) WriteVersion(to string) error {
 	at := c.Places.Kubernetes
 	text, err := os.ReadFile(c.File)

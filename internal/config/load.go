@@ -7,7 +7,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// LoadOptions is what Load takes beside the file.
+// LoadOptions are the options of [Load], [Read], [ReadStored] and [Complete].
 type LoadOptions struct {
 	// Vars are values of variables, as from --var name=value. They win over VarFiles, which win, the last
 	// first, over SLIPWAY_VAR_name in the environment and over the variable's default.
@@ -17,26 +17,26 @@ type LoadOptions struct {
 	VarFiles []string
 	// Minors are the minor versions of Kubernetes that the file may ask for; nil for all that this program knows.
 	Minors kubeversion.List
-	// NoSSH leaves keys, known_hosts and password files unread, for work on the machine itself
-	// (init, join), where the operator's files are not.
+	// NoSSH skips the checks of SSH keys, known_hosts and password files. Commands that run on a node, such as init and
+	// join, set it because the operator's files are not there.
 	NoSSH bool
-	// Text is what the file is going to hold, to check it before it is written; nil to read the file.
+	// Text is parsed in place of the file's content, unless it is nil.
 	Text []byte
-	// Growing lets there be an even number of control planes: a cluster whose machines join one after the other has
-	// two, or four, until the next has joined.
+	// Growing accepts an even number of control planes, as a cluster has while they join one by one.
 	Growing bool
-	// StateDir and Bundle, absolute paths, take the place of what the file says; "" for the file's.
+	// StateDir and Bundle are absolute paths that override the file's, unless they are "".
 	StateDir, Bundle string
-	// Kubernetes, one of the supported, takes the place of the version that the file says; "" for the file's.
+	// Kubernetes is a supported version that overrides the file's, unless it is "".
 	Kubernetes string
-	// Past lets the file be of a version that is not supported any more, if Kubernetes takes its place.
+	// Past accepts a file with an unsupported version, if Kubernetes overrides that version.
 	Past bool
 }
 
-// Load reads the cluster declared in the HCL file at path, which must be the operator's own: what it says is evaluated, and may
-// read files and the environment. ReadStored reads what others may have written. Load reports every error that it finds, in the
-// order of the file, and gives a Cluster only if there is none. The same inputs give an equal
-// Cluster. It changes nothing; safe for concurrent use.
+// Load reads and validates the cluster file at path. It returns all diagnostics in the file's order, and a nil Cluster
+// if any is an error. It changes nothing, and is safe for concurrent use.
+//
+// Load evaluates expressions, which can read files and the environment, so the file must be the operator's own. Use
+// [ReadStored] for any other text.
 func Load(path string, opts LoadOptions) (*Cluster, hcl.Diagnostics) {
 	r := opts.reader(path)
 	c := assemble(r, path, opts)
@@ -47,8 +47,7 @@ func Load(path string, opts LoadOptions) (*Cluster, hcl.Diagnostics) {
 	return c, diags
 }
 
-// Read is Load for a program that shows the errors to its user: the error is nil or an *hclfile.Error,
-// which knows the sources and prints with snippets.
+// Read is like [Load], but returns the diagnostics as one error that prints with source snippets.
 func Read(path string, opts LoadOptions) (*Cluster, error) {
 	r := opts.reader(path)
 	c := assemble(r, path, opts)

@@ -7,25 +7,26 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// LBKind is how clients reach a healthy API server.
+// LBKind is the kind of load balancer in front of the API servers.
 type LBKind string
 
+// The kinds of load balancer.
 const (
-	VIP       LBKind = "vip"        // HAProxy and keepalived, on control planes or on load-balancer nodes
-	NodeLocal LBKind = "node_local" // every node's own HAProxy on loopback
-	External  LBKind = "external"   // the user's
-	Direct    LBKind = "direct"     // no balancer: one control plane, endpoint is its address
+	VIP       LBKind = "vip"        // HAProxy and keepalived with a virtual IP, on control planes or load-balancer nodes
+	NodeLocal LBKind = "node_local" // HAProxy on every node, listening on loopback
+	External  LBKind = "external"   // a load balancer that the user runs
+	Direct    LBKind = "direct"     // no load balancer: the endpoint is the only control plane
 )
 
-// LoadBalancing is the load_balancer block.
+// LoadBalancing is the load_balancer block: how clients reach the API servers.
 type LoadBalancing struct {
 	Kind      LBKind
 	Interface string // vip: "" to use the interface that holds the node's address
 	RouterID  int    // vip: VRRP virtual router id, 1 to 255
-	Port      int    // node_local: loopback port, 7443 by default, which cannot clash with an API server on all addresses
+	Port      int    // node_local: the port on loopback
 }
 
-// load_balancer
+// Defaults of the load_balancer block.
 const (
 	defaultRouterID = 51
 	// defaultLocalPort differs from the API server's, which on a control plane may listen on loopback too.

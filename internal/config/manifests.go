@@ -9,8 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
-// ManifestPath is an entry of manifests: files of the user's own objects. Only ReadManifests looks at them, so that a mistake there keeps nobody
-// from a command that has no use for them.
+// ManifestPath is one entry of the manifests attribute: a path to the user's own Kubernetes objects. Only
+// [Cluster.ReadManifests] opens the files, so a mistake in them does not block other commands.
 type ManifestPath struct {
 	Path string // absolute; a file, a pattern for files, or a folder of kustomize
 	At   hcl.Range
@@ -29,7 +29,8 @@ func readManifests(s hclfile.Section) (paths []ManifestPath) {
 	return paths
 }
 
-// ReadManifests reads the objects in the user's manifests, and says what is wrong with them.
+// ReadManifests reads the Kubernetes objects from the files in c.Manifests. It returns them with one [Objection] for
+// each problem in those files.
 func (c *Cluster) ReadManifests() ([]usermanifest.Object, []Objection) {
 	dir, err := filepath.Abs(filepath.Dir(c.File))
 	if err != nil { // the working directory is gone
@@ -56,7 +57,8 @@ func (c *Cluster) ReadManifests() ([]usermanifest.Object, []Objection) {
 	return objects, objections
 }
 
-// ManifestAt is a place in a manifest, for an Objection. The error shows its line number and not the line, which may hold a secret.
+// ManifestAt converts a position in a user's manifest to a source range for an [Objection]. The error then shows the
+// line number but not the line, which may hold a secret.
 func ManifestAt(p usermanifest.Place) hcl.Range {
 	at := hcl.Pos{Line: max(p.Line, 1), Column: 1}
 	return hcl.Range{Filename: p.File, Start: at, End: at}

@@ -12,7 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Network is the network block.
+// Network is the network block: the pod network, the Service range, kube-proxy and the cluster domain.
 type Network struct {
 	Plugin    string       // flannel | none
 	Pods      netip.Prefix // the zero Prefix with pods = "none"
@@ -31,7 +31,8 @@ type Network struct {
 	ExternalIPsSet bool
 }
 
-// DefaultNetwork has ranges of the family of the nodes' addresses, 4 or 6.
+// DefaultNetwork returns the defaults of the network block. family is the IP version of the nodes, 4 or 6, and selects
+// the ranges of pods and Services.
 func DefaultNetwork(family int) Network {
 	n := Network{Proxy: "nftables", Backend: "vxlan", DNS: "cluster.local", NodePorts: "30000-32767"}
 	n.Pods, n.Services = netip.MustParsePrefix("10.244.0.0/16"), netip.MustParsePrefix("10.96.0.0/16")
@@ -41,7 +42,7 @@ func DefaultNetwork(family int) Network {
 	return n
 }
 
-// EnforcesPolicies reports whether Slipway's own enforcer of NetworkPolicies runs.
+// EnforcesPolicies reports whether Slipway enforces NetworkPolicies: it runs flannel, and policies are not turned off.
 func (n Network) EnforcesPolicies() bool { return n.HasFlannel() && !n.IgnorePolicies }
 
 // DefaultDenyExternalIPs sets DenyExternalIPs, unless the file has external_ips. The default depends on the cluster:
@@ -52,7 +53,7 @@ func (n *Network) DefaultDenyExternalIPs(deny bool) {
 	}
 }
 
-// readNetwork comes after the nodes: the default ranges are of the family of their addresses.
+// readNetwork reads the network block. The nodes must have been read: the default ranges depend on their IP version.
 func (d *draft) readNetwork(s hclfile.Section) {
 	n := DefaultNetwork(family(d.Nodes))
 	d.podsAt, d.servicesAt = s.At("pods"), s.At("services")
@@ -94,10 +95,10 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	}
 }
 
-// LeastMTU is the size of packets that every IPv4 host takes.
+// LeastMTU is the smallest MTU that the network block accepts, in bytes. Every IPv4 host takes packets of this size.
 const LeastMTU = 576
 
-// Overhead is how many bytes the backend adds to each packet between nodes.
+// Overhead returns the bytes that the flannel backend adds to each packet between nodes: 50 for VXLAN, otherwise 0.
 func (n Network) Overhead() int {
 	if n.Backend == "vxlan" {
 		return 50

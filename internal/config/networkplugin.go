@@ -8,8 +8,8 @@ import (
 
 // Values of the network block's attributes.
 const (
-	Flannel = "flannel" // of plugin: Slipway's own pod network
-	None    = "none"    // of plugin, proxy and pods: the user's network takes care of it
+	Flannel = "flannel" // plugin: Slipway runs flannel as the pod network
+	None    = "none"    // plugin, proxy or pods: the user's own pod network provides it
 )
 
 // flannelOnly are the attributes that mean nothing to another pod network.
@@ -21,7 +21,7 @@ func (n Network) HasFlannel() bool { return n.Plugin != None }
 // HasProxy reports whether Slipway runs kube-proxy.
 func (n Network) HasProxy() bool { return n.Proxy != None }
 
-// PodRange is Pods as flags take it: "" if Kubernetes gives nodes no ranges.
+// PodRange returns the pod range in CIDR form, or "" if the cluster has none (pods = "none").
 func (n Network) PodRange() string {
 	if !n.Pods.IsValid() {
 		return ""
@@ -29,7 +29,7 @@ func (n Network) PodRange() string {
 	return n.Pods.String()
 }
 
-// Ranges are those of pods, if there is one, and of services.
+// Ranges returns the pod range, if the cluster has one, followed by the Service range.
 func (n Network) Ranges() []netip.Prefix {
 	if !n.Pods.IsValid() {
 		return []netip.Prefix{n.Services}

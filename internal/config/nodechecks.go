@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/hcl/v2"
 )
 
-// checkNodes refuses two nodes of one name, one address, or behind one SSH port.
+// checkNodes reports nodes that share a name, an address or an SSH server.
 func (d *draft) checkNodes() {
 	names, addresses, targets := map[string]int{}, map[netip.Addr]int{}, map[string]int{}
 	for i, n := range d.Nodes {
@@ -47,7 +47,7 @@ func (d *draft) sameName(i, first int) {
 	d.Errorf(d.nodes[i].name, "Second node of the same name", "Node %q is declared on line %d already. Rename one of the two.", d.Nodes[i].Name, d.nodes[first].head.Start.Line)
 }
 
-// checkCounts refuses what cannot have a quorum, or a balancer with nothing to balance.
+// checkCounts checks the number of control planes, and that the nodes suit the kind of load balancer.
 func (d *draft) checkCounts() {
 	if d.partial {
 		return

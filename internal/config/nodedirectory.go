@@ -8,8 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// checkDirectory is what is wrong with a directory on the machines that holds archives or volumes; "" if nothing is. It refuses places whose
-// content does not outlive the cluster, or the machine's next start.
+// checkDirectory returns why dir on the nodes cannot hold archives or volumes, or "" if it can. It rejects directories
+// that are emptied by a reboot or with the cluster.
 func checkDirectory(dir, holds, example string) (problem string) {
 	switch clean := path.Clean(dir); {
 	case !path.IsAbs(dir):

@@ -13,30 +13,31 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Role is what a node is for.
+// Role is the role of a node in the cluster.
 type Role string
 
+// The values of role in a node block.
 const (
-	ControlPlane Role = "control-plane"
-	Worker       Role = "worker"
-	LoadBalancer Role = "load-balancer"
+	ControlPlane Role = "control-plane" // runs etcd, the API server, the scheduler and the controller manager
+	Worker       Role = "worker"        // runs workloads
+	LoadBalancer Role = "load-balancer" // runs HAProxy and keepalived, and does not join Kubernetes
 )
 
-// Node is one declared machine.
+// Node is one machine of the cluster, as a node block declares it.
 type Node struct {
 	Name       string
 	Role       Role
 	Address    netip.Addr // the address that all of the cluster's own traffic uses
 	SSHAddress string     // where SSH answers, when not Address
-	SSH        SSH        // complete, the cluster's with the node's overrides
+	SSH        SSH        // the cluster's SSH settings with the node's overrides
 	Labels     map[string]string
-	Taints     []Taint   // nil: not said, so that a control plane beside workers has its usual one; empty: none
+	Taints     []Taint   // nil for the role's default taints; empty for none
 	Volumes    string    // directory for volumes; "" for the cluster's
 	BMC        *BMC      // nil: none
 	Range      hcl.Range // where it was declared
 }
 
-// place is where the parts of one node stand.
+// place holds the source positions of one node.
 type place struct{ head, name, address hcl.Range }
 
 // instance is one node that a node block declares: the block itself, or one turn of its for_each.
@@ -137,7 +138,8 @@ func validNodeName(name string) bool {
 	return len(name) <= 63 && len(validation.IsDNS1123Subdomain(name)) == 0
 }
 
-// readRole reads the role, "" for a wrong one. It knows what others call the same.
+// readRole reads a node's role, and returns "" for an invalid one. It suggests the right word for the terms of other
+// tools.
 func readRole(s hclfile.Section) Role {
 	text, ok := s.Text("role")
 	if !ok {

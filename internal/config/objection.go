@@ -9,8 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Places are where things stand in the file that a running cluster cannot simply change, or that its version of Kubernetes may not know.
-// What the file does not say stands at the head of the block that would hold it.
+// Places holds the source positions of the settings that an [Objection] can point at. A setting that the file omits has
+// the position of its block's header.
 type Places struct {
 	Cluster    hcl.Range // the head of the cluster block
 	Kubernetes hcl.Range
@@ -24,14 +24,16 @@ type Places struct {
 	RouterPassword hcl.Range // the first password_file of a router; the zero Range if there is none
 }
 
-// Objection is something that the file asks for, rightly by itself, and that cannot be done to the cluster as it stands.
+// Objection is a reason to reject a setting that passed loading, for example because the running cluster cannot make
+// that change. [Cluster.Refuse] turns objections into an error.
 type Objection struct {
 	At      hcl.Range
 	Summary string // "Changed address"
 	Detail  string // what was expected, and the remedy, in sentences
 }
 
-// Refuse is nil without objections, and else an *Error that shows them as those of loading are shown, in the file's order.
+// Refuse returns an error that shows the objections with source snippets, in the file's order. It returns nil if there
+// are no objections.
 func (c *Cluster) Refuse(objections ...Objection) error {
 	if len(objections) == 0 {
 		return nil

@@ -12,37 +12,39 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// OIDC is an oidc block: a provider of identities whose users may log in.
+// OIDC is an oidc block: an OpenID Connect provider whose users can log in to the cluster.
 type OIDC struct {
 	Name           string
-	Issuer         string            // https URL, just as tokens name it
-	ClientIDs      []string          // a token is for one of them
-	CA             string            // certificates (PEM) that the provider's is checked against; "" for those that the control planes' system trusts
-	UsernameClaim  string            // whose value is the user's name
-	UsernamePrefix string            // before what the claim says; may be ""
+	Issuer         string            // https URL, exactly as in the tokens
+	ClientIDs      []string          // accepted audiences of a token
+	CA             string            // PEM certificates that verify the provider; "" for the system's CAs
+	UsernameClaim  string            // the claim that holds the user name
+	UsernamePrefix string            // prepended to the user name; may be ""
 	GroupsClaim    string            // "" for no groups
-	GroupsPrefix   string            // as UsernamePrefix
+	GroupsPrefix   string            // prepended to each group name; may be ""
 	RequiredClaims map[string]string // a token without these values is refused
 }
 
-// TrustsSystem reports whether a provider's certificate is checked against those that the control planes' system trusts.
+// TrustsSystem reports whether any OIDC provider has no CA of its own, so that the API servers need the system's CA
+// certificates.
 func (c *Cluster) TrustsSystem() bool {
 	return slices.ContainsFunc(c.OIDC, func(p OIDC) bool { return p.CA == "" })
 }
 
-const mostProviders = 64 // that an API server takes
+const mostProviders = 64 // the API server's limit
 
-// ReservedNames are beginnings of names that are the cluster's own: no provider's user is one of these, or in such a group.
+// ReservedNames returns the prefixes of user and group names that belong to the cluster, such as "system:". No OIDC
+// user or group may have one.
 func ReservedNames() []string {
 	return []string{"system:", "kubeadm:", "slipway:", "kube-apiserver", "kubernetes-admin", "kubernetes-super-admin"}
 }
 
-// ServiceAccountIssuer is whom the tokens of the cluster's own service accounts are from.
+// ServiceAccountIssuer returns the issuer URL of the cluster's service account tokens.
 func (c *Cluster) ServiceAccountIssuer() string {
 	return "https://kubernetes.default.svc." + c.Network.DNS
 }
 
-// readOIDC comes after the network, whose domain is part of the cluster's own issuer.
+// readOIDC reads the oidc blocks. The network must have been read: its domain is part of the cluster's own issuer.
 func (d *draft) readOIDC(top hclfile.Section) {
 	if top.Block == nil {
 		return
@@ -93,7 +95,7 @@ func (d *draft) readOIDC(top hclfile.Section) {
 	}
 }
 
-// checkIssuer is what an API server would not take in an issuer's URL; "" if it takes it.
+// checkIssuer returns why an API server would reject the issuer URL, or "" if it accepts it.
 func checkIssuer(text string) (problem string) {
 	const form = "expected https://HOST, with a path if the provider has one, just as its tokens say in \"iss\""
 	switch u, err := url.Parse(text); {
@@ -135,7 +137,8 @@ func claim(s hclfile.Section, name, otherwise string) string {
 	return claim
 }
 
-// identityPrefix reads a prefix that makes no name of the cluster's own. One that does together with what a token says is refused by the API server.
+// identityPrefix reads a prefix for user or group names, and rejects one that begins with any of [ReservedNames]. The
+// API server rejects names that become reserved only together with a token's claim.
 func identityPrefix(s hclfile.Section, name, otherwise string) string {
 	prefix, ok := s.Text(name)
 	if !ok {
@@ -150,7 +153,7 @@ func identityPrefix(s hclfile.Section, name, otherwise string) string {
 	return prefix
 }
 
-// oidc writes prefixes always: one that is empty is not what it is without being said.
+// oidc writes an oidc block. It writes empty prefixes too, because an omitted prefix gets a default.
 func (w writer) oidc(p OIDC) {
 	b := w.block("oidc", p.Name)
 	b.text("issuer", p.Issuer)

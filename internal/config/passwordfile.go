@@ -7,7 +7,8 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// ReadPassword reads a password: the one line of a file that nobody else may read.
+// ReadPassword returns the password in the file at path, without the line end. It fails if other users can access the
+// file, or if the file is not exactly one non-empty line.
 func ReadPassword(path string) (string, error) {
 	content, err := hclfile.SecretFile(path)
 	if err != nil {

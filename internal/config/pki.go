@@ -9,11 +9,11 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// PKI is the pki block.
+// PKI is the pki block: the key algorithm, lifetimes and extra names of the cluster's certificates.
 type PKI struct {
 	Algorithm  string // ecdsa-p256 | rsa-2048 | rsa-3072 | rsa-4096
 	CALifetime time.Duration
-	Lifetime   time.Duration // of leaves
+	Lifetime   time.Duration // of the certificates that the CAs sign
 	ExtraSANs  []string      // more names and addresses for the API server's certificate
 }
 
@@ -22,6 +22,7 @@ const (
 	year = 365 * day
 )
 
+// defaultPKI returns the defaults of the pki block.
 func defaultPKI() PKI { return PKI{Algorithm: "ecdsa-p256", CALifetime: 10 * year, Lifetime: year} }
 
 func readPKI(s hclfile.Section) PKI {

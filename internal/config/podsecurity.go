@@ -8,16 +8,16 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// PodSecurity is the pod_security block: levels of the Pod Security Standards for namespaces that have no labels of their own. "" is Kubernetes' own
-// default, privileged.
+// PodSecurity is the pod_security block: the Pod Security Standards levels for namespaces without labels of their own.
+// An empty level means Kubernetes' default, privileged.
 type PodSecurity struct {
-	Enforce          string // pods beyond it are refused
-	Warn             string // who makes one is told
-	Audit            string // the audit log tells of it
+	Enforce          string // pods that violate this level are rejected
+	Warn             string // violations of this level return a warning
+	Audit            string // violations of this level go to the audit log
 	ExemptNamespaces []string
 }
 
-// Declared reports whether anything is set.
+// Declared reports whether any level or exempt namespace is set.
 func (p PodSecurity) Declared() bool {
 	return p.Enforce != "" || p.Warn != "" || p.Audit != "" || len(p.ExemptNamespaces) > 0
 }

@@ -14,16 +14,16 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Registry is a registry block: how machines reach a registry of images, and what they ask instead.
+// Registry is a registry block: the mirrors, CA and login for one container image registry.
 type Registry struct {
 	Host         string   // as it stands in images' names: docker.io, registry.example.com:5000
 	Mirrors      []string // URLs that are asked first, in this order
 	CA           string   // certificates (PEM) that are trusted beside the machines' own; "" for none
 	User         string   // "" for no login
-	PasswordFile string   // absolute path on the operator's machine, "" where the cluster was read from somewhere else
+	PasswordFile string   // absolute path on the operator's machine; "" in a stored declaration
 }
 
-// dockerHub has more names than any other registry. Images have this one, whichever was written.
+// dockerHub is the name of Docker Hub in image references. Its other host names never appear there.
 const dockerHub = "docker.io"
 
 func (d *draft) readRegistries(top hclfile.Section) {
@@ -65,7 +65,8 @@ func (d *draft) readRegistries(top hclfile.Section) {
 	}
 }
 
-// MirrorSettings is the block that says how a mirror of r is reached: its own, or else r's.
+// MirrorSettings returns the registry block whose CA and login apply to mirror, a URL in r.Mirrors. That is the block
+// of the mirror's host if there is one, and otherwise r.
 func (c *Cluster) MirrorSettings(r Registry, mirror string) Registry {
 	if u, err := url.Parse(mirror); err == nil {
 		if i := slices.IndexFunc(c.Registries, func(o Registry) bool { return o.Host == u.Host }); i >= 0 {
@@ -75,7 +76,7 @@ func (c *Cluster) MirrorSettings(r Registry, mirror string) Registry {
 	return r
 }
 
-// checkRegistry is what is wrong with the name of a registry; "" if nothing is.
+// checkRegistry returns why name is not the host of a registry, or "" if it is.
 func checkRegistry(name string) (problem string) {
 	const form = "expected its host as in images' names, with a port if they have one, such as docker.io or registry.example.com:5000"
 	switch name {
@@ -106,7 +107,7 @@ func validHostPort(text string) bool {
 	return err == nil && n >= 1 && n <= 65535 && strconv.Itoa(n) == port && validHost(host)
 }
 
-// checkMirror is what is wrong with a mirror's URL; "" if nothing is.
+// checkMirror returns why text is not the URL of a mirror, or "" if it is.
 func checkMirror(text string) (problem string) {
 	const form = "expected https://HOST, such as https://mirror.example.com:5000"
 	u, err := url.Parse(text)

@@ -11,7 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Runtime is a runtime block: another way to run containers than runc's. Pods choose it by the RuntimeClass of its name.
+// Runtime is a runtime block: a container runtime in addition to runc. Pods select it by the RuntimeClass of the same
+// name.
 type Runtime struct {
 	Name    string
 	Program string            // absolute path of what is run in place of runc; "" where there is a Shim
@@ -70,7 +71,7 @@ func onNodes(s hclfile.Section, name, example string) string {
 	return file
 }
 
-// Has reports whether the runtime is for n.
+// Has reports whether node n has the runtime: n is no load-balancer node, and has all labels in r.Nodes.
 func (r Runtime) Has(n Node) bool { return n.isOneOf(r.Nodes) }
 
 func (w writer) runtime(r Runtime) {

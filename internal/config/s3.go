@@ -12,15 +12,15 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// S3 is where archives go beside the directory.
+// S3 is the s3 block in the backup block: a bucket that stores archives in addition to the backup directory.
 type S3 struct {
 	Endpoint    string // host, or host:port
 	Bucket      string
 	Prefix      string // without slashes at its ends; "" for none
 	Region      string
 	Insecure    bool   // plain HTTP
-	Credentials string // absolute path on the operator's machine, "" where the cluster was read from somewhere else
-	CA          string // absolute path on the operator's machine of the server's authority, "" for the system's
+	Credentials string // absolute path on the operator's machine; "" in a stored declaration
+	CA          string // absolute path on the operator's machine; "" for the system's CAs
 }
 
 // defaultRegion is the region that S3 servers without regions accept.

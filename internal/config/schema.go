@@ -14,17 +14,18 @@ func required(name string, typ cty.Type) hclfile.Attribute {
 	return hclfile.Attribute{Name: name, Type: typ, Required: true}
 }
 
+// ownFile returns an attribute that only the operator's file may set, and a stored declaration may not.
 func ownFile(name string, typ cty.Type) hclfile.Attribute {
 	return hclfile.Attribute{Name: name, Type: typ, Own: true}
 }
 
-// lines is a text of several lines, such as certificates.
+// lines marks a as an attribute whose text may have several lines.
 func lines(a hclfile.Attribute) hclfile.Attribute {
 	a.Lines = true
 	return a
 }
 
-// fileType is the whole file. It is built afresh on each call, so nobody can change it for others.
+// fileType returns the schema of the cluster file. Each call builds a new one.
 func fileType() *hclfile.BlockType {
 	return &hclfile.BlockType{Name: "the file", Blocks: append([]*hclfile.BlockType{
 		{Name: "cluster", Label: "the cluster's name", Once: true, Attrs: []hclfile.Attribute{

@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// SSH is how machines are reached. A node's own ssh block overrides fields.
+// SSH is the ssh block: how to connect to a machine. A node's own ssh block overrides single fields.
 type SSH struct {
 	User             string
 	Port             int
@@ -22,7 +22,7 @@ type SSH struct {
 	Timeout          time.Duration // for one connection attempt
 }
 
-// Bastion is one hop on the way, first to last.
+// Bastion is an SSH jump host. [SSH.Bastions] lists them in the order of connection.
 type Bastion struct {
 	Address    string
 	Port       int
@@ -30,8 +30,10 @@ type Bastion struct {
 	PrivateKey string
 }
 
+// defaultSSH returns the defaults of the ssh block.
 func defaultSSH() SSH { return SSH{User: "root", Port: 22, Timeout: 10 * time.Second} }
 
+// usualKnownHosts is the default of known_hosts.
 const usualKnownHosts = "~/.ssh/known_hosts"
 
 // readSSH reads an ssh block over base: the defaults for the cluster's, the cluster's for a node's.

@@ -14,7 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// CheckPrivateKey refuses what is not an SSH private key. One with a passphrase passes: the agent may hold it.
+// CheckPrivateKey returns an error unless path is an SSH private key that only its owner can access. It accepts a key
+// with a passphrase, because the SSH agent may hold that key.
 func CheckPrivateKey(path string) error {
 	pem, err := hclfile.SecretFile(path)
 	if _, missing := os.Stat(path); errors.Is(missing, fs.ErrNotExist) {

@@ -10,12 +10,12 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// maxStored bounds a declaration that is kept somewhere: a ConfigMap holds no more.
+// maxStored is the size limit of a stored declaration, in bytes. A ConfigMap holds no more.
 const maxStored = 1 << 20
 
-// ReadStored reads a declaration that Write made and that was kept where others may have changed it: in an archive, in the cluster's API,
-// on a machine. It is data. It may hold literals only, of the settings that Write writes, and nothing but the text is read: no
-// file and no environment. Of opts, Vars, VarFiles and NoSSH have no meaning here. The error is nil or a *StoredError, which calls the text by that name.
+// ReadStored parses and validates a declaration that [Write] made and that others may have changed, for example one
+// from an archive or the API. It accepts only literal values of the settings that Write emits, and reads no file and no
+// environment. It ignores opts.Vars, opts.VarFiles and opts.NoSSH. Errors call the text name, and never quote it.
 func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 	if len(text) > maxStored {
 		return nil, &StoredError{name: name, problems: []string{fmt.Sprintf("it is larger than %d KiB", maxStored>>10)}}
@@ -29,8 +29,9 @@ func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 	return c, nil
 }
 
-// Complete fills in and checks a cluster that this program put together, as if it stood in a file of that name. The error is nil or an
-// *Error, which quotes the values: those that came from elsewhere must have been checked, as ReadStored does.
+// Complete validates a cluster that was built in code, and returns a copy with the defaults filled in. The copy has
+// only what [Write] emits, and TrustedBundles. Errors use name as the file name and quote values, so untrusted values
+// must have passed [ReadStored].
 func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 	r := hclfile.NewData(name, Write(c), fileType())
 	out := assemble(r, name, opts.ofData())
@@ -41,7 +42,7 @@ func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 	return out, nil
 }
 
-// ofData leaves out what has no meaning for a text.
+// ofData returns the options for a stored declaration: no variables, and no checks of files.
 func (o LoadOptions) ofData() LoadOptions {
 	o.Vars, o.VarFiles, o.NoSSH = nil, nil, true
 	return o

@@ -10,12 +10,12 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Taint is one node taint.
+// Taint is a Kubernetes taint on a node.
 type Taint struct {
 	Key, Value, Effect string
 }
 
-// String is the taint as kubectl writes it: key=value:Effect, or key:Effect.
+// String returns the taint in kubectl's form: key=value:Effect, or key:Effect.
 func (t Taint) String() string {
 	key := t.Key
 	if t.Value != "" {
@@ -50,7 +50,8 @@ func taints(s hclfile.Section, role Role) []Taint {
 	return out
 }
 
-// ParseTaint reads a taint as it is written in a file: key=value:Effect or key:Effect.
+// ParseTaint parses a taint of the form key=value:Effect or key:Effect. It rejects keys below node.kubernetes.io/,
+// which Kubernetes manages.
 func ParseTaint(text string) (Taint, error) {
 	t, wrong := parseTaint(text)
 	if wrong != "" {

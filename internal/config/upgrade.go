@@ -8,19 +8,21 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Upgrade is the upgrade block: how a running cluster goes to another version.
+// Upgrade is the upgrade block: the limits and timeouts for changing the nodes of a running cluster.
 type Upgrade struct {
-	MaxUnavailable string        // of the workers at once: a number, or "25%"
-	DrainTimeout   time.Duration // for one worker
-	GateTimeout    time.Duration // for one node to come through, before it is put back
-	DeleteBarePods bool          // that no controller would make again, when a worker is drained
+	MaxUnavailable string        // workers that may be down at once: a number, or a share such as "25%"
+	DrainTimeout   time.Duration // for draining one worker
+	GateTimeout    time.Duration // for a changed node to become healthy, before it is rolled back
+	DeleteBarePods bool          // a drain may delete pods that have no controller
 }
 
+// defaultUpgrade returns the defaults of the upgrade block.
 func defaultUpgrade() Upgrade {
 	return Upgrade{MaxUnavailable: "1", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
 }
 
-// Batch is how many of so many workers may be away at once: at least one.
+// Batch returns how many workers may be unavailable at once, given the total number of workers. A percentage is rounded
+// down, and the result is at least 1.
 func (u Upgrade) Batch(workers int) int {
 	if percent, ok := strings.CutSuffix(u.MaxUnavailable, "%"); ok {
 		if n, err := strconv.Atoi(percent); err == nil {

@@ -9,13 +9,14 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Volumes is the volumes block: where the nodes keep the data of volumes that the cluster makes on their disks.
+// Volumes is the volumes block: the settings of persistent volumes on the nodes' own disks.
 type Volumes struct {
-	Disabled  bool   // there is no StorageClass for them
-	Directory string // on each node that names none, absolute
+	Disabled  bool   // the cluster has no StorageClass for local volumes
+	Directory string // absolute path of the data on each node; [Node.Volumes] overrides it
 }
 
-// defaultVolumes is outside of Slipway's own folder: volumes outlive the cluster.
+// defaultVolumes is the default directory of local volumes. It is outside of Slipway's own directory, because volumes
+// outlive the cluster.
 const defaultVolumes = "/var/lib/volumes"
 
 func readVolumes(s hclfile.Section) Volumes {
@@ -43,12 +44,12 @@ func volumesDirectory(s hclfile.Section, name string) string {
 	return path.Clean(dir)
 }
 
-// shared are directories of the machine that hold more than volumes.
+// shared returns system directories that must not be used for volumes directly.
 func shared() []string {
 	return []string{"/bin", "/boot", "/etc", "/home", "/lib", "/lib64", "/media", "/mnt", "/opt", "/root", "/sbin", "/srv", "/usr", "/usr/local", "/var", "/var/lib", "/var/local", "/var/log"}
 }
 
-// VolumesOn is the directory for volumes on n.
+// VolumesOn returns the directory of local volumes on node n: the node's own, or else the cluster's.
 func (c *Cluster) VolumesOn(n Node) string {
 	if n.Volumes != "" {
 		return n.Volumes

@@ -14,10 +14,9 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Write renders c as HCL that Load reads back to an equal Cluster, without what only the operator's machine knows:
-// how machines are reached, and where the state directory and the bundle lie. It is how a cluster's declaration is
-// kept inside the cluster, and how one that was made by hand becomes a file. It holds no secret. A Cluster that
-// is not complete is written as far as it goes; Load fills in the rest.
+// Write returns c as HCL text, and writes no file. The text is the declaration that is stored in the cluster;
+// [ReadStored] reads it back. It holds no secrets, and omits what belongs to the operator's machine, such as SSH and
+// BMC settings and local paths. c may be incomplete: reading the text fills in the defaults.
 func Write(c *Cluster) []byte {
 	f := hclwrite.NewEmptyFile()
 	w := writer{f.Body()}
@@ -64,7 +63,8 @@ func Write(c *Cluster) []byte {
 	return hclwrite.Format(f.Bytes())
 }
 
-// WriteSSH renders an ssh block, to go with what Write gives. Paths are relative to the file that it goes into.
+// WriteSSH returns the HCL text of an ssh block, to append to the output of [Write]. Relative paths are relative to the
+// file that gets the text.
 func WriteSSH(user, privateKey, knownHosts string) []byte {
 	f := hclwrite.NewEmptyFile()
 	b := writer{f.Body()}.block("ssh")
@@ -74,7 +74,7 @@ func WriteSSH(user, privateKey, knownHosts string) []byte {
 	return hclwrite.Format(f.Bytes())
 }
 
-// writer adds to one body. What has its zero value is left out.
+// writer adds blocks and attributes to one HCL body. It omits attributes that have their zero value.
 type writer struct{ body *hclwrite.Body }
 
 func (w writer) block(name string, labels ...string) writer {

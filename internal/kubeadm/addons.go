@@ -7,7 +7,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// addons are Deployments that Slipway has under the same names, which it can take over if they choose their pods by the same labels.
+// addons checks that Slipway can adopt the Deployments of CoreDNS and metrics-server: they must have Slipway's
+// selectors.
 func (r *reading) addons() {
 	for _, d := range r.deployments {
 		label, ours := map[string]string{dnsName: "kube-dns", "metrics-server": "metrics-server"}[d.Name]

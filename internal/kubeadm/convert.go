@@ -13,19 +13,19 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Finding is one thing of the cluster that Slipway does otherwise, or, refused, cannot follow.
+// Finding is a setting of the kubeadm cluster that a takeover changes or cannot support.
 type Finding struct {
 	What    string
-	Remedy  string // "" where nothing need be done
-	Refused bool
+	Remedy  string // what the user must do; "" for nothing
+	Refused bool   // the setting prevents the takeover
 }
 
-// reading is the cluster while it is being put into Slipway's words.
+// reading is a conversion in progress: the observed cluster, the result so far, and the findings.
 type reading struct {
 	*Found
 	cluster  config.Cluster
 	findings []Finding
-	asked    bool // how people log in to one API server is in cluster
+	asked    bool // cluster.OIDC has been set from one API server
 }
 
 func (r *reading) refuse(remedy, what string, args ...any) {
@@ -36,14 +36,15 @@ func (r *reading) tell(what string, args ...any) {
 	r.add(Finding{What: fmt.Sprintf(what, args...)})
 }
 
-// add tells of what several machines have in common once.
+// add records f, unless an equal finding exists.
 func (r *reading) add(f Finding) {
 	if !slices.Contains(r.findings, f) {
 		r.findings = append(r.findings, f)
 	}
 }
 
-// Spec is the cluster as Slipway's file would say it, and all that it cannot say.
+// Spec converts the kubeadm cluster to a Slipway cluster, without defaults. It also returns a finding for each setting
+// that changes or is unsupported, with the refusals first. It does no I/O.
 func (f *Found) Spec() (*config.Cluster, []Finding) {
 	r := &reading{Found: f}
 	r.cluster.Name = cmp.Or(f.config.ClusterName, "kubernetes")

@@ -10,7 +10,7 @@ import (
 // apiPort is the API server's own on each control plane.
 const apiPort = 6443
 
-// endpoint finds out how clients reach the API. Whatever stands before the API servers is the owner's, and stays.
+// endpoint converts the control-plane endpoint, and chooses the kind of load balancer. An existing load balancer stays.
 func (r *reading) endpoint() {
 	r.cluster.LoadBalancer.Kind = config.Direct
 	cps := 0

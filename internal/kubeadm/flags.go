@@ -16,7 +16,7 @@ func hasKubeVIP(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return strings.Contains(c.Image, "kube-vip") })
 }
 
-// usual are the flags that kubeadm sets by itself: Slipway says the same, or its own.
+// usual returns the flags that kubeadm sets by default on component. Slipway sets its own values for them.
 func usual(component string) []string {
 	shared := []string{"kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig", "bind-address", "leader-elect", "client-ca-file", "requestheader-client-ca-file", "profiling"}
 	switch component {
@@ -37,8 +37,8 @@ func usual(component string) []string {
 	return shared
 }
 
-// weighty are flags without which the cluster would not be the same: objects could not be read, or people and pods would be
-// let in or kept out otherwise than before. A trailing * stands for any rest.
+// weighty returns the flags that a takeover must keep, because they affect stored data or access control. A trailing *
+// matches any suffix.
 func weighty() []string {
 	return []string{"encryption-provider-config*", "etcd-prefix", "storage-backend", "feature-gates", "runtime-config", "authentication-*", "authorization-*", "token-auth-file",
 		"admission-control-config-file", "disable-admission-plugins", "service-account-*", "cloud-*", "cluster-signing-*", "config", "tracing-config-file", "egress-selector-config-file", "peer-*", "auth-token", "auto-tls"}

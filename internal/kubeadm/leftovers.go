@@ -15,19 +15,19 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Leftover is an object of the cluster before that must not stay beside Slipway's.
+// Leftover is an object of the kubeadm cluster that a takeover must remove, because it conflicts with Slipway's own.
 type Leftover struct {
 	Kind, Namespace, Name string
 	object                *unstructured.Unstructured
 }
 
-// ID names the object for people.
+// ID returns "Kind namespace/name", for messages.
 func (l Leftover) ID() string { return l.Kind + " " + l.Namespace + "/" + l.Name }
 
-// LeftoverList is several of them.
+// LeftoverList is a list of the objects that a takeover must remove.
 type LeftoverList []Leftover
 
-// Objects are they themselves, as they are.
+// Objects returns the full Kubernetes objects, as they were read from the API.
 func (l LeftoverList) Objects() (out []*unstructured.Unstructured) {
 	for _, one := range l {
 		out = append(out, one.object)
@@ -35,8 +35,9 @@ func (l LeftoverList) Objects() (out []*unstructured.Unstructured) {
 	return out
 }
 
-// Leftovers finds them: flannel's agent if Slipway's takes its place, and the ConfigMap by which kubeadm would know
-// the cluster and write over Slipway's files. All else stays.
+// Leftovers queries the API for the objects that a takeover must remove, and deletes nothing. They are upstream
+// flannel's DaemonSet, if network uses Slipway's flannel, and the ConfigMap [ConfigName], with which kubeadm could
+// overwrite Slipway's files.
 func Leftovers(ctx context.Context, client *kube.Client, network config.Network) (LeftoverList, error) {
 	var out LeftoverList
 	daemons, err := client.Typed.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{})

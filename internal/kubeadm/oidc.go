@@ -18,7 +18,8 @@ func (f loginFlags) last(name string) string {
 	return ""
 }
 
-// provider says the flags as an oidc block, under which people have the same names and groups. The authority is the path of its file on the control planes.
+// provider converts the flags to an oidc block that gives users the same names and groups. Its CA is a path on the
+// control planes.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubeapiserver/options/authentication.go
 func (f loginFlags) provider() config.OIDC {
 	p := config.OIDC{

@@ -1,5 +1,5 @@
-// Package kubeadm reads clusters that kubeadm made, and says them as Slipway's file says a cluster: as far as that can be,
-// with what cannot be followed told by name.
+// Package kubeadm reads the configuration of a cluster that kubeadm made, and converts it to a Slipway cluster. It
+// reports each setting that a takeover would change or cannot support.
 package kubeadm
 
 import (
@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// ConfigName is the ConfigMap in kube-system by which kubeadm knows its cluster.
+	// ConfigName is the name of the ConfigMap in kube-system that holds kubeadm's ClusterConfiguration.
 	ConfigName = "kubeadm-config"
 
 	kubeletConfigName = "kubelet-config"
@@ -25,7 +25,7 @@ const (
 	dnsName           = "coredns"
 )
 
-// Found is a cluster of kubeadm's as its API tells of it.
+// Found is the configuration, nodes and system workloads of a kubeadm cluster, as [Read] got them from its API.
 type Found struct {
 	config      configuration
 	kubelet     map[string]any
@@ -62,7 +62,8 @@ type configuration struct {
 	} `json:"etcd"`
 }
 
-// Read asks the cluster's API. It is nil where the cluster was not made by kubeadm.
+// Read fetches the configuration, nodes and system workloads of a kubeadm cluster from its API. It returns nil and no
+// error if the cluster has no kubeadm configuration.
 func Read(ctx context.Context, client *kube.Client) (*Found, error) {
 	f := &Found{kubelet: map[string]any{}, proxy: map[string]any{}}
 	text, err := configMap(ctx, client, metav1.NamespaceSystem, ConfigName, "ClusterConfiguration")
@@ -129,7 +130,7 @@ func configMap(ctx context.Context, client *kube.Client, namespace, name, key st
 	return m.Data[key], nil
 }
 
-// Flannel is the DaemonSet of upstream's flannel, nil where there is none.
+// Flannel returns the DaemonSet of upstream flannel among daemons, or nil if there is none.
 func Flannel(daemons []appsv1.DaemonSet) *appsv1.DaemonSet {
 	i := slices.IndexFunc(daemons, func(d appsv1.DaemonSet) bool { return d.Name == "kube-flannel-ds" || d.Name == "kube-flannel" })
 	if i < 0 {

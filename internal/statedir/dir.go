@@ -1,5 +1,5 @@
-// Package statedir is the operator's state directory: the only place, beside the machines themselves,
-// that holds a cluster's keys. It is for one user and one run at a time.
+// Package statedir manages the state directory on the operator's machine. The directory holds a cluster's keys and
+// certificates, and JSON records of earlier runs. Only one process at a time may write to it.
 package statedir
 
 import (
@@ -19,11 +19,12 @@ type Dir struct {
 	KeysInMemory bool
 
 	path string
-	lock *flock.Flock // nil for a View
+	lock *flock.Flock // nil if the directory is read-only or closed
 }
 
-// Open locks the state directory at path, makes it (mode 0700) when it is not there, and completes a Save that
-// was cut off. It refuses a directory that others can read, and one that another run holds, which it names.
+// Open opens and locks the state directory at path, and creates it with mode 0700 if needed. It completes an
+// interrupted [Dir.Save]. It fails if other users can access the directory, or if another process holds the lock. The
+// caller must call [Dir.Close].
 func Open(path string) (*Dir, error) {
 	path = filepath.Clean(path)
 	if err := durable.MkdirAll(path, 0o700); err != nil {
@@ -55,8 +56,8 @@ func (d *Dir) ignoreInGit() error {
 	return durable.WriteFile(path, []byte("# This directory holds the keys of a cluster.\n*\n"), 0o600)
 }
 
-// View opens the state directory at path for reading, also while another run holds it.
-// What is read from it is never half of one Save and half of another. A directory that does not exist reads as empty.
+// View opens the state directory at path for reading, without the lock, so another process may be using it. Reads never
+// see a partial [Dir.Save]. A missing directory reads as empty.
 func View(path string) (*Dir, error) {
 	path = filepath.Clean(path)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
@@ -68,10 +69,10 @@ func View(path string) (*Dir, error) {
 	return &Dir{path: path}, nil
 }
 
-// Path is where the directory is.
+// Path returns the path of the state directory.
 func (d *Dir) Path() string { return d.path }
 
-// Close lets the next run have the directory.
+// Close releases the directory's lock. It does nothing if the directory is read-only or already closed.
 func (d *Dir) Close() error {
 	if d.lock == nil {
 		return nil
@@ -81,7 +82,7 @@ func (d *Dir) Close() error {
 	return release(lock, d.path)
 }
 
-// MoveAside closes the directory and moves it to another path, so that its own is free for a new one.
+// MoveAside renames the state directory to the path to, and closes it. The old path is then free for a new cluster.
 func (d *Dir) MoveAside(to string) error {
 	if err := d.writable(); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Put keeps v as NAME.json, atomically, and writes nothing when that is what the file says already.
-// name is of lower-case letters, digits and hyphens. v must not hold secrets.
+// Put atomically writes v as JSON to the file NAME.json, unless the file already has that content. name may have
+// lower-case letters, digits and hyphens. v must not hold secrets.
 func (d *Dir) Put(name string, v any) error {
 	if err := d.writable(); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (d *Dir) Put(name string, v any) error {
 	return nil
 }
 
-// Get reads what Put kept into v, and reports whether there was anything.
+// Get decodes the file NAME.json into v, and reports whether the file exists. A missing file is not an error.
 func (d *Dir) Get(name string, v any) (bool, error) {
 	file, err := d.jsonFile(name)
 	if err != nil {
@@ -55,7 +55,7 @@ func (d *Dir) Get(name string, v any) (bool, error) {
 	return true, nil
 }
 
-// Drop forgets what Put kept. What is not there is forgotten already.
+// Drop deletes the file NAME.json that [Dir.Put] wrote. A missing file is not an error.
 func (d *Dir) Drop(name string) error {
 	if err := d.writable(); err != nil {
 		return err

@@ -15,7 +15,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// ErrEmpty says that no cluster has been saved in the directory yet.
+// ErrEmpty is the error that [Dir.Load] wraps if no keys have been saved in the directory.
 var ErrEmpty = errors.New("the state directory holds no cluster")
 
 // markerFile is there as soon as a Set has been saved once. From then on the directory without
@@ -32,8 +32,8 @@ type marker struct {
 // setDirs hold the Set's files.
 func setDirs() []string { return []string{"pki", "nodes"} }
 
-// Load returns the saved Set, or an error that is ErrEmpty where none was ever saved. Leaves whose certificate
-// and key do not match are left out, for Ensure to issue again; a damaged authority is an error.
+// Load reads the cluster's keys and certificates. The error wraps [ErrEmpty] if none were ever saved. Load omits a leaf
+// certificate that does not match its key, so that it is issued again. A damaged CA is an error.
 func (d *Dir) Load() (*pki.Set, error) {
 	for range 10 {
 		before, err := d.readMarker()
@@ -77,8 +77,8 @@ func (d *Dir) decode(m marker, files map[string][]byte) (*pki.Set, error) {
 	return set, nil
 }
 
-// Save keeps set, whole or not at all, and writes only what changed. It refuses a set of another cluster, but the
-// directory of a cluster may become that of its copy, and the reverse. With KeysInMemory it does nothing.
+// Save atomically stores the keys and certificates in set, and writes only the files that changed. It refuses the set
+// of another cluster, unless one is a restored copy of the other. It does nothing if KeysInMemory is set.
 func (d *Dir) Save(set *pki.Set) error {
 	if err := d.writable(); err != nil || d.KeysInMemory {
 		return err

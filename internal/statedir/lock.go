@@ -13,7 +13,7 @@ import (
 
 const lockFile = "lock"
 
-// holder is who holds the lock, written into its file for whoever comes second.
+// holder identifies the process that holds the lock. It is written into the lock file for error messages.
 type holder struct {
 	PID   int       `json:"pid"`
 	Host  string    `json:"host"`

@@ -8,7 +8,7 @@ import (
 
 const nodesName = "nodes"
 
-// storedNode is what it takes to reach a machine again after its node left the spec.
+// storedNode holds what is needed to reach a machine after its node is removed from the cluster file.
 type storedNode struct {
 	Name       string      `json:"name"`
 	Role       config.Role `json:"role"`
@@ -16,16 +16,16 @@ type storedNode struct {
 	SSHAddress string      `json:"sshAddress,omitempty"`
 	SSH        config.SSH  `json:"ssh"`            // paths of keys, never keys
 	BMC        *config.BMC `json:"bmc,omitempty"`  // the path of the password, never the password
-	Left       string      `json:"left,omitempty"` // id of the cluster that it is out of, the machine not cleaned yet
+	Left       string      `json:"left,omitempty"` // ID of its former cluster, until the machine is cleaned
 }
 
-// Left is a node that has left its cluster, or was left behind by it, while its machine still has to be cleaned.
+// Left is a node that is no longer part of its cluster, but whose machine has not been cleaned yet.
 type Left struct {
 	config.Node
-	Cluster string // id of that cluster, which need not be the one that the state directory is of by now
+	Cluster string // ID of the node's former cluster; the directory may belong to another by now
 }
 
-// PutNodes keeps the nodes that were applied, and those that left.
+// PutNodes replaces the stored list of nodes with the applied nodes, and the removed nodes that still need cleaning.
 func (d *Dir) PutNodes(nodes []config.Node, left ...Left) error {
 	out := make([]storedNode, 0, len(nodes)+len(left))
 	for _, n := range nodes {
@@ -37,14 +37,14 @@ func (d *Dir) PutNodes(nodes []config.Node, left ...Left) error {
 	return d.Put(nodesName, out)
 }
 
-// Nodes returns the nodes that were applied last, without their labels, taints and place in the file;
-// nil where that was never kept.
+// Nodes returns the nodes that were applied last, with only their name, role, addresses, and SSH and BMC settings. It
+// returns nil if [Dir.PutNodes] was never called.
 func (d *Dir) Nodes() ([]config.Node, error) {
 	nodes, _, err := d.nodes()
 	return nodes, err
 }
 
-// Left returns the nodes whose machines still have to be cleaned.
+// Left returns the nodes that are no longer part of their cluster, and whose machines still need cleaning.
 func (d *Dir) Left() ([]Left, error) {
 	_, left, err := d.nodes()
 	return left, err

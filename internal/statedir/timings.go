@@ -12,10 +12,10 @@ type Timing struct {
 	Took    time.Duration `json:"took"` // nanoseconds
 }
 
-// PutTimings keeps the timings of the last run.
+// PutTimings replaces the stored stage durations with t.
 func (d *Dir) PutTimings(t []Timing) error { return d.Put(timingsName, t) }
 
-// Timings returns those of the last run, none before the first.
+// Timings returns the stage durations that [Dir.PutTimings] stored last, or nil if there are none.
 func (d *Dir) Timings() ([]Timing, error) {
 	var out []Timing
 	_, err := d.Get(timingsName, &out)

@@ -14,7 +14,7 @@ import (
 // mostConsequences is how many a finding shows as text. JSON has all.
 const mostConsequences = 6
 
-// Diagnosis answers with the doctor's findings.
+// Diagnosis prints the findings of slipway doctor, with their evidence and remedies, or d as JSON.
 func (o *Output) Diagnosis(d *status.Diagnosis) error {
 	return o.Value(d, func(w io.Writer) error {
 		s := statusText{o.out}

@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Drill answers with a drill's report as tables, or as JSON.
+// Drill prints a drill's report as tables, or as JSON.
 func (o *Output) Drill(r *report.Report) error {
 	if o.format == JSON {
 		return o.document(r)

@@ -10,7 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Where a disk is slow, and where it is too slow for etcd: https://etcd.io/docs/v3.6/op-guide/hardware/#disks
+// Thresholds at which etcd's disk latency, unused database space and quota use are highlighted. For the latencies, see
+// https://etcd.io/docs/v3.6/op-guide/hardware/#disks
 const (
 	slowSync   = 10 * time.Millisecond
 	tooSlow    = 50 * time.Millisecond
@@ -18,7 +19,7 @@ const (
 	fullEnough = 0.8
 )
 
-// Etcd answers with e as a dashboard of its members, or as JSON.
+// Etcd prints the Raft state, storage and problems of etcd's members as tables, or e as JSON.
 func (o *Output) Etcd(e *status.Etcd) error {
 	return o.Value(e, func(w io.Writer) error {
 		s := etcdText{o.out.Look}
@@ -31,7 +32,7 @@ func (o *Output) Etcd(e *status.Etcd) error {
 	})
 }
 
-// EtcdMembers answers with the membership alone, or with all of e as JSON.
+// EtcdMembers prints a table of etcd's members with their roles and URLs, and any problems, or all of e as JSON.
 func (o *Output) EtcdMembers(e *status.Etcd) error {
 	return o.Value(e, func(w io.Writer) error {
 		s := etcdText{o.out.Look}

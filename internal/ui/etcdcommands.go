@@ -8,7 +8,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// EtcdSnapshot answers with what was taken.
+// EtcdSnapshot prints the path, size and revision of an etcd snapshot that was taken, or t as JSON.
 func (o *Output) EtcdSnapshot(t *status.Snapshot) error {
 	return o.Value(t, func(w io.Writer) error {
 		checked := "sum and data verified"
@@ -23,7 +23,7 @@ func (o *Output) EtcdSnapshot(t *status.Snapshot) error {
 	})
 }
 
-// EtcdDefragmented answers with what became of each member.
+// EtcdDefragmented prints each member's database size before and after defragmentation, or done as JSON.
 func (o *Output) EtcdDefragmented(done []status.Defragmented) error {
 	var rows [][]string
 	var freed int64
@@ -45,7 +45,8 @@ func (o *Output) EtcdDefragmented(done []status.Defragmented) error {
 	return nil
 }
 
-// EtcdMembership answers with a change of the membership.
+// EtcdMembership prints the result of a change of etcd's members, with the healthy voters before and after, or m as
+// JSON. what says what happened to the member, such as "removed".
 func (o *Output) EtcdMembership(m *status.MembershipChange, what string) error {
 	return o.Value(m, func(w io.Writer) error {
 		id := ""
@@ -74,7 +75,7 @@ func majority(m status.Majority) string {
 	return fmt.Sprintf("%d of %d voters healthy, %s", m.Voting, m.Voters, may)
 }
 
-// EtcdAlarms answers with alarms.
+// EtcdAlarms prints etcd's active alarms as a table, or as JSON.
 func (o *Output) EtcdAlarms(alarms []status.Alarm) error {
 	var rows [][]string
 	for _, a := range alarms {
@@ -90,5 +91,5 @@ func (o *Output) EtcdAlarms(alarms []status.Alarm) error {
 	return o.Table(alarms, []string{"alarm", "member", "id"}, rows)
 }
 
-// Majority is how m is told in a question.
+// Majority describes etcd's voters for a confirmation prompt, such as "2 of 3 voters healthy, none may fail".
 func Majority(m status.Majority) string { return majority(m) }

@@ -7,7 +7,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/live"
 )
 
-// logged is a Feed of which a log is told everything. The commands that ran on machines are for the log alone.
+// logged is a feed that also sends every event to a log. Events of kind Ran go only to the log.
 type logged struct {
 	live.Feed
 	log event.Sink // nil for none

@@ -1,9 +1,9 @@
-// Package ui shows plans, events, statuses and errors to people, and to programs as JSON.
+// Package ui prints plans, events, statuses and errors, as text for people or as JSON or YAML for programs.
 //
-// Answers go to stdout: the plan, the status, tables. The course of things goes to stderr: events,
-// stage times, errors. So "slipway status >file" keeps the answer alone, and shows progress still.
-// With -o json there is one document on stdout, or one event a line where the verb acts rather than
-// answers (see live.Course). With -o yaml there are the same documents, each after a line "---".
+// Results, such as a plan or a table, go to stdout. Progress, stage times and errors go to stderr, so "slipway status
+// >file" captures only the result. With -o json, stdout has one document, or one event per line for a command that
+// changes something. With -o yaml, it has the same documents, each after a line "---". In the comments of this package,
+// "JSON" includes YAML.
 package ui
 
 import (
@@ -17,16 +17,17 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Format is what the -o flag chooses.
+// Format is an output format, as chosen by the -o flag.
 type Format string
 
+// The output formats.
 const (
 	Text Format = "text"
 	JSON Format = "json"
 	YAML Format = "yaml"
 )
 
-// ParseFormat reads the value of the -o flag.
+// ParseFormat parses the value of the -o flag: "text", "json" or "yaml".
 func ParseFormat(s string) (Format, error) {
 	switch f := Format(s); f {
 	case Text, JSON, YAML:
@@ -35,17 +36,17 @@ func ParseFormat(s string) (Format, error) {
 	return "", fmt.Errorf("unknown output format %q: use text, json or yaml; where a verb writes a file, --out names it", s)
 }
 
-// Output writes everything that one run of a verb shows.
-// Its methods may not be called while a Feed that it gave is open.
+// Output prints the results, progress and errors of one command in the chosen [Format]. Its methods must not be called
+// while a feed from [Output.Follow] is open.
 type Output struct {
-	Quiet    bool       // show answers, warnings and errors alone
-	Log      event.Sink // is told everything, whatever is shown; nil for none
+	Quiet    bool       // print only results, warnings and errors
+	Log      event.Sink // receives every event of a feed, even if it is not shown; may be nil
 	format   Format
 	out, err look.Stream
 }
 
-// New returns an Output over stdout and stderr. A stream that is a terminal is written in colour,
-// and stderr as a live display; NO_COLOR, TERM and CLICOLOR_FORCE are heeded.
+// New returns an Output that writes to stdout and stderr in format. It uses colour on terminals, and respects NO_COLOR,
+// TERM and CLICOLOR_FORCE.
 func New(stdout, stderr io.Writer, format Format) *Output {
 	if format == YAML {
 		stdout, stderr, format = yamlDocuments{stdout}, yamlDocuments{stderr}, JSON
@@ -53,7 +54,7 @@ func New(stdout, stderr io.Writer, format Format) *Output {
 	return &Output{format: format, out: look.NewStream(stdout, os.Getenv), err: look.NewStream(stderr, os.Getenv)}
 }
 
-// Value answers with v: as one JSON document, or as what text writes.
+// Value prints a result to stdout. For JSON output it encodes v, and for text output it calls text.
 func (o *Output) Value(v any, text func(io.Writer) error) error {
 	if o.format == JSON {
 		return o.document(v)
@@ -61,7 +62,7 @@ func (o *Output) Value(v any, text func(io.Writer) error) error {
 	return text(look.Tame(o.out.W))
 }
 
-// Text answers with what text writes, and with nothing in JSON.
+// Text calls text with stdout if the format is text. For JSON output it does nothing.
 func (o *Output) Text(text func(io.Writer) error) error {
 	if o.format == JSON {
 		return nil
@@ -69,21 +70,22 @@ func (o *Output) Text(text func(io.Writer) error) error {
 	return text(look.Tame(o.out.W))
 }
 
-// Note writes one line for a reader on stderr, and nothing in JSON.
+// Note prints a formatted line to stderr. It prints nothing for JSON output, or if Quiet is set.
 func (o *Output) Note(format string, args ...any) {
 	if o.format == Text && !o.Quiet {
 		fmt.Fprintf(look.Tame(o.err.W), format+"\n", args...)
 	}
 }
 
-// Warn is a Note that a quiet Output writes, too.
+// Warn prints a formatted line with the prefix "Warning: " to stderr, even if Quiet is set. It prints nothing for JSON
+// output.
 func (o *Output) Warn(format string, args ...any) {
 	if o.format == Text {
 		fmt.Fprintf(look.Tame(o.err.W), "Warning: "+format+"\n", args...)
 	}
 }
 
-// Table answers with v as JSON, or with rows under their heads as text.
+// Table prints rows to stdout as a table with the column titles head. For JSON output it encodes v instead.
 func (o *Output) Table(v any, head []string, rows [][]string) error {
 	if o.format == JSON {
 		return o.document(v)
@@ -92,7 +94,8 @@ func (o *Output) Table(v any, head []string, rows [][]string) error {
 	return err
 }
 
-// Follow begins to show a course; the caller closes the Feed before it writes anything else.
+// Follow starts a progress display, and returns the feed that takes its events. The caller must close the feed before
+// it prints anything else.
 func (o *Output) Follow(c live.Course) live.Feed {
 	c.Quiet = o.Quiet
 	if o.format == JSON {
@@ -105,7 +108,7 @@ func (o *Output) Follow(c live.Course) live.Feed {
 	return logged{live.New(o.err, c), o.Log}
 }
 
-// Events is where a program reads the course of things, and nil for a person.
+// Events returns a sink that writes events to stdout as lines of JSON. It returns nil if the format is text.
 func (o *Output) Events() event.Sink {
 	if o.format == Text {
 		return nil
@@ -113,7 +116,7 @@ func (o *Output) Events() event.Sink {
 	return event.NewEncoder(o.out.W)
 }
 
-// Times shows where the time of a course went. It writes to stderr, and nothing in JSON, where events carry their times.
+// Times prints a chart of the stage durations to stderr. It prints nothing for JSON output, or if Quiet is set.
 func (o *Output) Times(times []live.StageTime) {
 	if o.format == JSON || o.Quiet || len(times) == 0 {
 		return

@@ -12,9 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Plan answers with p. As text it sums up what is many and of a kind, such as the files of a fresh
-// machine, and cuts long diffs, unless full; what is changed or deleted is always named one by one.
-// As JSON it is p itself.
+// Plan prints p as text or as JSON. Unless full is set, the text summarizes many creations of one kind, and truncates
+// long diffs. It always lists each update and deletion.
 func (o *Output) Plan(p *plan.Plan, full bool) error {
 	if o.format == JSON {
 		return o.document(p)

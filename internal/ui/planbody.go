@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// few is how many creations of one kind are named one by one.
+// few is the most creations of one kind that a plan lists one by one.
 const few = 3
 
 // body writes a node's changes in the order in which they would be made; creations of a kind that are many

@@ -12,8 +12,8 @@ import (
 	"time"
 )
 
-// pemWords says how two PEM texts differ, in words, since their letters tell a reader nothing; ok is false where
-// neither is one, or what is in them cannot be read. An empty text is a file that is not there.
+// pemWords describes how two PEM texts differ, by subject, expiry and key. An empty text is a missing file. ok is false
+// unless after holds certificates or a public key. to is the arrow glyph.
 func pemWords(before, after, to string) (words []string, ok bool) {
 	was, wasCerts := certificates(before)
 	is, isCerts := certificates(after)

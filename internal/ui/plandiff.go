@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// longDiff is how many lines of one diff are shown unless all are asked for.
+// longDiff is the maximum number of lines that a plan shows of one diff, unless --full is given.
 const longDiff = 40
 
 // diff writes the unified diff of two texts, or where it was shown already.

@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Status answers with s as a dashboard, or as JSON.
+// Status prints the cluster's status as tables of nodes, components, etcd members and problems, or as JSON.
 func (o *Output) Status(s *status.Status) error {
 	if o.format == JSON {
 		return o.document(s)
@@ -74,8 +74,7 @@ func (s statusText) headline(st *status.Status) string {
 	return fmt.Sprintf("%s  %s  %s\n", s.Bold.Render(look.Clean(st.Cluster)), verdict, s.Dim.Render(strings.Join(about, " "+s.Dot+" ")))
 }
 
-// untold are the messages of components that no problem repeats. Of a machine that cannot be reached, that is all there
-// is to say.
+// untold returns the components' messages that no problem repeats, as problems. It skips unreachable nodes.
 func untold(st *status.Status) []status.Problem {
 	var out []status.Problem
 	for _, p := range st.ControlPlane {

@@ -9,7 +9,7 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// mostNodes are listed one by one.
+// mostNodes is the most nodes that the status lists one by one. More nodes are grouped.
 const mostNodes = 20
 
 // nodeTable counts many nodes by role and state, failures first.

@@ -8,7 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/ui/live"
 )
 
-// Watch returns a function that shows the cluster again and again: on a terminal in one place, elsewhere one below the other.
+// Watch returns a function that prints the cluster's status and diagnosis at each call. On a terminal, each call
+// replaces the previous output. Otherwise it appends text, or one JSON document.
 func (o *Output) Watch() func(*status.Status, *status.Diagnosis) error {
 	board, s := live.NewBoard(o.out), statusText{o.out}
 	return func(st *status.Status, d *status.Diagnosis) error {

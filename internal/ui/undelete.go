@@ -9,7 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Undelete shows a plan or, once it is applied, what came of it.
+// Undelete prints the objects that an undelete would restore from a backup or, if u.Applied is set, a summary of the
+// result. For JSON output it encodes u.
 func (o *Output) Undelete(u *plan.Undelete) error {
 	return o.objects(u, func(w *planWriter) {
 		if !u.Applied {
@@ -61,7 +62,7 @@ func (w *planWriter) recovery(r plan.Recovery) {
 	}
 }
 
-// Differences shows what was created, changed and deleted.
+// Differences prints a list of created, changed and deleted Kubernetes objects with their diffs, or the list as JSON.
 func (o *Output) Differences(all []plan.Object) error {
 	return o.objects(all, func(w *planWriter) {
 		words := map[node.Action]string{node.Create: w.Good.Render("created"), node.Update: w.Warn.Render("changed"), node.Delete: w.Bad.Render("deleted")}

@@ -15,8 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// staleAfter is the age at which what a killed Receive left behind is swept away: longer than any
-// one blob takes over a link on which an apply still makes sense.
+// staleAfter is the age at which the temporary file of an interrupted transfer is deleted.
 const staleAfter = time.Hour
 
 // Receive stores the blobs of a tar stream whose entries are named by EntryName, to the stream's end.
@@ -51,7 +50,7 @@ func (s Store) Receive(r io.Reader) error {
 	}
 }
 
-// Put stores one blob as Receive does.
+// Put stores the content of r as the blob with digest d, atomically. It fails if the content does not match d.
 func (s Store) Put(d string, r io.Reader) error {
 	if err := s.prepare(); err != nil {
 		return err

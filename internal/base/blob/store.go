@@ -1,5 +1,5 @@
-// Package blob keeps content-addressed blobs in a directory of a machine: received as a tar stream,
-// checked against their digests while they are written and again while they are read.
+// Package blob stores content-addressed blobs in a directory on a node. It verifies each blob against its digest when
+// the blob is written, and again when it is read.
 package blob
 
 import (
@@ -23,7 +23,8 @@ type Store struct{ Dir string }
 // entryPrefix is the folder of blobs in a bundle and in a stream that Receive reads.
 const entryPrefix = "blobs/"
 
-// EntryName is the name under which a tar stream or a bundle carries the blob: "blobs/sha256/HEX".
+// EntryName returns the name of the blob with digest d in a tar stream or a bundle: "blobs/sha256/HEX". It fails if d
+// is not a SHA-256 digest.
 func EntryName(d string) (string, error) {
 	id, err := parse(d)
 	if err != nil {
@@ -32,7 +33,7 @@ func EntryName(d string) (string, error) {
 	return entryPrefix + id.Algorithm().String() + "/" + id.Encoded(), nil
 }
 
-// EntryDigest is the inverse of EntryName.
+// EntryDigest returns the digest "sha256:HEX" for the tar entry "blobs/sha256/HEX". It is the inverse of [EntryName].
 func EntryDigest(name string) (string, error) {
 	hex, ok := strings.CutPrefix(name, entryPrefix+"sha256/")
 	id := digest.NewDigestFromEncoded(digest.SHA256, hex)
@@ -85,9 +86,9 @@ func (s Store) open(d string) (*reader, error) {
 	return &reader{file: f, digest: d, verifier: digest.Digest(d).Verifier()}, nil
 }
 
-// Link gives the blob's file the second name path, which must not be there yet, after checking its bytes and writing
-// them to disk. The file becomes read-only for all, and must not be changed through either name. Of a blob that is corrupt or not
-// there Link says what Open does; where path is on another file system, syscall.EXDEV.
+// Link verifies the blob with digest d, syncs it, and creates a hard link to it at path, which must not exist. The file
+// becomes read-only. A missing or corrupt blob gives the same errors as with [Store.Open]. The error is [syscall.EXDEV]
+// if path is on another file system.
 func (s Store) Link(d, path string) error {
 	r, err := s.open(d)
 	if err != nil {
@@ -107,7 +108,7 @@ func (s Store) Link(d, path string) error {
 	return os.Link(r.file.Name(), path)
 }
 
-// Remove deletes the blob. One that is not there is no error.
+// Remove deletes the blob with digest d. A missing blob is not an error.
 func (s Store) Remove(d string) error {
 	path, err := s.path(d)
 	if err != nil {

@@ -1,24 +1,25 @@
-// Package event is the vocabulary of progress: what happened, on which node, to what.
-// Events are made on the machines and by the operator's process alike and travel as lines of JSON.
+// Package event defines progress events: what happened, on which node, and to what. The agent on the nodes and the
+// operator's process both emit them. They travel as lines of JSON.
 package event
 
 import "time"
 
-// Kind says what an Event reports.
+// Kind is the type of an [Event], such as started or failed.
 type Kind string
 
+// The kinds of events.
 const (
 	Started  Kind = "started"  // a stage or subject began
 	Progress Kind = "progress" // Done of Total units (bytes, nodes, conditions)
 	Changed  Kind = "changed"  // the subject was changed on the machine
-	Done     Kind = "done"     // a stage or subject ended well
+	Done     Kind = "done"     // a stage or subject succeeded
 	Waiting  Kind = "waiting"  // a condition is not met yet; Message says why
-	Warning  Kind = "warning"  // worth a human's eye, not in the way
-	Failed   Kind = "failed"   // a stage or subject ended badly; Message is the error
-	Ran      Kind = "ran"      // a command ended on the machine: Subject is its arguments, Message its exit status. For logs, not for people
+	Warning  Kind = "warning"  // something needs attention, but the work continues
+	Failed   Kind = "failed"   // a stage or subject failed; Message is the error
+	Ran      Kind = "ran"      // for logs only: a command ended on a node; Subject is its arguments, Message its exit status
 )
 
-// Event is one thing that happened. It never holds a secret.
+// Event is one progress report about a stage or a subject. It never holds a secret.
 type Event struct {
 	Time    time.Time `json:"time"`
 	Kind    Kind      `json:"kind"`
@@ -28,16 +29,16 @@ type Event struct {
 	Message string    `json:"message,omitempty"`
 	Done    int64     `json:"done,omitempty"`
 	Total   int64     `json:"total,omitempty"`
-	Seconds float64   `json:"seconds,omitempty"` // that a command took
+	Seconds float64   `json:"seconds,omitempty"` // duration of the command, for [Ran]
 }
 
-// Sink takes events. Implementations are safe for concurrent use and do not block for long.
+// Sink receives events. Implementations are safe for concurrent use, and do not block for long.
 type Sink interface{ Emit(Event) }
 
-// SinkFunc makes a Sink of a function.
+// SinkFunc adapts a function to the [Sink] interface.
 type SinkFunc func(Event)
 
-// Emit calls f, stamping the time when it is absent.
+// Emit calls f with e. It first sets e.Time to the current time if that is zero.
 func (f SinkFunc) Emit(e Event) {
 	if e.Time.IsZero() {
 		e.Time = time.Now()
@@ -48,7 +49,7 @@ func (f SinkFunc) Emit(e Event) {
 // Discard is the Sink that drops everything.
 var Discard Sink = SinkFunc(func(Event) {})
 
-// On returns a Sink that names node and stage in every event that leaves them empty.
+// On returns a Sink that forwards events to s, and fills in their Node and Stage fields if those are empty.
 func On(s Sink, node, stage string) Sink {
 	return SinkFunc(func(e Event) {
 		if e.Node == "" {

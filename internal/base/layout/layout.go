@@ -1,49 +1,51 @@
-// Package layout says where on a machine a cluster's files lie: where kubeadm has them, so that every runbook and tool that knows
-// kubeadm's clusters finds its way here.
+// Package layout defines the paths of a cluster's files on a node. They follow kubeadm's, so that runbooks and tools
+// for kubeadm clusters work.
 package layout
 
-// Of Kubernetes.
+// Paths of Kubernetes, etcd and containerd on a node.
 const (
-	Kubernetes     = "/etc/kubernetes"
-	Manifests      = Kubernetes + "/manifests" // of static pods, as POD.yaml
-	PKI            = Kubernetes + "/pki"
-	EtcdPKI        = PKI + "/etcd"
-	EtcdKeys       = Kubernetes + "/etcd"       // the member's own, which its user may read: all of PKI is root's
-	AdminConf      = Kubernetes + "/admin.conf" // on control planes, for whoever is root there
-	KubeletConf    = Kubernetes + "/kubelet.conf"
-	Cloud          = Kubernetes + "/cloud" // on control planes: the logins of the BMCs
-	Balancer       = Kubernetes + "/loadbalancer"
-	Kubelet        = "/var/lib/kubelet"
-	KubeletConfig  = Kubelet + "/config.yaml"
-	KubeletPKI     = Kubelet + "/pki"
-	Etcd           = "/var/lib/etcd"
-	EtcdMember     = Etcd + "/member" // the data, which etcd makes itself
-	EtcdWAL        = EtcdMember + "/wal"
-	EtcdMark       = EtcdMember + "/slipway-" // and 16 hexadecimal digits: whose data it is
-	EtcdStarted    = ".started"               // after the name of a mark: distro/etcd makes this file once the member has a log
-	CNIPlugins     = "/opt/cni/bin"
-	PodNetworks    = "/etc/cni/net.d"
-	Containerd     = "/var/lib/containerd"
-	ContainerdConf = "/etc/containerd/config.toml"
-	Registries     = "/etc/containerd/certs.d" // HOST/hosts.toml says how a registry is reached
+	Kubernetes     = "/etc/kubernetes"             // directory of the configuration of Kubernetes
+	Manifests      = Kubernetes + "/manifests"     // directory of the static pod manifests, each POD.yaml
+	PKI            = Kubernetes + "/pki"           // directory of the cluster's certificates and keys
+	EtcdPKI        = PKI + "/etcd"                 // directory of etcd's CA and certificates
+	EtcdKeys       = Kubernetes + "/etcd"          // directory of the member's keys that etcd's user can read; PKI is root's
+	AdminConf      = Kubernetes + "/admin.conf"    // the administrator's kubeconfig, on control planes
+	KubeletConf    = Kubernetes + "/kubelet.conf"  // the kubelet's kubeconfig
+	Cloud          = Kubernetes + "/cloud"         // directory of the BMC logins, on control planes
+	Balancer       = Kubernetes + "/loadbalancer"  // directory of the configuration of HAProxy and keepalived
+	Kubelet        = "/var/lib/kubelet"            // the kubelet's data directory
+	KubeletConfig  = Kubelet + "/config.yaml"      // the kubelet's configuration file
+	KubeletPKI     = Kubelet + "/pki"              // directory of the kubelet's certificates
+	Etcd           = "/var/lib/etcd"               // etcd's data directory
+	EtcdMember     = Etcd + "/member"              // directory of the member's data, which etcd creates
+	EtcdWAL        = EtcdMember + "/wal"           // directory of etcd's write-ahead log
+	EtcdMark       = EtcdMember + "/slipway-"      // prefix of the marker file that identifies the member; 16 hex digits follow
+	EtcdStarted    = ".started"                    // suffix of a marker's name; distro/etcd creates that file once it has a log
+	CNIPlugins     = "/opt/cni/bin"                // directory of the CNI plugin binaries
+	PodNetworks    = "/etc/cni/net.d"              // directory of the CNI configuration
+	Containerd     = "/var/lib/containerd"         // containerd's data directory
+	ContainerdConf = "/etc/containerd/config.toml" // containerd's configuration file
+	Registries     = "/etc/containerd/certs.d"     // directory of the registry settings, each HOST/hosts.toml
 )
 
-// VolumesMark is a file in the directory of local volumes. Without it, the disk is not mounted and no volume is made.
+// VolumesMark is the name of a marker file in the directory of local volumes. If it is missing, the disk is taken to be
+// unmounted, and no volume is created.
 const VolumesMark = ".slipway-volumes"
 
-// Of the machine's owner.
+// System directories that Slipway shares with the machine's owner.
 const (
-	Programs = "/usr/local/bin"
-	Units    = "/etc/systemd/system"
+	Programs = "/usr/local/bin"      // directory of installed binaries
+	Units    = "/etc/systemd/system" // directory of systemd units
 )
 
-// Of Slipway.
+// Slipway's own paths on a node.
 const (
-	Home     = "/var/lib/slipway"         // what it knows of the machine
-	Removed  = "/var/lib/slipway-removed" // what cannot be made again, and was in the way
-	Settings = "/etc/slipway"
-	Network  = Settings + "/network.json" // on control planes whose pod network is the user's
-	// EtcdMarkLink and the digits of an [EtcdMark] is a symbolic link to that mark.
+	Home     = "/var/lib/slipway"         // directory of Slipway's state on the node
+	Removed  = "/var/lib/slipway-removed" // directory for irreplaceable data that Slipway has moved aside
+	Settings = "/etc/slipway"             // directory of Slipway's configuration
+	Network  = Settings + "/network.json" // network settings, on control planes if the user runs the pod network
+	// EtcdMarkLink is the path prefix of a symbolic link to the [EtcdMark] file. The marker's 16 digits follow.
 	EtcdMarkLink = Home + "/etcd-mark-"
-	Copy         = Home + "/copy" // there on control planes of a restored cluster whose original may still run
+	// Copy is a marker file on the control planes of a restored cluster whose original may still run.
+	Copy = Home + "/copy"
 )

@@ -32,7 +32,7 @@ func Program(t testing.TB, name, debianPackage string) string {
 	return path
 }
 
-// Tool skips the test with -short, because it needs a large program that is not compiled with the tests.
+// Tool skips the test under -short. Call it in tests that must first compile program, which is slow.
 func Tool(t testing.TB, program string) {
 	t.Helper()
 	if testing.Short() {

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Hidden stands for a value that is not shown.
+// Hidden is the placeholder that replaces a value in a redacted configuration file.
 const Hidden = "(hidden)"
 
 var (
@@ -22,8 +22,8 @@ var (
 	loginWords = regexp.MustCompile(secretWords + `|(?i:auth|header|login|user|pass|key|env)`)
 )
 
-// ForeignConfig returns a configuration file that others have written, without its values. It keeps the lines that are also in one of
-// the public texts, and of the other lines only the names of settings. A file of certificates is kept whole.
+// ForeignConfig returns text, a configuration file that Slipway did not write, with its values replaced by [Hidden].
+// Lines that also occur in one of the public texts stay. A file with only certificates or public keys stays whole.
 func ForeignConfig(text []byte, public ...[]byte) string {
 	return hideUnknown(text, public, func(lines []string) {
 		for i, line := range lines {

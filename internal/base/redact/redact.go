@@ -1,4 +1,4 @@
-// Package redact takes secrets out of text and objects that others are going to read.
+// Package redact removes secrets from text and objects before they are shown or shared.
 package redact
 
 import (
@@ -41,13 +41,15 @@ var (
 	}
 )
 
-// Sensitive reports whether a name is like that of a secret.
+// Sensitive reports whether name, such as that of a variable or a key, suggests a secret value: "password", "token" and
+// the like.
 func Sensitive(name string) bool { return sensitive.MatchString(name) }
 
-// Filter is safe for concurrent use.
+// Filter replaces known secrets, and text that looks like a secret, with "[redacted]". It is safe for concurrent use.
 type Filter struct{ known *strings.Replacer }
 
-// New makes a filter that also knows these secrets: as they are, line by line, quoted, and in base64.
+// New returns a Filter that redacts the given secrets: whole or line by line, and plain, quoted, URL-escaped or in
+// base64. It ignores values below 6 bytes and above 8 KiB.
 func New(secrets []string) *Filter {
 	var forms, pairs []string
 	for _, secret := range secrets {
@@ -65,12 +67,13 @@ func New(secrets []string) *Filter {
 	return &Filter{strings.NewReplacer(pairs...)}
 }
 
-// Text is text without secrets.
+// Text returns text with the known secrets, the output of probes and the matches of [Shapes] redacted.
 func (f *Filter) Text(text string) string {
 	return Shapes(output.ReplaceAllString(f.known.Replace(text), "${1}"+mark))
 }
 
-// Shapes takes out only what looks like a secret.
+// Shapes returns text with everything that looks like a secret replaced by "[redacted]": private keys, tokens,
+// passwords in URLs and the like. Unlike a [Filter], it knows no actual secrets.
 func Shapes(text string) string {
 	for _, shape := range shapes {
 		text = shape.ReplaceAllString(text, "${1}"+mark)
@@ -78,7 +81,8 @@ func Shapes(text string) string {
 	return text
 }
 
-// YAML writes v without secrets, and without the fields of Kubernetes objects in which people put them.
+// YAML returns v as YAML with all strings redacted. It drops the fields of Kubernetes objects that often hold secrets,
+// such as env, args and annotations.
 func (f *Filter) YAML(v any) (string, error) {
 	text, err := json.Marshal(v)
 	if err != nil {

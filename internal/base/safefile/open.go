@@ -1,5 +1,6 @@
-// Package safefile tells whose files may be used for what is done as root, on this machine or on others: only those that no other user
-// can have put where they are, or can change. It judges folders as OpenSSH does before it uses a key.
+// Package safefile reads and writes files without trusting the machine's other users. It checks the owner and the
+// permissions of every directory and link on a path, as OpenSSH does for keys. The trusted users are root, the current
+// user and, under sudo, the user who called sudo.
 package safefile
 
 import (
@@ -14,7 +15,7 @@ import (
 // folder on the way to it, or own any of them, the error is an *Error. With sudo, the one who called sudo is trusted as well.
 func Open(path string) (*os.File, error) { return caller().open(path) }
 
-// Check is nil for a file that Open opens.
+// Check returns the error that [Open] would return for path, or nil if the file is safe to use.
 func Check(path string) error {
 	f, err := Open(path)
 	if err != nil {
@@ -23,7 +24,8 @@ func Check(path string) error {
 	return f.Close()
 }
 
-// Owned is nil for what belongs to root, to the user who runs this program, or with sudo to who called it.
+// Owned returns an error unless the file that info describes belongs to root, the current user or the user who called
+// sudo. path is only for the message.
 func Owned(path string, info fs.FileInfo) error {
 	if f := caller().owned(path, info); f != nil {
 		return f

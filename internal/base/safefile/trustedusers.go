@@ -17,7 +17,7 @@ type trusted struct {
 	group  string // path
 }
 
-// caller trusts root and who runs this program: with sudo also who called it, and could have done the same.
+// caller returns the trusted users: root, the current user and, under sudo, the user who called sudo.
 func caller() trusted {
 	t := trusted{users: []int{0}, passwd: "/etc/passwd", group: "/etc/group"}
 	if id := os.Geteuid(); id != 0 {

@@ -9,16 +9,18 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Write gives a file that text, whole or not at all. If the file exists, it keeps its permissions and, where root writes, its owner; a link to
-// it stays a link. It refuses devices, and the paths that [safefile.Destination] refuses.
+// Write atomically creates or replaces the file at path with text. An existing file keeps its mode and, if root writes,
+// its owner. A symbolic link is followed. Write refuses files that are not regular, and the paths that [Destination]
+// refuses.
 func Write(path string, text []byte) error { return write(path, text, 0, Destination) }
 
-// WriteSecret is Write for what others must not read: the file gets exactly that mode, whatever it had.
+// WriteSecret is like [Write], but sets the file's permissions to exactly mode, even if the file exists.
 func WriteSecret(path string, text []byte, mode fs.FileMode) error {
 	return write(path, text, mode, Destination)
 }
 
-// Edit is Write for a file that the operator already relies on, such as the cluster file. It may be a colleague's in a group's folder.
+// Edit is like [Write], but also accepts another user's file in a group-writable directory. Use it for files that a
+// team shares, such as the cluster file.
 func Edit(path string, text []byte) error { return write(path, text, 0, SharedDestination) }
 
 // write keeps the mode of a file if mode is 0.

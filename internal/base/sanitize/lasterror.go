@@ -6,10 +6,11 @@ import (
 	"strings"
 )
 
-// errorLine knows klog, zap, logrus, CoreDNS, HAProxy, and Go's own last words.
+// errorLine matches error lines of klog, zap, logrus, CoreDNS and HAProxy, and Go panics.
 var errorLine = regexp.MustCompile(`^[EF]\d{4} |"level":"(error|fatal|panic)"|level=(error|fatal)|\[(ERROR|FATAL|ALERT)\]|^(?i:error|panic|fatal)\b|^flag provided but`)
 
-// LastError is the last line of a log that is an error, or else its last line.
+// LastError returns the last line of log that looks like an error, or else the last line. The result is sanitized by
+// [Line].
 func LastError(log string) string {
 	lines := strings.Split(strings.TrimSpace(log), "\n")
 	for _, line := range slices.Backward(lines) {

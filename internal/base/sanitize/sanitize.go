@@ -1,4 +1,5 @@
-// Package sanitize makes text from elsewhere fit to be told: what a program said, what an archive or a server names. It may be an attacker's.
+// Package sanitize makes untrusted text, such as a program's output or a name from an archive, safe to show in a
+// message.
 package sanitize
 
 import (
@@ -7,11 +8,11 @@ import (
 	"unicode"
 )
 
-// Longest is how many characters of a text are told.
+// Longest is the maximum length of a result of [Line], in characters.
 const Longest = 1000
 
-// Line gives text as one line of printable characters, without what would command a terminal, and no longer than Longest. Lines are
-// joined by semicolons. Given what it gave, it changes nothing.
+// Line returns text as one line of printable characters, truncated to [Longest]. It joins lines with "; " and replaces
+// control characters with spaces. It is idempotent.
 func Line(text string) string {
 	text = strings.ToValidUTF8(text[:min(len(text), 4*(Longest+1))], "") // a character takes at most four bytes
 	var lines []string
@@ -27,7 +28,7 @@ func Line(text string) string {
 	return text
 }
 
-// Lines gives each text as Line does, and no more than most of them.
+// Lines returns the first most elements of texts, each sanitized by [Line].
 func Lines(texts []string, most int) []string {
 	var out []string
 	for _, text := range texts[:min(len(texts), most)] {

@@ -11,12 +11,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Spare is how many bytes stay free of a file system that something large is written to. etcd's data may lie there, too, and images, logs
-// and all else that a control plane writes: no archive is worth a member that cannot write any more.
+// Spare is the disk space that large writes must leave free, in bytes. etcd's data, images and logs may share the file
+// system.
 const Spare = 512 << 20
 
-// Room is nil where so many bytes can be written below the path, which need not be there yet, with Spare left. The error calls them what.
-// What is free is asked of free, which is Free but in tests.
+// Room returns an error unless the file system of path has room for bytes plus [Spare]. path need not exist yet. what
+// names the data in the error. free measures the space: pass [Free], except in tests.
 func Room(path, what string, bytes int64, free func(path string) (int64, error)) error {
 	at := path
 	for {
@@ -40,7 +40,7 @@ func Room(path, what string, bytes int64, free func(path string) (int64, error))
 	return nil
 }
 
-// Free is how many bytes can be written to the file system that the path is on, without what is kept back for root: that is to be let be.
+// Free returns the available bytes on the file system of path, without the blocks that are reserved for root.
 func Free(path string) (int64, error) {
 	var on unix.Statfs_t
 	if err := unix.Statfs(path, &on); err != nil {

@@ -1,5 +1,5 @@
-// Package scratch gives folders for what must not outlive the run that needs it, however that ends: a run that is killed leaves its
-// folder behind, and the next one with the same parent and prefix deletes it.
+// Package scratch creates temporary directories, and checks for free disk space. If a killed process leaves a directory
+// behind, the next [New] with the same parent and prefix deletes it.
 package scratch
 
 import (
@@ -19,13 +19,14 @@ import (
 
 const lockName = "lock"
 
-// Dir is a folder of mode 0700 that is this run's alone.
+// Dir is a temporary directory of mode 0700, which this process holds locked until [Dir.Remove].
 type Dir struct {
 	path string
 	lock *flock.Flock
 }
 
-// New makes one in parent, whose name begins with prefix, and deletes those of the same prefix that nobody holds any more.
+// New creates and locks a temporary directory in parent, with a name that begins with prefix. It first deletes the
+// current user's directories with that prefix that no process holds any more.
 func New(parent, prefix string) (*Dir, error) {
 	if err := sweep(parent, prefix); err != nil {
 		return nil, err
@@ -41,10 +42,10 @@ func New(parent, prefix string) (*Dir, error) {
 	return d, nil
 }
 
-// Path is that of a file in the folder.
+// Path returns the path of the file name in the directory.
 func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
 
-// Remove deletes the folder with all that is in it.
+// Remove deletes the directory with its contents, and releases its lock.
 func (d *Dir) Remove() error { return errors.Join(rmtree.RemoveAll(d.path), d.lock.Close()) }
 
 // sweep deletes folders whose run has ended. Those of other users are left alone, also by root: the parent may be /tmp, and what
@@ -81,7 +82,8 @@ func sweep(parent, prefix string) error {
 	return nil
 }
 
-// Receive writes a file of unknown size, and fails before it fills the disk.
+// Receive copies from into the file name in the directory, with mode 0600. It fails if the copy would leave less than
+// [Spare] bytes free.
 func (d *Dir) Receive(name string, from io.Reader) error {
 	free, err := Free(d.path)
 	if err != nil {

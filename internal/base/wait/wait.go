@@ -1,5 +1,5 @@
-// Package wait waits for named conditions. What is waited for, and why it does not hold yet, is told
-// while waiting and when time runs out.
+// Package wait polls named conditions until they hold. It reports what is still missing, both while it waits and when
+// time runs out.
 package wait
 
 import (
@@ -18,18 +18,18 @@ import (
 // Condition is something that must become true, such as "etcd has 3 healthy voters".
 type Condition struct {
 	Name string
-	Node string                      // where it belongs to one node
+	Node string                      // the node that the condition is about; "" for the cluster
 	Test func(context.Context) error // nil when it holds; the error says what is missing
 }
 
 const (
-	interval = 200 * time.Millisecond // between tests, or as long as the last one took if that is longer, up to longest:
-	longest  = 5 * time.Second        // a machine that is slow to answer has better to do than to answer again
-	tell     = 3 * time.Second        // how often the reason for waiting is told
+	interval = 200 * time.Millisecond // shortest pause between tests; a slow test pauses as long as it took
+	longest  = 5 * time.Second        // longest pause between tests
+	tell     = 3 * time.Second        // how often a Waiting event is emitted
 )
 
-// Wait polls all conditions in parallel until each held once, or ctx ends. The error names every
-// condition that did not hold, with what its last test said.
+// Wait polls all conditions in parallel until each has held once, or ctx ends. It emits Waiting and Done events to
+// sink. The error names every condition that did not hold, with the error of its last test.
 func Wait(ctx context.Context, sink event.Sink, conditions ...Condition) error {
 	var g errgroup.Group
 	failures := make([]error, len(conditions))

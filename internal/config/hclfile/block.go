@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// Block is one block of the file whose names have been checked against its type.
-// Its attributes are not evaluated yet: a node's depend on for_each.
+// Block is a block of the file whose names have been checked against its [BlockType]. Its attributes are not evaluated
+// yet: a [Section] evaluates them.
 type Block struct {
 	typ        *BlockType
 	Label      string // "" without one
@@ -77,7 +77,7 @@ func (r *Reader) readLabel(child *hclsyntax.Block, t *BlockType, b *Block) {
 	}
 }
 
-// Unlabelled reports whether b lacks the label that it should have, which has been reported.
+// Unlabelled reports whether b has no label. If its type needs one, that error has been reported already.
 func (b *Block) Unlabelled() bool { return b.Label == "" && b.LabelRange == hcl.Range{} }
 
 func (r *Reader) unknownAttribute(a *hclsyntax.Attribute, t *BlockType) {
@@ -145,7 +145,8 @@ func (r *Reader) unknownBlock(child *hclsyntax.Block, t *BlockType) {
 		t.Name, Suggest(child.Type, t.blockNames()), Takes("blocks", t.blockNames()))
 }
 
-// Takes lists what would have been right.
+// Takes returns a sentence for an error message, with a leading space: " It takes the attributes a, b." what is the
+// plural noun, and names are the valid names.
 func Takes(what string, names []string) string {
 	if len(names) == 0 {
 		return " It takes no " + what + "."
@@ -165,7 +166,7 @@ func inOrder(attrs hclsyntax.Attributes) []*hclsyntax.Attribute {
 	return out
 }
 
-// All lists the blocks of one type in b; Only gives the one, or nil.
+// All returns the child blocks of type name, in the file's order.
 func (b *Block) All(name string) []*Block {
 	var out []*Block
 	for _, c := range b.blocks {
@@ -176,6 +177,7 @@ func (b *Block) All(name string) []*Block {
 	return out
 }
 
+// Only returns the first child block of type name, or nil if there is none.
 func (b *Block) Only(name string) *Block {
 	if all := b.All(name); len(all) > 0 {
 		return all[0]

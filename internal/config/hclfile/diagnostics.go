@@ -10,16 +10,16 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// Headline says in a few words what is wrong. It is all that errors about a text of others tell, so nothing of a text may get into it:
-// constants become headlines by themselves, and only what is in the program's own tables may be converted.
+// Headline is the short summary of a diagnostic. Errors about untrusted text show only the headline, so it must never
+// contain any input. Convert only constants and names from the schema to a Headline.
 type Headline string
 
-// Errorf reports one error at rng. The detail says what was expected and what to do.
+// Errorf records an error at rng, and reading continues. detail is a format that says what was expected and what to do.
 func (r *Reader) Errorf(rng hcl.Range, summary Headline, detail string, args ...any) {
 	r.Report(rng, string(summary), summary, detail, args...)
 }
 
-// Report is Errorf where errors about a text of others say something else than the summary: told.
+// Report is like [Reader.Errorf] with two summaries: summary for the operator's own file, and told for untrusted text.
 func (r *Reader) Report(rng hcl.Range, summary string, told Headline, detail string, args ...any) {
 	r.diags = append(r.diags, &hcl.Diagnostic{
 		Severity: hcl.DiagError,
@@ -30,13 +30,13 @@ func (r *Reader) Report(rng hcl.Range, summary string, told Headline, detail str
 	})
 }
 
-// ErrorAbout is Errorf with a name from the text behind the headline.
+// ErrorAbout is like [Reader.Errorf], but appends the quoted name to the summary. name may come from the input.
 func (r *Reader) ErrorAbout(rng hcl.Range, summary Headline, name, detail string, args ...any) {
 	r.Report(rng, fmt.Sprintf("%s %q", summary, name), summary, detail, args...)
 }
 
-// Sorted gives what was reported in the order of the files, each thing once: the attributes of a node
-// with for_each are evaluated once per instance, and may well fail the same way each time.
+// Sorted returns the recorded diagnostics in source order, without duplicates. Duplicates arise because a block with
+// for_each is evaluated once for each instance.
 func (r *Reader) Sorted() hcl.Diagnostics {
 	diags := slices.Clone(r.diags)
 	slices.SortStableFunc(diags, func(a, b *hcl.Diagnostic) int {
@@ -54,7 +54,7 @@ func (r *Reader) Sorted() hcl.Diagnostics {
 	})
 }
 
-// Subject is what a diagnostic is about.
+// Subject returns the source range that d is about, or the zero Range if it has none.
 func Subject(d *hcl.Diagnostic) hcl.Range {
 	if d.Subject == nil {
 		return hcl.Range{}
@@ -62,7 +62,7 @@ func Subject(d *hcl.Diagnostic) hcl.Range {
 	return *d.Subject
 }
 
-// Err is an *Error with what was reported, or nil.
+// Err returns the recorded diagnostics as one error, or nil if none of them is an error.
 func (r *Reader) Err() error {
 	if diags := r.Sorted(); diags.HasErrors() {
 		return NewError(diags, r.files.byName)
@@ -88,7 +88,8 @@ func hugeNumber(body *hclsyntax.Body) *hclsyntax.LiteralValueExpr {
 	return found
 }
 
-// Setting names what stands at a place of the file, in words of the schema: ", address in node", ", node", or "".
+// Setting returns the name of the attribute or block at a position, as a suffix for an error message: ", address in
+// node", ", node" or "". It uses only names from the schema.
 func (r *Reader) Setting(at hcl.Pos) string { return setting(r.body, r.schema, at) }
 
 func setting(body *hclsyntax.Body, t *BlockType, at hcl.Pos) string {

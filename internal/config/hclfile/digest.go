@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// inputs is everything that went into a Cluster, as hashes.
+// inputs holds a hash of each input that the reader has read.
 type inputs struct{ seen []string }
 
 // add records content read as kind ("file", "var", …). Where it lay is not part of it, except for name,

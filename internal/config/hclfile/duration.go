@@ -9,7 +9,7 @@ import (
 
 const day = 24 * time.Hour
 
-// Duration reads "365d", "8760h", "90m" or "10s".
+// Duration reads the attribute name as a duration from lo to hi, inclusive. See [ParseDuration] for the form.
 func (s Section) Duration(name string, lo, hi time.Duration) (time.Duration, bool) {
 	text, ok := s.Text(name)
 	if !ok {
@@ -27,7 +27,7 @@ func (s Section) Duration(name string, lo, hi time.Duration) (time.Duration, boo
 	return v, true
 }
 
-// ParseDuration reads a length of time that is written as in the file, such as the value of a flag.
+// ParseDuration is like [time.ParseDuration], but also accepts whole days, such as "365d".
 func ParseDuration(text string) (time.Duration, error) {
 	expected := fmt.Errorf("expected a number with a unit, such as 365d, 8760h, 90m or 10s")
 	if m := regexp.MustCompile(`^([0-9]{1,6})d$`).FindStringSubmatch(text); m != nil {
@@ -44,7 +44,7 @@ func ParseDuration(text string) (time.Duration, error) {
 	return v, nil
 }
 
-// Span prints a duration as it would be written in the file.
+// Span formats v in the largest whole unit, as the cluster file writes it: "365d", "2h", "90m" or "10s".
 func Span(v time.Duration) string {
 	if v >= day && v%day == 0 {
 		return fmt.Sprintf("%dd", v/day)

@@ -12,7 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Format gives a file the usual layout of HCL, and reports whether it had another. Without write it only reports.
+// Format reports whether the HCL file at path differs from the standard layout. If write is true, it also rewrites the
+// file in that layout. A syntax error is an error.
 func Format(path string, write bool) (differs bool, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -29,7 +30,7 @@ func Format(path string, write bool) (differs bool, err error) {
 	return differs, err
 }
 
-// Quote writes a text as it stands in HCL. Nothing in it is evaluated.
+// Quote returns text as a quoted HCL string, escaped so that nothing in it is evaluated.
 func Quote(text string) string {
 	return string(hclwrite.TokensForValue(cty.StringVal(text)).Bytes())
 }

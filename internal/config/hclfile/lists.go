@@ -6,13 +6,13 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// Item is one element of a list or map, with the place it stands at where that can be told.
+// Item is one element of a list or map attribute, with its source range.
 type Item struct {
 	Key, Value string // the key is "" in a list
 	At         hcl.Range
 }
 
-// List reads a list of texts.
+// List reads the attribute name as a list of strings. It reports and skips null elements.
 func (s Section) List(name string) ([]Item, bool) {
 	v, ok := s.Value(name)
 	if !ok {
@@ -36,7 +36,8 @@ func (s Section) List(name string) ([]Item, bool) {
 	return items, true
 }
 
-// Pairs reads a map of texts, in the order of its keys.
+// Pairs reads the attribute name as a map of strings, and returns its entries sorted by key. It reports and skips null
+// values.
 func (s Section) Pairs(name string) ([]Item, bool) {
 	v, ok := s.Value(name)
 	if !ok {

@@ -48,7 +48,7 @@ func literal(expr hclsyntax.Expression) bool {
 	return false
 }
 
-// takesLines reports whether a setting may be a text of several lines. Whoever reads it takes nothing else.
+// takesLines reports whether the attribute name may be a text of several lines.
 func (t *BlockType) takesLines(name string) bool {
 	if t == nil { // a block that there is not, which is reported later
 		return false
@@ -72,11 +72,11 @@ func literalKey(expr hclsyntax.Expression) bool {
 	return ok && !key.ForceNonLiteral && (hcl.ExprAsKeyword(key.Wrapped) != "" || literal(key.Wrapped))
 }
 
-// Printable reports whether text is one line that shows as what it is: no control characters, such as those that command a terminal,
-// and nothing invisible.
+// Printable reports whether text is valid UTF-8 with only printable characters: no line breaks, control characters or
+// invisible characters.
 func Printable(text string) bool {
 	return utf8.ValidString(text) && !slices.ContainsFunc([]rune(text), func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
-// PrintableLines is Printable for a text of several lines.
+// PrintableLines is like [Printable], but allows newlines.
 func PrintableLines(text string) bool { return Printable(strings.ReplaceAll(text, "\n", "")) }

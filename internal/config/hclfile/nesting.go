@@ -5,8 +5,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// maxNesting is far beyond what anyone writes. The parser calls itself for each level and, in templates,
-// takes time that doubles with it, so that a small file could exhaust the stack or the reader's patience.
+// maxNesting limits the depth of brackets and templates. The parser recurses for each level, and its time doubles with
+// each level of templates, so a small file could otherwise exhaust the stack or hang.
 const maxNesting = 64
 
 // nested reports whether src is nested too deeply to be parsed, and says so.

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Path makes an absolute path of one in the file: ~ is the home folder, anything else that is not
-// absolute is relative to the file.
+// Path resolves a path from the file to an absolute path. "~" is the home directory, and a relative path starts at the
+// file's directory. Path always fails for a reader from [NewData].
 func (r *Reader) Path(p string) (string, error) {
 	switch {
 	case r.data != nil:
@@ -32,8 +32,9 @@ func (r *Reader) Path(p string) (string, error) {
 	return filepath.Join(r.dir, p), nil
 }
 
-// File reads an attribute that is a path, and has check look at what is there.
-// The check of one path runs once, however many nodes name it.
+// File reads the attribute name as a file path, and returns the absolute path. kind names the file in errors, such as
+// "private key". check validates the file, once for each attribute name and path. It is skipped if it is nil or
+// [Options.Unchecked] is set.
 func (s Section) File(name, kind string, check func(path string) error) (string, bool) {
 	written, ok := s.Text(name)
 	if !ok {
@@ -66,8 +67,8 @@ func (s Section) File(name, kind string, check func(path string) error) (string,
 	return path, true
 }
 
-// Content reads an attribute that becomes part of the cluster's declaration: the path of a file, or, as file() gives it, the text in it. from is how
-// messages call the text.
+// Content returns the text of the attribute name if it has several lines, and otherwise the content of the file that it
+// names. kind names the file in errors. from describes the source for the caller's errors: the path, or "this text".
 func (s Section) Content(name, kind string) (text, from string, ok bool) {
 	if text, ok = s.Text(name); !ok || strings.Contains(text, "\n") {
 		return text, "this text", ok

@@ -1,5 +1,5 @@
-// Package hclfile reads an HCL file by a schema, with variables, locals and functions. It reports every error at its place, with
-// what was expected. What the blocks mean is for its callers.
+// Package hclfile reads an HCL file against a schema, with variables, locals and functions. It reports every error with
+// its source position and what was expected. Package config gives the blocks their meaning.
 package hclfile
 
 import (
@@ -15,7 +15,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// Options is what a file is read with.
+// Options are the options of [New].
 type Options struct {
 	// Vars are values of variables, as from --var name=value. They win over VarFiles, which win, the last
 	// first, over SLIPWAY_VAR_name in the environment and over the variable's default.
@@ -23,13 +23,13 @@ type Options struct {
 	// VarFiles are paths of files of "name = value" lines (HCL, or JSON when the name ends in .json),
 	// relative to the working directory.
 	VarFiles []string
-	// Unchecked lets Section.File take paths without a look at what is there.
+	// Unchecked makes [Section.File] accept paths without checking the files.
 	Unchecked bool
-	// Text is what the file is going to hold; nil to read the file.
+	// Text is parsed in place of the file's content, unless it is nil.
 	Text []byte
 }
 
-// Reader reads one file, once.
+// Reader parses and evaluates one HCL file, and collects its diagnostics. It is for a single use.
 type Reader struct {
 	path   string
 	dir    string // absolute, of the file: what paths in it are relative to
@@ -45,7 +45,8 @@ type Reader struct {
 	seen   map[string]string // files that were checked: path and kind → what is wrong with it
 }
 
-// New prepares to read the operator's own file: what it says is evaluated, and may read files and the environment.
+// New returns a Reader for the operator's own file at path. The Reader evaluates expressions, which can read files and
+// the environment.
 func New(path string, schema *BlockType, opts Options) *Reader {
 	r := &Reader{path: path, schema: schema, opts: opts, files: sources{map[string]*hcl.File{}, map[string]int{}}, seen: map[string]string{}}
 	abs, err := filepath.Abs(path)
@@ -56,19 +57,19 @@ func New(path string, schema *BlockType, opts Options) *Reader {
 	return r
 }
 
-// IsData reports whether NewData made r.
+// IsData reports whether r reads untrusted text, that is, whether [NewData] made it.
 func (r *Reader) IsData() bool { return r.data != nil }
 
-// NewData prepares to read a text that others may have written. It may hold literals only, and no attribute or block that the schema keeps for the
-// operator's own file. Nothing but the text is read.
+// NewData returns a Reader for untrusted text, which errors call name. The Reader accepts only literal values, and only
+// the schema of [BlockType.Written]. It reads no file and no environment.
 func NewData(name string, text []byte, schema *BlockType) *Reader {
 	r := New(name, schema, Options{Unchecked: true})
 	r.data = append([]byte{}, text...) // not nil when empty
 	return r
 }
 
-// Read checks the file against the schema, and gives its variables and locals their values. It returns nil if the file cannot be
-// parsed. What else is wrong is reported and left out.
+// Read parses the file, checks it against the schema, and evaluates variables and locals. It returns the root block, or
+// nil if the file cannot be parsed. It records all errors for [Reader.Err], and omits invalid parts.
 func (r *Reader) Read() *Block {
 	body := r.parse()
 	if body == nil {
@@ -88,13 +89,14 @@ func (r *Reader) Read() *Block {
 	return file
 }
 
-// Dir is the folder of the file, absolute.
+// Dir returns the absolute path of the directory that holds the file.
 func (r *Reader) Dir() string { return r.dir }
 
-// Digest is "sha256:…" over everything that was read: the file, files of variables, variables, and what file() and fileexists() gave.
+// Digest returns a "sha256:…" hash of all inputs so far: the file, variables, variable files, and the results of file()
+// and fileexists().
 func (r *Reader) Digest() string { return r.inputs.digest() }
 
-// Sources are the files that errors can point at, by name.
+// Sources returns the source files that diagnostics can point at, by file name.
 func (r *Reader) Sources() map[string]*hcl.File { return r.files.byName }
 
 // parse reads the main file. A file with a syntax error is not looked at further: what the parser

@@ -10,7 +10,7 @@ import (
 // maxFile bounds every file that is read, which also bounds how deep the parser can nest.
 const maxFile = 256 << 10
 
-// ReadFile reads a regular file of at most maxFile bytes: no device, no pipe, no endless stream.
+// ReadFile returns the content of the file at path. It fails unless that is a regular file of at most 256 KiB.
 func ReadFile(path string) ([]byte, error) {
 	info, err := os.Stat(path)
 	switch {
@@ -26,7 +26,8 @@ func ReadFile(path string) ([]byte, error) {
 	return os.ReadFile(path)
 }
 
-// Reason strips the path from an error about it, since messages name the path as the user wrote it.
+// Reason returns the message of err without the operation and path of an [fs.PathError], so that the caller can name
+// the path as the user wrote it.
 func Reason(err error) string {
 	var pe *fs.PathError
 	if errors.As(err, &pe) {
@@ -35,7 +36,7 @@ func Reason(err error) string {
 	return err.Error()
 }
 
-// SecretFile refuses a file that others may read, as ssh does.
+// SecretFile is like [ReadFile], but fails if the file's mode gives its group or others any access.
 func SecretFile(path string) ([]byte, error) {
 	content, err := ReadFile(path)
 	if err != nil {

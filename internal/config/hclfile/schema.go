@@ -6,28 +6,28 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// BlockType is the shape of one kind of block.
+// BlockType is the schema of one type of block: its label, attributes and child blocks.
 type BlockType struct {
 	Name   string
-	Label  string   // what the label is, "" for a block without one
-	Kinds  []string // the labels that there are, where they are fixed
+	Label  string   // describes the label in errors; "" if the block takes none
+	Kinds  []string // the valid labels, if they are a fixed set
 	Once   bool     // may stand only once in its parent
 	Attrs  []Attribute
 	Blocks []*BlockType
-	Open   bool // any attribute name is taken: locals
-	Own    bool // as of an attribute
+	Open   bool // any attribute name is accepted, as in locals
+	Own    bool // allowed only in the operator's own file
 }
 
-// Attribute is one setting of a block.
+// Attribute is the schema of one attribute of a block.
 type Attribute struct {
 	Name     string
 	Type     cty.Type // NilType: an expression that its reader interprets itself
 	Required bool
-	Own      bool // only in the operator's own file: it names a path on that machine, or is computed
-	Lines    bool // a text of several lines
+	Own      bool // allowed only in the operator's own file: it is a local path, or is computed
+	Lines    bool // the text may have several lines
 }
 
-// Language is what every file may hold beside its own blocks: variables and locals.
+// Language returns the schemas of the variable and locals blocks, which any file may have.
 func Language() []*BlockType {
 	return []*BlockType{
 		{Name: "variable", Own: true, Label: "the variable's name", Attrs: []Attribute{
@@ -37,7 +37,8 @@ func Language() []*BlockType {
 	}
 }
 
-// Written is t without what only the operator's own file says.
+// Written returns the schema of a stored declaration: a copy of t without the attributes and blocks that only the
+// operator's own file may have.
 func (t *BlockType) Written() *BlockType {
 	out := *t
 	out.Attrs = slices.DeleteFunc(slices.Clone(t.Attrs), func(a Attribute) bool { return a.Own })
@@ -50,7 +51,7 @@ func (t *BlockType) Written() *BlockType {
 	return &out
 }
 
-// Attribute is the attribute of that name.
+// Attribute returns the schema of the attribute name, and whether t has it.
 func (t *BlockType) Attribute(name string) (Attribute, bool) {
 	for _, a := range t.Attrs {
 		if a.Name == name {
@@ -60,7 +61,7 @@ func (t *BlockType) Attribute(name string) (Attribute, bool) {
 	return Attribute{}, false
 }
 
-// Block is the type of the blocks of that name inside t, or nil.
+// Block returns the schema of the child blocks called name. It returns nil if there is none, or if t is nil.
 func (t *BlockType) Block(name string) *BlockType {
 	if t == nil {
 		return nil

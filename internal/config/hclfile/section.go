@@ -10,20 +10,22 @@ import (
 	"github.com/zclconf/go-cty/cty/gocty"
 )
 
-// Section is a block in the scope that its attributes are evaluated in.
-// Its readers give ok = false for what is absent, null, or wrong (and then reported).
+// Section reads the attributes of one [Block]. Its methods return ok = false for an attribute that is absent, null or
+// invalid, and record an error for an invalid one.
 type Section struct {
 	*Reader
 	Block *Block // nil when the file has no such block: everything is absent
 	scope scope
 }
 
-// Section is b, with each.key and each.value in its scope if each is given.
+// Section returns the Section that reads block b. each holds the values of each.key and each.value, and is nil outside
+// of for_each.
 func (r *Reader) Section(b *Block, each map[string]cty.Value) Section {
 	return Section{r, b, r.scope(each)}
 }
 
-// Sub is the section of the one block of that name inside s, absent or not.
+// Sub returns the Section of the child block called name. If there is no such block, the result's Block is nil and all
+// its attributes are absent.
 func (s Section) Sub(name string) Section {
 	if s.Block == nil {
 		return s
@@ -31,13 +33,13 @@ func (s Section) Sub(name string) Section {
 	return s.Of(s.Block.Only(name))
 }
 
-// Of is the section of a block inside s.
+// Of returns the Section of the child block b, with the same variables in scope as s.
 func (s Section) Of(b *Block) Section { return Section{s.Reader, b, s.scope} }
 
-// Has reports whether the block sets an attribute, if only to null.
+// Has reports whether the block sets the attribute name, even to null.
 func (s Section) Has(name string) bool { return s.Block != nil && s.Block.attrs[name] != nil }
 
-// At is where an attribute's value stands; the block's head if there is none.
+// At returns the source range of the value of the attribute name, or of the block's header if it is not set.
 func (s Section) At(name string) hcl.Range {
 	if s.Has(name) {
 		return s.Block.attrs[name].Expr.Range()
@@ -45,7 +47,7 @@ func (s Section) At(name string) hcl.Range {
 	return s.Head()
 }
 
-// Head is where the block begins; the zero Range if there is none.
+// Head returns the source range of the block's header, or the zero Range if the block is absent.
 func (s Section) Head() hcl.Range {
 	if s.Block == nil {
 		return hcl.Range{}
@@ -53,13 +55,13 @@ func (s Section) Head() hcl.Range {
 	return s.Block.DefRange
 }
 
-// Attributes lists what the block may set, in the schema's order.
+// Attributes returns the names of all attributes in the block's schema. The block must be present.
 func (s Section) Attributes() []string { return s.Block.typ.AttributeNames() }
 
-// NameAt is where an attribute's name stands. The block must have the attribute.
+// NameAt returns the source range of the attribute's name. It panics if the block does not set the attribute.
 func (s Section) NameAt(name string) hcl.Range { return s.Block.attrs[name].NameRange }
 
-// IsNull reports whether an attribute is there and null, as one is that a condition leaves out.
+// IsNull reports whether the attribute name is set and evaluates to null.
 func (s Section) IsNull(name string) bool {
 	if !s.Has(name) {
 		return false
@@ -68,7 +70,7 @@ func (s Section) IsNull(name string) bool {
 	return !diags.HasErrors() && v.IsNull()
 }
 
-// Value evaluates an attribute and converts it to its type.
+// Value evaluates the attribute name, and converts it to the type in the schema.
 func (s Section) Value(name string) (cty.Value, bool) {
 	if !s.Has(name) {
 		return cty.NilVal, false
@@ -113,7 +115,7 @@ func describe(t cty.Type) string {
 	return t.FriendlyName()
 }
 
-// KindOf says what a value of type t looks like in the file.
+// KindOf describes type t for an error message, such as "a number" or "a list".
 func KindOf(t cty.Type) string {
 	switch {
 	case t == cty.String:
@@ -132,7 +134,7 @@ func KindOf(t cty.Type) string {
 	return t.FriendlyName()
 }
 
-// Sentence ends a text as one.
+// Sentence returns text with a full stop appended, unless it ends in "." or "?".
 func Sentence(text string) string {
 	if strings.HasSuffix(text, ".") || strings.HasSuffix(text, "?") {
 		return text
@@ -140,7 +142,7 @@ func Sentence(text string) string {
 	return text + "."
 }
 
-// Text reads a text.
+// Text reads the attribute name as a string.
 func (s Section) Text(name string) (string, bool) {
 	v, ok := s.Value(name)
 	if !ok {
@@ -149,13 +151,13 @@ func (s Section) Text(name string) (string, bool) {
 	return v.AsString(), true
 }
 
-// Bool reads true or false.
+// Bool reads the attribute name as a boolean. It returns the value, and whether there is a valid one.
 func (s Section) Bool(name string) (bool, bool) {
 	v, ok := s.Value(name)
 	return ok && v.True(), ok
 }
 
-// Int reads a whole number from lo to hi; what is its meaning, for the message.
+// Int reads the attribute name as an integer from lo to hi, inclusive. what describes the number in the error.
 func (s Section) Int(name string, lo, hi int, what string) (int, bool) {
 	v, ok := s.Value(name)
 	if !ok {
@@ -169,7 +171,8 @@ func (s Section) Int(name string, lo, hi int, what string) (int, bool) {
 	return n, true
 }
 
-// Choice reads one of a few fixed words.
+// Choice reads the attribute name, which must be one of allowed. It returns otherwise if the attribute is absent or
+// invalid, and records an error for an invalid one.
 func (s Section) Choice(name, otherwise string, allowed ...string) string {
 	v, ok := s.Text(name)
 	if !ok {

@@ -7,7 +7,8 @@ import (
 	"github.com/agext/levenshtein"
 )
 
-// Suggest says what given was probably meant to be, as a sentence with a leading space, or "".
+// Suggest returns ` Did you mean "x"?`, with a leading space, where x is the [Closest] known name. It returns "" if no
+// name is close.
 func Suggest(given string, known []string) string {
 	if best := Closest(given, known); best != "" {
 		return fmt.Sprintf(" Did you mean %q?", best)
@@ -15,7 +16,7 @@ func Suggest(given string, known []string) string {
 	return ""
 }
 
-// Closest is the known name that given is a misspelling of, or "".
+// Closest returns the name in known that given most likely misspells, or "" if none is within two edits.
 func Closest(given string, known []string) string {
 	best, least := "", 3 // HCL's own threshold: two edits away at most
 	for _, k := range known {
@@ -29,7 +30,7 @@ func Closest(given string, known []string) string {
 	return best
 }
 
-// AnyOf joins names for a reader: `"a"`, `"a" or "b"`, `"a", "b" or "c"`.
+// AnyOf quotes names and joins them for a message: `"a"`, `"a" or "b"`, `"a", "b" or "c"`.
 func AnyOf(names []string) string {
 	quoted := make([]string, len(names))
 	for i, n := range names {

@@ -1,5 +1,5 @@
-// Package kubeflags knows which flags and feature gates the programs of each minor version take, and which flags are deprecated.
-// Tests in distro/kube and distro/etcd write its tables from the programs that are compiled there.
+// Package kubeflags lists the flags and feature gates of the control-plane components in each minor version, and
+// decides which of them a cluster file may set. Tests in distro/kube and distro/etcd generate its tables.
 package kubeflags
 
 import (
@@ -15,7 +15,8 @@ import (
 //go:embed *.json
 var files embed.FS
 
-// Release is what the programs of one minor version take. Nobody may change one: all share it.
+// Release lists the flags, feature gates and unstable APIs of one minor version of Kubernetes or etcd. Releases are
+// shared, and must not be modified.
 type Release struct {
 	Version  string                       `json:"version"`  // minor version: 1.30
 	Programs map[string]map[string]string `json:"programs"` // by program and flag: "", "deprecated", or "deprecated: " and advice
@@ -23,14 +24,14 @@ type Release struct {
 	Kinds    map[string]string            `json:"kinds"`    // the kinds of each alpha and beta API version, separated by spaces
 }
 
-// Gate is how far a feature is.
+// Gate is the maturity and the default of a feature gate.
 type Gate struct {
 	Stage  string // ALPHA, BETA, GA or DEPRECATED
-	On     bool   // unless it is set otherwise
-	Locked bool   // it cannot be set otherwise
+	On     bool   // enabled by default
+	Locked bool   // locked to its default
 }
 
-// UnmarshalText reads a gate as the tables have it: "GA on locked".
+// UnmarshalText parses a gate in the form of the embedded tables, such as "GA on locked".
 func (g *Gate) UnmarshalText(text []byte) error {
 	words := strings.Fields(string(text))
 	if len(words) < 2 {
@@ -61,7 +62,7 @@ var tables = sync.OnceValues(func() (map[string]*Release, error) {
 	return all, nil
 })
 
-// Kubernetes are the supported releases of Kubernetes, oldest first.
+// Kubernetes returns a [Release] for each supported minor version of Kubernetes, oldest first.
 func Kubernetes() ([]*Release, error) {
 	all, err := tables()
 	if err != nil {
@@ -76,7 +77,7 @@ func Kubernetes() ([]*Release, error) {
 	return out, nil
 }
 
-// Etcd is the release of etcd that clusters of every version run.
+// Etcd returns the [Release] of etcd. Clusters of all Kubernetes versions run the same one.
 func Etcd() (*Release, error) {
 	all, err := tables()
 	if err != nil {
@@ -85,12 +86,12 @@ func Etcd() (*Release, error) {
 	return all["etcd.json"], nil
 }
 
-// Names are the flags of a program, in order.
+// Names returns the sorted names of the flags that program accepts.
 func (r *Release) Names(program string) []string {
 	return slices.Sorted(maps.Keys(r.Programs[program]))
 }
 
-// GateNames are the feature gates, in order.
+// GateNames returns the sorted names of the release's feature gates.
 func (r *Release) GateNames() []string { return slices.Sorted(maps.Keys(r.Gates)) }
 
 // Has reports whether the program takes the flag.
@@ -106,13 +107,13 @@ func (r *Release) Removed(apiVersion, kind string) bool {
 	return (strings.Contains(version, "alpha") || strings.Contains(version, "beta")) && !slices.Contains(strings.Fields(r.Kinds[apiVersion]), kind)
 }
 
-// Setting is one feature gate as the value of a flag sets it.
+// Setting is one Name=value entry of a --feature-gates flag.
 type Setting struct {
 	Gate  string
-	Value string // "true", if it is well written
+	Value string // as written; not validated
 }
 
-// Settings reads the value of --feature-gates: Name=true, by commas.
+// Settings splits the value of --feature-gates, such as "A=true,B=false", into its entries. It does not validate them.
 func Settings(value string) (out []Setting) {
 	for _, one := range strings.Split(value, ",") {
 		if one = strings.TrimSpace(one); one == "" {

@@ -17,7 +17,7 @@ const (
 	all       = serving + " " + store
 )
 
-// closed are flags that a cluster's file cannot set.
+// closed is a row of the table of flags that a cluster file must not set.
 type closed struct {
 	programs string // one or more, by spaces
 	flags    string // patterns as path.Match takes them, by spaces
@@ -25,14 +25,14 @@ type closed struct {
 	instead  string // a sentence, "" where there is nothing else to set
 }
 
-// table is in order: the first row that matches a flag is the one that is told.
+// table returns the protected flags. The first row that matches a flag gives the message.
 func table() []closed {
 	const (
 		files = "it names a file on the machine, and the next control plane would lack it"
 		wired = "the rest of the cluster goes by it, so Slipway sets it"
 	)
 	return []closed{
-		// Who is let in, and as whom.
+		// Authentication.
 		{server, "oidc-*", "Slipway writes the API servers' authentication configuration, and they do not start with both", "Use an oidc block."},
 		{server, "anonymous-auth authentication-config", "strangers may see the API servers' health and nothing else", "An oidc block lets people log in."},
 		{server, "token-auth-file authentication-token-webhook-config-file", files, "An oidc block lets people log in, and programs have service accounts."},
@@ -40,7 +40,7 @@ func table() []closed {
 		{server, "service-account-lookup", "without it, the token of a deleted service account or pod would still be good", ""},
 		{serving, "requestheader-*", "other API servers that are asked through this one believe these headers, and this one lets through any but its own", ""},
 
-		// What he may do.
+		// Authorization and admission.
 		{server, "authorization-*", "Node and RBAC authorize every request", "Use roles and their bindings."},
 		{server, "admission-control", "it would replace all admission plugins", "Use enable-admission-plugins, which adds to them."},
 		{server, "admission-control-config-file", files, "A pod_security block sets levels for all namespaces, and a ValidatingAdmissionPolicy can ask for more."},
@@ -89,8 +89,8 @@ func table() []closed {
 	}
 }
 
-// Refusal says why the flag of the control plane's program cannot have that value, and what to do instead, in sentences; "" where it can. It does not ask
-// whether the program has such a flag.
+// Refusal returns a message that says why a cluster file may not set the flag of program to value, and what to do
+// instead. It returns "" if the value is allowed. It does not check that the flag exists.
 func Refusal(program, flag, value string) string {
 	about := fmt.Sprintf("--%s of %s", flag, program)
 	if judge := judges()[program+" "+flag]; judge != nil {
@@ -111,7 +111,8 @@ func Refusal(program, flag, value string) string {
 	return ""
 }
 
-// Caution tells what comes of a value that can be set, as a sentence without a full stop; "" where nothing need be known.
+// Caution returns a warning about the consequences of an allowed flag value, without a final full stop. It returns ""
+// if there is nothing to warn about.
 func Caution(program, flag, value string) string {
 	const plugin = "AlwaysPullImages"
 	if program+" "+flag != server+" enable-admission-plugins" || !slices.Contains(items(value), plugin) {

@@ -10,10 +10,10 @@ import (
 	"strings"
 )
 
-// judge says what is wrong with a flag's value, as the end of a sentence; "" if nothing is.
+// judge returns why a flag's value is not allowed, as the end of a sentence, or "" if it is allowed.
 type judge func(value string) (problem string)
 
-// judges are the flags that can have some values and not others, by program and flag.
+// judges returns the checks of the flags that allow only some values, keyed by "program flag".
 func judges() map[string]judge {
 	const modern = "these versions are secure"
 	out := map[string]judge{
@@ -50,12 +50,13 @@ func judges() map[string]judge {
 	return out
 }
 
-// Added reports whether the value of a flag is a list that Slipway's own is part of, whatever the file adds to it.
+// Added reports whether flag takes a list, such as feature-gates, in which the user's value extends Slipway's value and
+// does not replace it.
 func Added(flag string) bool {
 	return slices.Contains([]string{"enable-admission-plugins", "controllers", "feature-gates"}, flag)
 }
 
-// Add is the list own with what more has beside it.
+// Add returns the comma-separated list own, followed by the items of the list more that own lacks.
 func Add(own, more string) string {
 	all := items(own)
 	for _, item := range items(more) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// String lists the minor versions for a sentence: "1.30, 1.31 or 1.32".
+// String returns the minor versions as words for a message: "1.30, 1.31 or 1.32".
 func (l List) String() string {
 	names := l.Names()
 	if len(names) == 1 {

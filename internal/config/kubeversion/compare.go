@@ -32,7 +32,8 @@ func Plain(version string) string {
 	return fmt.Sprintf("%d.%d.%d", n[0], n[1], n[2])
 }
 
-// Valid reports whether text is a plain version. A valid version is safe in a file name.
+// Valid reports whether text is exactly three numbers, such as "1.30.2", with no "v" and no suffix. A valid version is
+// safe in a file name.
 func Valid(text string) bool { return text != "" && text == Plain(text) }
 
 // MinorOf returns version without its patch: 1.30 for 1.30.2. It returns "" if version is not a version.

@@ -19,7 +19,7 @@ type Minor struct {
 	EndOfLife bool
 }
 
-// Name returns the version without its patch: 1.30.
+// Name returns the minor version without a patch number, such as "1.30".
 func (m Minor) Name() string { return MinorOf(m.Newest) }
 
 // List is a list of minor versions, oldest first. It is never empty.
@@ -28,7 +28,8 @@ type List []Minor
 // Known returns the minor versions that this program knows.
 func Known() List { return ParseList(minors) }
 
-// Default returns the version that a new cluster gets.
+// Default returns the Kubernetes version that a new cluster gets: the newest known patch release of the newest minor
+// version.
 func Default() string { return Known().Default() }
 
 // ParseList reads a list in the format of minors.txt.
@@ -59,7 +60,7 @@ func (l List) Newest() []string {
 	return versions
 }
 
-// Names returns the name of each minor version.
+// Names returns each minor version without a patch number, such as "1.30".
 func (l List) Names() []string {
 	names := make([]string, len(l))
 	for i, m := range l {

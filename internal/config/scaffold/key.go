@@ -8,7 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// KeyPath checks the SSH key at path, and gives the path as the cluster file names it: valid from every folder, and with ~ for the home folder.
+// KeyPath validates the SSH private key at path, and returns the path to write into a cluster file: absolute, or
+// starting with "~/" if the key is below the home directory.
 func KeyPath(path string) (string, error) {
 	home, err := os.UserHomeDir()
 	if err != nil {
@@ -29,7 +30,8 @@ func KeyPath(path string) (string, error) {
 	return path, nil
 }
 
-// UsualKey is the key in ~/.ssh that ssh would try first, "" if there is none.
+// UsualKey returns the path of the first usable key among id_ed25519, id_ecdsa and id_rsa in ~/.ssh, or "" if there is
+// none.
 func UsualKey() string {
 	for _, name := range []string{"id_ed25519", "id_ecdsa", "id_rsa"} {
 		if path, err := KeyPath("~/.ssh/" + name); err == nil {

@@ -1,4 +1,4 @@
-// Package scaffold writes a first cluster file from a few answers.
+// Package scaffold generates a first cluster file from a few answers, for slipway new.
 package scaffold
 
 import (
@@ -16,7 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Answers is what a newcomer knows of the machines.
+// Answers holds the user's input from which a first cluster file is generated.
 type Answers struct {
 	Name          string
 	ControlPlanes []string // addresses
@@ -29,7 +29,7 @@ type Answers struct {
 //go:embed cluster.hcl.tmpl
 var fileTemplate string
 
-// File is the text of the cluster file, formatted and with comments. The same answers give the same text.
+// File returns the text of the cluster file for these answers, with comments. It writes nothing.
 func (a Answers) File() []byte {
 	versions := kubeversion.Known().Maintained().Newest()
 	last := len(versions) - 1
@@ -65,7 +65,8 @@ func (a Answers) inUsualRanges(endpoint netip.Addr) bool {
 // lineNumber is where an error points at another line of a file that nobody has seen yet.
 var lineNumber = regexp.MustCompile(` \(line \d+\)`)
 
-// Check says what is wrong with the answers, each fault as an error of its own. It reads the file that they make, as if it lay at path.
+// Check validates the cluster file that the answers would generate at path, without writing it. It returns one joined
+// error for each problem, or nil.
 func (a Answers) Check(path string) error {
 	_, err := config.Read(path, config.LoadOptions{Text: a.File(), NoSSH: true})
 	bad := new(hclfile.Error)

@@ -1,4 +1,5 @@
-// Package usermanifest reads the Kubernetes objects that users keep in YAML files and in folders of kustomize. It reads local files only.
+// Package usermanifest reads the user's own Kubernetes objects from YAML files and kustomize directories. It reads
+// local files only.
 package usermanifest
 
 import (
@@ -7,18 +8,19 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Object is one object of the user's, and where it stands.
+// Object is a Kubernetes object from the user's manifests, with its position there.
 type Object struct {
 	*unstructured.Unstructured
 	Place
 }
 
-// Place is where something stands in the user's files.
+// Place is a position in the user's manifests: a file and a line.
 type Place struct {
 	File string
 	Line int // from 1; 0 if only the file is known
 }
 
+// String returns "FILE line N", or only the file if the line is unknown.
 func (p Place) String() string {
 	if p.Line == 0 {
 		return p.File
@@ -26,7 +28,7 @@ func (p Place) String() string {
 	return fmt.Sprintf("%s line %d", p.File, p.Line)
 }
 
-// Problem is something that is wrong with the user's files. It quotes no values: they may be secrets.
+// Problem is an error in the user's manifests. It quotes no values, because they may be secrets.
 type Problem struct {
 	Place        // File is "" if the path itself is wrong
 	Path  int    // index of the path that led there
@@ -46,8 +48,9 @@ type reader struct {
 	problems []Problem
 }
 
-// Read reads the objects at paths, in their order. A path is absolute; it is that of a file, a pattern for files, or a folder of kustomize. The
-// objects are ready to be applied if there are no problems. The cluster file lies in home.
+// Read returns the objects at paths in order, and the problems found in them. The objects may be applied only if there
+// are no problems. Each path is an absolute file, glob pattern or kustomize directory. home is the directory of the
+// cluster file. shown converts a path to the name that messages use.
 func Read(home string, paths []string, shown func(path string) string) ([]Object, []Problem) {
 	r := &reader{home: home, shown: shown, read: map[string]bool{}, first: map[string]Object{}}
 	for i, path := range paths {
@@ -72,7 +75,8 @@ func (r *reader) add(o Object) {
 	r.objects = append(r.objects, o)
 }
 
-// Key is the same for two declarations of one object, also if they are of different versions, or if one of them leaves out the namespace "default".
+// Key returns a string that identifies an object by group, kind, namespace and name. It ignores the API version, and
+// treats the namespace "default" as empty.
 func Key(o *unstructured.Unstructured) string {
 	namespace := o.GetNamespace()
 	if namespace == "default" {

@@ -10,16 +10,17 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Board shows one text in the place of the last.
+// Board is a region of a terminal that is redrawn in place, as by watch(1).
 type Board struct {
 	stream look.Stream
 	screen screen
 }
 
-// NewBoard is an empty one.
+// NewBoard returns an empty [Board] that draws on s.
 func NewBoard(s look.Stream) *Board { return &Board{s, screen{w: s.W}} }
 
-// Show cuts text to the terminal's size. Without a terminal it appends all of it.
+// Show replaces the previous text with text, truncated to the terminal's size. If the stream is not a terminal, Show
+// appends the whole text.
 func (b *Board) Show(text string) error {
 	var tamed strings.Builder
 	if _, err := io.WriteString(look.Tame(&tamed), text); err != nil {

@@ -12,8 +12,8 @@ import (
 // frameEvery is how often the live display moves: often enough for a spinner to turn smoothly.
 const frameEvery = 100 * time.Millisecond
 
-// liveFeed draws a picture of the course on a terminal, over and over in the same place. Events
-// only change the picture; drawing has its own goroutine, so a slow terminal slows no one.
+// liveFeed redraws the progress in place on a terminal. Events only update its state. A separate goroutine draws, so a
+// slow terminal does not block Emit.
 type liveFeed struct {
 	*record
 	look.Stream

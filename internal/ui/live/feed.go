@@ -1,4 +1,4 @@
-// Package live shows the course of a run while it happens: as a display that moves on a terminal, as lines in a log, or as JSON.
+// Package live shows a command's progress events: as a live display on a terminal, as log lines, or as JSON.
 package live
 
 import (
@@ -9,29 +9,29 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Course is what a Feed shows.
+// Course configures a progress [Feed]: its title, its nodes and how much it shows.
 type Course struct {
 	Title string   // "apply prod"
 	Nodes []string // in the order to show; others are added as they appear
-	// Query says that the verb answers with a document, such as plan and status do: a live display
-	// leaves nothing behind, and JSON events go to stderr, so that stdout holds the answer alone.
+	// Query is set for a command whose result is a document, such as plan or status. The live display then leaves only
+	// warnings behind, and JSON events go to stderr.
 	Query bool
 	Quiet bool // only warnings are shown
 }
 
-// Feed shows events as they come. Emit is safe for concurrent use, returns at once and takes the
-// same time whatever the display.
+// Feed is an [event.Sink] that displays progress. Emit is safe for concurrent use, and does not wait for the live
+// display to be drawn.
 type Feed interface {
 	event.Sink
-	// Close settles the display. Nothing may be emitted after it. It may be called twice.
+	// Close draws the final state and stops the display. No event may be emitted afterwards. Close is idempotent.
 	Close()
-	// Times is how long each stage took, in order of beginning; running ones until now.
+	// Times returns the duration of each stage, ordered by start. A running stage counts until now.
 	Times() []StageTime
 }
 
-// New begins to show a course on s: as a live display where s is a terminal with room for one, and else as lines.
-// The display reads no input and sets no mode of the terminal, so signals reach the process as ever
-// and there is nothing to restore however the process ends.
+// New starts a progress feed on s: a live display if s is a large enough terminal, and otherwise log lines. With
+// c.Quiet it prints only warnings. The caller must close the feed. It never changes the terminal's mode, so nothing
+// needs restoring if the process is killed.
 func New(s look.Stream, c Course) Feed {
 	if c.Quiet {
 		return &quietFeed{newRecord(c), s}
@@ -42,7 +42,7 @@ func New(s look.Stream, c Course) Feed {
 	return newLineFeed(s, c, time.Now)
 }
 
-// NewJSON begins to write a course on w, one event a line.
+// NewJSON returns a feed that writes each event to w as one line of JSON. With c.Quiet it writes only warnings.
 func NewJSON(w io.Writer, c Course) Feed {
 	return &jsonFeed{Sink: event.NewEncoder(w), record: newRecord(c), quiet: c.Quiet}
 }

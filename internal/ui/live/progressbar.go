@@ -59,10 +59,10 @@ func (p *progress) rate(now time.Time) int64 {
 	return 0
 }
 
-// figures is the width kept for a gauge's numbers, so that the bars of all rows end in one column.
+// figures is the width of the numbers beside a progress bar, so that the bars of all rows align.
 const figures = 30
 
-// gauge is a bar with its numbers, and the subject where there is room.
+// gauge returns a progress bar with its numbers, and the subject if there is room.
 func (v view) gauge(s *stage, done, total int64, width int) string {
 	room, longest := figures, 24
 	numbers := fmt.Sprintf("%3d%%  %s", min(done, total)*100/total, look.Amount(done, total))

@@ -14,10 +14,10 @@ import (
 // StageTime is how long one stage took from its first node's start to its last node's end.
 type StageTime struct {
 	Stage   string  `json:"stage"`
-	Start   float64 `json:"start"`   // seconds after the course began
-	Seconds float64 `json:"seconds"` // from the first start to the last end
-	Nodes   int     `json:"nodes"`   // 0 for a stage of the cluster as a whole
-	Slowest string  `json:"slowest,omitempty"`
+	Start   float64 `json:"start"`             // seconds after the feed started
+	Seconds float64 `json:"seconds"`           // from the first start to the last end
+	Nodes   int     `json:"nodes"`             // 0 for a stage of the cluster as a whole
+	Slowest string  `json:"slowest,omitempty"` // name of the node that took longest
 	Longest float64 `json:"longest,omitempty"` // seconds on the slowest node
 	Failed  bool    `json:"failed,omitempty"`
 }
@@ -69,8 +69,7 @@ func (t *tracker) timeOf(name string, now time.Time) StageTime {
 // axis is the width of the time axis in columns.
 const axis = 28
 
-// TimeTable shows where the time of a course went, as bars on one time axis, so that what ran side by
-// side is seen to.
+// TimeTable returns a chart of the stages' durations, styled for s. Each stage is a bar on a shared time axis.
 func TimeTable(s look.Stream, times []StageTime) string {
 	total, name := 0.0, len("total")
 	for _, t := range times {

@@ -8,8 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// tracker makes a picture of a course out of its events. Times are those of arrival, since the
-// machines' clocks may be off. It is not safe for concurrent use.
+// tracker builds the state of each node and stage from events. It uses arrival times, because the nodes' clocks may be
+// wrong. It is not safe for concurrent use.
 type tracker struct {
 	began    time.Time
 	lanes    []*lane // nodes in the order given, then in order of appearance

@@ -1,5 +1,5 @@
-// Package look is how text looks to people: its colours, glyphs and tables, and how sizes, times and counts are said.
-// What comes from machines is made harmless to a terminal here.
+// Package look styles text for terminals: colours, glyphs, tables, and the formats of sizes, durations and counts. It
+// also strips escape sequences from untrusted text.
 package look
 
 import (
@@ -10,7 +10,8 @@ import (
 	"github.com/muesli/termenv"
 )
 
-// Look is colours and glyphs. Only the sixteen colours of the reader's own theme are used.
+// Look is a set of text styles and glyphs for terminal output. It uses only the sixteen colours of the terminal's
+// theme.
 type Look struct {
 	Good, Bad, Warn, Accent, Dim, Bold lipgloss.Style
 	Color                              bool

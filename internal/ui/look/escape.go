@@ -10,8 +10,8 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// Tame writes text to w without what would command a terminal but for colours: what is shown may quote a machine, an archive or a cluster. Each
-// Write must hold whole sequences, as those of fmt do.
+// Tame returns a writer that forwards to w, and removes control characters and all escape sequences except those of
+// [Look]'s styles. Use it for output that may quote untrusted text. A Write must not split an escape sequence.
 func Tame(w io.Writer) io.Writer { return tame{w} }
 
 type tame struct{ w io.Writer }
@@ -33,8 +33,7 @@ func (t tame) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// Printable makes text from a machine harmless to a terminal: no escape sequences, no control
-// characters but line ends.
+// Printable returns s without escape sequences, and with spaces in place of all control characters except newlines.
 func Printable(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r != '\n' && unicode.IsControl(r) {
@@ -44,8 +43,8 @@ func Printable(s string) string {
 	}, ansi.Strip(s))
 }
 
-// Clean is Printable s without blanks around it.
+// Clean returns [Printable] of s without leading and trailing white space.
 func Clean(s string) string { return strings.TrimSpace(Printable(s)) }
 
-// OneLine is Printable s with its blanks and line ends made single spaces.
+// OneLine returns [Printable] of s as one trimmed line, with each run of white space replaced by one space.
 func OneLine(s string) string { return strings.Join(strings.Fields(Printable(s)), " ") }

@@ -2,7 +2,8 @@ package look
 
 import "strings"
 
-// Bar is done of total as width columns.
+// Bar returns a progress bar of width columns that shows done out of total. It returns "" unless total and width are
+// positive.
 func (l Look) Bar(done, total int64, width int) string {
 	if total <= 0 || width <= 0 {
 		return ""

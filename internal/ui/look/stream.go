@@ -10,14 +10,15 @@ import (
 // plainWidth is the line length of streams that are no terminals.
 const plainWidth = 100
 
-// Stream is one of stdout and stderr, with how it can be written to.
+// Stream is an output stream, such as stdout, with the styles that it supports.
 type Stream struct {
 	W        io.Writer
-	Terminal *os.File // nil when it is none, or a dumb one
+	Terminal *os.File // nil if W is not a terminal, or TERM is dumb
 	Look
 }
 
-// NewStream finds out how w can be written to; env gives the environment variables that say so.
+// NewStream returns a Stream for w, and detects whether w is a terminal that supports colour and Unicode. env looks up
+// environment variables, as [os.Getenv] does.
 func NewStream(w io.Writer, env func(string) string) Stream {
 	s := Stream{W: w}
 	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && env("TERM") != "dumb" {
@@ -32,7 +33,7 @@ func NewStream(w io.Writer, env func(string) string) Stream {
 	return s
 }
 
-// Size is the terminal's columns and rows now, or a fixed width and no rows without one.
+// Size returns the terminal's current columns and rows. It returns 100 and 0 if the stream is not a terminal.
 func (s Stream) Size() (width, height int) {
 	if s.Terminal != nil {
 		if w, h, err := term.GetSize(int(s.Terminal.Fd())); err == nil && w > 0 && h > 0 {

@@ -7,7 +7,8 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 )
 
-// Table lays out rows in columns without lines, each ended by a line end. Cells may hold colours.
+// Table returns rows as aligned columns without borders, below the titles head in upper case. Each line ends in a
+// newline. Cells may hold colours.
 func (l Look) Table(head []string, rows [][]string) string {
 	t := table.NewWriter()
 	style := table.StyleDefault

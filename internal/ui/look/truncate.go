@@ -6,13 +6,13 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// Pad fills s with spaces to width columns, or cuts it there.
+// Pad returns s with exactly width columns: padded with spaces, or shortened by Trim.
 func (g glyphs) Pad(s string, width int) string {
 	s = g.Trim(s, width)
 	return s + strings.Repeat(" ", max(0, width-ansi.StringWidth(s)))
 }
 
-// Trim cuts s to width columns in its middle, where paths and messages can spare most.
+// Trim shortens s to at most width columns by replacing its middle with an ellipsis. Below 8 columns it cuts the end.
 func (g glyphs) Trim(s string, width int) string {
 	n := ansi.StringWidth(s)
 	if n <= width {
@@ -25,7 +25,7 @@ func (g glyphs) Trim(s string, width int) string {
 	return ansi.Truncate(s, width-1-tail, "") + g.Cut + ansi.TruncateLeft(s, n-tail, "")
 }
 
-// TrimEnd cuts s at its end to width columns.
+// TrimEnd shortens s to at most width characters by replacing its end with an ellipsis.
 func (g glyphs) TrimEnd(s string, width int) string {
 	if len([]rune(s)) <= width {
 		return s

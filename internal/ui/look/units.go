@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Duration is d as people say it: 0.4s, 31.2s, 1m04s, 1h02m.
+// Duration formats d for people: "0.4s", "31.2s", "2m04s", "1h02m".
 func Duration(d time.Duration) string {
 	switch {
 	case d < 0:
@@ -21,10 +21,10 @@ func Duration(d time.Duration) string {
 	return fmt.Sprintf("%dh%02dm", d/time.Hour, d%time.Hour/time.Minute)
 }
 
-// Seconds is Duration for what is kept as a number.
+// Seconds formats a number of seconds as [Duration] does.
 func Seconds(s float64) string { return Duration(time.Duration(s * float64(time.Second))) }
 
-// Bytes is n bytes in decimal units, three digits at most: 812 B, 4.1 kB, 480 MB.
+// Bytes formats n bytes in decimal units, with at most three digits: "812 B", "4.1 kB", "480 MB".
 func Bytes(n int64) string {
 	value, unit := float64(n), "B"
 	for _, next := range []string{"kB", "MB", "GB", "TB"} {
@@ -39,8 +39,7 @@ func Bytes(n int64) string {
 	return fmt.Sprintf("%.1f %s", value, unit)
 }
 
-// Amount is "210/480 MB", or "2/3" for things that are no bytes. Events do not say their unit; no
-// cluster has ten thousand nodes or conditions, and nothing that small is worth a bar of bytes.
+// Amount formats progress as "210/480 MB" if total counts bytes according to [IsBytes], and otherwise as "2/3".
 func Amount(done, total int64) string {
 	if !IsBytes(total) {
 		return fmt.Sprintf("%d/%d", done, total)
@@ -53,10 +52,11 @@ func Amount(done, total int64) string {
 	return d + "/" + t
 }
 
-// IsBytes tells totals that are bytes from those that are counts.
+// IsBytes guesses whether the total of a progress event counts bytes and not items. Events have no unit, so it reports
+// true from 10,000 on.
 func IsBytes(total int64) bool { return total >= 10_000 }
 
-// Plural is "1 node", "2 nodes", "3 binaries".
+// Plural returns n followed by noun, in the plural unless n is 1: "1 node", "2 nodes", "3 binaries".
 func Plural(n int, noun string) string {
 	switch {
 	case n == 1:
