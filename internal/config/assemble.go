@@ -24,7 +24,8 @@ type draft struct {
 	partial bool
 }
 
-// assemble reads all blocks of the file, then checks what concerns several of them. It returns nil if the file cannot be parsed.
+// assemble reads all blocks of the file, then checks what concerns several of them. It returns nil if the file cannot
+// be parsed.
 func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	file := r.Read()
 	if file == nil {

@@ -27,7 +27,7 @@ const (
 	defaultDirectory = "/var/backups/slipway"
 )
 
-const mostRetain = 10000
+const maxRetain = 10000
 
 func (d *draft) readBackup(s hclfile.Section) *Backup {
 	if s.Block == nil {
@@ -35,7 +35,7 @@ func (d *draft) readBackup(s hclfile.Section) *Backup {
 	}
 	b := &Backup{Retain: defaultRetain, Directory: defaultDirectory}
 	b.Schedule, b.Verify = schedule(s, "schedule"), schedule(s, "verify")
-	if n, ok := s.Int("retain", 1, mostRetain, "The number of archives that are kept"); ok {
+	if n, ok := s.Int("retain", 1, maxRetain, "The number of archives that are kept"); ok {
 		b.Retain = n
 	}
 	items, ok := s.List("recipients")

@@ -18,7 +18,7 @@ type Forward struct {
 	Servers []string // IP addresses, each with an optional port
 }
 
-const mostServers = 15 // CoreDNS's limit for one domain
+const maxServers = 15 // CoreDNS's limit for one domain
 
 // readForwards reads the forward blocks. It rejects domains that overlap the cluster's own.
 func readForwards(s hclfile.Section, cluster Network) (forwards []Forward) {
@@ -39,8 +39,8 @@ func readForwards(s hclfile.Section, cluster Network) (forwards []Forward) {
 		}
 		seen[f.Domain] = true
 		servers, ok := own.List("servers")
-		if ok && (len(servers) == 0 || len(servers) > mostServers) {
-			s.Errorf(own.At("servers"), "Bad number of servers", "Expected 1 to %d.", mostServers)
+		if ok && (len(servers) == 0 || len(servers) > maxServers) {
+			s.Errorf(own.At("servers"), "Bad number of servers", "Expected 1 to %d.", maxServers)
 		}
 		for _, it := range servers {
 			if problem := checkNameServer(it.Value); problem != "" {
@@ -74,8 +74,8 @@ func (n Network) answers(domain string) string {
 // under reports whether name is domain or in it.
 func under(name, domain string) bool { return strings.HasSuffix("."+name, "."+domain) }
 
-// reverseRange is the range of the addresses whose names are in domain: 10.20.0.0/16 for 20.10.in-addr.arpa. It is the zero Prefix for any domain
-// that is not of this kind.
+// reverseRange is the range of the addresses whose names are in domain: 10.20.0.0/16 for 20.10.in-addr.arpa. It is the
+// zero Prefix for any domain that is not of this kind.
 func reverseRange(domain string) netip.Prefix {
 	var address string
 	var bits int

@@ -40,7 +40,7 @@ type LoadOptions struct {
 func Load(path string, opts LoadOptions) (*Cluster, hcl.Diagnostics) {
 	r := opts.reader(path)
 	c := assemble(r, path, opts)
-	diags := r.Sorted()
+	diags := r.Diagnostics()
 	if diags.HasErrors() {
 		return nil, diags
 	}
@@ -58,5 +58,5 @@ func Read(path string, opts LoadOptions) (*Cluster, error) {
 }
 
 func (o LoadOptions) reader(path string) *hclfile.Reader {
-	return hclfile.New(path, fileType(), hclfile.Options{Vars: o.Vars, VarFiles: o.VarFiles, Unchecked: o.NoSSH, Text: o.Text})
+	return hclfile.New(path, fileType(), hclfile.Options{Vars: o.Vars, VarFiles: o.VarFiles, SkipFileChecks: o.NoSSH, Text: o.Text})
 }

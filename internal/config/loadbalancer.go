@@ -68,7 +68,7 @@ func (d *draft) readLoadBalancer(s hclfile.Section) {
 	settings := lbSettings(lb.Kind)
 	for _, name := range s.Attributes() {
 		if s.Has(name) && !slices.Contains(settings, name) {
-			d.Errorf(s.NameAt(name), "Setting of another load balancer", "load_balancer %q takes no %s.%s", kind, name, hclfile.Takes("attributes", settings))
+			d.Errorf(s.NameAt(name), "Setting of another load balancer", "load_balancer %q takes no %s.%s", kind, name, hclfile.ListValid("attributes", settings))
 		}
 	}
 	if slices.Contains(settings, "interface") {

@@ -84,7 +84,8 @@ func (d *draft) readNetwork(s hclfile.Section) {
 		n.NodePorts = ports
 		d.checkNodePorts(s.At("node_ports"), ports)
 	}
-	// A stored declaration always says it, unless it is older than the enforcer. Its cluster must not get one without a question.
+	// A stored declaration always says it, unless it is older than the enforcer. Its cluster must not get one without a
+	// question.
 	n.IgnorePolicies = d.IsData()
 	if enforced, ok := s.Bool("policies"); ok {
 		n.IgnorePolicies = !enforced

@@ -72,7 +72,7 @@ func (d *draft) instances(b *hclfile.Block) []instance {
 	t := v.Type()
 	if !t.IsMapType() && !t.IsObjectType() && (!t.IsSetType() || t.ElementType() != cty.String) {
 		d.Errorf(s.At("for_each"), "for_each over the wrong thing",
-			"for_each takes a map, or a set of texts, and this is %s. A list becomes a set with toset(…), a number n the map { for i in range(n) : i => … }.", hclfile.KindOf(t))
+			"for_each takes a map, or a set of texts, and this is %s. A list becomes a set with toset(…), a number n the map { for i in range(n) : i => … }.", hclfile.DescribeType(t))
 		d.partial = true
 		return nil
 	}

@@ -31,7 +31,7 @@ func (c *Cluster) TrustsSystem() bool {
 	return slices.ContainsFunc(c.OIDC, func(p OIDC) bool { return p.CA == "" })
 }
 
-const mostProviders = 64 // the API server's limit
+const maxProviders = 64 // the API server's limit
 
 // ReservedNames returns the prefixes of user and group names that belong to the cluster, such as "system:". No OIDC
 // user or group may have one.
@@ -54,8 +54,8 @@ func (d *draft) readOIDC(top hclfile.Section) {
 		s := top.Of(b)
 		p := OIDC{Name: b.Label, UsernameClaim: "sub", UsernamePrefix: b.Label + ":"}
 		switch wrong := validation.IsDNS1123Label(b.Label); {
-		case i == mostProviders:
-			d.Errorf(b.DefRange, "Too many providers", "API servers take %d at most.", mostProviders)
+		case i == maxProviders:
+			d.Errorf(b.DefRange, "Too many providers", "API servers take %d at most.", maxProviders)
 		case b.Unlabelled():
 		case len(wrong) > 0:
 			d.Errorf(b.LabelRange, "Bad provider name", "%q is no name for a provider: expected lower-case letters, digits and -, such as \"corp\". Its users are then corp:NAME.", b.Label)

@@ -10,7 +10,7 @@ import (
 // ReadPassword returns the password in the file at path, without the line end. It fails if other users can access the
 // file, or if the file is not exactly one non-empty line.
 func ReadPassword(path string) (string, error) {
-	content, err := hclfile.SecretFile(path)
+	content, err := hclfile.ReadSecretFile(path)
 	if err != nil {
 		return "", err
 	}

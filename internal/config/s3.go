@@ -77,7 +77,7 @@ func checkS3Endpoint(text string) error {
 
 // s3Credentials refuses what is no file of AWS's shared credentials. It never quotes it.
 func s3Credentials(path string) error {
-	text, err := hclfile.SecretFile(path)
+	text, err := hclfile.ReadSecretFile(path)
 	if err != nil {
 		return err
 	}

@@ -14,14 +14,14 @@ func required(name string, typ cty.Type) hclfile.Attribute {
 	return hclfile.Attribute{Name: name, Type: typ, Required: true}
 }
 
-// ownFile returns an attribute that only the operator's file may set, and a stored declaration may not.
-func ownFile(name string, typ cty.Type) hclfile.Attribute {
-	return hclfile.Attribute{Name: name, Type: typ, Own: true}
+// operatorOnly returns an attribute that only the operator's file may set, and a stored declaration may not.
+func operatorOnly(name string, typ cty.Type) hclfile.Attribute {
+	return hclfile.Attribute{Name: name, Type: typ, OperatorOnly: true}
 }
 
-// lines marks a as an attribute whose text may have several lines.
-func lines(a hclfile.Attribute) hclfile.Attribute {
-	a.Lines = true
+// multiline marks a as an attribute whose text may have several lines.
+func multiline(a hclfile.Attribute) hclfile.Attribute {
+	a.Multiline = true
 	return a
 }
 
@@ -31,10 +31,10 @@ func fileType() *hclfile.BlockType {
 		{Name: "cluster", Label: "the cluster's name", Once: true, Attrs: []hclfile.Attribute{
 			required("kubernetes", cty.String),
 			optional("endpoint", cty.String),
-			ownFile("state", cty.String),
-			ownFile("bundle", cty.String),
-			ownFile("trusted_bundles", cty.List(cty.String)),
-			ownFile("manifests", cty.List(cty.String)),
+			operatorOnly("state", cty.String),
+			operatorOnly("bundle", cty.String),
+			operatorOnly("trusted_bundles", cty.List(cty.String)),
+			operatorOnly("manifests", cty.List(cty.String)),
 		}},
 		{Name: "load_balancer", Label: `its kind: "vip", "node_local" or "external"`, Kinds: lbKinds(), Once: true, Attrs: []hclfile.Attribute{
 			optional("interface", cty.String),
@@ -75,7 +75,7 @@ func fileType() *hclfile.BlockType {
 		{Name: "oidc", Label: `the provider's name, such as "corp"`, Attrs: []hclfile.Attribute{
 			required("issuer", cty.String),
 			required("client_ids", cty.List(cty.String)),
-			lines(optional("ca", cty.String)),
+			multiline(optional("ca", cty.String)),
 			optional("username_claim", cty.String),
 			optional("username_prefix", cty.String),
 			optional("groups_claim", cty.String),
@@ -89,10 +89,10 @@ func fileType() *hclfile.BlockType {
 			optional("exempt_namespaces", cty.List(cty.String)),
 		}},
 		{Name: "audit", Once: true, Attrs: []hclfile.Attribute{
-			lines(optional("policy", cty.String)),
+			multiline(optional("policy", cty.String)),
 		}, Blocks: []*hclfile.BlockType{{Name: "webhook", Once: true, Attrs: []hclfile.Attribute{
 			required("url", cty.String),
-			lines(required("ca", cty.String)),
+			multiline(required("ca", cty.String)),
 		}}}},
 		{Name: "kubelet", Once: true, Attrs: []hclfile.Attribute{
 			optional("max_pods", cty.Number),
@@ -117,14 +117,14 @@ func fileType() *hclfile.BlockType {
 			optional("hold_time", cty.String),
 			optional("nodes", cty.Map(cty.String)),
 			optional("authentication", cty.String),
-			ownFile("password_file", cty.String),
+			operatorOnly("password_file", cty.String),
 		}}}},
 		{Name: "metrics", Once: true},
 		{Name: "registry", Label: `its host as in images' names, such as "docker.io"`, Attrs: []hclfile.Attribute{
 			optional("mirrors", cty.List(cty.String)),
-			lines(optional("ca", cty.String)),
+			multiline(optional("ca", cty.String)),
 			optional("user", cty.String),
-			ownFile("password_file", cty.String),
+			operatorOnly("password_file", cty.String),
 		}},
 		{Name: "proxy", Once: true, Attrs: []hclfile.Attribute{
 			optional("http_proxy", cty.String),
@@ -157,23 +157,23 @@ func fileType() *hclfile.BlockType {
 			required("bucket", cty.String),
 			optional("prefix", cty.String),
 			optional("region", cty.String),
-			ownFile("credentials", cty.String),
-			ownFile("ca", cty.String),
+			operatorOnly("credentials", cty.String),
+			operatorOnly("ca", cty.String),
 			optional("insecure", cty.Bool),
 		}}}},
 		{Name: "node", Label: "the node's name", Attrs: []hclfile.Attribute{
-			ownFile("for_each", cty.NilType),
-			ownFile("name", cty.String),
+			operatorOnly("for_each", cty.NilType),
+			operatorOnly("name", cty.String),
 			required("role", cty.String),
 			required("address", cty.String),
 			optional("ssh_address", cty.String),
 			optional("labels", cty.Map(cty.String)),
 			optional("taints", cty.List(cty.String)),
 			optional("volumes", cty.String),
-			ownFile("zone", cty.String), // these three are written as labels
-			ownFile("region", cty.String),
-			ownFile("instance_type", cty.String),
-		}, Blocks: []*hclfile.BlockType{sshType(true), {Name: "bmc", Own: true, Once: true, Attrs: []hclfile.Attribute{
+			operatorOnly("zone", cty.String), // these three are written as labels
+			operatorOnly("region", cty.String),
+			operatorOnly("instance_type", cty.String),
+		}, Blocks: []*hclfile.BlockType{sshType(true), {Name: "bmc", OperatorOnly: true, Once: true, Attrs: []hclfile.Attribute{
 			required("address", cty.String),
 			required("user", cty.String),
 			required("password_file", cty.String),
@@ -182,11 +182,11 @@ func fileType() *hclfile.BlockType {
 			optional("system", cty.String),
 			optional("fence", cty.Bool),
 		}}}},
-	}, hclfile.Language()...)}
+	}, hclfile.LanguageBlocks()...)}
 }
 
 func sshType(ofNode bool) *hclfile.BlockType {
-	t := &hclfile.BlockType{Name: "ssh", Own: true, Once: true, Attrs: []hclfile.Attribute{
+	t := &hclfile.BlockType{Name: "ssh", OperatorOnly: true, Once: true, Attrs: []hclfile.Attribute{
 		optional("user", cty.String),
 		optional("port", cty.Number),
 		optional("private_key", cty.String),

@@ -33,8 +33,8 @@ type Bastion struct {
 // defaultSSH returns the defaults of the ssh block.
 func defaultSSH() SSH { return SSH{User: "root", Port: 22, Timeout: 10 * time.Second} }
 
-// usualKnownHosts is the default of known_hosts.
-const usualKnownHosts = "~/.ssh/known_hosts"
+// defaultKnownHosts is the default of known_hosts.
+const defaultKnownHosts = "~/.ssh/known_hosts"
 
 // readSSH reads an ssh block over base: the defaults for the cluster's, the cluster's for a node's.
 func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
@@ -117,7 +117,7 @@ func (d *draft) checkKnownHosts(s hclfile.Section) {
 	if s.Has("known_hosts") && d.SSH.KnownHosts == "" {
 		return // reported
 	}
-	fallback, err := d.Path(usualKnownHosts)
+	fallback, err := d.Path(defaultKnownHosts)
 	if err != nil {
 		fallback = ""
 	}
@@ -138,6 +138,6 @@ func (d *draft) checkKnownHosts(s hclfile.Section) {
 		return
 	}
 	if err := knownHosts(fallback); err != nil {
-		d.Errorf(at, "No known_hosts file", "No known_hosts is set in ssh, so %s counts: %s.", usualKnownHosts, err)
+		d.Errorf(at, "No known_hosts file", "No known_hosts is set in ssh, so %s counts: %s.", defaultKnownHosts, err)
 	}
 }

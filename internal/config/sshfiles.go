@@ -17,7 +17,7 @@ import (
 // CheckPrivateKey returns an error unless path is an SSH private key that only its owner can access. It accepts a key
 // with a passphrase, because the SSH agent may hold that key.
 func CheckPrivateKey(path string) error {
-	pem, err := hclfile.SecretFile(path)
+	pem, err := hclfile.ReadSecretFile(path)
 	if _, missing := os.Stat(path); errors.Is(missing, fs.ErrNotExist) {
 		return fmt.Errorf("%w. If you have no key yet, ssh-keygen -t ed25519 makes one", err)
 	}
@@ -35,7 +35,7 @@ func CheckPrivateKey(path string) error {
 }
 
 func passwordFile(path string) error {
-	content, err := hclfile.SecretFile(path)
+	content, err := hclfile.ReadSecretFile(path)
 	if err == nil && len(bytes.TrimSpace(content)) == 0 {
 		err = errors.New("the file is empty. Expected the sudo password on its first line")
 	}

@@ -22,7 +22,7 @@ func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 	}
 	r := hclfile.NewData(name, text, fileType())
 	c := assemble(r, name, opts.ofData())
-	if diags := r.Sorted(); diags.HasErrors() {
+	if diags := r.Diagnostics(); diags.HasErrors() {
 		return nil, storedError(name, r, diags)
 	}
 	c.sources = nil // what is told of the cluster later does not quote the text either
@@ -89,7 +89,7 @@ func storedError(name string, r *hclfile.Reader, diags hcl.Diagnostics) *StoredE
 		}
 		e.version = e.version || strings.HasPrefix(string(what), string(unsupported))
 		at := hclfile.Subject(d).Start
-		e.problems = append(e.problems, fmt.Sprintf("line %d%s: %s", at.Line, r.Setting(at), what))
+		e.problems = append(e.problems, fmt.Sprintf("line %d%s: %s", at.Line, r.SettingAt(at), what))
 	}
 	return e
 }

@@ -42,7 +42,7 @@ func taints(s hclfile.Section, role Role) []Taint {
 			wrong = "there is one of that key and effect already"
 		}
 		if wrong != "" {
-			s.Errorf(it.At, "Bad taint", "%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\".", it.Value, hclfile.Sentence(wrong))
+			s.Errorf(it.At, "Bad taint", "%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\".", it.Value, hclfile.EndSentence(wrong))
 			continue
 		}
 		out = append(out, t)
@@ -55,7 +55,7 @@ func taints(s hclfile.Section, role Role) []Taint {
 func ParseTaint(text string) (Taint, error) {
 	t, wrong := parseTaint(text)
 	if wrong != "" {
-		return t, fmt.Errorf("%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\"", text, hclfile.Sentence(wrong))
+		return t, fmt.Errorf("%q: %s Expected key=value:Effect or key:Effect, such as \"dedicated=gpu:NoSchedule\"", text, hclfile.EndSentence(wrong))
 	}
 	return t, nil
 }

@@ -36,7 +36,7 @@ func (u Upgrade) Batch(workers int) int {
 	return max(1, n)
 }
 
-const longestDrain = 24 * time.Hour
+const maxUpgradeTimeout = 24 * time.Hour
 
 func readUpgrade(s hclfile.Section) Upgrade {
 	u := defaultUpgrade()
@@ -46,11 +46,11 @@ func readUpgrade(s hclfile.Section) Upgrade {
 		}
 		u.MaxUnavailable = text
 	}
-	if t, ok := s.Duration("drain_timeout", time.Second, longestDrain); ok {
+	if t, ok := s.Duration("drain_timeout", time.Second, maxUpgradeTimeout); ok {
 		u.DrainTimeout = t
 	}
 	u.DeleteBarePods, _ = s.Bool("delete_bare_pods")
-	if t, ok := s.Duration("gate_timeout", 30*time.Second, longestDrain); ok {
+	if t, ok := s.Duration("gate_timeout", 30*time.Second, maxUpgradeTimeout); ok {
 		u.GateTimeout = t
 	}
 	return u

@@ -22,7 +22,7 @@ type Finding struct {
 
 // reading is a conversion in progress: the observed cluster, the result so far, and the findings.
 type reading struct {
-	*Found
+	*Observed
 	cluster  config.Cluster
 	findings []Finding
 	asked    bool // cluster.OIDC has been set from one API server
@@ -45,8 +45,8 @@ func (r *reading) add(f Finding) {
 
 // Spec converts the kubeadm cluster to a Slipway cluster, without defaults. It also returns a finding for each setting
 // that changes or is unsupported, with the refusals first. It does no I/O.
-func (f *Found) Spec() (*config.Cluster, []Finding) {
-	r := &reading{Found: f}
+func (f *Observed) Spec() (*config.Cluster, []Finding) {
+	r := &reading{Observed: f}
 	r.cluster.Name = cmp.Or(f.config.ClusterName, "kubernetes")
 	r.version()
 	r.readNodes()
@@ -70,7 +70,8 @@ func (f *Found) Spec() (*config.Cluster, []Finding) {
 	return &r.cluster, r.findings
 }
 
-// version sets the cluster's version to the highest patch release that any of its parts runs, so that a takeover lowers none.
+// version sets the cluster's version to the highest patch release that any of its parts runs, so that a takeover lowers
+// none.
 func (r *reading) version() {
 	r.cluster.Kubernetes = strings.TrimPrefix(r.config.KubernetesVersion, "v")
 	for _, n := range r.nodes {

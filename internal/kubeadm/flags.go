@@ -16,8 +16,8 @@ func hasKubeVIP(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return strings.Contains(c.Image, "kube-vip") })
 }
 
-// usual returns the flags that kubeadm sets by default on component. Slipway sets its own values for them.
-func usual(component string) []string {
+// defaultFlags returns the flags that kubeadm sets by default on component. Slipway sets its own values for them.
+func defaultFlags(component string) []string {
 	shared := []string{"kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig", "bind-address", "leader-elect", "client-ca-file", "requestheader-client-ca-file", "profiling"}
 	switch component {
 	case "kube-apiserver":
@@ -37,15 +37,15 @@ func usual(component string) []string {
 	return shared
 }
 
-// weighty returns the flags that a takeover must keep, because they affect stored data or access control. A trailing *
-// matches any suffix.
-func weighty() []string {
+// essentialFlags returns the flags that a takeover must keep, because they affect stored data or access control. A
+// trailing * matches any suffix.
+func essentialFlags() []string {
 	return []string{"encryption-provider-config*", "etcd-prefix", "storage-backend", "feature-gates", "runtime-config", "authentication-*", "authorization-*", "token-auth-file",
 		"admission-control-config-file", "disable-admission-plugins", "service-account-*", "cloud-*", "cluster-signing-*", "config", "tracing-config-file", "egress-selector-config-file", "peer-*", "auth-token", "auto-tls"}
 }
 
-// flags looks at the control planes' pods as they run: what was set in kubeadm's configuration and what somebody wrote into a
-// manifest by hand is all there.
+// flags looks at the control planes' pods as they run: what was set in kubeadm's configuration and what somebody wrote
+// into a manifest by hand is all there.
 func (r *reading) flags() {
 	if r.config.Etcd.External != nil {
 		r.refuse("Slipway's etcd runs on the control planes: move it there first", "its etcd is external, at %s", strings.Join(r.config.Etcd.External.Endpoints, ", "))
@@ -135,8 +135,8 @@ func (r *reading) otherFlag(component, name, value string) {
 		return name == pattern || open && strings.HasPrefix(name, rest)
 	}
 	switch {
-	case slices.Contains(usual(component), name):
-	case slices.ContainsFunc(weighty(), matches):
+	case slices.Contains(defaultFlags(component), name):
+	case slices.ContainsFunc(essentialFlags(), matches):
 		r.keep(component, name, value)
 	default:
 		r.tell("%s: --%s=%s is not set by Slipway", component, name, value)

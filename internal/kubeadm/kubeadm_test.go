@@ -23,7 +23,7 @@ import (
 var update = flag.Bool("update", false, "write the golden files")
 
 // found reads the objects in testdata/NAME.yaml as a cluster, after edit has changed their text.
-func found(t *testing.T, name string, edit ...string) *Found {
+func found(t *testing.T, name string, edit ...string) *Observed {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", name+".yaml"))
 	if err != nil {

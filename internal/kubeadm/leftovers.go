@@ -44,7 +44,7 @@ func Leftovers(ctx context.Context, client *kube.Client, network config.Network)
 	if err != nil {
 		return nil, fmt.Errorf("list DaemonSets: %w", err)
 	}
-	if d := Flannel(daemons.Items); d != nil && network.HasFlannel() {
+	if d := FlannelDaemonSet(daemons.Items); d != nil && network.HasFlannel() {
 		object, err := runtime.DefaultUnstructuredConverter.ToUnstructured(d)
 		if err != nil {
 			return nil, err

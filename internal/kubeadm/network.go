@@ -26,7 +26,7 @@ func (r *reading) podNetwork() {
 		return
 	}
 	r.cluster.Network.Plugin, r.cluster.Network.Backend = config.Flannel, backend
-	d := Flannel(r.daemons)
+	d := FlannelDaemonSet(r.daemons)
 	r.tell("flannel: Slipway's own DaemonSet kube-system/flannel takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
 }
 
@@ -39,7 +39,7 @@ func (r *reading) flannelBackend() (backend, other string) {
 			}
 		}
 	}
-	if Flannel(r.daemons) == nil {
+	if FlannelDaemonSet(r.daemons) == nil {
 		return "", "one that Slipway does not know"
 	}
 	var conf struct {

@@ -41,7 +41,7 @@ func TestOtherNetworksStay(t *testing.T) {
 }
 
 func TestTheUsersFlannelIsNoLeftover(t *testing.T) {
-	client := &kube.Client{Typed: fake.NewClientset(Flannel(found(t, "cluster").daemons))}
+	client := &kube.Client{Typed: fake.NewClientset(FlannelDaemonSet(found(t, "cluster").daemons))}
 	for plugin, want := range map[string]int{config.Flannel: 1, config.None: 0} {
 		if gone, err := Leftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
 			t.Errorf("%s: %v, %v", plugin, gone, err)

@@ -25,8 +25,8 @@ const (
 	dnsName           = "coredns"
 )
 
-// Found is the configuration, nodes and system workloads of a kubeadm cluster, as [Read] got them from its API.
-type Found struct {
+// Observed is the configuration, nodes and system workloads of a kubeadm cluster, as [Read] got them from its API.
+type Observed struct {
 	config      configuration
 	kubelet     map[string]any
 	proxy       map[string]any
@@ -64,8 +64,8 @@ type configuration struct {
 
 // Read fetches the configuration, nodes and system workloads of a kubeadm cluster from its API. It returns nil and no
 // error if the cluster has no kubeadm configuration.
-func Read(ctx context.Context, client *kube.Client) (*Found, error) {
-	f := &Found{kubelet: map[string]any{}, proxy: map[string]any{}}
+func Read(ctx context.Context, client *kube.Client) (*Observed, error) {
+	f := &Observed{kubelet: map[string]any{}, proxy: map[string]any{}}
 	text, err := configMap(ctx, client, metav1.NamespaceSystem, ConfigName, "ClusterConfiguration")
 	if err != nil || text == "" {
 		return nil, err
@@ -94,7 +94,7 @@ func Read(ctx context.Context, client *kube.Client) (*Found, error) {
 	return f, f.list(ctx, client)
 }
 
-func (f *Found) list(ctx context.Context, client *kube.Client) error {
+func (f *Observed) list(ctx context.Context, client *kube.Client) error {
 	nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list nodes: %w", err)
@@ -112,7 +112,7 @@ func (f *Found) list(ctx context.Context, client *kube.Client) error {
 		return fmt.Errorf("list Deployments: %w", err)
 	}
 	f.nodes, f.system, f.daemons, f.deployments = nodes.Items, pods.Items, daemons.Items, deployments.Items
-	if d := Flannel(f.daemons); d != nil {
+	if d := FlannelDaemonSet(f.daemons); d != nil {
 		f.flannelConf, err = configMap(ctx, client, d.Namespace, "kube-flannel-cfg", "net-conf.json")
 	}
 	return err
@@ -130,8 +130,8 @@ func configMap(ctx context.Context, client *kube.Client, namespace, name, key st
 	return m.Data[key], nil
 }
 
-// Flannel returns the DaemonSet of upstream flannel among daemons, or nil if there is none.
-func Flannel(daemons []appsv1.DaemonSet) *appsv1.DaemonSet {
+// FlannelDaemonSet returns the DaemonSet of upstream flannel among daemons, or nil if there is none.
+func FlannelDaemonSet(daemons []appsv1.DaemonSet) *appsv1.DaemonSet {
 	i := slices.IndexFunc(daemons, func(d appsv1.DaemonSet) bool { return d.Name == "kube-flannel-ds" || d.Name == "kube-flannel" })
 	if i < 0 {
 		return nil

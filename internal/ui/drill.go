@@ -15,7 +15,7 @@ func (o *Output) Drill(r *report.Report) error {
 	if o.format == JSON {
 		return o.document(r)
 	}
-	_, err := io.WriteString(look.Tame(o.out.W), drillText{o.out.Look}.report(r))
+	_, err := io.WriteString(look.NewSafeWriter(o.out.W), drillText{o.out.Look}.report(r))
 	return err
 }
 

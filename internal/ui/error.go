@@ -53,10 +53,10 @@ func (o *Output) Error(err error) {
 	var d diagnosed
 	if errors.As(err, &d) && len(Failures(err)) == 1 {
 		width, _ := o.err.Size()
-		_ = d.Format(look.Tame(o.err.W), width, o.err.Color)
+		_ = d.Format(look.NewSafeWriter(o.err.W), width, o.err.Color)
 		return
 	}
-	_, _ = io.WriteString(look.Tame(o.err.W), failureText(o.err, Failures(err)))
+	_, _ = io.WriteString(look.NewSafeWriter(o.err.W), failureText(o.err, Failures(err)))
 }
 
 // Failures lists the errors joined in err, without repetitions, sorted by node and text.

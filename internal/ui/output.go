@@ -59,7 +59,7 @@ func (o *Output) Value(v any, text func(io.Writer) error) error {
 	if o.format == JSON {
 		return o.document(v)
 	}
-	return text(look.Tame(o.out.W))
+	return text(look.NewSafeWriter(o.out.W))
 }
 
 // Text calls text with stdout if the format is text. For JSON output it does nothing.
@@ -67,13 +67,13 @@ func (o *Output) Text(text func(io.Writer) error) error {
 	if o.format == JSON {
 		return nil
 	}
-	return text(look.Tame(o.out.W))
+	return text(look.NewSafeWriter(o.out.W))
 }
 
 // Note prints a formatted line to stderr. It prints nothing for JSON output, or if Quiet is set.
 func (o *Output) Note(format string, args ...any) {
 	if o.format == Text && !o.Quiet {
-		fmt.Fprintf(look.Tame(o.err.W), format+"\n", args...)
+		fmt.Fprintf(look.NewSafeWriter(o.err.W), format+"\n", args...)
 	}
 }
 
@@ -81,7 +81,7 @@ func (o *Output) Note(format string, args ...any) {
 // output.
 func (o *Output) Warn(format string, args ...any) {
 	if o.format == Text {
-		fmt.Fprintf(look.Tame(o.err.W), "Warning: "+format+"\n", args...)
+		fmt.Fprintf(look.NewSafeWriter(o.err.W), "Warning: "+format+"\n", args...)
 	}
 }
 
@@ -90,7 +90,7 @@ func (o *Output) Table(v any, head []string, rows [][]string) error {
 	if o.format == JSON {
 		return o.document(v)
 	}
-	_, err := io.WriteString(look.Tame(o.out.W), o.out.Table(head, rows))
+	_, err := io.WriteString(look.NewSafeWriter(o.out.W), o.out.Table(head, rows))
 	return err
 }
 

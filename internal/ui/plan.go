@@ -18,7 +18,7 @@ func (o *Output) Plan(p *plan.Plan, full bool) error {
 	if o.format == JSON {
 		return o.document(p)
 	}
-	_, err := io.WriteString(look.Tame(o.out.W), planText(o.out, p, full))
+	_, err := io.WriteString(look.NewSafeWriter(o.out.W), planText(o.out, p, full))
 	return err
 }
 

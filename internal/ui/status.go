@@ -15,7 +15,7 @@ func (o *Output) Status(s *status.Status) error {
 	if o.format == JSON {
 		return o.document(s)
 	}
-	_, err := io.WriteString(look.Tame(o.out.W), statusText{o.out}.dashboard(s))
+	_, err := io.WriteString(look.NewSafeWriter(o.out.W), statusText{o.out}.dashboard(s))
 	return err
 }
 

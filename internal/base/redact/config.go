@@ -32,8 +32,8 @@ func ForeignConfig(text []byte, public ...[]byte) string {
 	})
 }
 
-// EditedConfig is like [ForeignConfig] for a file whose changes the reader has to see. It hides the values in a run of unknown lines only
-// if one of them looks like part of a login. A flag with its value is judged alone.
+// EditedConfig is like [ForeignConfig] for a file whose changes the reader has to see. It hides the values in a run of
+// unknown lines only if one of them looks like part of a login. A flag with its value is judged alone.
 func EditedConfig(text []byte, public ...[]byte) string {
 	return hideUnknown(text, public, func(lines []string) {
 		suspect := slices.ContainsFunc(lines, func(line string) bool {

@@ -6,15 +6,18 @@ import (
 	"io/fs"
 )
 
-// Destination resolves the links in the path of a file that is about to be written. existing is nil if there is no such file yet.
+// Destination resolves the links in the path of a file that is about to be written. existing is nil if there is no such
+// file yet.
 //
-// It refuses a path on which another user may have planted something: a file, folder or link of that user in a folder that others can
-// write to, or a link in that user's own folder. That user would own the text, or choose which file is replaced.
+// It refuses a path on which another user may have planted something: a file, folder or link of that user in a folder
+// that others can write to, or a link in that user's own folder. That user would own the text, or choose which file is
+// replaced.
 func Destination(path string) (real string, existing fs.FileInfo, err error) {
 	return caller().destination(path, false)
 }
 
-// SharedDestination is like [Destination], but accepts the files and folders of other users in a folder that a group shares.
+// SharedDestination is like [Destination], but accepts the files and folders of other users in a folder that a group
+// shares.
 func SharedDestination(path string) (real string, existing fs.FileInfo, err error) {
 	return caller().destination(path, true)
 }

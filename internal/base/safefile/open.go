@@ -11,8 +11,9 @@ import (
 	"syscall"
 )
 
-// Open opens the regular file at path for reading. If users other than root and the one who runs this program can write to it, to a
-// folder on the way to it, or own any of them, the error is an *Error. With sudo, the one who called sudo is trusted as well.
+// Open opens the regular file at path for reading. If users other than root and the one who runs this program can write
+// to it, to a folder on the way to it, or own any of them, the error is an *Error. With sudo, the one who called sudo
+// is trusted as well.
 func Open(path string) (*os.File, error) { return caller().open(path) }
 
 // Check returns the error that [Open] would return for path, or nil if the file is safe to use.

@@ -21,8 +21,8 @@ type step struct {
 	folder, entry    fs.FileInfo
 }
 
-// walk goes from the root to what the absolute path leads to, and calls visit for each step. It returns a path without links.
-// If only the last name is missing, it returns that path together with the error.
+// walk goes from the root to what the absolute path leads to, and calls visit for each step. It returns a path without
+// links. If only the last name is missing, it returns that path together with the error.
 func walk(path string, visit func(step)) (real string, err error) {
 	at, rest := "/", strings.Split(path, "/")
 	for links := 0; len(rest) > 0; {
@@ -86,8 +86,8 @@ func (t trusted) follow(path string) (real string, faults []fault, err error) {
 	add(t.owned("/", root))
 	real, err = walk(path, func(s step) {
 		add(t.owned(s.path, s.entry))
-		// In a sticky folder, such as /tmp, others cannot exchange a folder of ours. Files and links are not let pass there: a
-		// file may have been linked there by others, and what is there may be theirs by the next time.
+		// In a sticky folder, such as /tmp, others cannot exchange a folder of ours. Files and links are not let pass
+		// there: a file may have been linked there by others, and what is there may be theirs by the next time.
 		if s.folder.Mode()&fs.ModeSticky == 0 || !s.entry.IsDir() {
 			add(t.closed(s.folderPath, s.folder))
 		}
@@ -122,8 +122,8 @@ func (t trusted) closed(path string, info fs.FileInfo) *fault {
 	return &fault{path: path, owner: int(is.Uid), mode: info.Mode()}
 }
 
-// listed reports whether there is a list of users and groups who may use the file beside its owner and group. Their rights show in
-// the mode as the group's.
+// listed reports whether there is a list of users and groups who may use the file beside its owner and group. Their
+// rights show in the mode as the group's.
 func listed(path string) bool {
 	size, err := unix.Lgetxattr(path, "system.posix_acl_access", nil)
 	return err == nil && size > 0

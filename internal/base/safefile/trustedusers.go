@@ -28,8 +28,8 @@ func caller() trusted {
 	return t
 }
 
-// has reports whether nobody is in the group but trusted users. Many systems give each user a group of the same name, and let it write
-// to whatever the user makes.
+// has reports whether nobody is in the group but trusted users. Many systems give each user a group of the same name,
+// and let it write to whatever the user makes.
 func (t trusted) has(gid int) bool {
 	if gid == 0 {
 		return true // by the same rule as sudo's

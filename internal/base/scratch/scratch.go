@@ -48,8 +48,8 @@ func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
 // Remove deletes the directory with its contents, and releases its lock.
 func (d *Dir) Remove() error { return errors.Join(rmtree.RemoveAll(d.path), d.lock.Close()) }
 
-// sweep deletes folders whose run has ended. Those of other users are left alone, also by root: the parent may be /tmp, and what
-// lies in their folders under the lock's name may be a link to anything.
+// sweep deletes folders whose run has ended. Those of other users are left alone, also by root: the parent may be /tmp,
+// and what lies in their folders under the lock's name may be a link to anything.
 func sweep(parent, prefix string) error {
 	entries, err := os.ReadDir(parent)
 	if err != nil {

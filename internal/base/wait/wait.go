@@ -23,9 +23,9 @@ type Condition struct {
 }
 
 const (
-	interval = 200 * time.Millisecond // shortest pause between tests; a slow test pauses as long as it took
-	longest  = 5 * time.Second        // longest pause between tests
-	tell     = 3 * time.Second        // how often a Waiting event is emitted
+	interval    = 200 * time.Millisecond // shortest pause between tests; a slow test pauses as long as it took
+	maxInterval = 5 * time.Second        // longest pause between tests
+	reportEvery = 3 * time.Second        // how often a Waiting event is emitted
 )
 
 // Wait polls all conditions in parallel until each has held once, or ctx ends. It emits Waiting and Done events to
@@ -50,7 +50,7 @@ func (c Condition) wait(ctx context.Context, sink event.Sink) error {
 	var last error
 	var took time.Duration
 	told := time.Now()
-	pace := wait.DelayFunc(func() time.Duration { return min(max(took, interval), longest) })
+	pace := wait.DelayFunc(func() time.Duration { return min(max(took, interval), maxInterval) })
 	err := pace.Until(ctx, true, true, func(ctx context.Context) (bool, error) {
 		asked := time.Now()
 		err := c.Test(ctx)
@@ -61,7 +61,7 @@ func (c Condition) wait(ctx context.Context, sink event.Sink) error {
 		if ctx.Err() == nil || last == nil { // a test cut off by the deadline says less than the one before
 			last = err
 		}
-		if time.Since(told) > tell {
+		if time.Since(told) > reportEvery {
 			told = time.Now()
 			sink.Emit(event.Event{Kind: event.Waiting, Node: c.Node, Subject: c.Name, Message: err.Error()})
 		}

@@ -107,7 +107,7 @@ func (r *Reader) unknownAttribute(a *hclsyntax.Attribute, t *BlockType) {
 		return
 	}
 	r.ErrorAbout(a.NameRange, "Unknown attribute", a.Name, "There is no such attribute in %s.%s%s",
-		t.Name, hint, Takes("attributes", t.AttributeNames()))
+		t.Name, hint, ListValid("attributes", t.AttributeNames()))
 }
 
 // holding shows the blocks in t that have an attribute of that name; "" if there is none.
@@ -142,12 +142,12 @@ func (r *Reader) unknownBlock(child *hclsyntax.Block, t *BlockType) {
 		}
 	}
 	r.ErrorAbout(child.TypeRange, "Unknown block", child.Type, "There is no such block in %s.%s%s",
-		t.Name, Suggest(child.Type, t.blockNames()), Takes("blocks", t.blockNames()))
+		t.Name, Suggest(child.Type, t.blockNames()), ListValid("blocks", t.blockNames()))
 }
 
-// Takes returns a sentence for an error message, with a leading space: " It takes the attributes a, b." what is the
+// ListValid returns a sentence for an error message, with a leading space: " It takes the attributes a, b." what is the
 // plural noun, and names are the valid names.
-func Takes(what string, names []string) string {
+func ListValid(what string, names []string) string {
 	if len(names) == 0 {
 		return " It takes no " + what + "."
 	}

@@ -35,9 +35,9 @@ func (r *Reader) ErrorAbout(rng hcl.Range, summary Headline, name, detail string
 	r.Report(rng, fmt.Sprintf("%s %q", summary, name), summary, detail, args...)
 }
 
-// Sorted returns the recorded diagnostics in source order, without duplicates. Duplicates arise because a block with
+// Diagnostics returns the recorded diagnostics in source order, without duplicates. Duplicates arise because a block with
 // for_each is evaluated once for each instance.
-func (r *Reader) Sorted() hcl.Diagnostics {
+func (r *Reader) Diagnostics() hcl.Diagnostics {
 	diags := slices.Clone(r.diags)
 	slices.SortStableFunc(diags, func(a, b *hcl.Diagnostic) int {
 		ra, rb := Subject(a), Subject(b)
@@ -64,7 +64,7 @@ func Subject(d *hcl.Diagnostic) hcl.Range {
 
 // Err returns the recorded diagnostics as one error, or nil if none of them is an error.
 func (r *Reader) Err() error {
-	if diags := r.Sorted(); diags.HasErrors() {
+	if diags := r.Diagnostics(); diags.HasErrors() {
 		return NewError(diags, r.files.byName)
 	}
 	return nil
@@ -88,9 +88,9 @@ func hugeNumber(body *hclsyntax.Body) *hclsyntax.LiteralValueExpr {
 	return found
 }
 
-// Setting returns the name of the attribute or block at a position, as a suffix for an error message: ", address in
+// SettingAt returns the name of the attribute or block at a position, as a suffix for an error message: ", address in
 // node", ", node" or "". It uses only names from the schema.
-func (r *Reader) Setting(at hcl.Pos) string { return setting(r.body, r.schema, at) }
+func (r *Reader) SettingAt(at hcl.Pos) string { return setting(r.body, r.schema, at) }
 
 func setting(body *hclsyntax.Body, t *BlockType, at hcl.Pos) string {
 	if body == nil {

@@ -11,8 +11,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// literals reports whether every value in body is written out, and says where one is not. What passes can be evaluated without
-// functions and names: it is what it says.
+// literals reports whether every value in body is written out, and says where one is not. What passes can be evaluated
+// without functions and names: it is what it says.
 func (r *Reader) literals(body *hclsyntax.Body, t *BlockType) bool {
 	good := true
 	for _, a := range inOrder(body.Attributes) {
@@ -27,8 +27,8 @@ func (r *Reader) literals(body *hclsyntax.Body, t *BlockType) bool {
 	return good
 }
 
-// literal reports whether expr is a value that is written out. It names what is allowed: kinds of expressions that HCL learns
-// later are refused.
+// literal reports whether expr is a value that is written out. It names what is allowed: kinds of expressions that HCL
+// learns later are refused.
 func literal(expr hclsyntax.Expression) bool {
 	switch e := expr.(type) {
 	case *hclsyntax.LiteralValueExpr:
@@ -54,7 +54,7 @@ func (t *BlockType) takesLines(name string) bool {
 		return false
 	}
 	a, _ := t.Attribute(name)
-	return a.Lines
+	return a.Multiline
 }
 
 // ofLines is literal for a text of several lines.

@@ -34,7 +34,7 @@ func (r *Reader) Path(p string) (string, error) {
 
 // File reads the attribute name as a file path, and returns the absolute path. kind names the file in errors, such as
 // "private key". check validates the file, once for each attribute name and path. It is skipped if it is nil or
-// [Options.Unchecked] is set.
+// [Options.SkipFileChecks] is set.
 func (s Section) File(name, kind string, check func(path string) error) (string, bool) {
 	written, ok := s.Text(name)
 	if !ok {
@@ -50,7 +50,7 @@ func (s Section) File(name, kind string, check func(path string) error) (string,
 		s.Errorf(s.At(name), Headline(fmt.Sprintf("Bad path in %q", name)), "Expected the path of a %s, but %s.", kind, err)
 		return "", false
 	}
-	if check == nil || s.opts.Unchecked {
+	if check == nil || s.opts.SkipFileChecks {
 		return path, true
 	}
 	wrong, known := s.seen[name+" "+path]
@@ -61,7 +61,7 @@ func (s Section) File(name, kind string, check func(path string) error) (string,
 		s.seen[name+" "+path] = wrong
 	}
 	if wrong != "" {
-		s.Errorf(s.At(name), Headline("Unusable "+kind), "%s: %s", written, Sentence(wrong))
+		s.Errorf(s.At(name), Headline("Unusable "+kind), "%s: %s", written, EndSentence(wrong))
 		return "", false
 	}
 	return path, true

@@ -23,8 +23,8 @@ type Options struct {
 	// VarFiles are paths of files of "name = value" lines (HCL, or JSON when the name ends in .json),
 	// relative to the working directory.
 	VarFiles []string
-	// Unchecked makes [Section.File] accept paths without checking the files.
-	Unchecked bool
+	// SkipFileChecks makes [Section.File] accept paths without checking the files.
+	SkipFileChecks bool
 	// Text is parsed in place of the file's content, unless it is nil.
 	Text []byte
 }
@@ -61,9 +61,9 @@ func New(path string, schema *BlockType, opts Options) *Reader {
 func (r *Reader) IsData() bool { return r.data != nil }
 
 // NewData returns a Reader for untrusted text, which errors call name. The Reader accepts only literal values, and only
-// the schema of [BlockType.Written]. It reads no file and no environment.
+// the schema of [BlockType.StoredSchema]. It reads no file and no environment.
 func NewData(name string, text []byte, schema *BlockType) *Reader {
-	r := New(name, schema, Options{Unchecked: true})
+	r := New(name, schema, Options{SkipFileChecks: true})
 	r.data = append([]byte{}, text...) // not nil when empty
 	return r
 }
@@ -77,7 +77,7 @@ func (r *Reader) Read() *Block {
 	}
 	start := &Block{DefRange: hcl.Range{Filename: r.path, Start: hcl.InitialPos, End: hcl.InitialPos}}
 	if r.data != nil {
-		schema := r.schema.Written()
+		schema := r.schema.StoredSchema()
 		if !r.literals(body, schema) {
 			return nil
 		}

@@ -36,8 +36,8 @@ func Reason(err error) string {
 	return err.Error()
 }
 
-// SecretFile is like [ReadFile], but fails if the file's mode gives its group or others any access.
-func SecretFile(path string) ([]byte, error) {
+// ReadSecretFile is like [ReadFile], but fails if the file's mode gives its group or others any access.
+func ReadSecretFile(path string) ([]byte, error) {
 	content, err := ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("%s. Expected a file that your user can read; a relative path is taken from the cluster file's folder", Reason(err))

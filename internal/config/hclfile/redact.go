@@ -23,9 +23,9 @@ func secretName(name string) bool {
 	return false
 }
 
-// redact gives a copy of f that is safe to show in a snippet: what is assigned to a secret's name, passwords in URLs and the
-// bodies of private keys are starred out. Length and lines stay, so that ranges still fit.
-// It works on text, since a file may well fail to parse on just that line.
+// redact gives a copy of f that is safe to show in a snippet: what is assigned to a secret's name, passwords in URLs
+// and the bodies of private keys are starred out. Length and lines stay, so that ranges still fit. It works on text,
+// since a file may well fail to parse on just that line.
 func redact(f *hcl.File) *hcl.File {
 	if f == nil {
 		return nil

@@ -8,44 +8,44 @@ import (
 
 // BlockType is the schema of one type of block: its label, attributes and child blocks.
 type BlockType struct {
-	Name   string
-	Label  string   // describes the label in errors; "" if the block takes none
-	Kinds  []string // the valid labels, if they are a fixed set
-	Once   bool     // may stand only once in its parent
-	Attrs  []Attribute
-	Blocks []*BlockType
-	Open   bool // any attribute name is accepted, as in locals
-	Own    bool // allowed only in the operator's own file
+	Name         string
+	Label        string   // describes the label in errors; "" if the block takes none
+	Kinds        []string // the valid labels, if they are a fixed set
+	Once         bool     // may stand only once in its parent
+	Attrs        []Attribute
+	Blocks       []*BlockType
+	Open         bool // any attribute name is accepted, as in locals
+	OperatorOnly bool // allowed only in the operator's own file
 }
 
 // Attribute is the schema of one attribute of a block.
 type Attribute struct {
-	Name     string
-	Type     cty.Type // NilType: an expression that its reader interprets itself
-	Required bool
-	Own      bool // allowed only in the operator's own file: it is a local path, or is computed
-	Lines    bool // the text may have several lines
+	Name         string
+	Type         cty.Type // NilType: an expression that its reader interprets itself
+	Required     bool
+	OperatorOnly bool // allowed only in the operator's own file: it is a local path, or is computed
+	Multiline    bool // the text may have several lines
 }
 
-// Language returns the schemas of the variable and locals blocks, which any file may have.
-func Language() []*BlockType {
+// LanguageBlocks returns the schemas of the variable and locals blocks, which any file may have.
+func LanguageBlocks() []*BlockType {
 	return []*BlockType{
-		{Name: "variable", Own: true, Label: "the variable's name", Attrs: []Attribute{
+		{Name: "variable", OperatorOnly: true, Label: "the variable's name", Attrs: []Attribute{
 			{Name: "type"}, {Name: "default"}, {Name: "description", Type: cty.String},
 		}},
-		{Name: "locals", Own: true, Open: true},
+		{Name: "locals", OperatorOnly: true, Open: true},
 	}
 }
 
-// Written returns the schema of a stored declaration: a copy of t without the attributes and blocks that only the
+// StoredSchema returns the schema of a stored declaration: a copy of t without the attributes and blocks that only the
 // operator's own file may have.
-func (t *BlockType) Written() *BlockType {
+func (t *BlockType) StoredSchema() *BlockType {
 	out := *t
-	out.Attrs = slices.DeleteFunc(slices.Clone(t.Attrs), func(a Attribute) bool { return a.Own })
+	out.Attrs = slices.DeleteFunc(slices.Clone(t.Attrs), func(a Attribute) bool { return a.OperatorOnly })
 	out.Blocks = nil
 	for _, b := range t.Blocks {
-		if !b.Own {
-			out.Blocks = append(out.Blocks, b.Written())
+		if !b.OperatorOnly {
+			out.Blocks = append(out.Blocks, b.StoredSchema())
 		}
 	}
 	return &out

@@ -93,7 +93,7 @@ func (s Section) Value(name string) (cty.Value, bool) {
 	got := v.Type()
 	v, err := convert.Convert(v, want.Type)
 	if err != nil {
-		s.Errorf(expr.Range(), Headline(fmt.Sprintf("Wrong type for %q", name)), "It must be %s, and this is %s.", describe(want.Type), KindOf(got))
+		s.Errorf(expr.Range(), Headline(fmt.Sprintf("Wrong type for %q", name)), "It must be %s, and this is %s.", describe(want.Type), DescribeType(got))
 		return cty.NilVal, false
 	}
 	return v, true
@@ -115,8 +115,8 @@ func describe(t cty.Type) string {
 	return t.FriendlyName()
 }
 
-// KindOf describes type t for an error message, such as "a number" or "a list".
-func KindOf(t cty.Type) string {
+// DescribeType describes type t for an error message, such as "a number" or "a list".
+func DescribeType(t cty.Type) string {
 	switch {
 	case t == cty.String:
 		return "a text"
@@ -134,8 +134,8 @@ func KindOf(t cty.Type) string {
 	return t.FriendlyName()
 }
 
-// Sentence returns text with a full stop appended, unless it ends in "." or "?".
-func Sentence(text string) string {
+// EndSentence returns text with a full stop appended, unless it ends in "." or "?".
+func EndSentence(text string) string {
 	if strings.HasSuffix(text, ".") || strings.HasSuffix(text, "?") {
 		return text
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/hcl/v2"
 )
 
-// syntaxErrors makes the parser's errors about a file ones that say what to do. The parser stumbles several times over one mistake: of each line
-// only the first error is kept.
+// syntaxErrors makes the parser's errors about a file ones that say what to do. The parser stumbles several times over
+// one mistake: of each line only the first error is kept.
 func syntaxErrors(src []byte, path string, diags hcl.Diagnostics) hcl.Diagnostics {
 	if language := otherLanguage(src); language != "" {
 		return hcl.Diagnostics{{

@@ -88,7 +88,8 @@ func only(why string, allowed ...string) judge {
 
 func anything(string) string { return "" }
 
-// listOf judges each item. One with other signs than names have is refused: programs read lists as lines of CSV, and would take away what quotes it.
+// listOf judges each item. One with other signs than names have is refused: programs read lists as lines of CSV, and
+// would take away what quotes it.
 func listOf(item judge) judge {
 	name := regexp.MustCompile(`^[A-Za-z0-9_/*-]+$`)
 	return func(value string) string {

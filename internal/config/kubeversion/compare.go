@@ -23,7 +23,8 @@ func numbers(text string) []int {
 	return out
 }
 
-// Plain returns version as Slipway writes it: three numbers, with no "v" and no suffix. It returns "" if version is not a version.
+// Plain returns version as Slipway writes it: three numbers, with no "v" and no suffix. It returns "" if version is not
+// a version.
 func Plain(version string) string {
 	n := numbers(version)
 	if n == nil {
@@ -48,7 +49,8 @@ func MinorOf(version string) string {
 // SameMinor reports whether a and b are versions that differ at most in their patch.
 func SameMinor(a, b string) bool { return MinorsBetween(a, b) == 0 }
 
-// Compare orders versions by their numbers, as cmp.Compare does. It ignores a "v" and a suffix. Other text comes before all versions.
+// Compare orders versions by their numbers, as cmp.Compare does. It ignores a "v" and a suffix. Other text comes before
+// all versions.
 func Compare(a, b string) int { return slices.Compare(numbers(a), numbers(b)) }
 
 // Older reports whether a and b are versions, and a is the older one.

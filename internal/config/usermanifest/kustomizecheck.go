@@ -12,8 +12,8 @@ import (
 	"sigs.k8s.io/kustomize/api/types"
 )
 
-// inspect refuses what kustomize would load from elsewhere, and what could run programs, before it runs. It returns the kustomization file of a folder.
-// Folders that this one builds on are inspected, too, unless they were seen.
+// inspect refuses what kustomize would load from elsewhere, and what could run programs, before it runs. It returns the
+// kustomization file of a folder. Folders that this one builds on are inspected, too, unless they were seen.
 func (r *reader) inspect(dir string, seen map[string]bool) (file string) {
 	if seen[dir] {
 		return ""
@@ -110,7 +110,8 @@ func remote(path string) bool {
 	return regexp.MustCompile(`(?i)^(git::|[a-z][a-z0-9+.-]*:|[a-z][a-z0-9-]*@|github\.com/)`).MatchString(path)
 }
 
-// within reports whether path is in the folder of the cluster file, or in the folder of kustomize that the file names, wherever links lead.
+// within reports whether path is in the folder of the cluster file, or in the folder of kustomize that the file names,
+// wherever links lead.
 func (r *reader) within(path string) bool {
 	real, err := filepath.EvalSymlinks(path)
 	for _, root := range r.roots {

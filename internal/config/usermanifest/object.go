@@ -42,8 +42,8 @@ func (r *reader) object(d document, content any) {
 	}
 }
 
-// strict refuses settings that Kubernetes does not know, or that have another type there. Kinds that the cluster gets from its users are checked by
-// its API server.
+// strict refuses settings that Kubernetes does not know, or that have another type there. Kinds that the cluster gets
+// from its users are checked by its API server.
 func (r *reader) strict(d document, o *unstructured.Unstructured) bool {
 	text, err := json.Marshal(o.Object)
 	if err == nil && scheme.Scheme.Recognizes(o.GroupVersionKind()) {
@@ -65,8 +65,8 @@ func (r *reader) strict(d document, o *unstructured.Unstructured) bool {
 	return false
 }
 
-// normalise removes what only the server sets, as in what kubectl get prints, and writes the texts of a Secret as the server keeps them: it would
-// never delete a key of stringData that is gone.
+// normalise removes what only the server sets, as in what kubectl get prints, and writes the texts of a Secret as the
+// server keeps them: it would never delete a key of stringData that is gone.
 func normalise(o *unstructured.Unstructured) {
 	unstructured.RemoveNestedField(o.Object, "status")
 	for _, name := range []string{"managedFields", "resourceVersion", "uid", "generation", "creationTimestamp", "selfLink"} {

@@ -23,7 +23,7 @@ func NewBoard(s look.Stream) *Board { return &Board{s, screen{w: s.W}} }
 // appends the whole text.
 func (b *Board) Show(text string) error {
 	var tamed strings.Builder
-	if _, err := io.WriteString(look.Tame(&tamed), text); err != nil {
+	if _, err := io.WriteString(look.NewSafeWriter(&tamed), text); err != nil {
 		return err
 	}
 	if b.stream.Terminal == nil {

@@ -59,7 +59,7 @@ func (f *lineFeed) Emit(e event.Event) {
 	head := fmt.Sprintf("%s  %s  %-14s  ", now.Format(time.TimeOnly), f.Pad(who, f.nodes), stage.name)
 	// The lines of a long message stand under its first.
 	text = strings.ReplaceAll(text, "\n", "\n"+strings.Repeat(" ", len(head)))
-	_, _ = io.WriteString(look.Tame(f.W), f.Dim.Render(head[:10])+head[10:]+text+"\n")
+	_, _ = io.WriteString(look.NewSafeWriter(f.W), f.Dim.Render(head[:10])+head[10:]+text+"\n")
 }
 
 func (f *lineFeed) Close() {}

@@ -76,7 +76,7 @@ func (v view) gauge(s *stage, done, total int64, width int) string {
 	if bar < 6 {
 		return v.Trim(strings.TrimSpace(numbers), width)
 	}
-	out := v.Bar(done, total, bar) + " " + numbers
+	out := v.ProgressBar(done, total, bar) + " " + numbers
 	if left := width - bar - 1 - room - 2; left >= 16 && s.subject != "" {
 		out += strings.Repeat(" ", max(0, room-len(numbers))+2) + v.Dim.Render(v.Trim(s.subject, left))
 	}

@@ -20,7 +20,7 @@ func (f *quietFeed) Emit(e event.Event) {
 	known := len(f.track.warnings)
 	f.track.take(e, time.Now())
 	for _, w := range f.track.warnings[known:] {
-		_, _ = io.WriteString(look.Tame(f.W), f.Warn.Render("Warning: ")+joined(w.about, w.text)+"\n") // as with lines: stderr is gone
+		_, _ = io.WriteString(look.NewSafeWriter(f.W), f.Warn.Render("Warning: ")+joined(w.about, w.text)+"\n") // as with lines: stderr is gone
 	}
 }
 

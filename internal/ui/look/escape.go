@@ -10,9 +10,9 @@ import (
 	"github.com/charmbracelet/x/ansi"
 )
 
-// Tame returns a writer that forwards to w, and removes control characters and all escape sequences except those of
-// [Look]'s styles. Use it for output that may quote untrusted text. A Write must not split an escape sequence.
-func Tame(w io.Writer) io.Writer { return tame{w} }
+// NewSafeWriter returns a writer that forwards to w, and removes control characters and all escape sequences except
+// those of [Look]'s styles. Use it for output that may quote untrusted text. A Write must not split an escape sequence.
+func NewSafeWriter(w io.Writer) io.Writer { return tame{w} }
 
 type tame struct{ w io.Writer }
 

@@ -2,9 +2,9 @@ package look
 
 import "strings"
 
-// Bar returns a progress bar of width columns that shows done out of total. It returns "" unless total and width are
-// positive.
-func (l Look) Bar(done, total int64, width int) string {
+// ProgressBar returns a progress bar of width columns that shows done out of total. It returns "" unless total and
+// width are positive.
+func (l Look) ProgressBar(done, total int64, width int) string {
 	if total <= 0 || width <= 0 {
 		return ""
 	}
