@@ -11,17 +11,23 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Backup is the backup block: archives that the control planes make by themselves.
+// Backup is the backup block: the scheduled backups that the control planes make.
 type Backup struct {
-	Schedule   string   // OnCalendar of systemd's
-	Verify     string   // the same, for proofs; "" for none
-	Retain     int      // archives kept in each place
-	Recipients []string // age1…, or lines of SSH public keys
+	Schedule   string   // when to back up, as a systemd OnCalendar expression
+	Verify     string   // when to verify a backup, in the same form; "" for never
+	Retain     int      // number of archives to keep in each store
+	Recipients []string // public keys to encrypt to: age1… or SSH public key lines
 	Directory  string   // on the control planes, absolute
-	S3         *S3      // nil: in the directory only
+	S3         *S3      // nil to keep archives in Directory only
 }
 
-const mostRetain = 10000
+// Defaults of the backup block.
+const (
+	defaultRetain    = 14
+	defaultDirectory = "/var/backups/slipway"
+)
+
+const maxRetain = 10000
 
 func (d *draft) readBackup(s hclfile.Section) *Backup {
 	if s.Block == nil {
@@ -29,7 +35,7 @@ func (d *draft) readBackup(s hclfile.Section) *Backup {
 	}
 	b := &Backup{Retain: defaultRetain, Directory: defaultDirectory}
 	b.Schedule, b.Verify = schedule(s, "schedule"), schedule(s, "verify")
-	if n, ok := s.Int("retain", 1, mostRetain, "The number of archives that are kept"); ok {
+	if n, ok := s.Int("retain", 1, maxRetain, "The number of archives that are kept"); ok {
 		b.Retain = n
 	}
 	items, ok := s.List("recipients")
@@ -55,7 +61,8 @@ func (d *draft) readBackup(s hclfile.Section) *Backup {
 	return b
 }
 
-// schedule reads an OnCalendar expression; "" where there is none, or a wrong one, which is reported.
+// schedule reads an OnCalendar expression. It returns "" if the attribute is absent or invalid, and reports an invalid
+// one.
 func schedule(s hclfile.Section, name string) string {
 	text, ok := s.Text(name)
 	if !ok {
@@ -68,7 +75,7 @@ func schedule(s hclfile.Section, name string) string {
 	return strings.Join(strings.Fields(text), " ")
 }
 
-// checkRecipient is what is wrong with a recipient, by the same libraries as what seals; "" if nothing is.
+// checkRecipient returns why age cannot encrypt to the recipient text, or "" if it can.
 func checkRecipient(text string) (problem string) {
 	text = strings.TrimSpace(text)
 	shown := text
@@ -96,7 +103,7 @@ func checkRecipient(text string) (problem string) {
 	return fmt.Sprintf("%q is neither age1… nor a line of an SSH public key, ssh-ed25519 … or ssh-rsa …", shown)
 }
 
-// backup leaves out the paths of the operator's files: what is in them lies on the control planes.
+// backup writes the backup block without the paths of the operator's files. The control planes have the contents.
 func (w writer) backup(k *Backup) {
 	if k == nil {
 		return

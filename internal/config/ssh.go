@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// SSH is how machines are reached. A node's own ssh block overrides fields.
+// SSH is the ssh block: how to connect to a machine. A node's own ssh block overrides single fields.
 type SSH struct {
 	User             string
 	Port             int
@@ -22,13 +22,19 @@ type SSH struct {
 	Timeout          time.Duration // for one connection attempt
 }
 
-// Bastion is one hop on the way, first to last.
+// Bastion is an SSH jump host. [SSH.Bastions] lists them in the order of connection.
 type Bastion struct {
 	Address    string
 	Port       int
 	User       string
 	PrivateKey string
 }
+
+// defaultSSH returns the defaults of the ssh block.
+func defaultSSH() SSH { return SSH{User: "root", Port: 22, Timeout: 10 * time.Second} }
+
+// defaultKnownHosts is the default of known_hosts.
+const defaultKnownHosts = "~/.ssh/known_hosts"
 
 // readSSH reads an ssh block over base: the defaults for the cluster's, the cluster's for a node's.
 func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
@@ -111,7 +117,7 @@ func (d *draft) checkKnownHosts(s hclfile.Section) {
 	if s.Has("known_hosts") && d.SSH.KnownHosts == "" {
 		return // reported
 	}
-	fallback, err := d.Path(usualKnownHosts)
+	fallback, err := d.Path(defaultKnownHosts)
 	if err != nil {
 		fallback = ""
 	}
@@ -132,6 +138,6 @@ func (d *draft) checkKnownHosts(s hclfile.Section) {
 		return
 	}
 	if err := knownHosts(fallback); err != nil {
-		d.Errorf(at, "No known_hosts file", "No known_hosts is set in ssh, so %s counts: %s.", usualKnownHosts, err)
+		d.Errorf(at, "No known_hosts file", "No known_hosts is set in ssh, so %s counts: %s.", defaultKnownHosts, err)
 	}
 }

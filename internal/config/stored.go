@@ -10,27 +10,28 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// maxStored bounds a declaration that is kept somewhere: a ConfigMap holds no more.
+// maxStored is the size limit of a stored declaration, in bytes. A ConfigMap holds no more.
 const maxStored = 1 << 20
 
-// ReadStored reads a declaration that Write made and that was kept where others may have changed it: in an archive, in the cluster's API,
-// on a machine. It is data. It may hold literals only, of the settings that Write writes, and nothing but the text is read: no
-// file and no environment. Of opts, Vars, VarFiles and NoSSH have no meaning here. The error is nil or an [*exit.Error], which calls the text by that name.
+// ReadStored parses and validates a declaration that [Write] made and that others may have changed, for example one
+// from an archive or the API. It accepts only literal values of the settings that Write emits, and reads no file and no
+// environment. It ignores opts.Vars, opts.VarFiles and opts.NoSSH. Errors call the text name, and never quote it.
 func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 	if len(text) > maxStored {
 		return nil, unusableError(name, []string{fmt.Sprintf("it is larger than %d KiB", maxStored>>10)}, false)
 	}
 	r := hclfile.NewData(name, text, fileType())
 	c := assemble(r, name, opts.ofData())
-	if diags := r.Sorted(); diags.HasErrors() {
+	if diags := r.Diagnostics(); diags.HasErrors() {
 		return nil, storedError(name, r, diags)
 	}
 	c.sources = nil // what is told of the cluster later does not quote the text either
 	return c, nil
 }
 
-// Complete fills in and checks a cluster that this program put together, as if it stood in a file of that name. The error is nil or an
-// *Error, which quotes the values: those that came from elsewhere must have been checked, as ReadStored does.
+// Complete validates a cluster that was built in code, and returns a copy with the defaults filled in. The copy has
+// only what [Write] emits, and TrustedBundles. Errors use name as the file name and quote values, so untrusted values
+// must have passed [ReadStored].
 func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 	r := hclfile.NewData(name, Write(c), fileType())
 	out := assemble(r, name, opts.ofData())
@@ -41,7 +42,7 @@ func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 	return out, nil
 }
 
-// ofData leaves out what has no meaning for a text.
+// ofData returns the options for a stored declaration: no variables, and no checks of files.
 func (o LoadOptions) ofData() LoadOptions {
 	o.Vars, o.VarFiles, o.NoSSH = nil, nil, true
 	return o
@@ -77,7 +78,7 @@ func storedError(name string, r *hclfile.Reader, diags hcl.Diagnostics) error {
 		}
 		version = version || strings.HasPrefix(string(what), string(unsupported))
 		at := hclfile.Subject(d).Start
-		problems = append(problems, fmt.Sprintf("line %d%s: %s", at.Line, r.Setting(at), what))
+		problems = append(problems, fmt.Sprintf("line %d%s: %s", at.Line, r.SettingAt(at), what))
 	}
 	return unusableError(name, problems, version)
 }

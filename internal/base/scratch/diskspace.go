@@ -4,16 +4,19 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
+
+	"golang.org/x/sys/unix"
 )
 
-// Spare is how many bytes stay free of a file system that something large is written to. etcd's data may lie there, too, and images, logs
-// and all else that a control plane writes: no archive is worth a member that cannot write any more.
+// Spare is the disk space that large writes must leave free, in bytes. etcd's data, images and logs may share the file
+// system.
 const Spare = 512 << 20
 
-// Room is nil where so many bytes can be written below the path, which need not be there yet, with Spare left. The error calls them what.
-// What is free is asked of free, which is Free but in tests.
+// Room returns an error unless the file system of path has room for bytes plus [Spare]. path need not exist yet. what
+// names the data in the error. free measures the space: pass [Free], except in tests.
 func Room(path, what string, bytes int64, free func(path string) (int64, error)) error {
 	at := path
 	for {
@@ -35,4 +38,14 @@ func Room(path, what string, bytes int64, free func(path string) (int64, error))
 			"delete what is not needed, or make it larger", what, path, there>>20, need>>20, int64(Spare)>>20)
 	}
 	return nil
+}
+
+// Free returns the available bytes on the file system of path, without the blocks that are reserved for root.
+func Free(path string) (int64, error) {
+	var on unix.Statfs_t
+	if err := unix.Statfs(path, &on); err != nil {
+		return 0, err
+	}
+	block := uint64(on.Bsize)
+	return int64(min(on.Bavail, math.MaxInt64/block) * block), nil // file systems that know no bounds say so in large numbers
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Path makes an absolute path of one in the file: ~ is the home folder, anything else that is not
-// absolute is relative to the file.
+// Path resolves a path from the file to an absolute path. "~" is the home directory, and a relative path starts at the
+// file's directory. Path always fails for a reader from [NewData].
 func (r *Reader) Path(p string) (string, error) {
 	switch {
 	case r.data != nil:
@@ -32,8 +32,9 @@ func (r *Reader) Path(p string) (string, error) {
 	return filepath.Join(r.dir, p), nil
 }
 
-// File reads an attribute that is a path, and has check look at what is there.
-// The check of one path runs once, however many nodes name it.
+// File reads the attribute name as a file path, and returns the absolute path. kind names the file in errors, such as
+// "private key". check validates the file, once for each attribute name and path. It is skipped if it is nil or
+// [Options.SkipFileChecks] is set.
 func (s Section) File(name, kind string, check func(path string) error) (string, bool) {
 	written, ok := s.Text(name)
 	if !ok {
@@ -49,7 +50,7 @@ func (s Section) File(name, kind string, check func(path string) error) (string,
 		s.Errorf(s.At(name), Headline(fmt.Sprintf("Bad path in %q", name)), "Expected the path of a %s, but %s.", kind, err)
 		return "", false
 	}
-	if check == nil || s.opts.Unchecked {
+	if check == nil || s.opts.SkipFileChecks {
 		return path, true
 	}
 	wrong, known := s.seen[name+" "+path]
@@ -60,14 +61,14 @@ func (s Section) File(name, kind string, check func(path string) error) (string,
 		s.seen[name+" "+path] = wrong
 	}
 	if wrong != "" {
-		s.Errorf(s.At(name), Headline("Unusable "+kind), "%s: %s", written, Sentence(wrong))
+		s.Errorf(s.At(name), Headline("Unusable "+kind), "%s: %s", written, EndSentence(wrong))
 		return "", false
 	}
 	return path, true
 }
 
-// Content reads an attribute that becomes part of the cluster's declaration: the path of a file, or, as file() gives it, the text in it. from is how
-// messages call the text.
+// Content returns the text of the attribute name if it has several lines, and otherwise the content of the file that it
+// names. kind names the file in errors. from describes the source for the caller's errors: the path, or "this text".
 func (s Section) Content(name, kind string) (text, from string, ok bool) {
 	if text, ok = s.Text(name); !ok || strings.Contains(text, "\n") {
 		return text, "this text", ok
@@ -84,20 +85,4 @@ func (s Section) Content(name, kind string) (text, from string, ok bool) {
 	}
 	s.inputs.add("content", text, content)
 	return string(content), text, true
-}
-
-// SecretFile refuses a file that others may read, as ssh does.
-func SecretFile(path string) ([]byte, error) {
-	content, err := ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("%s. Expected a file that your user can read; a relative path is taken from the cluster file's folder", Reason(err))
-	}
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if mode := info.Mode().Perm(); mode&0o077 != 0 {
-		return nil, fmt.Errorf("its mode is %04o, so others than you may read it. Set it right: chmod 600 %s", mode, path)
-	}
-	return content, nil
 }
