@@ -27,14 +27,14 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 	inputs := append(in.certFiles(n, pki.APIServer, pki.APIServerKubeletClient, pki.APIServerEtcdClient,
 		pki.FrontProxyClient), settings...)
 	pod := staticPod{
-		name: "kube-apiserver", node: n.Name, image: in.Payload.Images["kube"], command: in.flagged(in.apiserverCommand(n)), cpu: "250m",
+		name: layout.APIServer, node: n.Name, image: in.Payload.Images["kube"], command: in.flagged(in.apiserverCommand(n)), cpu: "250m",
 		mounts: []mount{
 			{path: layout.PKI}, {path: auditLogDir, write: true},
 			{path: auditPolicyPath, file: true}, {path: authenticationPath, file: true},
 		},
 		inputs:    inputs,
-		liveness:  httpGet(corev1.URISchemeHTTPS, address, apiserverPort, "/livez"),
-		readiness: httpGet(corev1.URISchemeHTTPS, address, apiserverPort, "/readyz"),
+		liveness:  httpGet(corev1.URISchemeHTTPS, address, layout.APIServerPort, "/livez"),
+		readiness: httpGet(corev1.URISchemeHTTPS, address, layout.APIServerPort, "/readyz"),
 	}
 	if in.Cluster.Audit.Webhook.URL != "" {
 		pod.mounts = append(pod.mounts, mount{path: auditWebhookPath, file: true})
@@ -74,12 +74,12 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 		chosen = append(chosen, "--admission-control-config-file="+admissionPath)
 	}
 	return append([]string{
-		"kube-apiserver",
+		layout.APIServer,
 		// Only the declared address: on machines with several interfaces the cluster's traffic stays on its own,
 		// and the load balancer can listen on the same port of the shared address.
 		"--bind-address=" + n.Address.String(),
 		"--advertise-address=" + n.Address.String(),
-		fmt.Sprintf("--secure-port=%d", apiserverPort),
+		fmt.Sprintf("--secure-port=%d", layout.APIServerPort),
 		// It says first that it is not ready, and serves on until the balancers have seen it: they ask every second, and believe
 		// the second answer.
 		"--shutdown-delay-duration=3s",
@@ -95,7 +95,7 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 		"--tls-private-key-file=" + layout.PKI + "/apiserver.key",
 		"--tls-min-version=VersionTLS12",
 		"--tls-cipher-suites=" + strings.Join(strongCiphers(), ","),
-		"--etcd-servers=https://127.0.0.1:2379",
+		"--etcd-servers=https://" + layout.Loopback(layout.EtcdClientPort),
 		"--etcd-cafile=" + layout.EtcdPKI + "/ca.crt",
 		"--etcd-certfile=" + layout.PKI + "/apiserver-etcd-client.crt",
 		"--etcd-keyfile=" + layout.PKI + "/apiserver-etcd-client.key",

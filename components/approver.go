@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/distro/kube/issued"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
@@ -42,7 +43,7 @@ func (in *Input) approver() []runtime.Object {
 		}},
 	}
 	daemon := daemonSet(approverName, map[string]string{"k8s-app": approverName}, pod, in.inputsOf("kube", nil))
-	daemon.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
+	daemon.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
 	out := []runtime.Object{
 		serviceAccount(approverName),
 		clusterRole("slipway:kubelet-approver",
@@ -96,7 +97,7 @@ func approverFacts(c *config.Cluster) (string, error) {
 
 // SigningDuration returns the longest lifetime of the certificates that the controller manager of c signs.
 func SigningDuration(c *config.Cluster) time.Duration {
-	d, err := time.ParseDuration(c.Flags["kube-controller-manager"]["cluster-signing-duration"])
+	d, err := time.ParseDuration(c.Flags[layout.ControllerManager]["cluster-signing-duration"])
 	if err != nil { // not set: the controller manager does not start with an invalid value
 		return issued.DefaultLifetime
 	}

@@ -32,8 +32,8 @@ func (in *Input) backup(n config.Node) ([]node.Resource, error) {
 		out = append(out, secretFile(schedule.CredentialsPath, in.ObjectStore.Credentials))
 	}
 	for _, t := range []struct{ name, schedule, verb, description string }{
-		{"slipway-backup", b.Schedule, "backup", "Archive of the cluster, made where it is this machine's turn"},
-		{"slipway-verify", b.Verify, "verify", "Proof of the cluster's newest archive, where it is this machine's turn"},
+		{layout.BackupUnit, b.Schedule, "backup", "Archive of the cluster, made where it is this machine's turn"},
+		{layout.VerifyUnit, b.Verify, "verify", "Proof of the cluster's newest archive, where it is this machine's turn"},
 	} {
 		if t.schedule == "" {
 			continue
@@ -66,7 +66,7 @@ func (in *Input) timed(name string, data map[string]any) ([]node.Resource, error
 func (in *Input) backupSettings(n config.Node) schedule.Settings {
 	b := in.Cluster.Backup
 	s := schedule.Settings{
-		Node: n.Name, Etcd: httpsURL(n.Address, etcdClientPort),
+		Node: n.Name, Etcd: httpsURL(n.Address, layout.EtcdClientPort),
 		Cluster: archive.Cluster{Name: in.Cluster.Name, ID: node.OriginalID(in.Certs.ClusterID())}, Kubernetes: in.Cluster.Kubernetes,
 		Schedule: b.Schedule, Verify: b.Verify, Retain: b.Retain, Recipients: b.Recipients, Directory: b.Directory, Spec: string(config.Write(in.Cluster)),
 	}

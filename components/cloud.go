@@ -118,7 +118,7 @@ func (in *Input) cloudController() runtime.Object {
 		}},
 		Volumes: []corev1.Volume{hostPath("bmcs", layout.Cloud, corev1.HostPathDirectoryOrCreate)},
 	}, in.inputsOf("kube", nil))
-	daemon.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
+	daemon.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
 	return daemon
 }
 

@@ -43,7 +43,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 	inputs := append([]node.Resource{
 		textFile(layout.ContainerdConf, 0o644, cfg),
 		textFile(layout.Units+"/containerd.service", 0o644, unit),
-	}, in.noOverrides(n, "containerd.service")...)
+	}, in.noOverrides(n, layout.ContainerdService)...)
 	out := append(binaries, dir(layout.Registries, 0o755))
 	if n.Role != config.LoadBalancer {
 		plugins, err := in.cniPlugins()
@@ -55,7 +55,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 	out = append(out, inputs...)
 	// A new runc or shim serves the next container; only containerd itself needs the restart.
 	restart := append(ids(inputs), binaries[0].ID())
-	return append(out, node.Resource{Unit: &node.Unit{Name: "containerd.service", RestartOn: restart}}), nil
+	return append(out, node.Resource{Unit: &node.Unit{Name: layout.ContainerdService, RestartOn: restart}}), nil
 }
 
 // cniPlugins are the standard ones. With a pod network of the user's they are shared: some networks expect them, and others, such as Calico, write

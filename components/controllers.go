@@ -22,11 +22,11 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	}
 	c, path := in.Cluster, kubeconfig.File.Path
 	pod := staticPod{
-		name: "kube-controller-manager", node: n.Name, image: in.Payload.Images["kube"], cpu: "200m",
+		name: layout.ControllerManager, node: n.Name, image: in.Payload.Images["kube"], cpu: "200m",
 		mounts: []mount{{path: layout.PKI}, {path: path, file: true}},
 		inputs: append(in.certFiles(n), kubeconfig),
 		command: in.flagged([]string{
-			"kube-controller-manager",
+			layout.ControllerManager,
 			"--kubeconfig=" + path,
 			"--authentication-kubeconfig=" + path,
 			"--authorization-kubeconfig=" + path,
@@ -50,7 +50,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 			"--kube-api-burst=200",
 			"--profiling=false",
 		}),
-		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", 10257, "/healthz"),
+		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
 	}
 	manifest, err := pod.resource()
 	return []node.Resource{kubeconfig, manifest}, err
@@ -67,11 +67,11 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 	}
 	path := kubeconfig.File.Path
 	pod := staticPod{
-		name: "kube-scheduler", node: n.Name, image: in.Payload.Images["kube"], cpu: "100m",
+		name: layout.Scheduler, node: n.Name, image: in.Payload.Images["kube"], cpu: "100m",
 		mounts: []mount{{path: path, file: true}},
 		inputs: []node.Resource{kubeconfig},
 		command: in.flagged([]string{
-			"kube-scheduler",
+			layout.Scheduler,
 			"--kubeconfig=" + path,
 			"--authentication-kubeconfig=" + path,
 			"--authorization-kubeconfig=" + path,
@@ -79,7 +79,7 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 			"--leader-elect=true",
 			"--profiling=false",
 		}),
-		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", 10259, "/livez"),
+		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.SchedulerPort, "/livez"),
 	}
 	manifest, err := pod.resource()
 	return []node.Resource{kubeconfig, manifest}, err

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -26,7 +27,7 @@ func (in *Input) controlPlaneMetrics() ([]runtime.Object, error) {
 		return nil, nil
 	}
 	daemon := daemonSet(metricsName, map[string]string{"k8s-app": metricsName}, in.metricsPod(), in.inputsOf("kube", nil))
-	daemon.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
+	daemon.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
 	return []runtime.Object{
 		serviceAccount(metricsName),
 		// The components ask the program, too, who it is.
@@ -47,11 +48,11 @@ func (in *Input) metricsPod() corev1.PodSpec {
 			Env: []corev1.EnvVar{
 				fieldEnv("NODE_ADDRESS", "status.hostIP"),
 				// As all of a control plane, it uses its own API server.
-				fieldEnv("KUBERNETES_SERVICE_HOST", "status.hostIP"), {Name: "KUBERNETES_SERVICE_PORT", Value: fmt.Sprint(apiserverPort)},
+				fieldEnv("KUBERNETES_SERVICE_HOST", "status.hostIP"), {Name: "KUBERNETES_SERVICE_PORT", Value: fmt.Sprint(layout.APIServerPort)},
 			},
 			Resources: requests("10m", "40Mi"),
 			ReadinessProbe: &corev1.Probe{
-				ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(etcdMetricsPort)}}, // the last that it opens
+				ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(layout.EtcdMetricsPort)}}, // the last that it opens
 				PeriodSeconds: 5, TimeoutSeconds: 5, FailureThreshold: 3,
 			},
 			VolumeMounts: []corev1.VolumeMount{{Name: "certificate", MountPath: pki.MetricsDir, ReadOnly: true}},

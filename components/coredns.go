@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/templates"
 )
@@ -72,7 +73,7 @@ func (in *Input) dnsService() *corev1.Service {
 		Spec: corev1.ServiceSpec{
 			ClusterIP: in.DNSAddress().String(),
 			Selector:  map[string]string{"k8s-app": "kube-dns"},
-			Ports:     []corev1.ServicePort{port("dns", 53, "UDP"), port("dns-tcp", 53, "TCP"), port("metrics", 9153, "TCP")},
+			Ports:     []corev1.ServicePort{port("dns", 53, "UDP"), port("dns-tcp", 53, "TCP"), port("metrics", layout.CoreDNSMetricsPort, "TCP")},
 		},
 	}
 }
@@ -128,7 +129,7 @@ func addonTolerations() []corev1.Toleration {
 	return []corev1.Toleration{
 		{Key: Uninitialized, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a cloud controller may need DNS
 		{Key: "CriticalAddonsOnly", Operator: corev1.TolerationOpExists},
-		{Key: controlPlaneRole, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
+		{Key: layout.ControlPlaneRole, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	}
 }
 

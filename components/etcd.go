@@ -16,12 +16,6 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-const (
-	etcdClientPort  = 2379
-	etcdPeerPort    = 2380
-	etcdMetricsPort = 2381 // loopback, plain HTTP: health and metrics
-)
-
 // EtcdEntry is how a member enters etcd's membership: what it is told when it first starts, and never looks at again.
 // It is kept as it was, so that a member which joins later is no reason to restart the others.
 type EtcdEntry struct {
@@ -45,7 +39,7 @@ func (in *Input) EtcdEntry(n config.Node) EtcdEntry {
 }
 
 // PeerURL is where the member of n answers the others.
-func PeerURL(n config.Node) string { return httpsURL(n.Address, etcdPeerPort) }
+func PeerURL(n config.Node) string { return httpsURL(n.Address, layout.EtcdPeerPort) }
 
 // etcd is the member of this control plane. All members are named from the start, so that they can be
 // started at the same time and find their quorum without waiting for one another's data.
@@ -71,8 +65,8 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 			AllowPrivilegeEscalation: ptr.To(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 		},
 		// Of the member alone: a member that lost its quorum must not be killed for it.
-		liveness:  httpGet(corev1.URISchemeHTTP, "127.0.0.1", etcdMetricsPort, "/livez"),
-		readiness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", etcdMetricsPort, "/readyz"),
+		liveness:  httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.EtcdMetricsPort, "/livez"),
+		readiness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.EtcdMetricsPort, "/readyz"),
 	}
 	manifest, err := pod.resource()
 	if err != nil {
@@ -129,8 +123,8 @@ func (in *Input) etcdCommand(n config.Node) []string {
 		"etcd",
 		"--name=" + n.Name,
 		"--data-dir=" + layout.Etcd,
-		"--listen-client-urls=https://127.0.0.1:2379," + httpsURL(n.Address, etcdClientPort),
-		"--advertise-client-urls=" + httpsURL(n.Address, etcdClientPort),
+		"--listen-client-urls=https://" + layout.Loopback(layout.EtcdClientPort) + "," + httpsURL(n.Address, layout.EtcdClientPort),
+		"--advertise-client-urls=" + httpsURL(n.Address, layout.EtcdClientPort),
 		"--listen-peer-urls=" + PeerURL(n),
 		"--initial-advertise-peer-urls=" + PeerURL(n),
 		"--initial-cluster=" + membership.Initial,
@@ -144,7 +138,7 @@ func (in *Input) etcdCommand(n config.Node) []string {
 		"--peer-trusted-ca-file=" + certs + "ca.crt",
 		"--peer-cert-file=" + certs + "peer.crt",
 		"--peer-key-file=" + certs + "peer.key",
-		fmt.Sprintf("--listen-metrics-urls=http://127.0.0.1:%d", etcdMetricsPort),
+		fmt.Sprintf("--listen-metrics-urls=http://127.0.0.1:%d", layout.EtcdMetricsPort),
 		"--feature-gates=InitialCorruptCheck=true,CompactHashCheck=true",
 		fmt.Sprintf("--quota-backend-bytes=%d", in.Cluster.Etcd.QuotaBytes),
 		// API servers compact every five minutes what is older than that. This is for when they do not: it lets them come first.

@@ -111,10 +111,10 @@ func (in *Input) state(t *testing.T, name string) map[string]node.Resource {
 	}
 	out := map[string]node.Resource{}
 	for _, r := range s.Resources {
-		if _, twice := out[r.ID()]; twice {
+		if _, twice := out[string(r.ID())]; twice {
 			t.Errorf("%s: %s appears twice", name, r.ID())
 		}
-		out[r.ID()] = r
+		out[string(r.ID())] = r
 	}
 	return out
 }
@@ -157,4 +157,11 @@ func each(t *testing.T, test func(*testing.T, *Input, config.Node)) {
 			t.Run(fmt.Sprintf("%s/%s", name, n.Name), func(t *testing.T) { test(t, in, n) })
 		}
 	}
+}
+
+func idTexts(ids []node.ResourceID) (texts []string) {
+	for _, id := range ids {
+		texts = append(texts, string(id))
+	}
+	return texts
 }

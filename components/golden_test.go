@@ -89,7 +89,7 @@ func show(out *strings.Builder, r node.Resource) {
 	case r.Account != nil:
 		out.WriteString(of(r.Account.User, r.Account.Group))
 	case r.Unit != nil:
-		out.WriteString("\nrestarts on: " + strings.Join(r.Unit.RestartOn, ", "))
+		out.WriteString("\nrestarts on: " + strings.Join(idTexts(r.Unit.RestartOn), ", "))
 	case r.Sysctl != nil:
 		out.WriteString(" = " + r.Sysctl.Value)
 		if r.Sysctl.Optional {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
@@ -64,11 +65,6 @@ type Payload struct {
 	CRDs string
 }
 
-const (
-	apiserverPort     = 6443 // of each API server on its node's own address
-	haproxyHealthPort = 8405 // loopback
-)
-
 // State is everything Slipway wants of the machine of n, in the order in which it must be made: kernel,
 // binaries, runtime, images, certificates, static pods, and the kubelet that runs them. On control planes the images
 // that static pods have no use for come last, while those start.
@@ -111,7 +107,7 @@ func (in *Input) ref(name string) string { return in.Payload.Images[name].Ref }
 // API server, so that a kubelet is never newer than the server it talks to in the middle of an upgrade.
 func (in *Input) Server(n config.Node) string {
 	if n.Role == config.ControlPlane {
-		return "https://" + netip.AddrPortFrom(n.Address, apiserverPort).String()
+		return "https://" + netip.AddrPortFrom(n.Address, layout.APIServerPort).String()
 	}
 	return in.sharedServer()
 }
@@ -132,13 +128,13 @@ func (in *Input) sharedEndpoint() (host string, port int) {
 	case c.Endpoint.IsValid():
 		return c.Endpoint.Addr().String(), int(c.Endpoint.Port())
 	}
-	return c.ControlPlanes()[0].Address.String(), apiserverPort
+	return c.ControlPlanes()[0].Address.String(), layout.APIServerPort
 }
 
 // AdminServer is the URL for people: the endpoint, or the first control plane where there is none.
 func (in *Input) AdminServer() string {
 	if in.Cluster.LoadBalancer.Kind == config.NodeLocal && in.Cluster.Endpoint.Port() == 0 {
-		return "https://" + netip.AddrPortFrom(in.Cluster.ControlPlanes()[0].Address, apiserverPort).String()
+		return "https://" + netip.AddrPortFrom(in.Cluster.ControlPlanes()[0].Address, layout.APIServerPort).String()
 	}
 	c := *in.Cluster
 	c.LoadBalancer.Kind = config.External // the endpoint as declared, also where nodes use their own balancer
@@ -168,8 +164,8 @@ func dir(path string, mode uint32) node.Resource {
 	return node.Resource{Dir: &node.Dir{Path: path, Mode: mode}}
 }
 
-func ids(resources []node.Resource) []string {
-	out := make([]string, 0, len(resources))
+func ids(resources []node.Resource) []node.ResourceID {
+	out := make([]node.ResourceID, 0, len(resources))
 	for _, r := range resources {
 		out = append(out, r.ID())
 	}

@@ -12,6 +12,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -20,16 +21,16 @@ const (
 	// JoinersGroup is the group of bootstrap tokens that let machines join: kubeadm's, so that its tokens do as well.
 	JoinersGroup = "system:bootstrappers:kubeadm:default-node-token"
 	// DeclarationName is the ConfigMap in kube-system that holds the cluster's declaration under DeclarationKey.
-	DeclarationName = "slipway"
+	DeclarationName = layout.DeclarationConfigMap
 	DeclarationKey  = "cluster.hcl"
 	// ClusterIDKey holds the cluster's ID in the same ConfigMap. Early releases did not write it.
 	ClusterIDKey = "cluster-id"
 	// RecordName is the ConfigMap in kube-system that holds the record of what was applied.
-	RecordName = "slipway-record"
+	RecordName = layout.RecordConfigMap
 	// CertificatesName is the Secret in kube-system that holds the sealed authorities, for two hours, for control planes.
-	CertificatesName = "slipway-certs"
+	CertificatesName = layout.CertificatesSecret
 	// TurnName is the Lease in kube-system whose holder changes the cluster: an operator, or a machine that joins as a control plane, or leaves.
-	TurnName = "slipway-join"
+	TurnName = layout.OperationLease
 )
 
 // Joining is what the API must hold for machines to join by themselves, beside a token: the declaration of the

@@ -47,10 +47,10 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	inputs = append(append(inputs, secrets...), in.noOverrides(n, "kubelet.service")...)
+	inputs = append(append(inputs, secrets...), in.noOverrides(n, layout.KubeletService)...)
 	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay()}, inputs...)
 	out = append(out, program("kubectl"), program("kube-proxy"))
-	return append(out, node.Resource{Unit: &node.Unit{Name: "kubelet.service", RestartOn: ids(inputs)}}), nil
+	return append(out, node.Resource{Unit: &node.Unit{Name: layout.KubeletService, RestartOn: ids(inputs)}}), nil
 }
 
 // logindDelay lets the kubelet hold up a shutdown for that long. The kubelet would write the same file, and have logind
@@ -165,7 +165,7 @@ func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
 // usual one, which keeps workloads off.
 func (in *Input) Taints(n config.Node) []corev1.Taint {
 	if n.Taints == nil && n.Role == config.ControlPlane && len(in.Cluster.Workers()) > 0 {
-		return []corev1.Taint{{Key: controlPlaneRole, Effect: corev1.TaintEffectNoSchedule}}
+		return []corev1.Taint{{Key: layout.ControlPlaneRole, Effect: corev1.TaintEffectNoSchedule}}
 	}
 	var out []corev1.Taint
 	for _, t := range n.Taints {

@@ -10,6 +10,8 @@ import (
 	api "k8s.io/client-go/tools/clientcmd/api"
 	proxyv1 "k8s.io/kube-proxy/config/v1alpha1"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // kubeProxy makes Services reachable on every node. Its settings name the API server by the shared
@@ -72,7 +74,7 @@ func (in *Input) kubeProxyConfig() *proxyv1.KubeProxyConfiguration {
 		Mode:               proxyv1.ProxyMode(in.Cluster.Network.Proxy),
 		ClusterCIDR:        in.Cluster.Network.PodRange(),
 		BindAddress:        "0.0.0.0",
-		MetricsBindAddress: "127.0.0.1:10249",
+		MetricsBindAddress: layout.Loopback(layout.KubeProxyMetricsPort),
 		// Zero means hands off: Slipway sets the machine's connection tracking itself, and in a network
 		// namespace that is not the first one kube-proxy would fail at it.
 		Conntrack: proxyv1.KubeProxyConntrackConfiguration{

@@ -64,7 +64,7 @@ func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
 	type server struct{ Name, Address string }
 	var servers []server
 	for _, cp := range in.Cluster.ControlPlanes() {
-		servers = append(servers, server{cp.Name, netip.AddrPortFrom(cp.Address, apiserverPort).String()})
+		servers = append(servers, server{cp.Name, netip.AddrPortFrom(cp.Address, layout.APIServerPort).String()})
 	}
 	host, port := in.sharedEndpoint()
 	interval := "1s"
@@ -73,7 +73,7 @@ func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
 	}
 	text, err := templates.Render("haproxy.cfg", map[string]any{
 		"Interval": interval,
-		"Bind":     joinHostPort(host, port), "Health": "127.0.0.1:" + strconv.Itoa(haproxyHealthPort), "Servers": servers,
+		"Bind":     joinHostPort(host, port), "Health": "127.0.0.1:" + strconv.Itoa(layout.HAProxyHealthPort), "Servers": servers,
 	})
 	if err != nil {
 		return nil, err
@@ -85,7 +85,7 @@ func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
 		mounts:  []mount{{path: layout.Balancer}, {path: layout.PKI + "/ca.crt", file: true}},
 		inputs:  []node.Resource{config, in.caFile()},
 		// Of the balancer alone: one without an API server to offer must not be killed for it.
-		liveness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", haproxyHealthPort, "/livez"),
+		liveness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.HAProxyHealthPort, "/livez"),
 	}
 	manifest, err := pod.resource()
 	return []node.Resource{dir(layout.Balancer, 0o755), config, manifest}, err
@@ -109,7 +109,7 @@ func (in *Input) keepalived(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	check, err := templates.Render("keepalived-check.sh", map[string]any{"Host": "127.0.0.1", "Port": haproxyHealthPort, "Yield": YieldFile})
+	check, err := templates.Render("keepalived-check.sh", map[string]any{"Host": "127.0.0.1", "Port": layout.HAProxyHealthPort, "Yield": YieldFile})
 	if err != nil {
 		return nil, err
 	}

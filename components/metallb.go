@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -16,9 +17,7 @@ const (
 	metallb = "metallb" // the image, and the controller, which chooses addresses
 	speaker = "metallb-speaker"
 	// speakersKey is the Secret by which speakers know each other. The controller makes it, once.
-	speakersKey   = "memberlist"
-	speakersPort  = 7946
-	metallbHealth = 17472 // of speakers on loopback
+	speakersKey = "memberlist"
 )
 
 // speakerSettings let speakers give up a silent one within three seconds, as a rule, and rarely after more than four. With memberlist's defaults it is up to 24. Both grow
@@ -49,7 +48,7 @@ func (in *Input) metallbController() *appsv1.Deployment {
 			Name: metallb, Image: in.ref(metallb), ImagePullPolicy: corev1.PullNever,
 			Command:       []string{"/usr/local/bin/metallb-controller", "--port=0", "--webhook-mode=disabled", "--deployment=" + metallb, "--ml-secret-name=" + speakersKey},
 			Env:           []corev1.EnvVar{fieldEnv("METALLB_NAMESPACE", "metadata.namespace"), fieldEnv("METALLB_POD_NAME", "metadata.name")},
-			LivenessProbe: podProbe("/healthz", metallbHealth, 10, 5), ReadinessProbe: podProbe("/readyz", metallbHealth, 1, 3),
+			LivenessProbe: podProbe("/healthz", layout.MetalLBHealthPort, 10, 5), ReadinessProbe: podProbe("/readyz", layout.MetalLBHealthPort, 1, 3),
 			Resources: requests("10m", "60Mi"),
 			SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: ptr.To(false), ReadOnlyRootFilesystem: ptr.To(true),
@@ -61,7 +60,7 @@ func (in *Input) metallbController() *appsv1.Deployment {
 	deployment := in.addon(metallb, map[string]string{"k8s-app": metallb}, pod, nil, 1)
 	deployment.Namespace = AddressesNamespace
 	if slices.ContainsFunc(in.Cluster.ControlPlanes(), func(n config.Node) bool { return !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) }) {
-		deployment.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
+		deployment.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
 	}
 	return deployment
 }
@@ -74,14 +73,14 @@ func (in *Input) metallbSpeaker(settings map[string]string) *appsv1.DaemonSet {
 		Containers: []corev1.Container{{
 			Name: speaker, Image: in.ref(metallb), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/metallb-speaker", "--port=0",
-				"--ml-labels=k8s-app=" + speaker, fmt.Sprintf("--ml-bindport=%d", speakersPort), "--ml-secret-key-path=/etc/memberlist"},
+				"--ml-labels=k8s-app=" + speaker, fmt.Sprintf("--ml-bindport=%d", layout.MetalLBMemberlistPort), "--ml-secret-key-path=/etc/memberlist"},
 			Env: []corev1.EnvVar{
 				fieldEnv("METALLB_NAMESPACE", "metadata.namespace"), fieldEnv("METALLB_POD_NAME", "metadata.name"),
 				fieldEnv("METALLB_NODE_NAME", "spec.nodeName"), fieldEnv("METALLB_ML_BIND_ADDR", "status.hostIP"),
 				host, port,
 			},
-			LivenessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", metallbHealth, "/healthz"), 10, 6),
-			ReadinessProbe: probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", metallbHealth, "/readyz"), 1, 3),
+			LivenessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.MetalLBHealthPort, "/healthz"), 10, 6),
+			ReadinessProbe: probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.MetalLBHealthPort, "/readyz"), 1, 3),
 			Resources:      requests("10m", "60Mi"),
 			SecurityContext: &corev1.SecurityContext{
 				AllowPrivilegeEscalation: ptr.To(false), ReadOnlyRootFilesystem: ptr.To(true),

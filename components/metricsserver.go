@@ -1,6 +1,8 @@
 package components
 
 import (
+	"fmt"
+
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -9,6 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // metricsServer answers "kubectl top" and the autoscalers.
@@ -32,7 +36,7 @@ func (in *Input) metricsServer() ([]runtime.Object, error) {
 		&corev1.Service{
 			TypeMeta: typeMeta("v1", "Service"), ObjectMeta: meta(metav1.NamespaceSystem, name, labels),
 			Spec: corev1.ServiceSpec{Selector: labels, Ports: []corev1.ServicePort{{
-				Name: "https", Port: 443, Protocol: "TCP", TargetPort: intstr.FromInt32(10250),
+				Name: "https", Port: 443, Protocol: "TCP", TargetPort: intstr.FromInt32(layout.MetricsServerPort),
 			}}},
 		},
 		in.addon(name, labels, in.metricsServerPod(), nil, 1),
@@ -42,14 +46,14 @@ func (in *Input) metricsServer() ([]runtime.Object, error) {
 
 func (in *Input) metricsServerPod() corev1.PodSpec {
 	// metric-storage-ready takes two scrapes. Until then kubectl top has nothing to show, and nobody else has to wait for that.
-	ready := probe(httpGet(corev1.URISchemeHTTPS, "", 10250, "/readyz?exclude=metric-storage-ready"), 1, 3)
-	alive := probe(httpGet(corev1.URISchemeHTTPS, "", 10250, "/livez"), 10, 5)
+	ready := probe(httpGet(corev1.URISchemeHTTPS, "", layout.MetricsServerPort, "/readyz?exclude=metric-storage-ready"), 1, 3)
+	alive := probe(httpGet(corev1.URISchemeHTTPS, "", layout.MetricsServerPort, "/livez"), 10, 5)
 	return corev1.PodSpec{
 		ServiceAccountName: "metrics-server",
 		Containers: []corev1.Container{{
 			Name: "metrics-server", Image: in.ref("metrics-server"), ImagePullPolicy: corev1.PullNever,
 			Command: []string{
-				"/usr/local/bin/metrics-server", "--secure-port=10250", "--cert-dir=/tmp", "--metric-resolution=10s",
+				"/usr/local/bin/metrics-server", fmt.Sprintf("--secure-port=%d", layout.MetricsServerPort), "--cert-dir=/tmp", "--metric-resolution=10s",
 				"--kubelet-request-timeout=5s", // it insists on less than the resolution
 				"--kubelet-preferred-address-types=InternalIP",
 				// The kubelets' serving certificates are signed by the cluster's CA, so they are checked.

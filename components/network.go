@@ -11,8 +11,6 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-const flannelHealthPort = 10246 // loopback
-
 // network is the pod network: flannel's backends under a main of our own, one pod per node.
 func (in *Input) network() ([]runtime.Object, error) {
 	if !in.Cluster.Network.HasFlannel() {
@@ -35,14 +33,14 @@ func (in *Input) network() ([]runtime.Object, error) {
 		Containers: []corev1.Container{{
 			Name: "flannel", Image: in.ref("flannel"), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/flannel", "--net-conf=/etc/flannel/net-conf.json", "--node-name=$(NODE_NAME)", "--node-ip=$(NODE_IP)",
-				fmt.Sprintf("--healthz=127.0.0.1:%d", flannelHealthPort)},
+				fmt.Sprintf("--healthz=127.0.0.1:%d", layout.FlannelHealthPort)},
 			Env: []corev1.EnvVar{
 				fieldEnv("NODE_NAME", "spec.nodeName"), fieldEnv("NODE_IP", "status.hostIP"),
 				host, port,
 			},
 			// Ready once pods of the node can start, so that a rolling update waits for one node before it takes the next.
-			LivenessProbe:   probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", flannelHealthPort, "/healthz"), 10, 6),
-			ReadinessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", flannelHealthPort, "/readyz"), 1, 3),
+			LivenessProbe:   probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.FlannelHealthPort, "/healthz"), 10, 6),
+			ReadinessProbe:  probe(httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.FlannelHealthPort, "/readyz"), 1, 3),
 			Resources:       requests("50m", "50Mi"),
 			SecurityContext: &corev1.SecurityContext{Privileged: ptr.To(true)},
 			VolumeMounts: []corev1.VolumeMount{

@@ -8,13 +8,14 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 const (
 	// NodeDeletionPolicy is the admission policy that keeps a kubelet from deleting a Node with taints.
 	NodeDeletionPolicy = "slipway-node-deletion"
 
-	controlPlaneRole = "node-role.kubernetes.io/control-plane" // a label and a taint
 	// staticPodsLabel on a namespace lets kubelets publish static pods with any labels there.
 	staticPodsLabel = "slipway.dev/static-pods"
 
@@ -35,7 +36,7 @@ func confineNodeWrites() admissionPolicy {
 	unchanged := func(field, empty string) string {
 		return fmt.Sprintf("object.%[1]s.orValue(%[2]s) == (oldObject == null ? %[2]s : oldObject.%[1]s.orValue(%[2]s))", field, empty)
 	}
-	const trusted = `k in ["` + controlPlaneRole + `", "node-role.kubernetes.io/master"] || ` + restrictionLabel
+	const trusted = `k in ["` + layout.ControlPlaneRole + `", "node-role.kubernetes.io/master"] || ` + restrictionLabel
 	const hostname = `metadata.?labels[?"` + corev1.LabelHostname + `"]`
 	return admissionPolicy{
 		name: "slipway-nodes", resources: []string{"nodes", "nodes/status"}, operations: []admission.OperationType{admission.Create, admission.Update},
@@ -57,7 +58,7 @@ func confineNodeWrites() admissionPolicy {
 			require("a Node's hostname label must be its name",
 				`object.`+hostname+`.orValue(object.metadata.name) == object.metadata.name || `+unchanged(hostname, `""`)),
 			// apply removes the labels and taints that this annotation lists.
-			require("only Slipway writes the annotation slipway.dev/owned", unchanged(`metadata.?annotations[?"slipway.dev/owned"]`, `""`)),
+			require("only Slipway writes the annotation slipway.dev/owned", unchanged(`metadata.?annotations[?"`+layout.OwnedAnnotation+`"]`, `""`)),
 		},
 	}
 }

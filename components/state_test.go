@@ -100,9 +100,9 @@ func TestUnitsRestartOnWhatIsThere(t *testing.T) {
 			if !strings.HasSuffix(r.Unit.Name, ".timer") {
 				units++
 			}
-			for _, id := range append([]string{"file /etc/systemd/system/" + r.Unit.Name}, r.Unit.RestartOn...) {
-				if _, ok := state[id]; !ok || !slices.Contains(r.Unit.RestartOn, id) {
-					t.Errorf("unit %s: %s is in the state: %t, restarts it: %t", r.Unit.Name, id, ok, slices.Contains(r.Unit.RestartOn, id))
+			for _, id := range append([]string{"file /etc/systemd/system/" + r.Unit.Name}, idTexts(r.Unit.RestartOn)...) {
+				if _, ok := state[id]; !ok || !slices.Contains(idTexts(r.Unit.RestartOn), id) {
+					t.Errorf("unit %s: %s is in the state: %t, restarts it: %t", r.Unit.Name, id, ok, slices.Contains(idTexts(r.Unit.RestartOn), id))
 				}
 			}
 		}
@@ -233,7 +233,7 @@ func TestIncompleteBundles(t *testing.T) {
 // position is where a resource stands in the state.
 func position(t *testing.T, s node.State, id string) int {
 	t.Helper()
-	i := slices.IndexFunc(s.Resources, func(r node.Resource) bool { return r.ID() == id })
+	i := slices.IndexFunc(s.Resources, func(r node.Resource) bool { return string(r.ID()) == id })
 	if i < 0 {
 		t.Fatalf("no %s", id)
 	}

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -23,8 +24,7 @@ const (
 	VolumesClass = "local"
 
 	provisioner = "local-path-provisioner"
-	// Neither the name nor the namespace is upstream's, so that a provisioner which users have already goes on beside this one.
-	provisionerDriver = "slipway.dev/local"
+	// Neither layout.LocalProvisioner nor the namespace is upstream's, so a user's own provisioner can run beside this one.
 	// In kube-system the provisioner could take the identity of anything that runs there: it may start pods, which reach the nodes' files.
 	volumesNamespace = "slipway-volumes"
 	// volumesHelper runs on the volume's node, and has no rights in the cluster.
@@ -54,7 +54,7 @@ func (in *Input) volumes() ([]runtime.Object, error) {
 	labels := map[string]string{"k8s-app": provisioner}
 	deployment := in.addon(provisioner, labels, in.provisionerPod(), data, 1)
 	// Its token can delete the volumes of every node, so no worker may get it.
-	deployment.Spec.Template.Spec.NodeSelector[controlPlaneRole] = ""
+	deployment.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
 	deployment.Spec.Template.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	helper := serviceAccount(volumesHelper)
 	helper.AutomountServiceAccountToken = ptr.To(false)
@@ -85,7 +85,7 @@ func (in *Input) retiredVolumes() []*unstructured.Unstructured {
 		return nil
 	}
 	class := object("storage.k8s.io/v1", "StorageClass", "", VolumesClass)
-	class.Object["provisioner"] = provisionerDriver // one of this name may be the user's
+	class.Object["provisioner"] = layout.LocalProvisioner // one of this name may be the user's
 	return []*unstructured.Unstructured{object("apps/v1", "Deployment", volumesNamespace, provisioner), class}
 }
 
@@ -98,7 +98,7 @@ func volumesClass() *storagev1.StorageClass {
 			// where a disk is not mounted.
 			"defaultVolumeType": "local",
 		}},
-		Provisioner: provisionerDriver, VolumeBindingMode: ptr.To(storagev1.VolumeBindingWaitForFirstConsumer),
+		Provisioner: layout.LocalProvisioner, VolumeBindingMode: ptr.To(storagev1.VolumeBindingWaitForFirstConsumer),
 		ReclaimPolicy: ptr.To(corev1.PersistentVolumeReclaimDelete),
 	}
 }
@@ -148,7 +148,7 @@ func (in *Input) provisionerPod() corev1.PodSpec {
 		Containers: []corev1.Container{{
 			Name: provisioner, Image: in.ref(provisioner), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/" + provisioner, "start", "--config=/etc/volumes/config.json", "--helper-pod-file=/etc/volumes/helperPod.yaml",
-				"--namespace=" + volumesNamespace, "--service-account-name=" + volumesHelper, "--provisioner-name=" + provisionerDriver},
+				"--namespace=" + volumesNamespace, "--service-account-name=" + volumesHelper, "--provisioner-name=" + layout.LocalProvisioner},
 			Resources:     requests("10m", "40Mi"),
 			LivenessProbe: podProbe("/health", 8080, 10, 5), ReadinessProbe: podProbe("/health", 8080, 1, 3),
 			VolumeMounts: []corev1.VolumeMount{{Name: "config", MountPath: "/etc/volumes", ReadOnly: true}},

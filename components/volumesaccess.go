@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -21,7 +22,7 @@ func (in *Input) confineProvisioner() []runtime.Object {
 // directories itself, and nothing below: pods can put symbolic links there.
 func (in *Input) confineHelperPods() admissionPolicy {
 	return admissionPolicy{
-		name: "slipway-volume-helper", resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
+		name: layout.VolumeHelperPolicy, resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
 		namespace: volumesNamespace, appliesIf: fromServiceAccount(volumesNamespace, provisioner),
 		variables: []admission.Variable{
 			{Name: "directories", Expression: celList(in.volumesDirectories())},
@@ -58,7 +59,7 @@ func (in *Input) confineVolumes() admissionPolicy {
 		},
 		rules: []admission.Validation{
 			require("the provisioner may change only its own volumes",
-				`oldObject == null || oldObject.metadata.?annotations[?"pv.kubernetes.io/provisioned-by"].orValue("") == "`+provisionerDriver+`"`),
+				`oldObject == null || oldObject.metadata.?annotations[?"pv.kubernetes.io/provisioned-by"].orValue("") == "`+layout.LocalProvisioner+`"`),
 			require("the provisioner may create only volumes in the directory of volumes",
 				`oldObject != null || variables.folder.startsWith(object.metadata.name + "_") && `+
 					celList(in.volumesDirectories())+`.exists(d, variables.path == d + "/" + variables.folder)`),
@@ -78,11 +79,11 @@ func (in *Input) keepVolumesOffControlPlanes() admissionPolicy {
 	return admissionPolicy{
 		name: "slipway-volume-nodes", resources: []string{"pods"}, operations: []admission.OperationType{admission.Create},
 		namespace: volumesNamespace, appliesIf: fromServiceAccount(volumesNamespace, provisioner),
-		forEachNode: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: controlPlaneRole, Operator: metav1.LabelSelectorOpExists}}},
+		forEachNode: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: layout.ControlPlaneRole, Operator: metav1.LabelSelectorOpExists}}},
 		rules: []admission.Validation{require(
 			`a volume on a control plane could fill the disk of etcd. To allow it, write volumes = "DIRECTORY" in the node's block of the cluster file`,
 			`object.spec.?nodeName.orValue("") != params.metadata.name || params.metadata.name in `+celList(asked)+
-				` || !params.?spec.?taints.orValue([]).exists(t, t.key == "`+controlPlaneRole+`" && t.effect != "PreferNoSchedule")`+
+				` || !params.?spec.?taints.orValue([]).exists(t, t.key == "`+layout.ControlPlaneRole+`" && t.effect != "PreferNoSchedule")`+
 				` || object.spec.containers[0].?args[?7].orValue("") == "delete"`)},
 	}
 }

@@ -112,7 +112,7 @@ func Table() []Leaf {
 	members := []config.Role{config.ControlPlane, config.Worker}
 	both := Client | Server // of etcd's: https://github.com/etcd-io/etcd/issues/9785
 	return []Leaf{
-		{Name: APIServer, CA: Kubernetes, CN: "kube-apiserver", Usage: Server, SANs: ServiceSANs, Path: layout.PKI + "/apiserver", Roles: cp},
+		{Name: APIServer, CA: Kubernetes, CN: layout.APIServer, Usage: Server, SANs: ServiceSANs, Path: layout.PKI + "/apiserver", Roles: cp},
 		{Name: APIServerKubeletClient, CA: Kubernetes, CN: "kube-apiserver-kubelet-client", Usage: Client, Path: layout.PKI + "/apiserver-kubelet-client", Roles: cp},
 		{Name: APIServerEtcdClient, CA: Etcd, CN: "kube-apiserver-etcd-client", Usage: Client, Path: layout.PKI + "/apiserver-etcd-client", Roles: cp},
 		{Name: FrontProxyClient, CA: FrontProxy, CN: "front-proxy-client", Usage: Client, Path: layout.PKI + "/front-proxy-client", Roles: cp},

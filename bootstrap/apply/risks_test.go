@@ -53,4 +53,6 @@ func TestRisks(t *testing.T) {
 	}
 }
 
-func changes(id string) []node.Change { return []node.Change{{ID: id, Action: node.Update}} }
+func changes(id string) []node.Change {
+	return []node.Change{{ID: node.ResourceID(id), Action: node.Update}}
+}

@@ -238,7 +238,7 @@ func (m *machine) halt(h node.Halt) (any, error) {
 		m.stopPod(pod)
 	}
 	if h.Kubelet {
-		delete(m.resources, kubeletUnit)
+		delete(m.resources, node.KubeletUnitID)
 		delete(m.programs, "kubelet")
 	} else if h.Afresh {
 		m.startKubelet()

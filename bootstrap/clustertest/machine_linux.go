@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"os"
-	"path"
 	"reflect"
 	"regexp"
 	"slices"
@@ -30,11 +29,11 @@ type machine struct {
 
 // disk is what Slipway has put on a machine, and what runs because of it.
 type disk struct {
-	resources map[string]node.Resource // by ID
-	stale     map[string]bool          // units whose inputs have changed since they started
-	last      *node.State              // that it last converged to as a whole
-	partial   bool                     // it has converged to a part since
-	programs  map[string]program       // the kubelet and the static pods, by name
+	resources map[node.ResourceID]node.Resource // by ID
+	stale     map[node.ResourceID]bool          // units whose inputs have changed since they started
+	last      *node.State                       // that it last converged to as a whole
+	partial   bool                              // it has converged to a part since
+	programs  map[string]program                // the kubelet and the static pods, by name
 
 	data  etcdData
 	aside []etcdData
@@ -52,10 +51,8 @@ type program struct {
 // startTime is how long a program takes until it works. A command that does not wait for it breaks an invariant.
 const startTime = 300 * time.Millisecond
 
-const kubeletUnit = "unit kubelet.service"
-
 func emptyDisk() disk {
-	return disk{resources: map[string]node.Resource{}, stale: map[string]bool{}, programs: map[string]program{}, marks: map[string]bool{}}
+	return disk{resources: map[node.ResourceID]node.Resource{}, stale: map[node.ResourceID]bool{}, programs: map[string]program{}, marks: map[string]bool{}}
 }
 
 func (m *machine) isControlPlane() bool { return strings.HasPrefix(m.name, "cp-") }
@@ -77,7 +74,7 @@ func (m *machine) proxies() bool {
 
 // file returns the content of a file, or nil.
 func (m *machine) file(name string) []byte {
-	if f := m.resources["file "+name].File; f != nil {
+	if f := m.resources[node.KindFile.ID(name)].File; f != nil {
 		return f.Content
 	}
 	content, _ := os.ReadFile(m.Path(name))
@@ -89,7 +86,7 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 	if m.partial && !s.Part {
 		changes = append(changes, node.Change{ID: node.Unfinished, Action: node.Update})
 	}
-	wanted, changed := map[string]bool{}, map[string]bool{}
+	wanted, changed := map[node.ResourceID]bool{}, map[node.ResourceID]bool{}
 	for _, r := range s.Resources {
 		id, action := r.ID(), node.Update
 		wanted[id] = true
@@ -101,7 +98,7 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 			}
 		case !there:
 			action = node.Create
-		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id string) bool { return changed[id] })):
+		case r.Unit != nil && (m.stale[id] || slices.ContainsFunc(r.Unit.RestartOn, func(id node.ResourceID) bool { return changed[id] })):
 			action = node.Restart
 		case r.File != nil && bytes.Equal(old.File.Content, r.File.Content), reflect.DeepEqual(old, r):
 			continue
@@ -126,7 +123,7 @@ func (m *machine) converge(s node.State) error {
 	if err := inv.Owner().Admit(s.Owner()); err != nil {
 		return err
 	}
-	actions := map[string]node.Action{}
+	actions := map[node.ResourceID]node.Action{}
 	for _, c := range m.diff(s) {
 		actions[c.ID] = c.Action
 	}
@@ -148,7 +145,7 @@ func (m *machine) converge(s node.State) error {
 	for id, action := range actions {
 		if action == node.Delete {
 			delete(m.resources, id)
-			delete(m.programs, podName(id))
+			delete(m.programs, id.StaticPod())
 		}
 	}
 	if m.partial = s.Part; !s.Part {
@@ -170,13 +167,13 @@ func (m *machine) make(r node.Resource) {
 	id := r.ID()
 	m.resources[id] = r
 	delete(m.stale, id)
-	if unit := m.resources[kubeletUnit].Unit; unit != nil && slices.Contains(unit.RestartOn, id) {
-		m.stale[kubeletUnit] = true
+	if unit := m.resources[node.KubeletUnitID].Unit; unit != nil && slices.Contains(unit.RestartOn, id) {
+		m.stale[node.KubeletUnitID] = true
 	}
-	if id == kubeletUnit {
+	if id == node.KubeletUnitID {
 		m.startKubelet()
 	}
-	if name := podName(id); name != "" {
+	if name := id.StaticPod(); name != "" {
 		p := program{version: string(podVersion.FindSubmatch(r.File.Content)[1]), settings: map[string]string{}, started: time.Now()}
 		for _, found := range podSetting.FindAllSubmatch(r.File.Content, -1) {
 			p.settings[string(found[1])] = string(found[2])
@@ -186,8 +183,8 @@ func (m *machine) make(r node.Resource) {
 }
 
 func (m *machine) startKubelet() {
-	binary := m.resources["binary "+layout.Programs+"/kube"].Binary
-	if binary == nil || m.resources[kubeletUnit].Unit == nil {
+	binary := m.resources[node.KindBinary.ID(layout.Programs+"/kube")].Binary
+	if binary == nil || m.resources[node.KubeletUnitID].Unit == nil {
 		return
 	}
 	version, newer := Versions()
@@ -197,15 +194,7 @@ func (m *machine) startKubelet() {
 	m.programs["kubelet"] = program{version: version, started: time.Now()}
 }
 
-// podName returns the name of the static pod that a resource is the manifest of, or "".
-func podName(id string) string {
-	if path.Dir(id) != "file "+layout.Manifests {
-		return ""
-	}
-	return strings.TrimSuffix(path.Base(id), ".yaml")
-}
-
 func (m *machine) stopPod(name string) {
-	delete(m.resources, "file "+layout.Manifests+"/"+name+".yaml")
+	delete(m.resources, node.StaticPodID(name))
 	delete(m.programs, name)
 }

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/statedir"
@@ -67,7 +68,9 @@ func adminAccess(f *Fleet, address netip.Addr) kube.Access {
 	return kube.Access{Server: ApiURL(address), CA: f.Certs.CA(pki.Kubernetes).Cert, Cert: admin.Cert, Key: admin.Key}
 }
 
-func ApiURL(a netip.Addr) string { return "https://" + netip.AddrPortFrom(a, 6443).String() }
+func ApiURL(a netip.Addr) string {
+	return "https://" + netip.AddrPortFrom(a, layout.APIServerPort).String()
+}
 
 // AnyAPI is a client of the first API server that is ready; on a worker, of the endpoint with the rights of its kubelet.
 func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
@@ -145,7 +148,7 @@ func (f *Fleet) NodeWishes() []kube.NodeWish {
 		for k, v := range m.Node.Labels {
 			wish.Labels[k] = v
 		}
-		wish.Labels["node-role.kubernetes.io/"+string(m.Node.Role)] = ""
+		wish.Labels[layout.RoleLabelPrefix+string(m.Node.Role)] = ""
 		if f.Cluster.Cloud == config.OwnCloud { // its controller sets these only once, and only on new Nodes
 			wish.ProviderID = components.ProviderID(f.Cluster, wish.Name)
 			for _, l := range config.CloudLabels() {

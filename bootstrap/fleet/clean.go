@@ -49,7 +49,7 @@ func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string
 
 func RestartKubelets(ctx context.Context, f *Fleet, machines []*Machine, why string) error {
 	return f.EachStage("rejoin", machines, func(m *Machine, sink event.Sink) error {
-		sink.Emit(event.Event{Kind: event.Changed, Subject: "unit kubelet.service", Message: "restart: " + why})
+		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: " + why})
 		_, err := Shell(ctx, m, "systemctl restart kubelet.service")
 		return err
 	})

@@ -3,6 +3,7 @@ package fleet
 import (
 	"net/netip"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/pki"
 )
@@ -37,4 +38,6 @@ func (f *Fleet) EtcdAccess(url, name string) etcd.Access {
 	return etcd.Access{Endpoint: url, CA: f.Certs.CA(pki.Etcd).Cert, Cert: pair.Cert, Key: pair.Key}
 }
 
-func ClientURL(a netip.Addr) string { return "https://" + netip.AddrPortFrom(a, 2379).String() }
+func ClientURL(a netip.Addr) string {
+	return "https://" + netip.AddrPortFrom(a, layout.EtcdClientPort).String()
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -25,7 +26,7 @@ func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 	defer cancel()
 	waiting := 0
 	for _, dial := range dials {
-		for _, port := range []int{6443, 2380, 2379} {
+		for _, port := range []int{layout.APIServerPort, layout.EtcdPeerPort, layout.EtcdClientPort} {
 			waiting++
 			go func() {
 				defer exit.OnPanic()

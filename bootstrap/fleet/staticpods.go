@@ -13,7 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-const APIServerPod = "kube-apiserver"
+const APIServerPod = layout.APIServer
 
 // Container is the one container of the static pod in the file at path.
 func Container(files map[string][]byte, path string) (corev1.Container, error) {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -36,9 +37,9 @@ type turnUnit struct {
 
 // turnUnits returns the units that the backup block needs. There is one for verification only if it has a schedule.
 func turnUnits(b config.Backup) []turnUnit {
-	out := []turnUnit{{unit: "slipway-backup", schedule: b.Schedule, what: "backup", without: "it makes no backups"}}
+	out := []turnUnit{{unit: layout.BackupUnit, schedule: b.Schedule, what: "backup", without: "it makes no backups"}}
 	if b.Verify != "" {
-		out = append(out, turnUnit{unit: "slipway-verify", schedule: b.Verify, what: "proof of an archive", without: "it proves no archives", proofs: true})
+		out = append(out, turnUnit{unit: layout.VerifyUnit, schedule: b.Verify, what: "proof of an archive", without: "it proves no archives", proofs: true})
 	}
 	return out
 }

@@ -101,13 +101,13 @@ func statusControlPlane(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 			c.APIServer = component(statusAPI(ctx, f, m))
 		}
 		if m.Node.Role == config.ControlPlane && !m.Elsewhere() {
-			c.ControllerManager = component(listening(ctx, m, "127.0.0.1:10257"))
-			c.Scheduler = component(listening(ctx, m, "127.0.0.1:10259"))
-			c.ControllerManager.Leader = leaders["kube-controller-manager"] == m.Node.Name
-			c.Scheduler.Leader = leaders["kube-scheduler"] == m.Node.Name
+			c.ControllerManager = component(listening(ctx, m, layout.Loopback(layout.ControllerManagerPort)))
+			c.Scheduler = component(listening(ctx, m, layout.Loopback(layout.SchedulerPort)))
+			c.ControllerManager.Leader = leaders[layout.ControllerManager] == m.Node.Name
+			c.Scheduler.Leader = leaders[layout.Scheduler] == m.Node.Name
 		}
 		if balanced[m.Node.Name] && !m.Elsewhere() {
-			c.HAProxy = component(listening(ctx, m, "127.0.0.1:8405"))
+			c.HAProxy = component(listening(ctx, m, layout.Loopback(layout.HAProxyHealthPort)))
 			c.Keepalived = component(alive(m, keepalived))
 			_, c.Keepalived.Leader = m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]
 		}
@@ -126,7 +126,7 @@ func componentProblems(f *fleet.Fleet, c status.ControlPlane) []status.Problem {
 		pod string
 		is  *status.Component
 	}{
-		{"kube-apiserver", c.APIServer}, {"kube-controller-manager", c.ControllerManager}, {"kube-scheduler", c.Scheduler},
+		{layout.APIServer, c.APIServer}, {layout.ControllerManager, c.ControllerManager}, {layout.Scheduler, c.Scheduler},
 		{"haproxy", c.HAProxy}, {keepalived, c.Keepalived},
 	} {
 		if part.is == nil || part.is.Healthy {
@@ -167,7 +167,7 @@ func leaders(ctx context.Context, f *fleet.Fleet) map[string]string {
 	if err != nil {
 		return nil // told of already
 	}
-	return client.Leaders(ctx, "kube-controller-manager", "kube-scheduler")
+	return client.Leaders(ctx, layout.ControllerManager, layout.Scheduler)
 }
 
 func component(err error) *status.Component {

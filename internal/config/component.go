@@ -6,12 +6,13 @@ import (
 
 	"github.com/hashicorp/hcl/v2"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
 // componentNames are the programs of the control plane that take flags from the file.
 func componentNames() []string {
-	return []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+	return []string{"etcd", layout.APIServer, layout.ControllerManager, layout.Scheduler}
 }
 
 var flagName = regexp.MustCompile(`^[a-z0-9][a-z0-9-]*$`)

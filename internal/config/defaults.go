@@ -7,15 +7,8 @@ import (
 
 // The defaults of the cluster file: what it means where it says nothing. docs/spec.md lists them for users.
 
-// apiPort is the port of the API server on its own node, and of the endpoint unless it names another.
-const apiPort = 6443
-
 // load_balancer
-const (
-	defaultRouterID = 51
-	// defaultLocalPort differs from the API server's, which on a control plane may listen on loopback too.
-	defaultLocalPort = 7443
-)
+const defaultRouterID = 51
 
 // DefaultNetwork has ranges of the family of the nodes' addresses, 4 or 6.
 func DefaultNetwork(family int) Network {

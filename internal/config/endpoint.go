@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -44,9 +45,9 @@ func parseEndpoint(text string) (addr netip.Addr, name string, port uint16, wron
 		return addr, "", 0, "An endpoint has no scheme: leave out what stands before the address."
 	}
 	if a, err := netip.ParseAddr(text); err == nil {
-		return a, "", apiPort, unusable(a)
+		return a, "", layout.APIServerPort, unusable(a)
 	}
-	host, portText := text, strconv.Itoa(apiPort)
+	host, portText := text, strconv.Itoa(layout.APIServerPort)
 	if strings.Contains(text, ":") {
 		var err error
 		if host, portText, err = net.SplitHostPort(text); err != nil {
@@ -91,12 +92,20 @@ func unusable(a netip.Addr) string {
 // reservedPorts are taken on the nodes.
 func (d *draft) reservedPorts() map[int]string {
 	ports := map[int]string{
-		2379: "etcd", 2380: "etcd", 2381: "etcd's metrics",
-		8405: "HAProxy's health check", 10246: "flannel's health check", 10248: "the kubelet", 10249: "kube-proxy", 10250: "the kubelet", 10256: "kube-proxy",
-		10257: "the controller manager", 10259: "the scheduler",
+		layout.EtcdClientPort:        "etcd",
+		layout.EtcdPeerPort:          "etcd",
+		layout.EtcdMetricsPort:       "etcd's metrics",
+		layout.HAProxyHealthPort:     "HAProxy's health check",
+		layout.FlannelHealthPort:     "flannel's health check",
+		layout.KubeletHealthPort:     "the kubelet",
+		layout.KubeProxyMetricsPort:  "kube-proxy",
+		layout.KubeletPort:           "the kubelet",
+		layout.KubeProxyHealthPort:   "kube-proxy",
+		layout.ControllerManagerPort: "the controller manager",
+		layout.SchedulerPort:         "the scheduler",
 	}
 	if len(d.file.All("address_pool")) > 0 {
-		ports[7946], ports[17472] = "MetalLB", "MetalLB's health check"
+		ports[layout.MetalLBMemberlistPort], ports[layout.MetalLBHealthPort] = "MetalLB", "MetalLB's health check"
 	}
 	return ports
 }
@@ -132,12 +141,12 @@ func (d *draft) checkDirect(given bool) {
 	if d.partial || len(cps) != 1 || !cps[0].Address.IsValid() {
 		return
 	}
-	own := netip.AddrPortFrom(cps[0].Address, apiPort)
+	own := netip.AddrPortFrom(cps[0].Address, layout.APIServerPort)
 	switch {
 	case !given:
 		d.Endpoint = own
-	case d.Endpoint.Port() != apiPort:
-		d.Errorf(d.endpointAt, "Nothing listens there", "Without a load balancer clients reach the API server itself, on port %d. Write that port, or add load_balancer \"external\" {} if something forwards port %d to it.", apiPort, d.Endpoint.Port())
+	case d.Endpoint.Port() != layout.APIServerPort:
+		d.Errorf(d.endpointAt, "Nothing listens there", "Without a load balancer clients reach the API server itself, on port %d. Write that port, or add load_balancer \"external\" {} if something forwards port %d to it.", layout.APIServerPort, d.Endpoint.Port())
 	case d.EndpointName == "" && d.Endpoint != own:
 		d.Errorf(d.endpointAt, "Nothing holds the endpoint", "No load balancer is declared and %s is not the control plane's address, %s. Leave the endpoint out, or add load_balancer \"vip\" {} for an address that the nodes hold, or load_balancer \"external\" {} for one that you forward.", d.Endpoint.Addr(), own.Addr())
 	}

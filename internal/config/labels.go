@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/validate/content"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -36,7 +37,7 @@ func labels(s hclfile.Section, name string, role Role) map[string]string {
 			s.Errorf(p.At, "Bad label", "The value %q of %q is not one Kubernetes takes: %s.", p.Value, p.Key, brief(wrong[0]))
 			continue
 		}
-		if slices.Contains([]string{"kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch", "node-role.kubernetes.io/control-plane"}, p.Key) {
+		if slices.Contains([]string{"kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch", layout.ControlPlaneRole}, p.Key) {
 			s.Errorf(p.At, "Reserved label", "%s is set by Kubernetes and Slipway themselves. Remove it, or use a key of your own.", p.Key)
 			continue
 		}

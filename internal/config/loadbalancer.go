@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -81,10 +82,10 @@ func (d *draft) readLoadBalancer(s hclfile.Section) {
 func (d *draft) localPort(s hclfile.Section) int {
 	port, ok := s.Int("port", 1, 65535, "A port")
 	if !ok {
-		return defaultLocalPort
+		return layout.NodeLocalPort
 	}
 	if who := d.reservedPorts()[port]; who != "" {
-		s.Errorf(s.At("port"), "Port taken", "Port %d belongs to %s on a Kubernetes node. Use another, such as %d.", port, who, defaultLocalPort)
+		s.Errorf(s.At("port"), "Port taken", "Port %d belongs to %s on a Kubernetes node. Use another, such as %d.", port, who, layout.NodeLocalPort)
 	}
 	return port
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -127,7 +128,7 @@ func (d *draft) checkNodePorts(at hcl.Range, text string) {
 		return
 	}
 	taken := d.reservedPorts()
-	taken[22], taken[apiPort] = "SSH", "the API server"
+	taken[22], taken[layout.APIServerPort] = "SSH", "the API server"
 	if p := int(d.Endpoint.Port()); p != 0 && d.LoadBalancer.Kind == VIP {
 		taken[p] = "the endpoint"
 	}

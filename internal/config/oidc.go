@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/util/cert"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -35,7 +36,7 @@ const mostProviders = 64 // that an API server takes
 
 // ReservedNames are beginnings of names that are the cluster's own: no provider's user is one of these, or in such a group.
 func ReservedNames() []string {
-	return []string{"system:", "kubeadm:", "slipway:", "kube-apiserver", "kubernetes-admin", "kubernetes-super-admin"}
+	return []string{"system:", "kubeadm:", "slipway:", layout.APIServer, "kubernetes-admin", "kubernetes-super-admin"}
 }
 
 // ServiceAccountIssuer is whom the tokens of the cluster's own service accounts are from.

@@ -79,7 +79,7 @@ func (r *reading) version() {
 		for _, c := range pod.Spec.Containers {
 			name, _, _ := strings.Cut(c.Image, "@")
 			tag := strings.ReplaceAll(name[strings.LastIndexByte(name, ':')+1:], "_", "+") // a tag cannot hold a plus sign
-			if kubeversion.MinorOf(tag) != "" && slices.Contains([]string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", proxyName}, c.Name) {
+			if kubeversion.MinorOf(tag) != "" && slices.Contains([]string{layout.APIServer, layout.ControllerManager, layout.Scheduler, proxyName}, c.Name) {
 				r.runs("pod "+pod.Name, tag)
 			}
 		}

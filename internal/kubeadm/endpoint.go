@@ -4,11 +4,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
-
-// apiPort is the API server's own on each control plane.
-const apiPort = 6443
 
 // endpoint finds out how clients reach the API. Whatever stands before the API servers is the owner's, and stays.
 func (r *reading) endpoint() {
@@ -33,7 +31,7 @@ func (r *reading) endpoint() {
 	}
 	holder := r.controlPlane(at.Addr())
 	switch {
-	case holder != nil && cps == 1 && at.Port() == apiPort:
+	case holder != nil && cps == 1 && at.Port() == layout.APIServerPort:
 		return // the API server itself
 	case holder != nil && cps > 1:
 		r.nodeLocal("its controlPlaneEndpoint " + text + " is " + holder.Name + " itself, without which nothing reached the API")
@@ -47,7 +45,7 @@ func (r *reading) endpoint() {
 
 // nodeLocal gives each node a balancer of its own, since there is none that could be kept.
 func (r *reading) nodeLocal(why string) {
-	r.cluster.LoadBalancer = config.LoadBalancing{Kind: config.NodeLocal, Port: 7443}
+	r.cluster.LoadBalancer = config.LoadBalancing{Kind: config.NodeLocal, Port: layout.NodeLocalPort}
 	r.tell("%s: each node gets a balancer of its own (load_balancer \"node_local\")", why)
 }
 

@@ -20,12 +20,12 @@ func hasKubeVIP(p corev1.Pod) bool {
 func usual(component string) []string {
 	shared := []string{"kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig", "bind-address", "leader-elect", "client-ca-file", "requestheader-client-ca-file", "profiling"}
 	switch component {
-	case "kube-apiserver":
+	case layout.APIServer:
 		return append(shared, "advertise-address", "allow-privileged", "enable-bootstrap-token-auth", "etcd-cafile", "etcd-certfile", "etcd-keyfile",
 			"kubelet-client-certificate", "kubelet-client-key", "kubelet-preferred-address-types", "proxy-client-cert-file", "proxy-client-key-file",
 			"requestheader-allowed-names", "requestheader-extra-headers-prefix", "requestheader-group-headers", "requestheader-username-headers",
 			"tls-cert-file", "tls-private-key-file", "service-cluster-ip-range", "kubelet-certificate-authority")
-	case "kube-controller-manager":
+	case layout.ControllerManager:
 		return append(shared, "allocate-node-cidrs", "cluster-cidr", "cluster-name", "cluster-signing-cert-file", "cluster-signing-key-file",
 			"root-ca-file", "service-account-private-key-file", "service-cluster-ip-range", "use-service-account-credentials")
 	case "etcd":
@@ -52,7 +52,7 @@ func (r *reading) flags() {
 	}
 	for _, p := range r.system {
 		component := p.Labels["component"]
-		if p.Labels["tier"] != "control-plane" || !slices.Contains([]string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}, component) {
+		if p.Labels["tier"] != "control-plane" || !slices.Contains([]string{"etcd", layout.APIServer, layout.ControllerManager, layout.Scheduler}, component) {
 			continue
 		}
 		login := loginFlags{}
@@ -62,7 +62,7 @@ func (r *reading) flags() {
 					if !ok {
 						value = "true"
 					}
-					if option, ok := strings.CutPrefix(name, "oidc-"); ok && component == "kube-apiserver" {
+					if option, ok := strings.CutPrefix(name, "oidc-"); ok && component == layout.APIServer {
 						login[option] = append(login[option], value)
 						continue
 					}
@@ -73,7 +73,7 @@ func (r *reading) flags() {
 				r.tell("%s: the variable %s of the environment is not set by Slipway", component, e.Name)
 			}
 		}
-		if component == "kube-apiserver" {
+		if component == layout.APIServer {
 			r.login(p.Spec.NodeName, login)
 		}
 	}
@@ -88,9 +88,9 @@ func (r *reading) flag(component, node, name, value string) {
 	}
 	switch component + " " + name {
 	case "kube-apiserver secure-port":
-		expect(strconv.Itoa(apiPort))
+		expect(strconv.Itoa(layout.APIServerPort))
 	case "kube-apiserver etcd-servers":
-		expect("https://127.0.0.1:2379")
+		expect("https://" + layout.Loopback(layout.EtcdClientPort))
 	case "kube-apiserver authorization-mode":
 		expect("Node,RBAC")
 	case "kube-apiserver enable-admission-plugins":

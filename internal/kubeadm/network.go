@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -70,7 +71,7 @@ func (r *reading) flannelBackend() (backend, other string) {
 
 // unusualBackend describes a flannel that nodes with Slipway's agent could not speak with; "" if they could.
 func unusualBackend(backend map[string]any) string {
-	usual := map[string]float64{"VNI": 1, "Port": 8472}
+	usual := map[string]float64{"VNI": 1, "Port": layout.VXLANPort}
 	for _, key := range slices.Sorted(maps.Keys(backend)) {
 		value := backend[key]
 		if n, isNumber := value.(float64); key == "Type" || empty(value) || isNumber && n == usual[key] {

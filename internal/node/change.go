@@ -18,8 +18,8 @@ const (
 
 // Change is one difference between a machine and its State.
 type Change struct {
-	ID     string `json:"id"` // Resource.ID
-	Action Action `json:"action"`
+	ID     ResourceID `json:"id"` // Resource.ID
+	Action Action     `json:"action"`
 	// Before and After are the texts to show a reader: file contents for text, one line for
 	// everything else, "sha256:…" for binaries, and "hmac-sha256:…" for secrets.
 	Before string `json:"before,omitempty"`
@@ -30,7 +30,7 @@ type Change struct {
 
 // Unfinished is the ID of the change that Diff tells beside others where the machine was converged in parts and never as a whole: it
 // may be all that it should be, and would still go back to what it was before. Converging it as a whole ends that.
-const Unfinished = "unfinished change"
+const Unfinished ResourceID = "unfinished change"
 
 // IsUnfinished reports whether changes say so.
 func IsUnfinished(changes []Change) bool {
@@ -41,7 +41,6 @@ func IsUnfinished(changes []Change) bool {
 const OwnRegistry = "slipway.local"
 
 // UserImage returns the name of the image with that resource ID, if it is one that a user has added to the bundle.
-func UserImage(id string) (ref string, ok bool) {
-	ref, ok = strings.CutPrefix(id, "image ")
-	return ref, ok && !strings.HasPrefix(ref, OwnRegistry+"/")
+func UserImage(id ResourceID) (ref string, ok bool) {
+	return id.Name(), id.Kind() == KindImage && !strings.HasPrefix(id.Name(), OwnRegistry+"/")
 }

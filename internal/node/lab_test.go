@@ -41,7 +41,7 @@ func probe(content, unit string) node.State {
 		node.Resource{Module: &node.Module{Name: "br_netfilter"}}, node.Resource{Module: &node.Module{Name: "overlay"}},
 		node.Resource{Swap: &node.Swap{}},
 		text("/etc/probe.conf", content), text("/etc/systemd/system/probe.service", unit),
-		node.Resource{Unit: &node.Unit{Name: "probe.service", RestartOn: []string{"file /etc/probe.conf", "file /etc/systemd/system/probe.service"}}})
+		node.Resource{Unit: &node.Unit{Name: "probe.service", RestartOn: []node.ResourceID{"file /etc/probe.conf", "file /etc/systemd/system/probe.service"}}})
 	return s
 }
 

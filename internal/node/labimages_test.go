@@ -62,7 +62,7 @@ func runtimeState(t *testing.T, m bundle.Manifest) node.State {
 	s.Resources = append(s.Resources,
 		text("/etc/containerd/config.toml", render("containerd.toml", map[string]any{"Pause": pause, "RestrictOOMScoreAdj": true, "SystemdCgroup": false, "Runtimes": nil})),
 		text("/etc/systemd/system/containerd.service", render("containerd.service", map[string]any{"OOMScoreAdjust": 0, "Environment": nil})),
-		node.Resource{Unit: &node.Unit{Name: "containerd.service", RestartOn: []string{"file /etc/containerd/config.toml", "binary /usr/local/bin/containerd"}}})
+		node.Resource{Unit: &node.Unit{Name: "containerd.service", RestartOn: []node.ResourceID{"file /etc/containerd/config.toml", "binary /usr/local/bin/containerd"}}})
 	for _, i := range m.Images {
 		s.Resources = append(s.Resources, i.Resource())
 	}

@@ -140,7 +140,7 @@ func (m *machine) converge(s node.State) (changed []string) {
 func (m *machine) diff(s node.State) (ids []string) {
 	m.t.Helper()
 	for _, c := range m.changes(s) {
-		ids = append(ids, string(c.Action)+" "+c.ID)
+		ids = append(ids, string(c.Action)+" "+string(c.ID))
 	}
 	return ids
 }

@@ -91,8 +91,8 @@ type Image struct {
 // Unit is a systemd unit whose file is a File resource before it. It is restarted once when a
 // resource named in RestartOn (by ID) differs from what it was last started with.
 type Unit struct {
-	Name      string   `json:"name"`
-	RestartOn []string `json:"restartOn,omitempty"`
+	Name      string       `json:"name"`
+	RestartOn []ResourceID `json:"restartOn,omitempty"`
 }
 
 // Sysctl is a kernel parameter, set now and kept over reboots.
@@ -112,26 +112,26 @@ type Module struct {
 type Swap struct{}
 
 // ID names the resource in changes and events: "file /etc/hosts", "unit kubelet.service".
-func (r Resource) ID() string {
+func (r Resource) ID() ResourceID {
 	switch {
 	case r.Dir != nil:
-		return "dir " + r.Dir.Path
+		return KindDir.ID(r.Dir.Path)
 	case r.File != nil:
-		return "file " + r.File.Path
+		return KindFile.ID(r.File.Path)
 	case r.Binary != nil:
-		return "binary " + r.Binary.Path
+		return KindBinary.ID(r.Binary.Path)
 	case r.Image != nil:
-		return "image " + r.Image.Ref
+		return KindImage.ID(r.Image.Ref)
 	case r.Unit != nil:
-		return "unit " + r.Unit.Name
+		return KindUnit.ID(r.Unit.Name)
 	case r.Sysctl != nil:
-		return "sysctl " + r.Sysctl.Key
+		return KindSysctl.ID(r.Sysctl.Key)
 	case r.Module != nil:
-		return "module " + r.Module.Name
+		return KindModule.ID(r.Module.Name)
 	case r.Swap != nil:
-		return "swap"
+		return ResourceID(KindSwap)
 	case r.Account != nil:
-		return "account " + r.Account.Name
+		return KindAccount.ID(r.Account.Name)
 	}
 	return "empty"
 }

@@ -19,7 +19,7 @@ type State struct {
 	TakeOver bool `json:"takeOver,omitempty"`
 	// Spared are images, by resource ID, that are no longer wanted and stay all the same until Settle: the cluster's own pods run
 	// from them until all of its machines have the next ones.
-	Spared []string `json:"spared,omitempty"`
+	Spared []ResourceID `json:"spared,omitempty"`
 	// DigestKey is the secret key of the digests by which changes show secret files. Without it, they show no digest.
 	DigestKey []byte `json:"digestKey,omitempty"`
 }

@@ -13,7 +13,7 @@ func (s State) Validate() error {
 		return fmt.Errorf("state has version %d, this slipway knows %d: use the slipway that wrote it", s.Version, StateVersion)
 	}
 	var errs []error
-	seen := map[string]bool{}
+	seen := map[ResourceID]bool{}
 	for i, r := range s.Resources {
 		id := r.ID()
 		if n := r.fields(); n != 1 {
@@ -24,7 +24,7 @@ func (s State) Validate() error {
 			errs = append(errs, fmt.Errorf("%s is there twice", id))
 		}
 		seen[id] = true
-		if r.Binary != nil && r.Binary.In != nil && !seen["image "+r.Binary.In.Ref] {
+		if r.Binary != nil && r.Binary.In != nil && !seen[KindImage.ID(r.Binary.In.Ref)] {
 			errs = append(errs, fmt.Errorf("%s is found in image %s, which is no resource before it", id, r.Binary.In.Ref))
 		}
 		if path := r.path(); path != "" && (!filepath.IsAbs(path) || filepath.Clean(path) != path || path == "/") {

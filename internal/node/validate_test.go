@@ -10,7 +10,7 @@ import (
 func TestValidateTellsAllThatIsWrong(t *testing.T) {
 	err := node.State{Version: node.StateVersion, Resources: []node.Resource{
 		{File: &node.File{Path: "etc/a"}}, {Dir: &node.Dir{Path: "/"}}, {Dir: &node.Dir{Path: "/x"}}, {Dir: &node.Dir{Path: "/x"}}, {},
-		{Unit: &node.Unit{Name: "u", RestartOn: []string{"file /none"}}}, {Binary: &node.Binary{Path: "/b", In: &node.ImageFile{Ref: "late:1", Path: "/b"}}}, {Image: &node.Image{Ref: "late:1"}},
+		{Unit: &node.Unit{Name: "u", RestartOn: []node.ResourceID{"file /none"}}}, {Binary: &node.Binary{Path: "/b", In: &node.ImageFile{Ref: "late:1", Path: "/b"}}}, {Image: &node.Image{Ref: "late:1"}},
 	}}.Validate()
 	if err == nil {
 		t.Fatal("accepted")

@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -10,10 +9,11 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // kubeletCommand is the file with the kubelet's command line.
-const kubeletCommand = "file " + layout.Units + "/kubelet.service"
+const kubeletCommand = layout.Units + "/" + layout.KubeletService
 
 // SumUpPrograms sums up in p what its changes are to programs that run already: images, and flags by name. What changes alike on several machines is told
 // once, for all of them.
@@ -30,15 +30,14 @@ func SumUpPrograms(p *Plan) {
 	for _, n := range p.Nodes {
 		kubelet := Program{Name: "kubelet"}
 		for _, c := range n.Changes {
-			_, name, _ := strings.Cut(c.ID, " ")
 			switch {
-			case strings.HasPrefix(c.ID, "file "+layout.Manifests+"/"):
-				for _, changed := range ofPods(strings.TrimSuffix(path.Base(name), ".yaml"), c.Before, c.After) {
+			case c.ID.StaticPod() != "":
+				for _, changed := range ofPods(c.ID.StaticPod(), c.Before, c.After) {
 					add(n.Name, changed)
 				}
-			case c.ID == kubeletCommand && c.Before != "":
+			case c.ID == node.KindFile.ID(kubeletCommand) && c.Before != "":
 				kubelet.Flags = compareFlags(strings.Fields(c.Before), strings.Fields(c.After))
-			case c.ID == "binary "+layout.Programs+"/kube" && c.Before != "" && p.From != "":
+			case c.ID == node.KindBinary.ID(layout.Programs+"/kube") && c.Before != "" && p.From != "":
 				kubelet.From, kubelet.To = "kube:v"+p.From, "kube:v"+p.Kubernetes
 			}
 		}

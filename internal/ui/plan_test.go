@@ -25,7 +25,7 @@ func fresh() *plan.Plan {
 			n.Role, files = "worker", 9
 		}
 		add := func(id string, size int64) {
-			c := node.Change{ID: id, Action: node.Create, After: fmt.Sprintf(hash, len(n.Changes))}
+			c := node.Change{ID: node.ResourceID(id), Action: node.Create, After: fmt.Sprintf(hash, len(n.Changes))}
 			if size > 0 {
 				c.Blobs = []node.Blob{{Digest: id, Size: size}}
 			}
@@ -46,7 +46,7 @@ func fresh() *plan.Plan {
 			add("image slipway.local/"+m, 40_000_000)
 		}
 		for _, u := range []string{"containerd.service", "kubelet.service"} {
-			n.Changes = append(n.Changes, node.Change{ID: "unit " + u, Action: node.Start})
+			n.Changes = append(n.Changes, node.Change{ID: node.KindUnit.ID(u), Action: node.Start})
 		}
 		p.Nodes = append(p.Nodes, n)
 	}

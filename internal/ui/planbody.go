@@ -20,14 +20,14 @@ func (w *planWriter) body(n plan.Node) {
 	if n.Removed {
 		w.removal(n)
 	}
-	many := map[string][]node.Change{}
+	many := map[node.ResourceKind][]node.Change{}
 	for _, c := range n.Changes {
-		if kind, _ := split(c.ID); c.Action == node.Create {
+		if kind := c.ID.Kind(); c.Action == node.Create {
 			many[kind] = append(many[kind], c)
 		}
 	}
 	for _, c := range n.Changes {
-		kind, _ := split(c.ID)
+		kind := c.ID.Kind()
 		of := many[kind]
 		if c.Action != node.Create || w.full || len(of) <= few {
 			w.change(n.Name, c)
@@ -35,7 +35,7 @@ func (w *planWriter) body(n plan.Node) {
 		}
 		if c.ID == of[0].ID {
 			w.hidden = true
-			head := fmt.Sprintf("  %s %-12s", w.sign(node.Create), look.Plural(len(of), kind))
+			head := fmt.Sprintf("  %s %-12s", w.sign(node.Create), look.Plural(len(of), string(kind)))
 			w.printf("%s %s\n", head, w.Dim.Render(w.TrimEnd(names(kind, of), w.width-18)))
 		}
 	}
@@ -58,7 +58,7 @@ func (w *planWriter) removal(n plan.Node) {
 
 // change writes one change with its diff.
 func (w *planWriter) change(of string, c node.Change) {
-	kind, name := split(c.ID)
+	kind, name := c.ID.Kind(), c.ID.Name()
 	line := fmt.Sprintf("  %s %s", w.sign(c.Action), kind)
 	if name != "" {
 		line += " " + look.Clean(name)
@@ -96,7 +96,7 @@ func (w *planWriter) objects(title string, objects []plan.Object) {
 	w.printf("\n%s\n", w.Bold.Render(title))
 	var created []node.Change
 	for _, o := range objects {
-		c := node.Change{ID: o.ID, Action: o.Action, Before: o.Before, After: o.After, Reason: o.Reason}
+		c := node.Change{ID: node.ResourceID(o.ID), Action: o.Action, Before: o.Before, After: o.After, Reason: o.Reason}
 		if o.Action == node.Create && !w.full {
 			created = append(created, c)
 			continue
@@ -126,21 +126,15 @@ func (w *planWriter) sign(a node.Action) string {
 	return w.Warn.Render("~")
 }
 
-// split parts "file /etc/hosts" into kind and name.
-func split(id string) (kind, name string) {
-	kind, name, _ = strings.Cut(id, " ")
-	return kind, name
-}
-
 // names says which changes of a kind there are: files by directory, others by their short names.
-func names(kind string, changes []node.Change) string {
-	if kind == "file" {
-		return tally(changes, func(c node.Change) string { _, name := split(c.ID); return path.Dir(name) })
+func names(kind node.ResourceKind, changes []node.Change) string {
+	if kind == node.KindFile {
+		return tally(changes, func(c node.Change) string { return path.Dir(c.ID.Name()) })
 	}
 	var out []string
 	for _, c := range changes {
-		_, name := split(c.ID)
-		if kind == "binary" || kind == "image" {
+		name := c.ID.Name()
+		if kind == node.KindBinary || kind == node.KindImage {
 			name = path.Base(name)
 		}
 		out = append(out, look.Clean(name))
@@ -150,7 +144,7 @@ func names(kind string, changes []node.Change) string {
 
 // kinds is "4 ClusterRole, 2 ConfigMap": Kubernetes kinds are names, and have no plural here.
 func kinds(changes []node.Change) string {
-	return tally(changes, func(c node.Change) string { kind, _ := split(c.ID); return kind })
+	return tally(changes, func(c node.Change) string { return string(c.ID.Kind()) })
 }
 
 // tally counts changes by key, most first.

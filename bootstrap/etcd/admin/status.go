@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/etcd"
 )
@@ -111,7 +112,7 @@ func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
 		}
 		wg.Go(func() {
 			defer exit.OnPanic()
-			if l, err := etcd.FetchMetrics(ctx, "127.0.0.1:2381", e.M.Host.Dial); err == nil {
+			if l, err := etcd.FetchMetrics(ctx, layout.Loopback(layout.EtcdMetricsPort), e.M.Host.Dial); err == nil {
 				fsync, commit := l.Fsync.Seconds(), l.Commit.Seconds()
 				s.Members[i].Fsync, s.Members[i].Commit = &fsync, &commit
 			} else {

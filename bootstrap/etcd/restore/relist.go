@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -64,7 +65,7 @@ func probe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address st
 	for _, m := range f.ControlPlanes() {
 		servers = append(servers, m.Node.Address)
 	}
-	address, err = client.AddProbe(ctx, relistProbe, 6443, servers...)
+	address, err = client.AddProbe(ctx, relistProbe, layout.APIServerPort, servers...)
 	return client, address, err
 }
 

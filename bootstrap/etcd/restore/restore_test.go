@@ -154,7 +154,7 @@ func TestAhead(t *testing.T) {
 			t.Error("it would take away the rest")
 		}
 		for _, res := range s.Resources {
-			out = append(out, res.ID())
+			out = append(out, string(res.ID()))
 		}
 		return out
 	}

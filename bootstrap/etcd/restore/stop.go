@@ -7,6 +7,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -16,7 +17,7 @@ const stopGrace = 45 * time.Second
 // Pods are stopped in this order, each group on all machines before the next one: no member may serve old data while another
 // has the new. Load balancers keep running, except on machines that are no longer part of the cluster.
 var (
-	clientPods   = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"}
+	clientPods   = []string{layout.APIServer, layout.ControllerManager, layout.Scheduler}
 	etcdPod      = []string{"etcd"}
 	balancerPods = []string{"keepalived", "haproxy"}
 )

@@ -155,7 +155,7 @@ func findSharedAddress(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", components.KeepalivedFile, err)
 	}
-	f.Cluster.LoadBalancer.Kind, f.Cluster.Endpoint = config.VIP, netip.AddrPortFrom(address, 6443)
+	f.Cluster.LoadBalancer.Kind, f.Cluster.Endpoint = config.VIP, netip.AddrPortFrom(address, layout.APIServerPort)
 	return nil
 }
 

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
@@ -148,7 +147,7 @@ func examine(ctx context.Context, f *fleet.Fleet) (warnings []string, err error)
 // spareImages keeps old images on m: until the whole cluster is upgraded, its pods run from them, and could not start again on m after a reboot.
 func spareImages(m *fleet.Machine) {
 	m.Changes = slices.DeleteFunc(m.Changes, func(c node.Change) bool {
-		old := c.Action == node.Delete && strings.HasPrefix(c.ID, "image ")
+		old := c.Action == node.Delete && c.ID.Kind() == node.KindImage
 		if old {
 			m.State.Spared = append(m.State.Spared, c.ID)
 		}

@@ -1,6 +1,9 @@
 package declaration
 
-import "github.com/slipway/slipway/internal/config"
+import (
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+)
 
 // ControlPlaneTaint keeps workloads off control planes, as with kubeadm.
-var ControlPlaneTaint = config.Taint{Key: "node-role.kubernetes.io/control-plane", Effect: "NoSchedule"}
+var ControlPlaneTaint = config.Taint{Key: layout.ControlPlaneRole, Effect: "NoSchedule"}

@@ -12,17 +12,17 @@ import (
 // Disturbing reports whether changes are felt by what runs: static pods and units that start again.
 func Disturbing(changes []node.Change) bool {
 	return ChangesPods(changes) || slices.ContainsFunc(changes, func(c node.Change) bool {
-		return strings.HasPrefix(c.ID, "unit ") && !IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start)
+		return c.ID.Kind() == node.KindUnit && !IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start)
 	})
 }
 
 // IsTimer tells timers from what runs: what they start next time is all that changes with them.
-func IsTimer(c node.Change) bool { return strings.HasSuffix(c.ID, ".timer") }
+func IsTimer(c node.Change) bool { return strings.HasSuffix(c.ID.Name(), ".timer") }
 
 // Disruptive reports whether a machine has to come through its changes: it is disturbed by them, or was by those that a run before began.
 func Disruptive(changes []node.Change) bool { return Disturbing(changes) || node.IsUnfinished(changes) }
 
-func IsImage(c node.Change) bool { return strings.HasPrefix(c.ID, "image ") && c.Action != node.Delete }
+func IsImage(c node.Change) bool { return c.ID.Kind() == node.KindImage && c.Action != node.Delete }
 
 // startsContainerd reports whether containerd does not run before the changes are made.
 func startsContainerd(changes []node.Change) bool {
@@ -38,17 +38,17 @@ func Part(s node.State) node.State {
 }
 
 const (
-	KubeletUnit    = "unit kubelet.service"
-	ContainerdUnit = "unit containerd.service"
+	KubeletUnit    = node.KubeletUnitID
+	ContainerdUnit = node.ContainerdUnitID
 )
 
 func ChangesPods(changes []node.Change) bool {
-	return slices.ContainsFunc(changes, func(c node.Change) bool { return strings.HasPrefix(c.ID, "file "+layout.Manifests+"/") })
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID.StaticPod() != "" })
 }
 
 // changesPod reports whether the static pod of that name is among the changes.
 func changesPod(changes []node.Change, name string) bool {
-	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == "file "+layout.Manifests+"/"+name+".yaml" })
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.StaticPodID(name) })
 }
 
 func RestartsKubelet(changes []node.Change) bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -98,7 +99,7 @@ func (g *gate) mode(name string) []wait.Condition {
 	}
 	client := http.Client{Timeout: dialPatience, Transport: &http.Transport{DialContext: m.Host.Dial, DisableKeepAlives: true}}
 	return []wait.Condition{{Name: "kube-proxy is in mode " + g.network.Proxy, Test: func(ctx context.Context) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1:10249/proxyMode", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+layout.Loopback(layout.KubeProxyMetricsPort)+"/proxyMode", nil)
 		if err != nil {
 			return err
 		}

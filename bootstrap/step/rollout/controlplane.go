@@ -131,14 +131,14 @@ func (r *Rollout) dispensable(ctx context.Context, m *fleet.Machine, sink event.
 }
 
 // restartsEtcd: its own manifest, and the kubelet's runtime.
-func restartsEtcd(id string) bool {
-	return id == "file "+fleet.EtcdManifest || id == install.ContainerdUnit
+func restartsEtcd(id node.ResourceID) bool {
+	return id == node.KindFile.ID(fleet.EtcdManifest) || id == install.ContainerdUnit
 }
 
 // holdsAddress is what serves the shared address. Connections do not survive its move, so that it stays where only API servers restart: the
 // balancer then leads to the others.
-func holdsAddress(id string) bool {
-	return id == "file "+fleet.BalancerManifest || id == "file "+fleet.KeepalivedManifest
+func holdsAddress(id node.ResourceID) bool {
+	return id == node.KindFile.ID(fleet.BalancerManifest) || id == node.KindFile.ID(fleet.KeepalivedManifest)
 }
 
 // handOver moves off m what others have to wait for when it stops: the shared address, and etcd's leadership.

@@ -2,7 +2,6 @@ package rollout
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 
@@ -10,7 +9,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/podnetwork"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -127,12 +125,11 @@ func (r *Rollout) AddStages(p *plan.Plan) error {
 func Disturbs(changes []node.Change) string {
 	var what []string
 	for _, c := range changes {
-		kind, name, _ := strings.Cut(c.ID, " ")
 		switch {
-		case kind == "file" && path.Dir(name) == layout.Manifests:
-			what = append(what, strings.TrimSuffix(path.Base(name), ".yaml"))
-		case kind == "unit" && !install.IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start):
-			what = append(what, strings.TrimSuffix(name, ".service"))
+		case c.ID.StaticPod() != "":
+			what = append(what, c.ID.StaticPod())
+		case c.ID.Kind() == node.KindUnit && !install.IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start):
+			what = append(what, strings.TrimSuffix(c.ID.Name(), ".service"))
 		}
 	}
 	if len(what) == 0 && node.IsUnfinished(changes) {

@@ -142,7 +142,7 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 // guardSharedAddress refuses an endpoint whose address a control plane holds itself, without a proxy: Slipway's API servers do not listen on it.
 func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
 	c := f.Cluster
-	if c.LoadBalancer.Kind != config.External || c.EndpointName != "" || c.Endpoint.Port() != 6443 {
+	if c.LoadBalancer.Kind != config.External || c.EndpointName != "" || c.Endpoint.Port() != layout.APIServerPort {
 		return nil
 	}
 	for _, m := range f.ControlPlanes() {

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/pki"
 )
@@ -47,7 +48,7 @@ func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 	if err != nil {
 		return err
 	}
-	server, err := r.start(ctx, "kube-apiserver", "kube", append([]string{"kube-apiserver"}, r.apiserverFlags(port)...)...)
+	server, err := r.start(ctx, layout.APIServer, "kube", append([]string{layout.APIServer}, r.apiserverFlags(port)...)...)
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func (r *run) apiserverFlags(port int) []string {
 	}
 	// Of the cluster's own flags, those that say what can be stored.
 	for _, name := range []string{"feature-gates", "runtime-config"} {
-		if v := r.cluster.Flags["kube-apiserver"][name]; v != "" {
+		if v := r.cluster.Flags[layout.APIServer][name]; v != "" {
 			flags = append(flags, "--"+name+"="+v)
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/base/scratch"
@@ -195,7 +196,7 @@ func (r *run) link(ctx context.Context) (why, err error) {
 			return nil, err
 		}
 	}
-	said, err := r.command(ctx, "kube", "kube-apiserver", "--version").Output()
+	said, err := r.command(ctx, "kube", layout.APIServer, "--version").Output()
 	if err != nil {
 		return nil, fmt.Errorf("%s kube-apiserver --version: %w", filepath.Join(r.Programs, "kube"), err)
 	}

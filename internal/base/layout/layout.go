@@ -1,5 +1,5 @@
-// Package layout says where on a machine a cluster's files lie: where kubeadm has them, so that every runbook and tool that knows
-// kubeadm's clusters finds its way here.
+// Package layout lists the paths, ports and well-known names of a cluster. The paths on a machine are kubeadm's, so
+// that runbooks and tools for kubeadm clusters work here too.
 package layout
 
 // Of Kubernetes.

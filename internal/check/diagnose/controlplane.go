@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -27,7 +28,7 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 	for _, leader := range []struct {
 		name string
 		does kind
-	}{{"kube-controller-manager", controllers}, {"kube-scheduler", scheduling}} {
+	}{{layout.ControllerManager, controllers}, {layout.Scheduler, scheduling}} {
 		if l := find(e.Leases.Items, metav1.NamespaceSystem, leader.name); l != nil && l.Spec.RenewTime != nil {
 			holder, _, _ := strings.Cut(ptr.Deref(l.Spec.HolderIdentity, ""), "_")
 			renewed := l.Spec.RenewTime.Add(-skewOf(e, holder))

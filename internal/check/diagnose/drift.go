@@ -17,20 +17,20 @@ import (
 // checkDrift reports what others have changed on a machine. It is the likeliest cause if the program that reads it fails.
 func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 	for _, c := range m.Drift {
-		f := warning.about(readerOf(c.ID).of(m.Name), "%s was changed", c.ID).fix("put it back: %s", e.Repair)
+		f := warning.about(readerOf(string(c.ID)).of(m.Name), "%s was changed", c.ID).fix("put it back: %s", e.Repair)
 		if c.Action == node.Create {
-			f.what = c.ID + " is missing"
+			f.what = string(c.ID) + " is missing"
 			f.seen("Slipway has put it there")
 		} else {
 			f.seen(changedLines(c.Before, c.After)...).seen(c.Reason)
 		}
 		switch {
-		case strings.HasPrefix(c.ID, "file "+layout.EtcdMark):
+		case c.ID.IsFileWithPrefix(layout.EtcdMark):
 			f.weight, f.what = failure, "etcd's data is missing from "+layout.Etcd
 			f.fix("mount the disk that holds it; slipway plan says what to do if it is lost")
 		case strings.HasPrefix(c.Reason, layout.Etcd):
 			f.what = "etcd's data belongs to another user"
-		case c.Action == node.Create && strings.HasPrefix(c.ID, "file "+layout.Manifests):
+		case c.Action == node.Create && c.ID.IsFileWithPrefix(layout.Manifests):
 			f.weight = failure
 		}
 		out = append(out, f)

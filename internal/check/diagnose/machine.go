@@ -126,7 +126,7 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 			out = append(out, brokenEtcd(e, broken(m, p).fix("%s", logs), p))
 		case p.Trouble != "":
 			out = append(out, broken(m, p).fix("%s", logs))
-		case p.Name == "kube-scheduler" && strings.Contains(p.Said, "forbidden"):
+		case p.Name == layout.Scheduler && strings.Contains(p.Said, "forbidden"):
 			out = append(out, suspect.about(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.Said).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
 		}

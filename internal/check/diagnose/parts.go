@@ -98,8 +98,8 @@ func (p part) needs() []part {
 // programKind is that of a service or a static pod.
 func programKind(name string) kind {
 	if k, ok := map[string]kind{
-		"containerd": containerRuntime, "kubelet": kubelet, "etcd": etcdProcess, "kube-apiserver": apiServer,
-		"kube-controller-manager": controllerManager, "kube-scheduler": scheduler, "haproxy": haproxy, "keepalived": keepalived,
+		"containerd": containerRuntime, "kubelet": kubelet, "etcd": etcdProcess, layout.APIServer: apiServer,
+		layout.ControllerManager: controllerManager, layout.Scheduler: scheduler, "haproxy": haproxy, "keepalived": keepalived,
 	}[name]; ok {
 		return k
 	}

@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 func (p podCase) placement() *finding {
@@ -37,7 +39,7 @@ func (p podCase) placement() *finding {
 		for i := range p.e.Nodes.Items {
 			n := &p.e.Nodes.Items[i]
 			if len(n.Spec.Taints) > 0 && strings.Contains(c.Message, "node(s)") && labels.ValidatedSetSelector(p.Spec.NodeSelector).Matches(labels.Set(n.Labels)) &&
-				!slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == "node-role.kubernetes.io/control-plane" }) {
+				!slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == layout.ControlPlaneRole }) {
 				f.maybeFrom(cordon.of(n.Name), pressure.of(n.Name), readiness.of(n.Name))
 			}
 		}

@@ -3,27 +3,29 @@ package preflight
 import (
 	"slices"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
 
 // Ports are those that must be free on a bare machine of n's role.
 func Ports(c *config.Cluster, n config.Node) []int {
-	ports := []int{10250, 10248}
+	ports := []int{layout.KubeletPort, layout.KubeletHealthPort}
 	if n.Role != config.LoadBalancer {
-		ports = append(ports, 10246, 10249, 10256)
+		ports = append(ports, layout.FlannelHealthPort, layout.KubeProxyMetricsPort, layout.KubeProxyHealthPort)
 	}
 	if n.Role != config.LoadBalancer && len(c.AddressPools) > 0 {
-		ports = append(ports, 7946, 17472)
+		ports = append(ports, layout.MetalLBMemberlistPort, layout.MetalLBHealthPort)
 	}
 	if n.Role == config.ControlPlane {
-		ports = append(ports, 6443, 2379, 2380, 2381, 10257, 10259)
+		ports = append(ports, layout.APIServerPort, layout.EtcdClientPort, layout.EtcdPeerPort, layout.EtcdMetricsPort,
+			layout.ControllerManagerPort, layout.SchedulerPort)
 	}
 	if c.LoadBalancer.Kind == config.NodeLocal {
-		ports = append(ports, 8405, c.LoadBalancer.Port)
+		ports = append(ports, layout.HAProxyHealthPort, c.LoadBalancer.Port)
 	}
 	for _, lb := range c.LoadBalancers() {
 		if lb.Name == n.Name {
-			ports = append(ports, 8405, int(c.Endpoint.Port()))
+			ports = append(ports, layout.HAProxyHealthPort, int(c.Endpoint.Port()))
 		}
 	}
 	slices.Sort(ports)

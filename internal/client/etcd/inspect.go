@@ -14,6 +14,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Inspected is what a snapshot says of itself.
@@ -120,7 +122,7 @@ func (i *Inspected) learn(key string, value []byte) error {
 	}
 	said := n.Status.NodeInfo.KubeletVersion
 	_, err := version.ParseSemantic(said) // anything else may be an attacker's, and versions stand in commands that people copy
-	if _, leads := n.Labels["node-role.kubernetes.io/control-plane"]; leads && err == nil {
+	if _, leads := n.Labels[layout.ControlPlaneRole]; leads && err == nil {
 		i.Kubelets[n.Name] = said
 	}
 	return nil

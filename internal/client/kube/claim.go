@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/util/csaupgrade"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Foreign lists, as they are, those of objects that are there and were made by others than Slipway.
@@ -92,7 +93,7 @@ func (c *Client) Claim(ctx context.Context, objects []*unstructured.Unstructured
 func owners(o *unstructured.Unstructured) sets.Set[string] {
 	out := sets.New[string]()
 	for _, m := range o.GetManagedFields() {
-		if m.Subresource == "" && m.Operation == metav1.ManagedFieldsOperationUpdate && m.Manager != "kube-controller-manager" {
+		if m.Subresource == "" && m.Operation == metav1.ManagedFieldsOperationUpdate && m.Manager != layout.ControllerManager {
 			out.Insert(m.Manager)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // LeasesRenewed is nil when each of the nodes' kubelets, the controller-manager and the scheduler have written their Leases after the
@@ -18,7 +20,7 @@ func (c *Client) LeasesRenewed(ctx context.Context, nodes []string, after int64)
 		names     []string
 	}{
 		{"kube-node-lease", nodes},
-		{metav1.NamespaceSystem, []string{"kube-controller-manager", "kube-scheduler"}},
+		{metav1.NamespaceSystem, []string{layout.ControllerManager, layout.Scheduler}},
 	} {
 		list, err := c.Typed.CoordinationV1().Leases(place.namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {

@@ -7,6 +7,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 func taint(key string, effect corev1.TaintEffect) corev1.Taint {
@@ -45,7 +47,7 @@ func TestWishesComeAndGo(t *testing.T) {
 	if len(n.Spec.Taints) != 2 || n.Spec.Taints[0].Key != "node.kubernetes.io/unreachable" || n.Spec.Taints[1].Key != "people" {
 		t.Errorf("taints %v", n.Spec.Taints)
 	}
-	if got, want := n.Annotations[ownedAnnotation], `{"labels":["zone"]}`; got != want {
+	if got, want := n.Annotations[layout.OwnedAnnotation], `{"labels":["zone"]}`; got != want {
 		t.Errorf("owned %s, want %s", got, want)
 	}
 }
@@ -53,7 +55,7 @@ func TestWishesComeAndGo(t *testing.T) {
 // TestWishLeavesLiveAlone: the caller compares the two afterwards.
 func TestWishLeavesLiveAlone(t *testing.T) {
 	n := live(map[string]string{"a": "1"}, taint("x", corev1.TaintEffectNoSchedule))
-	n.Annotations = map[string]string{ownedAnnotation: `{"labels":["a"],"taints":["x:NoSchedule"]}`}
+	n.Annotations = map[string]string{layout.OwnedAnnotation: `{"labels":["a"],"taints":["x:NoSchedule"]}`}
 	before := n.DeepCopy()
 	NodeWish{Labels: map[string]string{"b": "2"}}.onto(n)
 	if diff := cmp.Diff(before, n); diff != "" {
@@ -64,12 +66,12 @@ func TestWishLeavesLiveAlone(t *testing.T) {
 // TestUnreadableOwnership takes nothing back rather than what might be others'.
 func TestUnreadableOwnership(t *testing.T) {
 	n := live(map[string]string{"a": "1"})
-	n.Annotations = map[string]string{ownedAnnotation: "garbage", "other": "kept"}
+	n.Annotations = map[string]string{layout.OwnedAnnotation: "garbage", "other": "kept"}
 	got := NodeWish{Labels: map[string]string{"b": "2"}}.onto(n)
 	if diff := cmp.Diff(map[string]string{"a": "1", "b": "2"}, got.Labels); diff != "" {
 		t.Error(diff)
 	}
-	if got.Annotations["other"] != "kept" || got.Annotations[ownedAnnotation] != `{"labels":["b"]}` {
+	if got.Annotations["other"] != "kept" || got.Annotations[layout.OwnedAnnotation] != `{"labels":["b"]}` {
 		t.Errorf("annotations %v", got.Annotations)
 	}
 }

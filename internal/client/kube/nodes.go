@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // NodeWish is what the spec says of a node's object in the API. Labels and taints that others
@@ -30,9 +31,6 @@ type NodeWish struct {
 
 // uninitialized is the taint of a node that waits for that.
 const uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
-
-// ownedAnnotation remembers which labels and taints are Slipway's, so that they can be taken back.
-const ownedAnnotation = "slipway.dev/owned"
 
 type owned struct {
 	Labels []string `json:"labels,omitempty"`
@@ -131,7 +129,7 @@ func (w NodeWish) onto(live *corev1.Node) *corev1.Node {
 	n := live.DeepCopy()
 	var before, now owned
 	// What cannot be read is not ours: nothing is then taken back.
-	_ = json.Unmarshal([]byte(n.Annotations[ownedAnnotation]), &before)
+	_ = json.Unmarshal([]byte(n.Annotations[layout.OwnedAnnotation]), &before)
 	n.Labels = maps.Clone(n.Labels)
 	if n.Labels == nil {
 		n.Labels = map[string]string{}
@@ -153,7 +151,7 @@ func (w NodeWish) onto(live *corev1.Node) *corev1.Node {
 		n.Annotations = map[string]string{}
 	}
 	text, _ := json.Marshal(now) // of two string slices: cannot fail
-	n.Annotations[ownedAnnotation] = string(text)
+	n.Annotations[layout.OwnedAnnotation] = string(text)
 	return n
 }
 

@@ -9,10 +9,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
-)
 
-// roleLabel and the role are the label by which a node's role shows in kubectl.
-const roleLabel = "node-role.kubernetes.io/"
+	"github.com/slipway/slipway/internal/base/layout"
+)
 
 // MadeNode is one node of the API that Slipway made.
 type MadeNode struct {
@@ -24,7 +23,7 @@ type MadeNode struct {
 // MadeNodes lists the nodes that carry Slipway's annotation, and so not those that others joined.
 func (c *Client) MadeNodes(ctx context.Context) ([]MadeNode, error) {
 	return c.madeNodes(ctx, func(n *corev1.Node) bool {
-		_, ours := n.Annotations[ownedAnnotation]
+		_, ours := n.Annotations[layout.OwnedAnnotation]
 		return ours
 	})
 }
@@ -91,7 +90,7 @@ func (c *Client) NodeNames(ctx context.Context) (map[string]bool, error) {
 func made(n *corev1.Node) MadeNode {
 	m := MadeNode{Name: n.Name}
 	for label := range n.Labels {
-		if role, ok := strings.CutPrefix(label, roleLabel); ok {
+		if role, ok := strings.CutPrefix(label, layout.RoleLabelPrefix); ok {
 			m.Roles = append(m.Roles, role)
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // TestMadeNodes: what others joined is not Slipway's to remove.
@@ -23,7 +25,7 @@ func TestMadeNodes(t *testing.T) {
 		}
 		return n
 	}
-	ours := map[string]string{ownedAnnotation: "{}"}
+	ours := map[string]string{layout.OwnedAnnotation: "{}"}
 	client := &Client{Typed: fake.NewClientset(
 		node("cp-1", "10.0.0.11", ours, "node-role.kubernetes.io/control-plane", "zone"),
 		node("theirs", "10.0.0.99", nil, "node-role.kubernetes.io/worker"),

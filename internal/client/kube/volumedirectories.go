@@ -10,18 +10,14 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-)
 
-// The policy and the provisioner of components/volumesaccess.go.
-const (
-	helperPolicy     = "slipway-volume-helper"
-	localProvisioner = "slipway.dev/local"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // withFormerDirectories returns the admission policy of the volume helper with the directories that hold volumes and are
 // no longer in the cluster file, so that those volumes can be deleted. It returns any other object as it is.
 func (c *Client) withFormerDirectories(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
-	if o.GetKind() != "ValidatingAdmissionPolicy" || o.GetName() != helperPolicy {
+	if o.GetKind() != "ValidatingAdmissionPolicy" || o.GetName() != layout.VolumeHelperPolicy {
 		return o, nil
 	}
 	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
@@ -45,7 +41,7 @@ func (c *Client) withFormerDirectories(ctx context.Context, o *unstructured.Unst
 			folder = v.Spec.HostPath.Path
 		}
 		dir := strconv.Quote(path.Dir(folder))
-		if v.Annotations["pv.kubernetes.io/provisioned-by"] == localProvisioner && !strings.Contains(fmt.Sprint(variables["directories"]["expression"]), dir) {
+		if v.Annotations["pv.kubernetes.io/provisioned-by"] == layout.LocalProvisioner && !strings.Contains(fmt.Sprint(variables["directories"]["expression"]), dir) {
 			former = append(former, dir)
 		}
 	}

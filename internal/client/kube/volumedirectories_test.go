@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // TestFormerDirectories: the helper pod may mount a directory that the file does not name only for an existing local volume.
@@ -20,9 +22,9 @@ func TestFormerDirectories(t *testing.T) {
 		v.Spec.Local = &corev1.LocalVolumeSource{Path: folder}
 		return v
 	}
-	c := &Client{Typed: fake.NewClientset(volume("/new/volumes/a", localProvisioner), volume("/volumes/b", localProvisioner),
-		volume("/volumes/c", localProvisioner), volume("/etc/d", "another"))}
-	policy := object("ValidatingAdmissionPolicy", "", helperPolicy)
+	c := &Client{Typed: fake.NewClientset(volume("/new/volumes/a", layout.LocalProvisioner), volume("/volumes/b", layout.LocalProvisioner),
+		volume("/volumes/c", layout.LocalProvisioner), volume("/etc/d", "another"))}
+	policy := object("ValidatingAdmissionPolicy", "", layout.VolumeHelperPolicy)
 	policy.Object["spec"] = map[string]any{"variables": []any{
 		map[string]any{"name": "directories", "expression": `["/new/volumes"]`},
 		map[string]any{"name": "formerDirectories", "expression": "[]"},

@@ -5,13 +5,15 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // The programs of the control plane, as the tables below name them.
 const (
-	server    = "kube-apiserver"
-	manager   = "kube-controller-manager"
-	scheduler = "kube-scheduler"
+	server    = layout.APIServer
+	manager   = layout.ControllerManager
+	scheduler = layout.Scheduler
 	store     = "etcd"
 	serving   = server + " " + manager + " " + scheduler
 	all       = serving + " " + store

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
@@ -70,7 +69,9 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.Cleaning) error {
 	p := resource.NewPass(m, inv, node.State{})
 	// Pods come back while the units run, and files are in use while pods do.
-	if err := step(p, "units", func() error { return releaseAll(ctx, p, func(e *inventory.Entry) bool { return kindOf(e) == "unit" }) }); err != nil {
+	if err := step(p, "units", func() error {
+		return releaseAll(ctx, p, func(e *inventory.Entry) bool { return e.ID.Kind() == node.KindUnit })
+	}); err != nil {
 		return err
 	}
 	if err := step(p, "pods", func() error { return killPods(ctx, m) }); err != nil {
@@ -97,11 +98,13 @@ func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory,
 	}
 	return errors.Join(err,
 		step(p, "files", func() error {
-			return releaseAll(ctx, p, func(e *inventory.Entry) bool { return kindOf(e) != "unit" && kindOf(e) != "image" })
+			return releaseAll(ctx, p, func(e *inventory.Entry) bool { return e.ID.Kind() != node.KindUnit && e.ID.Kind() != node.KindImage })
 		}),
 		step(p, "data", func() error { return removePlaces(p) }),
 		// Directories that held the data, and kernel parameters that were set behind our back.
-		step(p, "directories", func() error { return releaseAll(ctx, p, func(e *inventory.Entry) bool { return kindOf(e) == "dir" }) }),
+		step(p, "directories", func() error {
+			return releaseAll(ctx, p, func(e *inventory.Entry) bool { return e.ID.Kind() == node.KindDir })
+		}),
 		step(p, "kernel parameters", func() error { return restoreSysctls(p) }),
 		step(p, "systemd", func() error { return restoreUnits(ctx, p) }),
 	)
@@ -114,11 +117,6 @@ func step(p *resource.Pass, name string, do func() error) error {
 	}
 	p.Emit(event.Event{Kind: event.Changed, Subject: name, Message: "cleaned"})
 	return nil
-}
-
-func kindOf(e *inventory.Entry) string {
-	kind, _, _ := strings.Cut(e.ID, " ")
-	return kind
 }
 
 // releaseAll releases the entries that pick says, last made first.

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -103,9 +104,9 @@ func removePlace(p *resource.Pass, place, was string) error {
 func keptDirs(p *resource.Pass) []string {
 	kept := []string{machine.Resolve(p.Path(layout.Removed)), machine.Resolve(p.Path(layout.Etcd))}
 	for _, e := range p.Inventory.Entries {
-		dir, isDir := strings.CutPrefix(e.ID, "dir ")
+		dir := e.ID.Name()
 		inPlace := slices.ContainsFunc(inventory.Places(), func(place string) bool { return machine.Within(dir, place) })
-		if isDir && !inPlace {
+		if e.ID.Kind() == node.KindDir && !inPlace {
 			kept = append(kept, machine.Resolve(p.Path(dir)))
 		}
 	}

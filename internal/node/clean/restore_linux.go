@@ -7,6 +7,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/kernel"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
@@ -31,9 +32,9 @@ func restoreUnits(ctx context.Context, p *resource.Pass) error {
 	var again []string
 	ours := false
 	for _, e := range p.Inventory.Entries {
-		ours = ours || kindOf(e) == "unit"
-		if kindOf(e) == "unit" && strings.Contains(e.Before, "active") {
-			again = append(again, strings.TrimPrefix(e.ID, "unit "))
+		ours = ours || e.ID.Kind() == node.KindUnit
+		if e.ID.Kind() == node.KindUnit && strings.Contains(e.Before, "active") {
+			again = append(again, e.ID.Name())
 		}
 	}
 	if !ours {

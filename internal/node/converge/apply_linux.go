@@ -22,12 +22,12 @@ func apply(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 	p := resource.NewPass(m, inv, s)
 	defer p.ForgetImages()
 	done := 0
-	report := func(id string, a node.Action, reason string) {
+	report := func(id node.ResourceID, a node.Action, reason string) {
 		done++
-		p.Emit(event.Event{Kind: event.Changed, Subject: id, Message: strings.TrimSuffix(string(a)+": "+reason, ": "), Done: int64(done), Total: int64(max(done, total))})
+		p.Emit(event.Event{Kind: event.Changed, Subject: string(id), Message: strings.TrimSuffix(string(a)+": "+reason, ": "), Done: int64(done), Total: int64(max(done, total))})
 	}
 	orphans := inv.Orphans(s)
-	if err := deleteOrphans(ctx, p, orphans, report, func(e *inventory.Entry) bool { return !strings.HasPrefix(e.ID, "image ") }); err != nil {
+	if err := deleteOrphans(ctx, p, orphans, report, func(e *inventory.Entry) bool { return e.ID.Kind() != node.KindImage }); err != nil {
 		return err
 	}
 	for _, batch := range batches(s.Resources) {
@@ -36,7 +36,7 @@ func apply(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 		}
 	}
 	// Images last: what ran from them until now has been replaced.
-	return deleteOrphans(ctx, p, orphans, report, func(e *inventory.Entry) bool { return strings.HasPrefix(e.ID, "image ") })
+	return deleteOrphans(ctx, p, orphans, report, func(e *inventory.Entry) bool { return e.ID.Kind() == node.KindImage })
 }
 
 // batches cuts resources into runs that are applied together: neighbouring binaries, because
@@ -53,7 +53,7 @@ func batches(rs []node.Resource) (out [][]node.Resource) {
 }
 
 // applyBatch compares again, for what was applied before may have changed the outcome.
-func applyBatch(ctx context.Context, p *resource.Pass, batch []node.Resource, report func(string, node.Action, string)) error {
+func applyBatch(ctx context.Context, p *resource.Pass, batch []node.Resource, report func(node.ResourceID, node.Action, string)) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func applyBatch(ctx context.Context, p *resource.Pass, batch []node.Resource, re
 	return nil
 }
 
-func deleteOrphans(ctx context.Context, p *resource.Pass, orphans []*inventory.Entry, report func(string, node.Action, string), pick func(*inventory.Entry) bool) error {
+func deleteOrphans(ctx context.Context, p *resource.Pass, orphans []*inventory.Entry, report func(node.ResourceID, node.Action, string), pick func(*inventory.Entry) bool) error {
 	deleted, reload := false, false
 	for _, e := range orphans {
 		if !pick(e) {
@@ -98,7 +98,7 @@ func deleteOrphans(ctx context.Context, p *resource.Pass, orphans []*inventory.E
 			p.Inventory.Drop(e.ID)
 			report(e.ID, node.Delete, "no longer wanted")
 			deleted = true
-			reload = reload || strings.HasPrefix(e.ID, "file "+layout.Units+"/")
+			reload = reload || e.ID.IsFileWithPrefix(layout.Units+"/")
 		}
 	}
 	if !deleted {

@@ -3,7 +3,6 @@ package converge
 import (
 	"context"
 	"os"
-	"strings"
 
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -31,7 +30,7 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 	}
 	if inv.Cluster != "" && inv.ClusterName == "" && s.ClusterName != "" {
 		changes = append(changes, node.Change{
-			ID: "file " + node.InventoryFile, Action: node.Update, Reason: "gets the cluster's name and a new format, which older releases of Slipway refuse",
+			ID: node.KindFile.ID(node.InventoryFile), Action: node.Update, Reason: "gets the cluster's name and a new format, which older releases of Slipway refuse",
 		})
 	}
 	unfinished, err := unfinished(m, s)
@@ -60,14 +59,14 @@ func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 	var changes []node.Change
 	for _, e := range p.Inventory.Orphans(s) {
 		c := node.Change{ID: e.ID, Action: node.Delete, Reason: "no longer wanted"}
-		kind, name, _ := strings.Cut(e.ID, " ")
+		kind, name := e.ID.Kind(), e.ID.Name()
 		switch kind {
-		case "dir":
+		case node.KindDir:
 			// One that still holds something of somebody's stays.
 			if !e.Created || !p.IsEmpty(name) {
 				continue
 			}
-		case "file":
+		case node.KindFile:
 			b, err := os.ReadFile(p.Path(name))
 			if err == nil {
 				c.Before = p.ShowFound(&node.File{Path: name, Secret: e.Secret}, b)

@@ -68,7 +68,7 @@ func TestPartsAreFinished(t *testing.T) {
 		t.Errorf("the part itself has nothing left: %v", changes)
 	}
 	whole := nodetest.State(nodetest.File("/etc/one", "2"))
-	if changes := convergetest.Diff(t, m, whole); len(changes) != 1 || !strings.HasPrefix(changes[0], "update "+node.Unfinished) {
+	if changes := convergetest.Diff(t, m, whole); len(changes) != 1 || !strings.HasPrefix(changes[0], "update "+string(node.Unfinished)) {
 		t.Errorf("after the part alone: %v", changes)
 	}
 	convergetest.Converge(t, m, whole)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node"
@@ -36,13 +35,13 @@ func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
 	}
 	spared := s.Spared
 	// The user's images stay spared, because an upgrade by hand asks no question.
-	s.Spared = slices.DeleteFunc(slices.Clone(spared), func(id string) bool { _, user := node.UserImage(id); return !user })
+	s.Spared = slices.DeleteFunc(slices.Clone(spared), func(id node.ResourceID) bool { _, user := node.UserImage(id); return !user })
 	p := resource.NewPass(m, inv, s)
-	report := func(id string, a node.Action, reason string) {
-		p.Emit(event.Event{Kind: event.Changed, Subject: id, Message: string(a) + ": " + reason})
+	report := func(id node.ResourceID, a node.Action, reason string) {
+		p.Emit(event.Event{Kind: event.Changed, Subject: string(id), Message: string(a) + ": " + reason})
 	}
 	err = deleteOrphans(ctx, p, inv.Orphans(s), report, func(e *inventory.Entry) bool {
-		return strings.HasPrefix(e.ID, "image ") && slices.Contains(spared, e.ID)
+		return e.ID.Kind() == node.KindImage && slices.Contains(spared, e.ID)
 	})
 	if err != nil {
 		return err

@@ -25,8 +25,8 @@ func Find(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
 	}
 	var made []string
 	for _, e := range inv.Entries {
-		if path := strings.TrimPrefix(e.ID, "file "); e.Made && strings.HasPrefix(path, layout.EtcdMark) {
-			made = append(made, filepath.Base(path))
+		if e.Made && e.ID.IsFileWithPrefix(layout.EtcdMark) {
+			made = append(made, filepath.Base(e.ID.Name()))
 		}
 	}
 	ours := func(mark string) bool { return slices.Contains(made, mark) }

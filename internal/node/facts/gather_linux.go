@@ -87,7 +87,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 			f.Schedules[s] = err.Error()
 		}
 	}
-	for _, unit := range []string{"containerd.service", "kubelet.service"} {
+	for _, unit := range []string{layout.ContainerdService, layout.KubeletService} {
 		if names := overrides(m, unit); len(names) > 0 {
 			if f.Overrides == nil {
 				f.Overrides = map[string][]string{}

@@ -29,7 +29,7 @@ func Load(ctx context.Context, m machine.Machine, list []*node.Image) error {
 	}
 	var errs []error
 	for _, i := range list {
-		m.Emit(event.Event{Kind: event.Changed, Subject: "image " + i.Ref})
+		m.Emit(event.Event{Kind: event.Changed, Subject: string(node.KindImage.ID(i.Ref))})
 		for _, b := range (node.Resource{Image: i}).Blobs() {
 			errs = append(errs, m.Blobs().Remove(b.Digest))
 		}
@@ -60,7 +60,7 @@ func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.HeldImage,
 		if strings.HasPrefix(ref, "sha256:") || strings.Contains(ref, "@sha256:") {
 			continue // the kubelet's other names of the same images
 		}
-		out = append(out, node.HeldImage{Ref: ref, Digest: all[ref].Digest, Pinned: all[ref].Pinned, Bundle: inv.Entry("image "+ref) != nil})
+		out = append(out, node.HeldImage{Ref: ref, Digest: all[ref].Digest, Pinned: all[ref].Pinned, Bundle: inv.Entry(node.KindImage.ID(ref)) != nil})
 	}
 	return out, nil
 }
@@ -97,7 +97,7 @@ func Remove(ctx context.Context, m machine.Machine, refs []string) error {
 		if err := client.Forget(ctx, i.Ref, i.Digest, last); err != nil {
 			return fmt.Errorf("remove image %s: %w", i.Ref, err)
 		}
-		m.Emit(event.Event{Kind: event.Changed, Subject: "image " + i.Ref, Message: "removed"})
+		m.Emit(event.Event{Kind: event.Changed, Subject: string(node.KindImage.ID(i.Ref)), Message: "removed"})
 	}
 	return nil
 }

@@ -35,18 +35,18 @@ type Inventory struct {
 
 // Entry is one resource of ours.
 type Entry struct {
-	ID      string            `json:"id"`                // Resource.ID
-	Created bool              `json:"created,omitempty"` // was not there before
-	Saved   bool              `json:"saved,omitempty"`   // what was there before lies in before, in its home
-	Implied bool              `json:"implied,omitempty"` // a parent directory that no resource names
-	Secret  bool              `json:"secret,omitempty"`
-	Before  string            `json:"before,omitempty"`  // sysctl: the value; unit: "enabled", "active"; swap: the devices
-	Made    bool              `json:"made,omitempty"`    // file with Once: it has been there
-	Mount   string            `json:"mount,omitempty"`   // directory of volumes: the mount point of the disk that has its mark
-	Refused string            `json:"refused,omitempty"` // optional sysctl: the value that the kernel would not take
-	SHA256  string            `json:"sha256,omitempty"`  // binary: hex digest of the file with this Stamp
-	Stamp   *files.Stamp      `json:"stamp,omitempty"`
-	Inputs  map[string]string `json:"inputs,omitempty"` // unit: what it was last started with, by resource ID
+	ID      node.ResourceID            `json:"id"`                // Resource.ID
+	Created bool                       `json:"created,omitempty"` // was not there before
+	Saved   bool                       `json:"saved,omitempty"`   // what was there before lies in before, in its home
+	Implied bool                       `json:"implied,omitempty"` // a parent directory that no resource names
+	Secret  bool                       `json:"secret,omitempty"`
+	Before  string                     `json:"before,omitempty"`  // sysctl: the value; unit: "enabled", "active"; swap: the devices
+	Made    bool                       `json:"made,omitempty"`    // file with Once: it has been there
+	Mount   string                     `json:"mount,omitempty"`   // directory of volumes: the mount point of the disk that has its mark
+	Refused string                     `json:"refused,omitempty"` // optional sysctl: the value that the kernel would not take
+	SHA256  string                     `json:"sha256,omitempty"`  // binary: hex digest of the file with this Stamp
+	Stamp   *files.Stamp               `json:"stamp,omitempty"`
+	Inputs  map[node.ResourceID]string `json:"inputs,omitempty"` // unit: what it was last started with, by resource ID
 }
 
 func inventoryPath(m machine.Machine) string { return m.Path(node.InventoryFile) }
@@ -89,7 +89,7 @@ func Write(m machine.Machine, inv *Inventory) error {
 }
 
 // Entry returns the entry of id, or nil.
-func (inv *Inventory) Entry(id string) *Entry {
+func (inv *Inventory) Entry(id node.ResourceID) *Entry {
 	for _, e := range inv.Entries {
 		if e.ID == id {
 			return e
@@ -99,7 +99,7 @@ func (inv *Inventory) Entry(id string) *Entry {
 }
 
 // Drop forgets id.
-func (inv *Inventory) Drop(id string) {
+func (inv *Inventory) Drop(id node.ResourceID) {
 	inv.Entries = slices.DeleteFunc(inv.Entries, func(e *Entry) bool { return e.ID == id })
 }
 
@@ -108,7 +108,7 @@ func (inv *Inventory) Orphans(s node.State) []*Entry {
 	if s.Part {
 		return nil
 	}
-	wanted := map[string]bool{}
+	wanted := map[node.ResourceID]bool{}
 	for _, r := range s.Resources {
 		wanted[r.ID()] = true
 	}

@@ -12,10 +12,10 @@ import (
 func TestSparedStays(t *testing.T) {
 	inv := &Inventory{Entries: []*Entry{{ID: "image old"}, {ID: "image older"}, {ID: "file /etc/one"}}}
 	s := nodetest.State(nodetest.File("/etc/one", "1"))
-	s.Spared = []string{"image old"}
+	s.Spared = []node.ResourceID{"image old"}
 	ids := func(s node.State) (out []string) {
 		for _, e := range inv.Orphans(s) {
-			out = append(out, e.ID)
+			out = append(out, string(e.ID))
 		}
 		return out
 	}

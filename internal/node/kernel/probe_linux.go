@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // probe tries a feature for real on a kernel without loadable modules. known is false for a
@@ -33,7 +34,7 @@ func (k Kernel) probe(module string) (works, known bool) {
 		}), true
 	case "vxlan":
 		return worksApart(func() error {
-			return netlink.LinkAdd(&netlink.Vxlan{LinkAttrs: netlink.LinkAttrs{Name: "probe"}, VxlanId: 1, Port: 8472})
+			return netlink.LinkAdd(&netlink.Vxlan{LinkAttrs: netlink.LinkAttrs{Name: "probe"}, VxlanId: 1, Port: layout.VXLANPort})
 		}), true
 	case "nf_tables":
 		return worksApart(askNftables), true

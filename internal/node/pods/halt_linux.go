@@ -105,16 +105,16 @@ func moveManifest(m machine.Machine, pod, aside string) error {
 }
 
 func kubeletWorks(ctx context.Context, m machine.Machine) bool {
-	_, err := machine.Output(ctx, nil, "systemctl", "is-active", "--quiet", "kubelet.service")
+	_, err := machine.Output(ctx, nil, "systemctl", "is-active", "--quiet", layout.KubeletService)
 	return err == nil
 }
 
 // stopKubelet also keeps it from starting with the machine.
 func stopKubelet(ctx context.Context, m machine.Machine) error {
-	if _, err := os.Stat(m.Path(layout.Units, "kubelet.service")); err != nil {
+	if _, err := os.Stat(m.Path(layout.Units, layout.KubeletService)); err != nil {
 		return machine.Ignore(fs.ErrNotExist, err)
 	}
-	_, err := machine.Output(ctx, nil, "systemctl", "disable", "--now", "kubelet.service")
+	_, err := machine.Output(ctx, nil, "systemctl", "disable", "--now", layout.KubeletService)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,7 @@ func renewKubelet(ctx context.Context, m machine.Machine) error {
 	if !kubeletWorks(ctx, m) {
 		return nil
 	}
-	_, err := machine.Output(ctx, nil, "systemctl", "restart", "kubelet.service")
+	_, err := machine.Output(ctx, nil, "systemctl", "restart", layout.KubeletService)
 	return err
 }
 

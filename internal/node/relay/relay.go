@@ -8,11 +8,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 const (
 	// Port is where a machine serves, unless that is taken.
-	Port = 10270
+	Port = layout.RelayPort
 	// A sender that needs longer than silence for one chunk is given up.
 	silence = 3 * time.Second
 	chunk   = 1 << 20

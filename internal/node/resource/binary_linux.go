@@ -20,7 +20,7 @@ import (
 
 type binary struct{ *node.Binary }
 
-func (b binary) id() string { return "binary " + b.Path }
+func (b binary) id() node.ResourceID { return node.KindBinary.ID(b.Path) }
 
 func (b binary) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	want := "sha256:" + b.SHA256

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -27,7 +28,7 @@ import (
 // links do not reach, as a copy. If somebody has changed the file, through whichever name, it is made anew for
 // both out of the layer that containerd keeps.
 func (b binary) take(ctx context.Context, p *Pass, path string) error {
-	layers, err := containerd.Layers(p.Machine, p.resources["image "+b.In.Ref].Image)
+	layers, err := containerd.Layers(p.Machine, p.resources[node.KindImage.ID(b.In.Ref)].Image)
 	if err != nil {
 		return fmt.Errorf("image %s: %w", b.In.Ref, err)
 	}
@@ -53,7 +54,7 @@ func (b binary) take(ctx context.Context, p *Pass, path string) error {
 		if wrong := new(wrongBytesError); !errors.As(err, &wrong) {
 			return err
 		}
-		p.Emit(event.Event{Kind: event.Warning, Subject: "image " + b.In.Ref, Message: b.In.Path + " was changed: it is made anew"})
+		p.Emit(event.Event{Kind: event.Warning, Subject: string(node.KindImage.ID(b.In.Ref)), Message: b.In.Path + " was changed: it is made anew"})
 		if err := b.extract(p, l.Digest, path); err != nil {
 			return fmt.Errorf("image %s is damaged on this machine (%w): remove it with `ctr -n k8s.io images rm --sync %s` and apply again",
 				b.In.Ref, err, b.In.Ref)

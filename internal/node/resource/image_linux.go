@@ -11,7 +11,7 @@ import (
 
 type image struct{ *node.Image }
 
-func (i image) id() string { return "image " + i.Ref }
+func (i image) id() node.ResourceID { return node.KindImage.ID(i.Ref) }
 
 // imageList is what a pass has read of containerd.
 type imageList struct {

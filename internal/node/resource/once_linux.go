@@ -14,7 +14,7 @@ import (
 
 // wasMade reports whether f is a file that is made once, and has been there.
 func (p *Pass) wasMade(f *node.File) bool {
-	e := p.Inventory.Entry("file " + f.Path)
+	e := p.Inventory.Entry(node.KindFile.ID(f.Path))
 	return f.Once != "" && e != nil && e.Made
 }
 

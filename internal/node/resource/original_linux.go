@@ -9,6 +9,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
 )
@@ -49,7 +50,7 @@ func (p *Pass) claimParents(path string) error {
 	if err := p.claimParents(dir); err != nil {
 		return err
 	}
-	id := "dir " + dir
+	id := node.KindDir.ID(dir)
 	if _, named := p.resources[id]; named || p.Inventory.Entry(id) != nil {
 		return nil
 	}

@@ -55,19 +55,19 @@ type Pass struct {
 	Inventory *inventory.Inventory
 	Applied   []node.Resource // what the machine last converged to, if it is known; changes show its text
 	digestKey []byte
-	resources map[string]node.Resource // by ID
+	resources map[node.ResourceID]node.Resource // by ID
 	unitNames []string
-	differs   map[string]bool       // IDs found to differ
-	taking    bool                  // State.TakeOver, on a machine that another tool's cluster was on
-	units     map[string]unitStatus // nil: not asked yet
-	images    *imageList            // nil: not asked yet
+	differs   map[node.ResourceID]bool // IDs found to differ
+	taking    bool                     // State.TakeOver, on a machine that another tool's cluster was on
+	units     map[string]unitStatus    // nil: not asked yet
+	images    *imageList               // nil: not asked yet
 
 	imageRepair sync.Mutex // binaries are applied at once, and several may be the same file of an image
 }
 
 // NewPass begins a walk over s on m, of which inv is what is remembered.
 func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
-	p := &Pass{Machine: m, Inventory: inv, resources: map[string]node.Resource{}, differs: map[string]bool{}, taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster))}
+	p := &Pass{Machine: m, Inventory: inv, resources: map[node.ResourceID]node.Resource{}, differs: map[node.ResourceID]bool{}, taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster))}
 	p.digestKey = s.DigestKey
 	for _, r := range s.Resources {
 		p.resources[r.ID()] = r
@@ -87,7 +87,7 @@ func (p *Pass) Claim(ctx context.Context, r node.Resource, e *inventory.Entry) e
 }
 
 // Apply makes the machine as the resource with that ID says, which differs.
-func (p *Pass) Apply(ctx context.Context, id string) error {
+func (p *Pass) Apply(ctx context.Context, id node.ResourceID) error {
 	if err := kindOf(p.resources[id]).apply(ctx, p); err != nil {
 		return fmt.Errorf("%s: %w", id, err)
 	}

@@ -3,31 +3,31 @@ package resource
 import (
 	"context"
 	"fmt"
-	"strings"
 
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
 // Release puts the machine back to how it was before e. It is idempotent. gone is false where
 // something of ours has to stay: a directory that is not empty.
 func (p *Pass) Release(ctx context.Context, e *inventory.Entry) (gone bool, err error) {
-	kind, name, _ := strings.Cut(e.ID, " ")
+	kind, name := e.ID.Kind(), e.ID.Name()
 	switch kind {
-	case "dir":
+	case node.KindDir:
 		return p.releaseDir(e, name)
-	case "file", "binary":
+	case node.KindFile, node.KindBinary:
 		err = p.releaseFile(e, name)
-	case "image":
+	case node.KindImage:
 		err = p.releaseImage(ctx, name)
-	case "unit":
+	case node.KindUnit:
 		err = p.releaseUnit(ctx, e, name)
-	case "sysctl":
+	case node.KindSysctl:
 		err = p.releaseSysctl(e, name)
-	case "module":
+	case node.KindModule:
 		err = p.releaseModule(name)
-	case "account":
+	case node.KindAccount:
 		err = p.releaseAccount(ctx, e, name)
-	case "swap":
+	case node.KindSwap:
 		err = p.releaseSwap(e)
 	default:
 		err = fmt.Errorf("this slipway knows no %q", kind)

@@ -17,7 +17,7 @@ import (
 
 type sysctl struct{ *node.Sysctl }
 
-func (s sysctl) id() string { return "sysctl " + s.Key }
+func (s sysctl) id() node.ResourceID { return node.KindSysctl.ID(s.Key) }
 
 // leave reports whether an optional parameter cannot be set here: absent, read-only as in some
 // network namespaces, or refused by the kernel before.
@@ -62,7 +62,7 @@ func (s sysctl) diff(_ context.Context, p *Pass) (*node.Change, error) {
 // awaitsModule reports whether a module, which may bring parameters with it, is still to be loaded.
 func (p *Pass) awaitsModule() bool {
 	for id := range p.differs {
-		if strings.HasPrefix(id, "module ") {
+		if id.Kind() == node.KindModule {
 			return true
 		}
 	}
@@ -88,7 +88,7 @@ func (s sysctl) apply(_ context.Context, p *Pass) error {
 				return fmt.Errorf("set it to %s: %w", s.Value, err)
 			}
 			p.Inventory.Entry(s.id()).Refused = s.Value
-			p.Emit(event.Event{Kind: event.Warning, Subject: s.id(), Message: "left alone, the kernel refuses " + s.Value + ": " + err.Error()})
+			p.Emit(event.Event{Kind: event.Warning, Subject: string(s.id()), Message: "left alone, the kernel refuses " + s.Value + ": " + err.Error()})
 			return nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -88,7 +89,7 @@ func (p *Pass) status(ctx context.Context, name string) (unitStatus, error) {
 		}
 		for name, s := range units {
 			// systemd tells of a changed file, but not of one that has come before it.
-			if _, ours := p.resources["file "+layout.Units+"/"+name]; ours && s.Load == "loaded" && s.Path != "" && s.Path != layout.Units+"/"+name {
+			if _, ours := p.resources[node.KindFile.ID(layout.Units+"/"+name)]; ours && s.Load == "loaded" && s.Path != "" && s.Path != layout.Units+"/"+name {
 				s.Stale = true
 				units[name] = s
 			}

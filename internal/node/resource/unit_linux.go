@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/inventory"
@@ -15,7 +16,7 @@ import (
 
 type unit struct{ *node.Unit }
 
-func (u unit) id() string { return "unit " + u.Name }
+func (u unit) id() node.ResourceID { return node.KindUnit.ID(u.Name) }
 
 // diff restarts a unit whose inputs are not those it was last started with, as the inventory
 // remembers them, or are about to change.
@@ -48,8 +49,8 @@ func (u unit) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 }
 
 // inputs is what the unit is to be started with, by resource ID.
-func (u unit) inputs(p *Pass) map[string]string {
-	in := map[string]string{}
+func (u unit) inputs(p *Pass) map[node.ResourceID]string {
+	in := map[node.ResourceID]string{}
 	for _, id := range u.RestartOn {
 		in[id] = p.resources[id].Fingerprint()
 	}
@@ -58,19 +59,19 @@ func (u unit) inputs(p *Pass) map[string]string {
 
 // changedInputs lists the inputs that differ from the last start's.
 func (u unit) changedInputs(p *Pass) (ids []string) {
-	var was map[string]string
+	var was map[node.ResourceID]string
 	if e := p.Inventory.Entry(u.id()); e != nil {
 		was = e.Inputs
 	}
 	want := u.inputs(p)
 	for id, fingerprint := range want {
 		if was[id] != fingerprint || p.differs[id] {
-			ids = append(ids, id)
+			ids = append(ids, string(id))
 		}
 	}
 	for id := range maps.Keys(was) {
 		if _, still := want[id]; !still {
-			ids = append(ids, id)
+			ids = append(ids, string(id))
 		}
 	}
 	slices.Sort(ids)
@@ -86,7 +87,7 @@ func (u unit) claim(ctx context.Context, p *Pass, e *inventory.Entry) error {
 	if s.Enabled == "enabled" {
 		e.Before += " enabled"
 	}
-	idle := p.taking && u.Name == "kubelet.service" // without its cluster there is nothing for it to do
+	idle := p.taking && u.Name == layout.KubeletService // without its cluster there is nothing for it to do
 	if s.Active == "active" && !idle {
 		e.Before += " active"
 	}

@@ -59,7 +59,7 @@ func (v volumesDir) apply(ctx context.Context, p *Pass) error {
 	if err := durable.SyncDir(p.Path(v.Path)); err != nil {
 		return err
 	}
-	p.Inventory.Entry("dir " + v.Path).Mount = point
+	p.Inventory.Entry(node.KindDir.ID(v.Path)).Mount = point
 	return inventory.Write(p.Machine, p.Inventory)
 }
 
@@ -96,7 +96,7 @@ func MissingDisk(m machine.Machine, inv *inventory.Inventory, dir string) (strin
 
 // markedMount returns the mount point of the disk on which dir got its mark, or "" if it never got one.
 func markedMount(inv *inventory.Inventory, dir string) string {
-	if e := inv.Entry("dir " + dir); e != nil {
+	if e := inv.Entry(node.KindDir.ID(dir)); e != nil {
 		return e.Mount
 	}
 	return ""

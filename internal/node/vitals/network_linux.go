@@ -73,7 +73,7 @@ func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {
 
 // proxyTrouble is "" also where no kube-proxy listens: only the API knows whether one should.
 func proxyTrouble(ctx context.Context, _ machine.Machine) (string, error) {
-	if err := askHealth(ctx, "http://127.0.0.1:10256/livez"); err != nil && !errors.Is(err, unix.ECONNREFUSED) {
+	if err := askHealth(ctx, "http://"+layout.Loopback(layout.KubeProxyHealthPort)+"/livez"); err != nil && !errors.Is(err, unix.ECONNREFUSED) {
 		return err.Error(), nil
 	}
 	return "", nil

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
@@ -30,7 +31,7 @@ func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 	})
 	both.Go(func() (err error) {
 		defer exit.OnPanic()
-		out[1], err = service(ctx, "kubelet", func() error { return askHealth(ctx, "http://127.0.0.1:10248/healthz") })
+		out[1], err = service(ctx, "kubelet", func() error { return askHealth(ctx, "http://"+layout.Loopback(layout.KubeletHealthPort)+"/healthz") })
 		return err
 	})
 	return out, both.Wait()

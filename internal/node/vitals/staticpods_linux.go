@@ -92,7 +92,7 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 	if time.Since(time.Unix(0, c.GetCreatedAt())) < lately {
 		p.Restarts = int(c.GetMetadata().GetAttempt())
 	}
-	if c != nil && (p.Trouble != "" || p.Name == "kube-scheduler") { // which stays healthy when it may not do its work
+	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler) { // which stays healthy when it may not do its work
 		said, err := pods.LogTail(c.LogPath)
 		if err != nil {
 			said = err.Error()

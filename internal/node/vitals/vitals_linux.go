@@ -105,5 +105,5 @@ func etcdMetrics(ctx context.Context, m machine.Machine) (etcd.Metrics, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
-	return etcd.FetchMetrics(ctx, "127.0.0.1:2381", new(net.Dialer).DialContext)
+	return etcd.FetchMetrics(ctx, layout.Loopback(layout.EtcdMetricsPort), new(net.Dialer).DialContext)
 }

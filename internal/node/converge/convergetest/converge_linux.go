@@ -35,7 +35,7 @@ func Diff(t *testing.T, m machine.Machine, s node.State) (changes []string) {
 		t.Fatal(err)
 	}
 	for _, c := range list {
-		changes = append(changes, strings.TrimSuffix(string(c.Action)+" "+c.ID+": "+c.Reason, ": "))
+		changes = append(changes, strings.TrimSuffix(string(c.Action)+" "+string(c.ID)+": "+c.Reason, ": "))
 	}
 	return changes
 }
