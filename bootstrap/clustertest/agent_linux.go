@@ -208,29 +208,21 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 		return decode(in, m.halt)
 	case "clean":
 		return decode(in, m.clean)
-	case "run":
-		return decode(in, s.shell)
+	case "restart-kubelet":
+		m.startKubelet()
+		return nil, nil
+	case "etcd-move-aside":
+		if m.has("etcd") {
+			s.w.violate("the data on %s is moved while etcd runs", m.name)
+		}
+		m.replaceData(etcdData{})
+		return "", nil
 	case "etcd-restore":
 		return nil, s.w.restoreData(m, in)
 	case "etcd-recover":
 		return decode(in, func(r node.EtcdRecovery) (any, error) { return nil, s.w.recoverData(m, r) })
 	}
 	return nil, s.w.unknown(verb)
-}
-
-func (s *session) shell(args []string) (string, error) {
-	switch script := strings.Join(args, " "); {
-	case strings.Contains(script, "systemctl restart kubelet"):
-		s.m.startKubelet()
-	case strings.Contains(script, "mv -T") && slices.Contains(args, layout.EtcdMember):
-		if s.m.has("etcd") {
-			s.w.violate("the data on %s is moved while etcd runs", s.m.name)
-		}
-		s.m.replaceData(etcdData{})
-	default:
-		return "", s.w.unknown(args)
-	}
-	return "", nil
 }
 
 func (m *machine) halt(h node.Halt) (any, error) {

@@ -50,7 +50,9 @@ func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string
 func RestartKubelets(ctx context.Context, f *Fleet, machines []*Machine, why string) error {
 	return f.EachStage("rejoin", machines, func(m *Machine, sink event.Sink) error {
 		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: " + why})
-		_, err := Shell(ctx, m, "systemctl restart kubelet.service")
-		return err
+		if m.Host == nil {
+			return m.notConnected()
+		}
+		return m.Agent.RestartKubelet(ctx)
 	})
 }

@@ -11,14 +11,6 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// Shell runs a short script that changes m, as root, and returns what it prints. The machine checks owner and operation first.
-func Shell(ctx context.Context, m *Machine, script string, args ...string) (string, error) {
-	if m.Host == nil {
-		return "", m.notConnected()
-	}
-	return m.Agent.Run(ctx, append([]string{"sh", "-c", script, "slipway"}, args...)...)
-}
-
 // HasEtcdData reports whether the machine holds the data of an etcd member, with a file in its write-ahead log.
 func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 	var found host.Answer

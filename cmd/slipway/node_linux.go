@@ -34,7 +34,8 @@ func agentVerbs() []*cobra.Command {
 		// The machine's own timers and pods start these.
 		[]*cobra.Command{newNodeBackup(), newNodeVerify(), newNodeBalancer(), newNodeDeleteImagesInPod()},
 		requireOwner(machine.Machine{},
-			newNodeConverge(), newNodeRevert(), newNodeClean(), newNodeHalt(), newNodeYield(), newNodeNetwork(), newNodeRun(),
+			newNodeConverge(), newNodeRevert(), newNodeClean(), newNodeHalt(), newNodeYield(), newNodeNetwork(),
+			newNodeRestartKubelet(), newNodeEtcdMoveAside(), newNodeEtcdRestoreManifest(),
 			newNodeClaim(), newNodeRelease(), newNodeRecord(), newNodeReplaceOriginal(), newNodeForgetUntranslated(),
 			newNodeEtcdRestore(), newNodeEtcdCheck(), newNodeEtcdSnapshot(), newNodeEtcdRecover(), newNodeReadArchive(),
 			newNodeStore(), newNodeFetch(), newNodeLoadImages(), newNodeRemoveImages(), newNodeDeleteImages(),

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"os"
 
@@ -43,18 +42,4 @@ func newNodeReplaceOriginal() *cobra.Command {
 
 func newNodeRecord() *cobra.Command {
 	return nodeChange("record", "Keep the record of what was applied", "a record", lock.KeepRecord)
-}
-
-func newNodeRun() *cobra.Command {
-	return nodeQuestion("run", "Run a program under the machine's lock, and print its output", "a command", func(ctx context.Context, m machine.Machine, args []string) (string, error) {
-		if len(args) == 0 {
-			return "", errors.New("the command is empty")
-		}
-		release, err := lock.Take(ctx, m)
-		if err != nil {
-			return "", err
-		}
-		defer release()
-		return machine.Output(ctx, nil, args...)
-	})
 }

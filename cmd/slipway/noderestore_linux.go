@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
+	"github.com/slipway/slipway/internal/node/lock"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/pods"
 )
@@ -58,4 +59,32 @@ func newNodeEtcdSnapshot() *cobra.Command {
 
 func newNodeEtcdRecover() *cobra.Command {
 	return nodeChange("etcd-recover", "Make the etcd member the only one of its cluster", "what to make", etcddata.Recover)
+}
+
+func newNodeRestartKubelet() *cobra.Command {
+	return nodeLocked("restart-kubelet", "Restart the kubelet", func(ctx context.Context, m machine.Machine) (any, error) {
+		return nil, pods.RestartKubelet(ctx, m)
+	})
+}
+
+func newNodeEtcdMoveAside() *cobra.Command {
+	return nodeLocked("etcd-move-aside", "Rename the data of a removed etcd member, and print its path", etcddata.MoveMemberAside)
+}
+
+func newNodeEtcdRestoreManifest() *cobra.Command {
+	return nodeLocked("etcd-restore-manifest", "Start a halted etcd again", func(ctx context.Context, m machine.Machine) (any, error) {
+		return nil, pods.RestoreEtcdManifest(ctx, m)
+	})
+}
+
+// nodeLocked returns a command without input that calls change under the machine's lock, and prints the result as JSON.
+func nodeLocked[Out any](use, short string, change func(context.Context, machine.Machine) (Out, error)) *cobra.Command {
+	return nodeQuestion(use, short, "nothing", func(ctx context.Context, m machine.Machine, _ struct{}) (out Out, _ error) {
+		release, err := lock.Take(ctx, m)
+		if err != nil {
+			return out, err
+		}
+		defer release()
+		return change(ctx, m)
+	})
 }

@@ -17,7 +17,7 @@ func MoveDataAside(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 	if err := m.StopPods(ctx, sink, "etcd", fleet.APIServerPod); err != nil {
 		return err
 	}
-	to, err := fleet.Shell(ctx, m, `test ! -d "$1" || { to=$(dirname "$1")/removed-$(date -u +%Y%m%dT%H%M%SZ); mv -T "$1" "$to" && sync && echo "$to"; }`, layout.EtcdMember)
+	to, err := m.Agent.MoveEtcdDataAside(ctx)
 	if err == nil && to != "" {
 		fleet.Warn(sink, "the data that its etcd member had was moved to "+to+": delete it when it is not wanted any more")
 	}

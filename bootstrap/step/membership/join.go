@@ -68,8 +68,7 @@ func startMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 		return err
 	}
 	// The kubelet has been waiting for the lost data. Without a restart it would retry only after minutes.
-	_, err := fleet.Shell(ctx, m, "systemctl restart kubelet.service")
-	return err
+	return m.Agent.RestartKubelet(ctx)
 }
 
 // addLearner adds m's member as a learner, unless it is a member already, and stores its entry.

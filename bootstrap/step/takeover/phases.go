@@ -1,9 +1,10 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"path"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,13 +15,11 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/kubeadm"
-	"github.com/slipway/slipway/internal/node"
 )
 
 // Begin starts the takeover, or continues it. It saves the objects that will be replaced, and lets Slipway's API servers access all
@@ -77,9 +76,10 @@ func Begin(ctx context.Context, f *fleet.Fleet) error {
 // restoreEtcd puts back the manifest of m's etcd if a takeover was interrupted while etcd's data changed its owner. The manifest is
 // kubeadm's, which runs etcd as root: root can read the data in either state.
 func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
-	_, err := fleet.Shell(ctx, m, `test -e "$1/etcd.yaml" || test ! -e "$2" || { cp "$2" "$1/.etcd.yaml.slipway" && sync "$1/.etcd.yaml.slipway" && mv "$1/.etcd.yaml.slipway" "$1/etcd.yaml" && sync "$1"; }`,
-		layout.Manifests, path.Join(layout.Home, node.Stopped, "etcd.yaml"))
-	return err
+	if m.Host == nil {
+		return cmp.Or(m.Unreached, errors.New("there is no connection to the machine"))
+	}
+	return m.Agent.RestoreEtcdManifest(ctx)
 }
 
 // apiObjects returns a client, and the objects that Slipway manages.

@@ -2,7 +2,6 @@ package takeover
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"net/netip"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -91,33 +89,6 @@ func TestFindTaken(t *testing.T) {
 	}
 	if err := Find(ctx, r, false); err != nil || !r.TakingOver || !r.Machines[0].Taken {
 		t.Fatalf("begun: %v", err)
-	}
-}
-
-// TestRestoreEtcd: a take-over that was cut off while etcd's data changed hands finds an API server again.
-func TestRestoreEtcd(t *testing.T) {
-	r := onKubeadm(t)
-	m, ctx := r.Machines[0], context.Background()
-	h := m.Host.(fleettest.Files)
-	m.Agent = agent.New(runsCommands{h}, r.Binary)
-	const manifest = layout.Manifests + "/etcd.yaml"
-	h.Write(t, map[string]string{layout.Manifests + "/kube-apiserver.yaml": "x"})
-	for _, step := range []struct {
-		files map[string]string
-		want  string
-	}{
-		{nil, ""}, // nothing was moved
-		{map[string]string{layout.Home + "/stopped/etcd.yaml": "kubeadm's"}, "kubeadm's"},
-		{map[string]string{manifest: "Slipway's"}, "Slipway's"},
-	} {
-		h.Write(t, step.files)
-		if err := restoreEtcd(ctx, m); err != nil {
-			t.Fatal(err)
-		}
-		files, err := fleet.Fetch(ctx, m, []string{manifest})
-		if err != nil || string(files[manifest]) != step.want {
-			t.Errorf("%q, want %q: %v", files[manifest], step.want, err)
-		}
 	}
 }
 
@@ -199,21 +170,4 @@ func TestUnsealed(t *testing.T) {
 	if r.Input().Unsealed {
 		t.Error("both know the key")
 	}
-}
-
-// runsCommands is a machine whose agent knows only the verb "run".
-type runsCommands struct{ fleettest.Files }
-
-func (h runsCommands) Run(ctx context.Context, c host.Command) error {
-	if c.Args[len(c.Args)-1] != "run" {
-		return nil
-	}
-	var args []string
-	if err := json.NewDecoder(c.Stdin).Decode(&args); err != nil {
-		return err
-	}
-	if err := h.Files.Run(ctx, host.Command{Args: args}); err != nil {
-		return err
-	}
-	return json.NewEncoder(c.Stdout).Encode("")
 }

@@ -14,11 +14,7 @@ import (
 
 // Halt stops static pods, and leaves them stopped; its events go to sink as they happen.
 func (a *Agent) Halt(ctx context.Context, h node.Halt, sink event.Sink) error {
-	text, err := json.Marshal(h)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "halt")
+	return a.change(ctx, h, sink, "halt")
 }
 
 // EtcdOrigin tells which data etcd has on the machine.
@@ -66,11 +62,25 @@ func (a *Agent) SnapshotEtcd(ctx context.Context, to io.Writer) error {
 
 // RecoverEtcd makes the machine's etcd member the only one of its cluster.
 func (a *Agent) RecoverEtcd(ctx context.Context, v node.EtcdRecovery, sink event.Sink) error {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "etcd-recover")
+	return a.change(ctx, v, sink, "etcd-recover")
+}
+
+// MoveEtcdDataAside renames the data directory of the machine's etcd member, and returns the new path. It returns ""
+// if there is no data. The caller must have stopped etcd.
+func (a *Agent) MoveEtcdDataAside(ctx context.Context) (path string, err error) {
+	err = a.ask(ctx, struct{}{}, &path, "etcd-move-aside")
+	return path, err
+}
+
+// RestoreEtcdManifest copies etcd's manifest back from [node.Stopped]. It does nothing if etcd has a manifest, or if
+// none was moved there.
+func (a *Agent) RestoreEtcdManifest(ctx context.Context) error {
+	return a.tell(ctx, struct{}{}, "etcd-restore-manifest")
+}
+
+// RestartKubelet restarts the machine's kubelet, or starts it if it is stopped.
+func (a *Agent) RestartKubelet(ctx context.Context) error {
+	return a.tell(ctx, struct{}{}, "restart-kubelet")
 }
 
 var errStopped = errors.New("the machine stopped reading")

@@ -72,11 +72,7 @@ func (a *Agent) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 // Converge makes the machine what s says; its events go to sink as they happen.
 // Idempotent; whatever interrupts it, calling it again finishes.
 func (a *Agent) Converge(ctx context.Context, s node.State, sink event.Sink) error {
-	text, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "converge")
+	return a.change(ctx, s, sink, "converge")
 }
 
 // Revert makes the machine what it was when it last converged as a whole; its events go to sink as they happen.
@@ -102,11 +98,7 @@ func (a *Agent) Yield(ctx context.Context, y node.Yield) error {
 
 // Clean takes everything of Slipway off the machine, itself last.
 func (a *Agent) Clean(ctx context.Context, options node.Cleaning, sink event.Sink) error {
-	text, err := json.Marshal(options)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "clean")
+	return a.change(ctx, options, sink, "clean")
 }
 
 // Claim lets the machine keep an operation, unless it keeps another operator's.
@@ -130,11 +122,13 @@ func (a *Agent) ReplaceOriginal(ctx context.Context, sink event.Sink) error {
 	return a.events(ctx, strings.NewReader("{}"), sink, "replace-original")
 }
 
-// Run runs a program that changes the machine, as root, and returns its standard output.
-// Unlike Host.Run, it is subject to the machine's checks of owner and operation.
-func (a *Agent) Run(ctx context.Context, args ...string) (out string, err error) {
-	err = a.ask(ctx, args, &out, "run")
-	return strings.TrimSpace(out), err
+// change runs a command that reads in as JSON and prints events, which go to sink.
+func (a *Agent) change(ctx context.Context, in any, sink event.Sink, command string) error {
+	text, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	return a.events(ctx, bytes.NewReader(text), sink, command)
 }
 
 // events runs a verb that prints events. A failure that an event told of is returned in its words.
@@ -191,11 +185,7 @@ func (a *Agent) DeleteSparedImages(ctx context.Context, sink event.Sink) error {
 
 // LoadImages makes the machine hold images that Send has brought there.
 func (a *Agent) LoadImages(ctx context.Context, images []node.Image, sink event.Sink) error {
-	text, err := json.Marshal(images)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "load-images")
+	return a.change(ctx, images, sink, "load-images")
 }
 
 // Images lists the images that the machine holds.
@@ -206,11 +196,7 @@ func (a *Agent) Images(ctx context.Context) (held []node.HeldImage, err error) {
 
 // RemoveImages makes the machine forget images by their names.
 func (a *Agent) RemoveImages(ctx context.Context, refs []string, sink event.Sink) error {
-	text, err := json.Marshal(refs)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "remove-images")
+	return a.change(ctx, refs, sink, "remove-images")
 }
 
 // Archives lists the archives in a folder of the machine, as backup.Catalogue gives them, into the list that out points to.

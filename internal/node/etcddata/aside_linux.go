@@ -1,6 +1,7 @@
 package etcddata
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -45,6 +46,16 @@ func PutAside(m machine.Machine, purge bool) error {
 	}
 	m.Emit(event.Event{Kind: event.Warning, Subject: "etcd data", Message: "moved to " + to + ": delete it when the cluster is not wanted any more"})
 	return nil
+}
+
+// MoveMemberAside renames the data directory of a removed etcd member within its disk, and returns the new path. It
+// returns "" if there is no data. The caller must hold the machine's lock and must have stopped etcd.
+func MoveMemberAside(_ context.Context, m machine.Machine) (string, error) {
+	if _, err := os.Stat(m.Path(layout.EtcdMember)); err != nil {
+		return "", machine.Ignore(os.ErrNotExist, err)
+	}
+	to := m.Path(layout.Etcd, AsidePrefix+time.Now().UTC().Format("20060102T150405Z"))
+	return to, durable.Rename(m.Path(layout.EtcdMember), to)
 }
 
 // GiveAsideToRoot makes root's what of etcd's data stays: the user whose it is goes, and another may get his number.

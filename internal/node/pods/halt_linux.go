@@ -128,6 +128,11 @@ func renewKubelet(ctx context.Context, m machine.Machine) error {
 	if !kubeletWorks(ctx, m) {
 		return nil
 	}
+	return RestartKubelet(ctx, m)
+}
+
+// RestartKubelet restarts the kubelet, or starts it if it is stopped. The caller must hold the machine's lock.
+func RestartKubelet(ctx context.Context, _ machine.Machine) error {
 	_, err := machine.Output(ctx, nil, "systemctl", "restart", layout.KubeletService)
 	return err
 }
