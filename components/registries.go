@@ -4,8 +4,9 @@ import (
 	"encoding/base64"
 	"net/url"
 	"path"
-	"regexp"
 	"strings"
+
+	"github.com/pelletier/go-toml"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -82,15 +83,15 @@ func (in *Input) login(r config.Registry) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(r.User+":"+password))
 }
 
-var ownLogin = regexp.MustCompile(`(?m)^\[header\]\n  Authorization = "Basic ([A-Za-z0-9+/=]+)"$`)
-
-// PasswordIn finds the password of the registry's user in the registry's file on a machine; "" if there is none.
+// PasswordIn returns the password of the registry's own login in a hosts.toml, and ignores those of mirrors. It returns
+// "" if there is none, or if the file does not parse.
 func PasswordIn(hosts []byte) string {
-	found := ownLogin.FindSubmatch(hosts)
-	if found == nil {
+	tree, err := toml.LoadBytes(hosts)
+	if err != nil {
 		return ""
 	}
-	login, err := base64.StdEncoding.DecodeString(string(found[1]))
+	header, _ := tree.Get("header.Authorization").(string)
+	login, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(header, "Basic "))
 	if err != nil {
 		return ""
 	}
