@@ -26,7 +26,7 @@ func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 	}
 	leaves := in.Certs.Node(n.Name)
 	for _, leaf := range pki.Table() {
-		if leaf.Path == "" || !leaf.On(n.Role) || !leaf.In(in.Cluster) {
+		if leaf.Path == "" || !leaf.HeldBy(n.Role) || !leaf.NeededBy(in.Cluster) {
 			continue
 		}
 		pair, ok := leaves[leaf.Name]
@@ -113,6 +113,7 @@ func (in *Input) kubeletSecrets(n config.Node) ([]node.Resource, error) {
 	return []node.Resource{kubeconfig}, err
 }
 
-// KubeletClientCurrent is where a kubelet that renews its client certificate keeps it, certificate and key in one file.
+// KubeletClientCurrent is the path of the file in which a kubelet that rotates its client certificate keeps the current
+// certificate and key.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/certificate/kubelet.go
 const KubeletClientCurrent = layout.KubeletPKI + "/kubelet-client-current.pem"

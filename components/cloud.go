@@ -17,9 +17,11 @@ import (
 )
 
 const (
-	// CloudController is the DaemonSet in kube-system, and the Lease of its leader. The usual name is left to the user's own controller.
+	// CloudController is the name of the cloud controller's DaemonSet in kube-system, and of its leader's Lease.
+	// The usual name stays free for a user's own controller.
 	CloudController = "slipway-cloud-controller"
-	// Uninitialized is the taint of a new Node until it has its provider ID, zone, region and instance type.
+	// Uninitialized is the key of the taint that a new Node has until the cloud controller has set its provider ID,
+	// zone, region and instance type.
 	Uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
 
 	cloudRole     = "slipway:cloud-controller"
@@ -27,7 +29,7 @@ const (
 	bmcFile       = layout.Cloud + "/bmcs.json"
 )
 
-// ProviderID identifies the machine of a node.
+// ProviderID returns the spec.providerID of the named Node: "slipway://CLUSTER/NODE".
 func ProviderID(c *config.Cluster, name string) string { return "slipway://" + c.Name + "/" + name }
 
 // bmcs gives the cloud controller on a control plane the ways to the BMCs. A copy gets none: they may be those of the original's machines.

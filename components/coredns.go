@@ -1,6 +1,7 @@
 package components
 
 import (
+	"net/netip"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -155,4 +156,13 @@ func podProbe(path string, port int, period, failures int32) *corev1.Probe {
 	p := probe(httpGet(corev1.URISchemeHTTP, "", port, path), period, failures)
 	p.TimeoutSeconds = 5
 	return p
+}
+
+// DNSAddress returns the cluster IP of the DNS Service, which is the tenth address of the Service range.
+func (in *Input) DNSAddress() netip.Addr {
+	a := in.Cluster.Network.Services.Masked().Addr()
+	for range 10 {
+		a = a.Next()
+	}
+	return a
 }

@@ -2,7 +2,6 @@ package components
 
 import (
 	"fmt"
-	"net/netip"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -21,8 +20,8 @@ func encode(object any) ([]byte, error) {
 	return yaml.Marshal(prune(fields))
 }
 
-// Unstructured turns a typed object into the form that server-side apply sends: only what is meant.
-func Unstructured(object runtime.Object) (*unstructured.Unstructured, error) {
+// toUnstructured converts a typed object for server-side apply. It drops the status and the fields that are not set.
+func toUnstructured(object runtime.Object) (*unstructured.Unstructured, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", object, err)
@@ -67,13 +66,4 @@ func pointless(field string) bool {
 // typeMeta spells out kind and version, which typed objects do not carry by themselves.
 func typeMeta(apiVersion, kind string) metav1.TypeMeta {
 	return metav1.TypeMeta{APIVersion: apiVersion, Kind: kind}
-}
-
-// DNSAddress is the tenth address of the service range, where every tool expects the cluster's DNS.
-func (in *Input) DNSAddress() netip.Addr {
-	a := in.Cluster.Network.Services.Masked().Addr()
-	for range 10 {
-		a = a.Next()
-	}
-	return a
 }

@@ -16,17 +16,18 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// EtcdEntry is how a member enters etcd's membership: what it is told when it first starts, and never looks at again.
-// It is kept as it was, so that a member which joins later is no reason to restart the others.
+// EtcdEntry holds the initial-cluster flags of an etcd member, which etcd reads only at its first start. Slipway stores
+// them unchanged, so that adding a member does not change the manifests of the others and restart them.
 type EtcdEntry struct {
-	Initial  string `json:"initial"`            // NAME=URL,…, the member itself among them
-	Existing bool   `json:"existing,omitempty"` // it joins members that serve already
-	// Token is another for each member that enters later, and for all of a restore; "" for the cluster's first. So the manifest of a
-	// member that was there before never starts from the data of this one.
+	Initial  string `json:"initial"`            // --initial-cluster: NAME=URL,…, including the member itself
+	Existing bool   `json:"existing,omitempty"` // the member joins a running cluster
+	// Token is the initial cluster token, or "" for the cluster's first members. Each later join and each restore has a
+	// new one, so the manifest of a former member cannot start from the data of this member.
 	Token string `json:"token,omitempty"`
 }
 
-// EtcdEntry is that of n.
+// EtcdEntry returns the initial-cluster flags of the etcd member on n. If [Input.Members] has no entry for n, they
+// describe a new cluster of all control planes.
 func (in *Input) EtcdEntry(n config.Node) EtcdEntry {
 	if m, ok := in.Members[n.Name]; ok {
 		return m
@@ -38,7 +39,7 @@ func (in *Input) EtcdEntry(n config.Node) EtcdEntry {
 	return EtcdEntry{Initial: strings.Join(members, ",")}
 }
 
-// PeerURL is where the member of n answers the others.
+// PeerURL returns the URL at which the etcd member on n serves the other members.
 func PeerURL(n config.Node) string { return httpsURL(n.Address, layout.EtcdPeerPort) }
 
 // etcd is the member of this control plane. All members are named from the start, so that they can be

@@ -10,9 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// MemberMark is the file inside of etcd's data that says whose data it is: of the member name that entered with token. The kubelet starts
-// etcd only where it is. An etcd that finds its place empty, because the disk is not mounted, would begin an empty cluster, or vote
-// without knowing what it has voted for before.
+// MemberMark returns the marker file inside etcd's data directory for the member with the given cluster token and name.
+// etcd starts only if that file exists. Otherwise a member whose disk is not mounted would start an empty cluster, or
+// vote without its log.
 func MemberMark(token, name string) *node.File {
 	sum := sha256.Sum256([]byte(token + "/" + name))
 	return &node.File{

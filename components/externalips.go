@@ -15,13 +15,13 @@ import (
 const (
 	// DenyExternalIPsPlugin is the API server's admission plugin that refuses all new externalIPs in Services.
 	DenyExternalIPsPlugin = "DenyServiceExternalIPs"
-	// ExternalIPsPolicy is the admission policy that refuses the cluster's own addresses there.
+	// ExternalIPsPolicy is the name of the admission policy that refuses the cluster's own addresses in externalIPs.
 	ExternalIPsPolicy = "slipway-external-ips"
 )
 
-// ReservedRanges returns the ranges that no Service may use in externalIPs, apart from the addresses that Nodes report:
-// the ranges of pods and Services, the address pools, the endpoint, the API's other addresses, load-balancer nodes, SSH
-// addresses and BMCs.
+// ReservedRanges returns the IP ranges that no Service may use in externalIPs: the pod and Service ranges, the address
+// pools, the endpoint, the API server's extra addresses, load-balancer nodes, SSH addresses and BMCs. The addresses
+// that Nodes report are not included.
 func ReservedRanges(c *config.Cluster) []netip.Prefix {
 	names := append([]string{c.Endpoint.Addr().String()}, c.PKI.ExtraSANs...)
 	for _, n := range c.Nodes {

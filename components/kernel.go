@@ -53,38 +53,3 @@ func (in *Input) modules(n config.Node) []string {
 	}
 	return modules
 }
-
-func (in *Input) sysctls(n config.Node) []node.Sysctl {
-	var out []node.Sysctl
-	if in.HoldsBalancer(n) && in.Cluster.LoadBalancer.Kind == config.VIP {
-		// HAProxy listens on the shared address also while another node holds it.
-		key := "net.ipv4.ip_nonlocal_bind"
-		if in.Cluster.Endpoint.Addr().Is6() {
-			key = "net.ipv6.ip_nonlocal_bind"
-		}
-		out = append(out, node.Sysctl{Key: key, Value: "1"})
-	}
-	if n.Role == config.LoadBalancer {
-		return out
-	}
-	out = append(out,
-		node.Sysctl{Key: "net.ipv4.ip_forward", Value: "1"},
-		node.Sysctl{Key: "net.bridge.bridge-nf-call-iptables", Value: "1"},
-		node.Sysctl{Key: "net.bridge.bridge-nf-call-ip6tables", Value: "1", Optional: true},
-		// What kube-proxy would set itself; it cannot inside a container, and only once per machine is enough.
-		node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_established", Value: "86400", Optional: true},
-		node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_close_wait", Value: "3600", Optional: true},
-	)
-	if in.Facts[n.Name].Container != "" {
-		return out // the rest belongs to the kernel as a whole, which is not this machine's own
-	}
-	return append(out,
-		// What the kubelet would set itself.
-		node.Sysctl{Key: "vm.overcommit_memory", Value: "1", Optional: true},
-		node.Sysctl{Key: "kernel.panic", Value: "10", Optional: true},
-		node.Sysctl{Key: "kernel.panic_on_oops", Value: "1", Optional: true},
-		// Many pods with file watchers exhaust the default of 128.
-		node.Sysctl{Key: "fs.inotify.max_user_instances", Value: "8192", Optional: true},
-		node.Sysctl{Key: "fs.inotify.max_user_watches", Value: "524288", Optional: true},
-	)
-}

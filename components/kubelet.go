@@ -3,8 +3,6 @@ package components
 import (
 	"cmp"
 	"fmt"
-	"sort"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -84,25 +82,6 @@ func (in *Input) kubeletArgs(n config.Node) []string {
 	return args
 }
 
-// OwnLabel reports whether a kubelet may give itself a label of this key when it registers; NodeRestriction forbids it the
-// rest of the kubernetes.io names, which are set through the API.
-func OwnLabel(key string) bool {
-	domain, _, ok := strings.Cut(key, "/")
-	return !ok || !strings.HasSuffix(domain, "kubernetes.io") && !strings.HasSuffix(domain, "k8s.io")
-}
-
-// selfLabels are those of n that its kubelet gives itself.
-func selfLabels(n config.Node) string {
-	var pairs []string
-	for k, v := range n.Labels {
-		if OwnLabel(k) {
-			pairs = append(pairs, k+"="+v)
-		}
-	}
-	sort.Strings(pairs)
-	return strings.Join(pairs, ",")
-}
-
 func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
 	facts, c := in.Facts[n.Name], in.Cluster
 	standalone := n.Role == config.LoadBalancer
@@ -159,19 +138,6 @@ func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
 		cfg.RegisterWithTaints = append(cfg.RegisterWithTaints, corev1.Taint{Key: Uninitialized, Value: "true", Effect: corev1.TaintEffectNoSchedule})
 	}
 	return cfg
-}
-
-// Taints are the node's own. Where the file says nothing of them, a control plane beside workers has the
-// usual one, which keeps workloads off.
-func (in *Input) Taints(n config.Node) []corev1.Taint {
-	if n.Taints == nil && n.Role == config.ControlPlane && len(in.Cluster.Workers()) > 0 {
-		return []corev1.Taint{{Key: layout.ControlPlaneRole, Effect: corev1.TaintEffectNoSchedule}}
-	}
-	var out []corev1.Taint
-	for _, t := range n.Taints {
-		out = append(out, corev1.Taint{Key: t.Key, Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
-	}
-	return out
 }
 
 func optional(n int) *int32 {

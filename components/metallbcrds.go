@@ -55,8 +55,8 @@ func (in *Input) bundledCRDs() (out []runtime.Object, err error) {
 	}
 }
 
-// UnbundledCRDs names the CRDs that the cluster needs and the bundle lacks. They are not among [Input.Objects], so the API
-// must have them already.
+// UnbundledCRDs returns references to MetalLB's CRDs if the cluster needs them and the bundle lacks them, and nil
+// otherwise. [Input.Objects] does not include those CRDs, so the API must have them already.
 func (in *Input) UnbundledCRDs() []*unstructured.Unstructured {
 	if len(in.pools()) == 0 || in.Payload.CRDs != "" {
 		return nil

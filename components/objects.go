@@ -5,7 +5,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -14,7 +13,8 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Objects is everything that the cluster's API must hold for the cluster to work, in the order of creation.
+// Objects returns the API objects that Slipway manages, such as RBAC rules, kube-proxy, the pod network and CoreDNS, in
+// the order of creation. It does not include those of [Input.Joining].
 func (in *Input) Objects() ([]*unstructured.Unstructured, error) {
 	var typed []runtime.Object
 	for _, part := range []func() ([]runtime.Object, error){
@@ -33,7 +33,7 @@ func (in *Input) Objects() ([]*unstructured.Unstructured, error) {
 func allUnstructured(typed []runtime.Object) ([]*unstructured.Unstructured, error) {
 	out := make([]*unstructured.Unstructured, 0, len(typed))
 	for _, o := range typed {
-		u, err := Unstructured(o)
+		u, err := toUnstructured(o)
 		if err != nil {
 			return nil, fmt.Errorf("%T: %w", o, err)
 		}
@@ -42,46 +42,8 @@ func allUnstructured(typed []runtime.Object) ([]*unstructured.Unstructured, erro
 	return out, nil
 }
 
-// KubeletClientBinding is the ClusterRoleBinding that lets API servers speak with kubelets.
-const KubeletClientBinding = "slipway:apiserver-kubelet-client"
-
-// access binds the identities in Slipway's certificates to their roles.
-func (in *Input) access() ([]runtime.Object, error) {
-	return []runtime.Object{
-		bind("kubeadm:cluster-admins", "cluster-admin", rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "kubeadm:cluster-admins"}),
-		bind(KubeletClientBinding, "system:kubelet-api-admin",
-			rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "User", Name: "kube-apiserver-kubelet-client"}),
-	}, nil
-}
-
 func meta(namespace, name string, labels map[string]string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}
-}
-
-func bind(name, role string, subjects ...rbacv1.Subject) *rbacv1.ClusterRoleBinding {
-	return &rbacv1.ClusterRoleBinding{
-		TypeMeta: typeMeta("rbac.authorization.k8s.io/v1", "ClusterRoleBinding"), ObjectMeta: meta("", name, nil),
-		RoleRef:  rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: role},
-		Subjects: subjects,
-	}
-}
-
-func clusterRole(name string, rules ...rbacv1.PolicyRule) *rbacv1.ClusterRole {
-	return &rbacv1.ClusterRole{
-		TypeMeta: typeMeta("rbac.authorization.k8s.io/v1", "ClusterRole"), ObjectMeta: meta("", name, nil), Rules: rules,
-	}
-}
-
-func rule(group string, resources []string, verbs ...string) rbacv1.PolicyRule {
-	return rbacv1.PolicyRule{APIGroups: []string{group}, Resources: resources, Verbs: verbs}
-}
-
-func serviceAccount(name string) *corev1.ServiceAccount {
-	return &corev1.ServiceAccount{TypeMeta: typeMeta("v1", "ServiceAccount"), ObjectMeta: meta(metav1.NamespaceSystem, name, nil)}
-}
-
-func account(name string) rbacv1.Subject {
-	return rbacv1.Subject{Kind: "ServiceAccount", Namespace: metav1.NamespaceSystem, Name: name}
 }
 
 func configMap(name string, data map[string]string) *corev1.ConfigMap {

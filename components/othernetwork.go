@@ -8,7 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// NetworkMark is what layout.Network holds. Without that file, the cluster has flannel and kube-proxy.
+// NetworkMark is the content of the file [layout.Network], which records that the user provides the pod network.
+// Without that file, the cluster has flannel and kube-proxy.
 type NetworkMark struct {
 	Plugin  string `json:"plugin"`
 	NoProxy bool   `json:"noProxy,omitempty"`

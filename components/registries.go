@@ -45,7 +45,7 @@ func (in *Input) registries(n config.Node) ([]node.Resource, error) {
 	return out, nil
 }
 
-// HostsFile is where containerd looks for how it reaches a registry.
+// HostsFile returns the path of containerd's hosts.toml for the registry with that host name.
 func HostsFile(registry string) string { return path.Join(layout.Registries, registry, "hosts.toml") }
 
 func authorityOf(r config.Registry) string {

@@ -19,8 +19,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// InputsAnnotation makes the kubelet restart a static pod whose certificates or settings changed: it looks at the
-// manifest only. It covers all of the pod, too, so that one that runs can be told from one that ran before.
+// InputsAnnotation is the key of a pod annotation that holds a hash of the pod and of the files that it reads. The
+// kubelet watches only manifests, so the hash makes it restart a static pod whose certificates or settings changed. It
+// also shows which version of a pod runs.
 const InputsAnnotation = "slipway.dev/inputs"
 
 // staticPod is the frame that all control-plane pods share.
@@ -160,4 +161,13 @@ func (in *Input) inputsOf(image string, data map[string]string) map[string]strin
 		files = append(files, textFile(name, 0, []byte(data[name])))
 	}
 	return map[string]string{InputsAnnotation: fingerprint(files, in.Payload.Images[image])}
+}
+
+// Manifest returns a partial state that only writes text as the manifest of the named static pod. cluster is the
+// cluster ID, and name is the node's name.
+func Manifest(cluster, name, pod string, text []byte) node.State {
+	return node.State{
+		Version: node.StateVersion, Cluster: cluster, Node: name, Part: true,
+		Resources: []node.Resource{textFile(path.Join(layout.Manifests, pod+".yaml"), 0o600, text)},
+	}
 }

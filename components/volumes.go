@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// VolumesClass is the StorageClass whose volumes are directories on the node that a pod runs on.
+	// VolumesClass is the name of the StorageClass whose volumes are directories on the pod's node.
 	VolumesClass = "local"
 
 	provisioner = "local-path-provisioner"

@@ -30,8 +30,8 @@ func (s *Set) ClusterID() string {
 	return s.id
 }
 
-// SetClusterID sets the ID that a state directory, a machine, an archive or the API has stored. It refuses a malformed one.
-// Early releases stored no ID in the API: "" selects the ID that they derived from the CA certificate.
+// SetClusterID sets the cluster ID to one that was read from a state directory, a machine, an archive or the API. It
+// returns an error if id is malformed. An empty id selects the ID that early releases derived from the CA certificate.
 func (s *Set) SetClusterID(id string) error {
 	if id != "" && !clusterIDPattern.MatchString(id) {
 		return fmt.Errorf("%.60q is not a cluster ID: expected 32 hexadecimal digits", id)

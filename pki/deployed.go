@@ -18,22 +18,24 @@ func (l Leaf) certificatePath() string {
 	return l.Kubeconfig
 }
 
-// CertificatePaths returns the files that hold the leaf certificates of a node with that role.
+// CertificatePaths returns the paths of the certificate files and kubeconfigs that hold leaf certificates on a node
+// with the given role.
 func CertificatePaths(role config.Role) (paths []string) {
 	for _, l := range Table() {
-		if l.On(role) {
+		if l.HeldBy(role) {
 			paths = append(paths, l.certificatePath())
 		}
 	}
 	return paths
 }
 
-// Differs reports whether the node's machine has a certificate that the Set does not have for it.
-// deployed holds DER certificates by the paths of [CertificatePaths].
+// Differs reports whether the machine of n holds a leaf certificate that differs from the one in the Set, or that the
+// Set lacks. deployed holds the machine's DER certificates, keyed by the paths of [CertificatePaths]. A certificate
+// that the machine lacks is no difference.
 func (s *Set) Differs(n config.Node, deployed map[string][]byte) bool {
 	return slices.ContainsFunc(Table(), func(l Leaf) bool {
 		der := deployed[l.certificatePath()]
-		if der == nil || !l.On(n.Role) {
+		if der == nil || !l.HeldBy(n.Role) {
 			return false
 		}
 		block, _ := pem.Decode(s.leaves[l.holder(n)][l.Name].Cert)
@@ -49,37 +51,39 @@ func (l Leaf) holder(n config.Node) string {
 	return n.Name
 }
 
-// Keep takes those leaves from a node's machine that [Set.Ensure] would not replace: the cluster's CA has signed them,
-// they have exactly the subject and names that cluster asks for, and they are not due. It takes other leaves of the
-// cluster's CA only where the Set has none, so that Ensure can say why it replaces them.
-// files are those of [RecoverPaths], by path.
+// Keep copies leaf certificates and keys from the files of node n into the Set, so that they are not issued again. It
+// ignores a leaf that the cluster's CA has not signed. A leaf that [Set.Ensure] would accept replaces the Set's own.
+// Any other is copied only if the Set has none, so that Ensure can report why it is replaced. files is keyed by the
+// paths of [RecoverPaths].
 func (s *Set) Keep(cluster *config.Cluster, n config.Node, files map[string][]byte, now time.Time) {
 	for _, l := range Table() {
-		kp, cert := s.sound(l, files)
+		kp, cert := s.parseLeaf(l, files)
 		ca, err := s.authorities[l.CA].certificate()
-		if cert == nil || err != nil || !l.On(n.Role) {
+		if cert == nil || err != nil || !l.HeldBy(n.Role) {
 			continue
 		}
 		_, known := s.leaves[l.holder(n)][l.Name]
-		if !known || (place{l, n}).fault(kp, cluster, ca, now) == "" {
+		if !known || (place{l, n}).reissueReason(kp, cluster, ca, now) == "" {
 			s.put(l.holder(n), l.Name, kp)
 		}
 	}
 }
 
-// DeployedExpiries returns when the certificates on a node's machine end, in the order of [Table].
-// deployed is as for [Set.Differs]. Certificates that cannot be parsed are left out.
+// DeployedExpiries returns the expiry time of each leaf certificate on the machine of n, in the order of [Table].
+// deployed holds DER certificates, keyed by the paths of [CertificatePaths]. Certificates that do not parse are left
+// out.
 func DeployedExpiries(n config.Node, deployed map[string][]byte) (out []Expiry) {
 	for _, l := range Table() {
-		if cert, err := x509.ParseCertificate(deployed[l.certificatePath()]); err == nil && l.On(n.Role) {
+		if cert, err := x509.ParseCertificate(deployed[l.certificatePath()]); err == nil && l.HeldBy(n.Role) {
 			out = append(out, Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, Renewed: renewed(cert)})
 		}
 	}
 	return out
 }
 
-// DeployedAPIServerNames returns the names and addresses in the API server's certificate on a machine. It returns nothing unless the
-// cluster's CA has signed that certificate for an API server. deployed is as for [Set.Differs].
+// DeployedAPIServerNames returns the subject alternative names in the API server certificate of a machine. deployed
+// holds DER certificates, keyed by the paths of [CertificatePaths]. It returns nil unless the cluster's CA has signed
+// that certificate for an API server.
 func (s *Set) DeployedAPIServerNames(deployed map[string][]byte) []string {
 	table := Table()
 	l := table[slices.IndexFunc(table, func(l Leaf) bool { return l.Name == APIServer })]

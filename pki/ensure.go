@@ -16,11 +16,11 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Issued is one leaf that was made anew.
+// Issued describes a leaf certificate that [Set.Ensure] has issued, and why.
 type Issued struct {
 	Node   string // "" for a shared leaf
 	Name   string
-	Reason string // why, in words
+	Reason string // such as "missing" or "expires on 2030-01-31"
 }
 
 // place is one leaf on one node.
@@ -41,7 +41,7 @@ func places(cluster *config.Cluster) []place {
 	var out []place
 	for _, n := range cluster.Nodes {
 		for _, l := range Table() {
-			if !l.Shared && l.On(n.Role) && l.In(cluster) {
+			if !l.Shared && l.HeldBy(n.Role) && l.NeededBy(cluster) {
 				out = append(out, place{Leaf: l, node: n})
 			}
 		}
@@ -54,10 +54,11 @@ func places(cluster *config.Cluster) []place {
 	return out
 }
 
-// Ensure issues each leaf of cluster that is missing, soon to expire, of another shape than the spec asks for,
-// or not signed by the Set's authority, and drops those of nodes that are no longer declared. It is idempotent.
-// It never makes an authority, service-account pair or encryption key: losing one is an error, since a new one
-// would cut off everything that trusts the old. On error the Set is unchanged.
+// Ensure issues each leaf certificate of cluster that is missing, is due for renewal, does not match the cluster file,
+// or is not signed by the Set's CA. It drops the leaves of nodes that are no longer declared, and returns what it
+// issued. It is idempotent. It never creates a CA, the service account key or the encryption key, because a new one
+// would break everything that trusts the old one. If one of those is missing or a CA has expired, Ensure returns an
+// error. On error the Set is unchanged.
 func (s *Set) Ensure(cluster *config.Cluster, now time.Time) ([]Issued, error) {
 	if cluster.PKI.Lifetime <= 0 {
 		return nil, fmt.Errorf("the lifetime of certificates is %s: it must be positive", cluster.PKI.Lifetime)
@@ -74,7 +75,7 @@ func (s *Set) Ensure(cluster *config.Cluster, now time.Time) ([]Issued, error) {
 		group.Go(func() error {
 			defer exit.OnPanic()
 			ca, old := signers[p.CA], s.leaves[p.node.Name][p.Name]
-			reasons[i] = p.fault(old, cluster, ca.cert, now)
+			reasons[i] = p.reissueReason(old, cluster, ca.cert, now)
 			if made[i] = old; reasons[i] == "" {
 				return nil
 			}
@@ -129,7 +130,7 @@ func (s *Set) signers(now time.Time) (map[string]authoritySigner, error) {
 	return out, nil
 }
 
-// check is nil when everything that cannot be issued again is there and sound.
+// check returns an error if a CA, the service account key or the encryption key is missing or invalid.
 func (s *Set) check() error {
 	var errs []error
 	for _, a := range Authorities() {

@@ -63,7 +63,7 @@ func TestEnsureIssuesWhatDiffers(t *testing.T) {
 			s.put("w-1", Kubelet, KeyPair{Cert: s.leaves["w-1"][Kubelet].Cert, Key: s.leaves["cp-1"][Kubelet].Key})
 		}, 1, "w-1", Kubelet, "unreadable: tls: private key does not match public key"},
 		"authority": {func(_ *config.Cluster, s *Set) {
-			s.authorities[Etcd] = s.authorities[FrontProxy]
+			s.authorities[Etcd] = s.authorities[FrontProxyCA]
 		}, 12, "cp-3", EtcdServer, "not signed by the cluster's etcd authority"},
 		"nothing": {func(*config.Cluster, *Set) {}, 0, "", "", ""},
 	} {
@@ -176,7 +176,7 @@ func TestEnsureNeverMakesRoots(t *testing.T) {
 	for name, lose := range map[string]func(*Set){
 		"the kubernetes authority":  func(s *Set) { delete(s.authorities, Kubernetes) },
 		"the etcd authority":        func(s *Set) { s.authorities[Etcd] = KeyPair{} },
-		"the front-proxy authority": func(s *Set) { s.authorities[FrontProxy] = s.leaves["cp-1"][FrontProxyClient] },
+		"the front-proxy authority": func(s *Set) { s.authorities[FrontProxyCA] = s.leaves["cp-1"][FrontProxyClient] },
 		"the service-account pair":  func(s *Set) { s.ServiceAccount.Key = nil },
 		"the encryption key":        func(s *Set) { s.EncryptionKey = nil },
 	} {

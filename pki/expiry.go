@@ -1,29 +1,18 @@
 package pki
 
-import (
-	"crypto/x509"
-	"time"
-)
+import "time"
 
-// renewal is how long before its end a certificate is renewed, at the most. Short-lived ones are renewed when a third of their life is left.
-const renewal = 30 * 24 * time.Hour
-
-// renewed is when cert is renewed by the next apply.
-func renewed(cert *x509.Certificate) time.Time {
-	return cert.NotAfter.Add(-min(cert.NotAfter.Sub(cert.NotBefore)/3, renewal))
-}
-
-// Expiry is when one certificate ends.
+// Expiry holds the expiry time of one certificate.
 type Expiry struct {
 	Node     string    `json:"node,omitempty"` // "" for authorities and shared leaves
 	Name     string    `json:"name"`
 	NotAfter time.Time `json:"notAfter"`
-	Renewed  time.Time `json:"-"` // from when on an apply renews it
+	Renewed  time.Time `json:"-"` // an apply after this time renews a leaf
 	CA       bool      `json:"ca,omitempty"`
 }
 
-// Expiries lists the end of each certificate: authorities first, then leaves by node in the table's order.
-// What cannot be parsed is listed with a zero time.
+// Expiries returns the expiry time of each certificate in the Set: the CAs first, then the leaves by node, in the order
+// of [Table]. A certificate that does not parse has a zero time.
 func (s *Set) Expiries() []Expiry {
 	var out []Expiry
 	add := func(node, name string, kp KeyPair, ca bool) {

@@ -20,7 +20,7 @@ const backdate = 5 * time.Minute
 // cfssl writes each request to standard error. What it has to say of a failure it returns as well.
 func init() { log.Level = log.LevelFatal }
 
-// order is one certificate to be made.
+// order is a request for one certificate.
 type order struct {
 	cn        string
 	groups    []string // the subject's O

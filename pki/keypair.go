@@ -17,20 +17,20 @@ import (
 	"github.com/cloudflare/cfssl/helpers"
 )
 
-// KeyPair is a certificate and its private key, each in PEM. Of the service-account pair Cert is the bare
-// public key. Whatever prints a KeyPair prints a hash of its certificate, and never the key.
+// KeyPair is a certificate and its private key, both in PEM. For the service account key, Cert is the public key.
+// Printing or logging a KeyPair shows a hash of the certificate and never the key.
 type KeyPair struct {
 	Cert []byte
 	Key  []byte
 }
 
-// Format writes the redacted form under every verb.
+// Format implements [fmt.Formatter]. It writes a hash of the certificate and never the key.
 func (k KeyPair) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, k.redacted()) }
 
-// LogValue is the redacted form.
+// LogValue implements [slog.LogValuer]. It returns a hash of the certificate and never the key.
 func (k KeyPair) LogValue() slog.Value { return slog.StringValue(k.redacted()) }
 
-// MarshalJSON refuses: a key belongs into files of its own, not into plans, events or reports.
+// MarshalJSON always returns an error, so that no key ends up in a plan, an event or a report.
 func (k KeyPair) MarshalJSON() ([]byte, error) {
 	return nil, errors.New("a key pair is not to be written as JSON")
 }
@@ -39,16 +39,16 @@ func (k KeyPair) redacted() string {
 	return "KeyPair(certificate " + fingerprint(k.Cert) + ", key redacted)"
 }
 
-// Secret is bytes that never print.
+// Secret is a byte string that is redacted when it is printed or logged.
 type Secret []byte
 
-// Format writes the redacted form under every verb.
+// Format implements [fmt.Formatter]. It writes only the length.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.redacted()) }
 
-// LogValue is the redacted form.
+// LogValue implements [slog.LogValuer]. It returns only the length.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.redacted()) }
 
-// MarshalJSON refuses, as KeyPair's does.
+// MarshalJSON always returns an error, so that no secret ends up in a plan, an event or a report.
 func (s Secret) MarshalJSON() ([]byte, error) {
 	return nil, errors.New("a secret is not to be written as JSON")
 }
@@ -75,7 +75,8 @@ func (k KeyPair) parse() (*x509.Certificate, error) {
 // certificate returns the certificate alone: of an authority whose key is elsewhere.
 func (k KeyPair) certificate() (*x509.Certificate, error) { return helpers.ParseCertificatePEM(k.Cert) }
 
-// Address is the address that a node's certificate is for: the first that is not loopback.
+// Address returns the first IP address in the certificate that is not a loopback address. It returns an error if there
+// is none.
 func (k KeyPair) Address() (netip.Addr, error) {
 	cert, err := k.certificate()
 	if err != nil {

@@ -47,7 +47,7 @@ func TestSameAsKubeadm(t *testing.T) {
 	c := testCluster()
 	s := create(t, c)
 	ours := map[string]KeyPair{
-		"ca": s.CA(Kubernetes), "etcd-ca": s.CA(Etcd), "front-proxy-ca": s.CA(FrontProxy),
+		"ca": s.CA(Kubernetes), "etcd-ca": s.CA(Etcd), "front-proxy-ca": s.CA(FrontProxyCA),
 		"super-admin": s.Shared(SuperAdmin),
 	}
 	for name, kp := range s.Node("cp-1") {

@@ -9,8 +9,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Kubeconfig returns a kubeconfig file for user with everything embedded. server is a URL, ca PEM.
-// The same arguments give the same bytes.
+// Kubeconfig returns a kubeconfig file for user that embeds the CA certificate, the client certificate and the key.
+// server is a URL, and ca is PEM. The output is deterministic. It returns an error if ca or a part of kp is empty.
 func Kubeconfig(clusterName, server string, ca []byte, user string, kp KeyPair) ([]byte, error) {
 	if len(ca) == 0 || len(kp.Cert) == 0 || len(kp.Key) == 0 {
 		return nil, fmt.Errorf("kubeconfig of %s: authority, certificate and key must all be there", user)
@@ -18,14 +18,14 @@ func Kubeconfig(clusterName, server string, ca []byte, user string, kp KeyPair) 
 	return kubeconfig(clusterName, server, ca, user, api.AuthInfo{ClientCertificateData: kp.Cert, ClientKeyData: kp.Key})
 }
 
-// RenewingKubeconfig returns a kubelet's kubeconfig whose certificate and key are in the file at path, where the kubelet
-// itself replaces them. It holds no secret.
+// RenewingKubeconfig returns a kubeconfig for a kubelet that rotates its own client certificate. It refers to the file
+// at path for the certificate and the key, and holds no secret.
 func RenewingKubeconfig(clusterName, server string, ca []byte, path string) ([]byte, error) {
 	return kubeconfig(clusterName, server, ca, "kubelet", api.AuthInfo{ClientCertificate: path, ClientKey: path})
 }
 
-// AdminKubeconfig returns the administrator's kubeconfig for work beside the Set's Files, which lie below dir. It names the files of the
-// certificate and the key, and holds no secret.
+// AdminKubeconfig returns a kubeconfig for the administrator that holds no secret. It refers to the certificate and key
+// of [Admin] among the files of [Set.Files], which must be stored in dir.
 func AdminKubeconfig(clusterName, server string, ca []byte, dir string) ([]byte, error) {
 	at := filepath.Join(dir, filepath.FromSlash(leafFile("", Admin)))
 	return kubeconfig(clusterName, server, ca, "admin", api.AuthInfo{ClientCertificate: at + ".crt", ClientKey: at + ".key"})

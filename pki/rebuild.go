@@ -2,6 +2,7 @@ package pki
 
 import (
 	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,7 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// RecoverPaths lists the files to fetch from a node of that role for Rebuild. Not each need exist.
+// RecoverPaths returns the paths of the files that [Rebuild] reads from a node with the given role. Some may not exist
+// on the node.
 func RecoverPaths(role config.Role) []string {
 	var out []string
 	if role == config.ControlPlane {
@@ -22,7 +24,7 @@ func RecoverPaths(role config.Role) []string {
 	}
 	for _, l := range Table() {
 		switch {
-		case !l.On(role):
+		case !l.HeldBy(role):
 		case l.Path != "":
 			out = append(out, l.Path+".crt", l.Path+".key")
 		case l.Kubeconfig != "":
@@ -32,7 +34,8 @@ func RecoverPaths(role config.Role) []string {
 	return out
 }
 
-// LastingPaths lists the files on a control plane that cannot be issued again, and without which the cluster's data is lost.
+// LastingPaths returns the paths of the files on a control plane that cannot be issued again: the CAs, the service
+// account key and the encryption configuration.
 func LastingPaths() []string {
 	var out []string
 	for _, a := range Authorities() {
@@ -41,15 +44,15 @@ func LastingPaths() []string {
 	return append(out, ServiceAccountPath+".pub", ServiceAccountPath+".key", EncryptionPath)
 }
 
-// Rebuild recovers a Set from files fetched from nodes, by node and by path there. What cannot be issued again
-// must be on at least one of them and the same on all that have it. Leaves are adopted where they are sound and
-// of the cluster's authorities; Ensure issues the others.
+// Rebuild recovers a Set from files that were read from nodes, keyed by node name and path. It returns an error unless
+// the CAs, the service account key and the encryption key are each on at least one node, and equal on all nodes that
+// have them. It keeps the leaves that are valid key pairs signed by those CAs. [Set.Ensure] issues the others.
 func Rebuild(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, agreedEncryptionKey)
 }
 
-// Adopt is Rebuild for a cluster that kubeadm made, which has no key to seal Secrets with: it gets a new one.
-// Its ID is a hash of its present CA, so that every operator who continues a take-over chooses the same one.
+// Adopt recovers a Set from the files of a kubeadm cluster, as [Rebuild] does, and generates a new encryption key for
+// Secrets. The cluster ID is a hash of the CA certificate, so every operator who continues a takeover gets the same ID.
 func Adopt(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, func(map[string]map[string][]byte) (Secret, error) { return newEncryptionKey() })
 }
@@ -154,4 +157,40 @@ func secretboxKey(text []byte) (Secret, error) {
 		return decodeKey([]byte(secret))
 	}
 	return nil, nil
+}
+
+// adopt stores those of the node's leaves that parse and that the Set's CAs have signed.
+func (s *Set) adopt(node string, files map[string][]byte) {
+	for _, l := range Table() {
+		kp, cert := s.parseLeaf(l, files)
+		if cert == nil {
+			continue
+		}
+		if !l.Shared {
+			s.put(node, l.Name, kp)
+		} else if _, have := s.leaves[""][l.Name]; !have {
+			s.put("", l.Name, kp)
+		}
+	}
+}
+
+// parseLeaf returns the key pair of l in files. The certificate is nil unless the pair parses and the Set's CA has signed
+// it.
+func (s *Set) parseLeaf(l Leaf, files map[string][]byte) (KeyPair, *x509.Certificate) {
+	kp := KeyPair{Cert: files[l.Path+".crt"], Key: files[l.Path+".key"]}
+	if l.Kubeconfig != "" {
+		var err error
+		if kp, err = embeddedPair(files[l.Kubeconfig]); err != nil {
+			return kp, nil
+		}
+	}
+	cert, err := kp.parse()
+	if err != nil {
+		return kp, nil
+	}
+	ca, err := s.authorities[l.CA].parse()
+	if err != nil || cert.CheckSignatureFrom(ca) != nil {
+		return kp, nil
+	}
+	return kp, cert
 }

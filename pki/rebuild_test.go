@@ -140,7 +140,7 @@ func TestRebuildRefuses(t *testing.T) {
 			"encryption.yaml on cp-1: not a readable EncryptionConfiguration"},
 		"a torn authority": {func(n map[string]map[string][]byte) {
 			for _, cp := range []string{"cp-1", "cp-2", "cp-3"} {
-				n[cp]["/etc/kubernetes/pki/etcd/ca.key"] = s.CA(FrontProxy).Key
+				n[cp]["/etc/kubernetes/pki/etcd/ca.key"] = s.CA(FrontProxyCA).Key
 			}
 		}, "the etcd authority: tls: private key does not match public key"},
 	} {

@@ -1,6 +1,6 @@
-// Package pki issues and keeps everything secret of one cluster: certificate authorities, leaf certificates,
-// the service-account pair and the key that seals Secrets in etcd. It makes them in memory; the operator's
-// state directory and the machines keep them.
+// Package pki issues the certificates and keys of a cluster: CAs, leaf certificates, the service account key, and the
+// key that encrypts Secrets in etcd. It works in memory, on a [Set]. Callers store the results in the state directory
+// and on the machines.
 package pki
 
 import (
@@ -18,7 +18,8 @@ import (
 // encryptionKeySize is what secretbox takes.
 const encryptionKeySize = 32
 
-// Set is everything of one cluster. Reading is safe for concurrent use, Ensure is not.
+// Set holds all certificates and keys of one cluster in memory. Concurrent reads are safe. A method that changes the
+// Set, such as [Set.Ensure], must not run at the same time as any other.
 type Set struct {
 	ServiceAccount KeyPair // Cert is the bare public key
 	EncryptionKey  Secret  // 32 bytes, for secretbox
@@ -32,7 +33,8 @@ func newSet() *Set {
 	return &Set{authorities: map[string]KeyPair{}, leaves: map[string]map[string]KeyPair{}}
 }
 
-// Create makes everything that cluster needs, valid from five minutes before now.
+// Create returns a new Set for cluster, with a random cluster ID, new CAs and keys, and all leaf certificates. The
+// certificates are valid from five minutes before now.
 func Create(cluster *config.Cluster, now time.Time) (*Set, error) {
 	if cluster.PKI.CALifetime <= 0 {
 		return nil, fmt.Errorf("ca_lifetime is %s: it must be positive", cluster.PKI.CALifetime)
@@ -65,11 +67,11 @@ func newEncryptionKey() (Secret, error) {
 	return key, nil
 }
 
-// CA returns the authority of that name; the zero KeyPair when there is none.
+// CA returns the certificate and key of the named CA, such as [Kubernetes], or the zero KeyPair if the Set has none.
 func (s *Set) CA(name string) KeyPair { return s.authorities[name] }
 
-// Node returns the leaves that the node's machine holds, by name: its own, and on control planes the
-// shared admin. The map is the caller's.
+// Node returns a new map with the leaf certificates and keys of the named node, keyed by leaf name. For a control plane
+// it includes [Admin]. The map is empty for an unknown node.
 func (s *Set) Node(name string) map[string]KeyPair {
 	out := map[string]KeyPair{}
 	if name == "" {
@@ -89,11 +91,11 @@ func (s *Set) Node(name string) map[string]KeyPair {
 	return out
 }
 
-// Shared returns the cluster-wide leaf of that name, Admin or SuperAdmin; the zero KeyPair when there is none.
+// Shared returns the named cluster-wide leaf, [Admin] or [SuperAdmin], or the zero KeyPair if the Set has none.
 func (s *Set) Shared(name string) KeyPair { return s.leaves[""][name] }
 
-// CAHash is the hash by which kubeadm join would pin the cluster's authority: "sha256:" and hex of its public key info.
-// It is "" for a nil Set.
+// CAHash returns the hash that pins the cluster's CA during a join, in kubeadm's format: "sha256:" and the hexadecimal
+// SHA-256 of its public key info. It returns "" for a nil Set.
 func (s *Set) CAHash() string {
 	if s == nil {
 		return ""
@@ -106,17 +108,17 @@ func (s *Set) CAHash() string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// Signer is the key of the cluster's authority, whose hash CAHash is: what it signs comes from a control plane, or from whoever holds the Set.
+// Signer returns the private key of the cluster's CA. It returns an error if the Set has only the certificate.
 func (s *Set) Signer() (crypto.Signer, error) {
 	_, key, err := s.authorities[Kubernetes].signer()
 	return key, err
 }
 
-// Format names the cluster and nothing of what the Set holds, under every verb.
+// Format implements [fmt.Formatter]. It writes the cluster ID and no key.
 func (s Set) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "Set(cluster %s)", s.ClusterID()) }
 
-// Trusted is what a machine knows of a cluster that it joins: the certificate of its authority, and nothing secret. It
-// can name the cluster and check it, and issue nothing.
+// Trusted returns a Set that holds only the cluster's CA certificate, given in PEM. A joining worker uses it. The Set
+// has no keys and cannot issue certificates.
 func Trusted(ca []byte) (*Set, error) {
 	s := newSet()
 	s.authorities[Kubernetes] = KeyPair{Cert: ca}

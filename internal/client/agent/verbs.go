@@ -89,11 +89,7 @@ func (a *Agent) Await(ctx context.Context, pods node.Await) (node.Awaited, error
 
 // Yield lets another machine have the shared address.
 func (a *Agent) Yield(ctx context.Context, y node.Yield) error {
-	text, err := json.Marshal(y)
-	if err != nil {
-		return err
-	}
-	return a.call(ctx, bytes.NewReader(text), nil, "yield")
+	return a.tell(ctx, y, "yield")
 }
 
 // Clean takes everything of Slipway off the machine, itself last.

@@ -55,32 +55,3 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 	manifest, err := pod.resource()
 	return []node.Resource{kubeconfig, manifest}, err
 }
-
-// scheduler places pods; one of all leads.
-func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
-	if n.Role != config.ControlPlane {
-		return nil, nil
-	}
-	kubeconfig, err := in.kubeconfig(n, pki.Scheduler)
-	if err != nil {
-		return nil, err
-	}
-	path := kubeconfig.File.Path
-	pod := staticPod{
-		name: layout.Scheduler, node: n.Name, image: in.Payload.Images["kube"], cpu: "100m",
-		mounts: []mount{{path: path, file: true}},
-		inputs: []node.Resource{kubeconfig},
-		command: in.flagged([]string{
-			layout.Scheduler,
-			"--kubeconfig=" + path,
-			"--authentication-kubeconfig=" + path,
-			"--authorization-kubeconfig=" + path,
-			"--bind-address=127.0.0.1",
-			"--leader-elect=true",
-			"--profiling=false",
-		}),
-		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.SchedulerPort, "/livez"),
-	}
-	manifest, err := pod.resource()
-	return []node.Resource{kubeconfig, manifest}, err
-}

@@ -10,7 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// AddressesNamespace has all of MetalLB. It is not upstream's, so that nobody takes this one for an installation by hand.
+// AddressesNamespace is the namespace in which MetalLB runs. It differs from upstream's, so that it is not mistaken for
+// a manual installation.
 const AddressesNamespace = "slipway-addresses"
 
 // pools are those that this cluster may use. A copy leaves the addresses to the original.
@@ -61,7 +62,8 @@ func (in *Input) addresses() ([]runtime.Object, error) {
 	return append(out, in.routers()...), nil
 }
 
-// AddressWorkloads name what MetalLB runs as.
+// AddressWorkloads returns references to MetalLB's Deployment and DaemonSet. They have only a kind, a namespace and a
+// name.
 func AddressWorkloads() []*unstructured.Unstructured {
 	return []*unstructured.Unstructured{object("apps/v1", "Deployment", AddressesNamespace, metallb), object("apps/v1", "DaemonSet", AddressesNamespace, speaker)}
 }

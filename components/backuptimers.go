@@ -10,10 +10,10 @@ import (
 	"github.com/slipway/slipway/templates"
 )
 
-// ObjectStore is what the operator's files say of the object store that archives go to.
+// ObjectStore holds the credentials and the CA certificates of the S3 store that receives backups.
 type ObjectStore struct {
-	Credentials []byte // in the form of AWS's shared credentials; nil where they are not known
-	CA          []byte // PEM; nil for the machines' own authorities
+	Credentials []byte // an AWS shared credentials file; nil if unknown
+	CA          []byte // PEM; nil for the machines' system CAs
 }
 
 // backup is what makes a control plane back the cluster up by itself: a timer, the service that it starts, and what that needs to

@@ -18,12 +18,13 @@ import (
 
 // Names by which joining machines find what they need.
 const (
-	// JoinersGroup is the group of bootstrap tokens that let machines join: kubeadm's, so that its tokens do as well.
+	// JoinersGroup is the group that bootstrap tokens authenticate as. It is kubeadm's, so kubeadm's tokens work too.
 	JoinersGroup = "system:bootstrappers:kubeadm:default-node-token"
 	// DeclarationName is the ConfigMap in kube-system that holds the cluster's declaration under DeclarationKey.
 	DeclarationName = layout.DeclarationConfigMap
-	DeclarationKey  = "cluster.hcl"
-	// ClusterIDKey holds the cluster's ID in the same ConfigMap. Early releases did not write it.
+	// DeclarationKey is the key of the cluster file in the ConfigMap [layout.DeclarationConfigMap].
+	DeclarationKey = "cluster.hcl"
+	// ClusterIDKey is the key of the cluster ID in [layout.DeclarationConfigMap]. Early releases did not write it.
 	ClusterIDKey = "cluster-id"
 	// RecordName is the ConfigMap in kube-system that holds the record of what was applied.
 	RecordName = layout.RecordConfigMap
@@ -33,9 +34,9 @@ const (
 	TurnName = layout.OperationLease
 )
 
-// Joining is what the API must hold for machines to join by themselves, beside a token: the declaration of the
-// cluster, what a joining machine may do, and who approves its certificates. It follows kubeadm's bootstraptoken
-// and clusterinfo phases, by the same names. Until it is applied, nobody can join whatever token he has.
+// Joining returns the API objects that `slipway join` needs, apart from a bootstrap token: the ConfigMaps with the
+// cluster's address and declaration, the RBAC rules for joining machines, and the CSR approver. The names are those of
+// kubeadm's bootstrap-token phase. No machine can join until these objects are applied.
 func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
 	info, err := in.clusterInfo()
 	if err != nil {
@@ -66,8 +67,8 @@ func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
 	return allUnstructured(append(typed, in.approver()...))
 }
 
-// Declaration is what the cluster says of itself to machines that join, and to those who let them: the content of the ConfigMap
-// DeclarationName, less what is kept there beside it.
+// Declaration returns the data of the ConfigMap that describes the cluster to joining machines: the cluster file, and
+// the settings of the CSR approver. [Input.Joining] adds the cluster ID.
 func Declaration(c *config.Cluster) (map[string]string, error) {
 	facts, err := approverFacts(c)
 	return map[string]string{DeclarationKey: string(config.Write(c)), approverKey: facts}, err
@@ -85,27 +86,4 @@ func (in *Input) clusterInfo() (*corev1.ConfigMap, error) {
 	info := configMap(bootstrapapi.ConfigMapClusterInfo, map[string]string{bootstrapapi.KubeConfigKey: string(text)})
 	info.Namespace = metav1.NamespacePublic
 	return info, nil
-}
-
-// readable lets subjects read the one object of that kind.
-func readable(namespace, name, kind, object string, subjects ...rbacv1.Subject) []runtime.Object {
-	return grant(namespace, name, []rbacv1.PolicyRule{ruleOn(kind, object, "get")}, subjects...)
-}
-
-// ruleOn is a rule for the one object of that kind.
-func ruleOn(kind, object string, verbs ...string) rbacv1.PolicyRule {
-	r := rule("", []string{kind}, verbs...)
-	r.ResourceNames = []string{object}
-	return r
-}
-
-// grant gives subjects the rights in rules within a namespace.
-func grant(namespace, name string, rules []rbacv1.PolicyRule, subjects ...rbacv1.Subject) []runtime.Object {
-	return []runtime.Object{
-		&rbacv1.Role{TypeMeta: typeMeta("rbac.authorization.k8s.io/v1", "Role"), ObjectMeta: meta(namespace, name, nil), Rules: rules},
-		&rbacv1.RoleBinding{
-			TypeMeta: typeMeta("rbac.authorization.k8s.io/v1", "RoleBinding"), ObjectMeta: meta(namespace, name, nil),
-			RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: name}, Subjects: subjects,
-		},
-	}
 }

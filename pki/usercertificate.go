@@ -11,23 +11,26 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// How long a person's certificate is valid. Kubernetes cannot revoke certificates: whoever has one has access until it ends.
+// The lifetimes of a user's client certificate. Kubernetes cannot revoke a certificate, so it grants access until it
+// expires.
 const (
-	PersonLifetime    = 30 * 24 * time.Hour // unless somebody asks for another
-	MinPersonLifetime = 10 * time.Minute    // as Kubernetes' own API for certificates has it
+	PersonLifetime    = 30 * 24 * time.Hour // the default
+	MinPersonLifetime = 10 * time.Minute    // the minimum of the CertificateSigningRequest API too
 	MaxPersonLifetime = 365 * 24 * time.Hour
 )
 
 // longestName is how many characters X.509 allows in a common name and an organization. Some TLS libraries refuse more.
 const longestName = 64
 
-// Person is a user of the cluster's API. The API knows who it is by a certificate, and what it may do by roles that are bound to the name or the groups.
+// Person is a human user of the Kubernetes API, as a client certificate identifies it. RBAC roles are bound to its name
+// or its groups.
 type Person struct {
 	Name   string
 	Groups []string
 }
 
-// Check refuses names that have rights by themselves or stand for a part of the cluster, and those that cannot be told from others on a screen.
+// Check returns an error if the name or a group is empty, is longer than 64 characters, has unprintable characters or
+// surrounding spaces, or begins with a reserved prefix such as "system:".
 func (p Person) Check() error {
 	errs := []error{checkName("user", p.Name)}
 	for _, group := range p.Groups {
@@ -55,8 +58,9 @@ func checkName(kind, name string) error {
 	return nil
 }
 
-// IssuePerson makes the certificate with which p logs in, valid from five minutes before now for the lifetime, but no longer than the cluster's
-// authority. Nothing keeps it but the caller. It returns when the certificate ends.
+// IssuePerson issues a client certificate for p, and returns it with its expiry time. The certificate is valid from
+// five minutes before now until lifetime after now, or until the cluster's CA expires if that is earlier. The Set does
+// not store it.
 func (s *Set) IssuePerson(p Person, algorithm string, lifetime time.Duration, now time.Time) (KeyPair, time.Time, error) {
 	if err := p.Check(); err != nil {
 		return KeyPair{}, time.Time{}, err

@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// fault says why kp will not do for p, "" when it will.
-func (p place) fault(kp KeyPair, cluster *config.Cluster, ca *x509.Certificate, now time.Time) string {
+// reissueReason returns why kp must be issued again for p, or "" if kp can stay.
+func (p place) reissueReason(kp KeyPair, cluster *config.Cluster, ca *x509.Certificate, now time.Time) string {
 	if len(kp.Cert) == 0 && len(kp.Key) == 0 {
 		return "missing"
 	}
@@ -86,21 +86,6 @@ func usageFault(cert *x509.Certificate, u Usage) string {
 	basic := x509.KeyUsageDigitalSignature | x509.KeyUsageKeyEncipherment
 	if cert.IsCA || cert.KeyUsage != basic || !slices.Equal(have, extended) {
 		return "the key usages differ from those wanted"
-	}
-	return ""
-}
-
-// timeFault finds a certificate that is not valid now, or that ends soon while a new one would last longer.
-func timeFault(cert, ca *x509.Certificate, now time.Time) string {
-	end := cert.NotAfter.Format(time.DateOnly)
-	if now.Before(cert.NotBefore) {
-		return "valid only from " + cert.NotBefore.UTC().Format(time.RFC3339)
-	}
-	if now.After(cert.NotAfter) {
-		return "expired on " + end
-	}
-	if now.After(renewed(cert)) && cert.NotAfter.Before(ca.NotAfter) {
-		return "expires on " + end
 	}
 	return ""
 }

@@ -9,10 +9,11 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// The pods of this DaemonSet in kube-system enforce NetworkPolicies if their command has this flag.
 const (
+	// PolicyDaemonSet is the name of the DaemonSet in kube-system whose pods can enforce NetworkPolicies.
 	PolicyDaemonSet = "flannel"
-	PolicyFlag      = "--network-policies"
+	// PolicyFlag is in the command of [PolicyDaemonSet] if NetworkPolicies are enforced.
+	PolicyFlag = "--network-policies"
 )
 
 // enforcePolicies gives flannel's pod and role what the enforcer of NetworkPolicies needs, unless the file turns it off.

@@ -18,7 +18,8 @@ const (
 	encryptionFile = sharedDir + "/encryption.key"
 )
 
-// Files returns everything in s as readable files by their relative, slash-separated path. All of them are secret.
+// Files returns the certificates and keys of the Set as the files of a state directory, unencrypted and keyed by
+// relative, slash-separated path. The caller must keep them secret. [FromFiles] reads them back.
 func (s *Set) Files() map[string][]byte {
 	out := map[string][]byte{}
 	pair := func(at, public string, kp KeyPair) {
@@ -39,8 +40,9 @@ func (s *Set) Files() map[string][]byte {
 	return out
 }
 
-// FromFiles is the inverse of Files. What cannot be issued again must be there and sound, or the error names it;
-// a leaf whose certificate and key do not belong together is left out, and Ensure issues it anew.
+// FromFiles returns the Set that [Set.Files] wrote. It returns an error if a CA, the service account key or the
+// encryption key is missing or invalid. It skips a leaf whose certificate and key do not match, so that [Set.Ensure]
+// issues it again.
 func FromFiles(files map[string][]byte) (*Set, error) {
 	s := newSet()
 	for _, a := range Authorities() {

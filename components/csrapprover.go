@@ -3,13 +3,11 @@ package components
 import (
 	"encoding/json"
 	"net/netip"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/utils/ptr"
 
@@ -95,43 +93,12 @@ func approverFacts(c *config.Cluster) (string, error) {
 	return string(text), err
 }
 
-// SigningDuration returns the longest lifetime of the certificates that the controller manager of c signs.
+// SigningDuration returns the longest lifetime of the certificates that the controller manager of c signs: its flag
+// cluster-signing-duration, or the default.
 func SigningDuration(c *config.Cluster) time.Duration {
 	d, err := time.ParseDuration(c.Flags[layout.ControllerManager]["cluster-signing-duration"])
 	if err != nil { // not set: the controller manager does not start with an invalid value
 		return issued.DefaultLifetime
 	}
 	return d
-}
-
-// Retired are objects that the API must not hold: Weakening, and those of parts that the file turns off.
-func (in *Input) Retired() []*unstructured.Unstructured {
-	return slices.Concat(Weakening(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud())
-}
-
-// Weakening are objects of earlier versions, and of kubeadm, that take protection away.
-func Weakening() []*unstructured.Unstructured {
-	return []*unstructured.Unstructured{
-		// With it Kubernetes itself gives whoever has a token the identity of any node.
-		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-bootstrap"),
-		// With it Kubernetes lets whoever has a node's certificate renew it for ever, whether there is such a Node or not.
-		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-certificate-rotation"),
-		// The approver as it was, which believed the addresses that a node gave itself.
-		object("apps/v1", "Deployment", metav1.NamespaceSystem, approverName),
-	}
-}
-
-// allBut lets o, which has no name, stand for all that Slipway has made of its kind, except for those with names. Only the API knows what there is.
-func allBut(o *unstructured.Unstructured, names []any) *unstructured.Unstructured {
-	o.Object["except"] = names
-	return o
-}
-
-func object(version, kind, namespace, name string) *unstructured.Unstructured {
-	o := new(unstructured.Unstructured)
-	o.SetAPIVersion(version)
-	o.SetKind(kind)
-	o.SetNamespace(namespace)
-	o.SetName(name)
-	return o
 }

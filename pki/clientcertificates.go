@@ -10,8 +10,9 @@ import (
 // clientMargin is how long a client certificate must still be valid to serve for one command.
 const clientMargin = 10 * time.Minute
 
-// EnsureClients issues the certificates with which Slipway logs in, if they are missing or about to expire: the one for
-// the API, and one for the etcd member of each given control plane. It issues nothing from an expired CA.
+// EnsureClients issues the client certificates that Slipway itself uses, if they are missing or expire within ten
+// minutes: [SuperAdmin] for the API, and [EtcdHealthcheckClient] for each given control plane. It skips a certificate
+// whose CA has expired.
 func (s *Set) EnsureClients(cluster *config.Cluster, controlPlanes []config.Node, now time.Time) error {
 	alone := *cluster
 	alone.Nodes = controlPlanes

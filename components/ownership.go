@@ -9,7 +9,8 @@ import (
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 )
 
-// Owns returns a function that reports whether an object is the cluster's own, so that no user may declare it. It needs nothing of in but the Cluster.
+// Owns returns a function that reports whether Slipway manages an API object or reserves its name. A user's manifest
+// must not declare such an object. Only [Input.Cluster] needs to be set.
 func (in *Input) Owns() (func(o *unstructured.Unstructured) bool, error) {
 	objects, err := in.Objects()
 	if err != nil {

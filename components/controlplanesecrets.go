@@ -6,9 +6,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Handover is what a machine needs to become a control plane beside those that there are, by the path at which they
-// hold it: the authorities with their keys, the service accounts' pair, and the key that seals Secrets. All of it is
-// secret. pki.Rebuild makes a Set of it.
+// Handover returns the secret files that a new control plane needs, keyed by their path on a control plane: the CAs
+// with their keys, the service account key and the encryption configuration. [pki.Rebuild] makes a Set from them.
 func (in *Input) Handover() (map[string][]byte, error) {
 	encryption, err := in.EncryptionFile()
 	if err != nil {

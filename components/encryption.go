@@ -5,36 +5,10 @@ import (
 	"slices"
 
 	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
-
-	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/pki"
 )
 
-// apiserverSettings are the files that the API server reads beside its flags.
-func (in *Input) apiserverSettings() ([]node.Resource, error) {
-	audit, err := in.audit()
-	if err != nil {
-		return nil, err
-	}
-	admission, err := in.admission()
-	if err != nil {
-		return nil, err
-	}
-	authentication, err := encode(in.authentication())
-	if err != nil {
-		return nil, err
-	}
-	encryption, err := in.EncryptionFile()
-	if err != nil {
-		return nil, err
-	}
-	return append(append(audit, admission...),
-		textFile(authenticationPath, 0o600, authentication),
-		secretFile(pki.EncryptionPath, encryption),
-	), nil
-}
-
-// EncryptionFile gives API servers the key of Secrets.
+// EncryptionFile returns the API server's EncryptionConfiguration as YAML. It contains the key that encrypts Secrets in
+// etcd.
 func (in *Input) EncryptionFile() ([]byte, error) { return encode(in.encryption()) }
 
 // encryption seals Secrets in etcd. identity comes last, so that objects written before can still be read.

@@ -32,9 +32,9 @@ func (l Leaf) hosts(c *config.Cluster, n config.Node) []string {
 		return nil
 	case ServingSANs:
 		out = serving(n)
-	case LoopSANs:
+	case LoopbackSANs:
 		out = append(serving(n), loopback()...)
-	case ServiceSANs:
+	case APIServerSANs:
 		out = append(serving(n), service(c)...)
 	}
 	slices.Sort(out)
@@ -70,7 +70,8 @@ func service(c *config.Cluster) []string {
 	return out
 }
 
-// APIServerNames are all names and addresses in the certificates of the cluster's API servers, sorted, each once.
+// APIServerNames returns all names and addresses that the certificates of the cluster's API servers can carry, sorted
+// and without duplicates. The loopback names are always included.
 func APIServerNames(c *config.Cluster) []string {
 	out := append(service(c), loopback()...)
 	for _, n := range c.ControlPlanes() {

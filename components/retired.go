@@ -1,0 +1,43 @@
+package components
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// Retired returns references to the objects that an apply deletes from the API: those of [Weakening], and those of
+// add-ons that the cluster file turns off. A reference without a name stands for all of Slipway's objects of that kind,
+// except those that it lists.
+func (in *Input) Retired() []*unstructured.Unstructured {
+	return slices.Concat(Weakening(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud())
+}
+
+// Weakening returns references to objects of kubeadm and of earlier releases that weaken the cluster's security and
+// must be deleted.
+func Weakening() []*unstructured.Unstructured {
+	return []*unstructured.Unstructured{
+		// With it Kubernetes itself gives whoever has a token the identity of any node.
+		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-bootstrap"),
+		// With it Kubernetes lets whoever has a node's certificate renew it for ever, whether there is such a Node or not.
+		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-certificate-rotation"),
+		// The approver as it was, which believed the addresses that a node gave itself.
+		object("apps/v1", "Deployment", metav1.NamespaceSystem, approverName),
+	}
+}
+
+// allBut lets o, which has no name, stand for all that Slipway has made of its kind, except for those with names. Only the API knows what there is.
+func allBut(o *unstructured.Unstructured, names []any) *unstructured.Unstructured {
+	o.Object["except"] = names
+	return o
+}
+
+func object(version, kind, namespace, name string) *unstructured.Unstructured {
+	o := new(unstructured.Unstructured)
+	o.SetAPIVersion(version)
+	o.SetKind(kind)
+	o.SetNamespace(namespace)
+	o.SetName(name)
+	return o
+}

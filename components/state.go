@@ -1,0 +1,64 @@
+package components
+
+import (
+	"fmt"
+
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// State returns the desired state of the machine of n. Its resources are in the order of creation: kernel settings,
+// container runtime, images, certificates, static pods and the kubelet. On a control plane, the images that static pods
+// do not need follow the kubelet. It returns an error if the bundle lacks a part, or if the cluster file sets a
+// protected flag.
+func (in *Input) State(n config.Node) (node.State, error) {
+	s := node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), ClusterName: in.Cluster.Name, Node: n.Name}
+	if len(in.Certs.EncryptionKey) > 0 { // a worker that joined by itself has none
+		// One key for each role: plans can group equal changes, and a worker cannot test guesses about a control plane's files.
+		s.DigestKey = in.Certs.MAC("file digests", fmt.Append(nil, n.Role))
+	}
+	if err := in.refuseFlags(n); err != nil {
+		return s, fmt.Errorf("%s: %w", n.Name, err)
+	}
+	for _, part := range []func(config.Node) ([]node.Resource, error){
+		in.copyMark, in.networkMark, in.kernel, in.containerd, in.registries, in.earlyImages, in.certificates, in.loadBalancer,
+		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.bmcs, in.volumesDirectory, in.kubelet, in.lateImages, in.crictl, in.backup,
+	} {
+		resources, err := part(n)
+		if err != nil {
+			return node.State{}, fmt.Errorf("%s: %w", n.Name, err)
+		}
+		s.Resources = append(s.Resources, resources...)
+	}
+	return s, nil
+}
+
+// binary installs the bundle's executable name at path.
+func (in *Input) binary(name, path string) (node.Resource, error) {
+	b, ok := in.Payload.Binaries[name]
+	if !ok {
+		return node.Resource{}, fmt.Errorf("the bundle holds no binary %q: rebuild it with this version of slipway", name)
+	}
+	b.Path, b.Mode = path, 0o755
+	return node.Resource{Binary: &b}, nil
+}
+
+func textFile(path string, mode uint32, content []byte) node.Resource {
+	return node.Resource{File: &node.File{Path: path, Mode: mode, Content: content}}
+}
+
+func secretFile(path string, content []byte) node.Resource {
+	return node.Resource{File: &node.File{Path: path, Mode: 0o600, Content: content, Secret: true}}
+}
+
+func dir(path string, mode uint32) node.Resource {
+	return node.Resource{Dir: &node.Dir{Path: path, Mode: mode}}
+}
+
+func ids(resources []node.Resource) []node.ResourceID {
+	out := make([]node.ResourceID, 0, len(resources))
+	for _, r := range resources {
+		out = append(out, r.ID())
+	}
+	return out
+}

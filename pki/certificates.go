@@ -1,0 +1,132 @@
+package pki
+
+import (
+	"slices"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// The names of the certificate authorities, for [Set.CA].
+const (
+	Kubernetes   = "kubernetes"  // the cluster's CA
+	Etcd         = "etcd"        // signs the certificates of etcd and its clients
+	FrontProxyCA = "front-proxy" // signs the client certificate of the API aggregator
+)
+
+// The names of the leaf certificates. If a leaf is stored below /etc/kubernetes/pki, its name is its path there.
+const (
+	APIServer              = "apiserver"
+	APIServerKubeletClient = "apiserver-kubelet-client"
+	APIServerEtcdClient    = "apiserver-etcd-client"
+	FrontProxyClient       = "front-proxy-client"
+	EtcdServer             = "etcd/server"
+	EtcdPeer               = "etcd/peer"
+	EtcdHealthcheckClient  = "etcd/healthcheck-client"
+	ControllerManager      = "controller-manager"
+	Scheduler              = "scheduler"
+	Kubelet                = "kubelet" // the kubelet's client certificate
+	KubeletServing         = "kubelet-serving"
+	Metrics                = "control-plane-metrics/server"
+	Admin                  = "admin"       // a member of kubeadm:cluster-admins
+	SuperAdmin             = "super-admin" // a member of system:masters; no node stores it
+)
+
+// The paths of keys on a control plane.
+const (
+	ServiceAccountPath = layout.PKI + "/sa"              // the service account key, without .key and .pub
+	EncryptionPath     = layout.PKI + "/encryption.yaml" // the API server's EncryptionConfiguration
+)
+
+// The place of the [Metrics] certificate on a control plane.
+const (
+	MetricsDir  = layout.PKI + "/control-plane-metrics" // holds nothing else, because a pod mounts it
+	MetricsPath = MetricsDir + "/server"                // without .crt and .key
+)
+
+// Authority describes one of the cluster's certificate authorities (CAs). It holds no key.
+type Authority struct {
+	Name string
+	CN   string
+	Path string // on control planes, without .crt and .key
+}
+
+// Usage is a bit set of the extended key usages of a leaf certificate.
+type Usage int
+
+// The extended key usages: TLS client and TLS server authentication.
+const (
+	Client Usage = 1 << iota
+	Server
+)
+
+// SANs selects which subject alternative names a leaf certificate gets.
+type SANs int
+
+// The sets of subject alternative names.
+const (
+	NoSANs        SANs = iota
+	ServingSANs        // the node's name and address
+	LoopbackSANs       // the node's name and address, and loopback
+	APIServerSANs      // the node's name and address, and all names by which clients reach the API
+)
+
+// Leaf describes a certificate that a CA issues to a component or an administrator: its subject, its usage, and where
+// nodes store it. At most one of Path and Kubeconfig is set. If neither is, only the operator has the certificate.
+type Leaf struct {
+	Name       string
+	CA         string // name of the Authority that signs it
+	CN         string // common name; the node's name is appended if it is empty or ends in ":"
+	O          string // organization, which Kubernetes reads as the group
+	Usage      Usage
+	SANs       SANs
+	Path       string        // on the node, without .crt and .key
+	Kubeconfig string        // on the node, the file that embeds it
+	Roles      []config.Role // of the nodes that hold it
+	Shared     bool          // one for the whole cluster, instead of one for each node
+}
+
+// HeldBy reports whether nodes with role r hold the certificate.
+func (l Leaf) HeldBy(r config.Role) bool { return slices.Contains(l.Roles, r) }
+
+// NeededBy reports whether cluster c needs the certificate. Only [Metrics] is optional.
+func (l Leaf) NeededBy(c *config.Cluster) bool { return l.Name != Metrics || c.Metrics }
+
+// Authorities returns the descriptions of the cluster's three CAs. Their names and paths are kubeadm's.
+func Authorities() []Authority {
+	return []Authority{
+		{Name: Kubernetes, CN: "kubernetes", Path: layout.PKI + "/ca"},
+		{Name: Etcd, CN: "etcd-ca", Path: layout.EtcdPKI + "/ca"},
+		{Name: FrontProxyCA, CN: "front-proxy-ca", Path: layout.PKI + "/front-proxy-ca"},
+	}
+}
+
+// Table returns the descriptions of all leaf certificates. They are kubeadm's, with the same subjects, usages and
+// paths, plus the serving certificates of the kubelet and of the control plane's metrics.
+//
+// The API server's client certificate for kubelets carries no group. It gets its rights, as in kubeadm
+// from 1.29 on, through a binding of its user to the ClusterRole system:kubelet-api-admin; so a stolen
+// one cannot do anything else. In the same way admin is a member of kubeadm:cluster-admins, which a
+// binding makes powerful and its removal makes powerless. Only super-admin bypasses authorization, and
+// it is not kept on any machine but the operator's.
+func Table() []Leaf {
+	cp := []config.Role{config.ControlPlane}
+	members := []config.Role{config.ControlPlane, config.Worker}
+	both := Client | Server // of etcd's: https://github.com/etcd-io/etcd/issues/9785
+	return []Leaf{
+		{Name: APIServer, CA: Kubernetes, CN: layout.APIServer, Usage: Server, SANs: APIServerSANs, Path: layout.PKI + "/apiserver", Roles: cp},
+		{Name: APIServerKubeletClient, CA: Kubernetes, CN: "kube-apiserver-kubelet-client", Usage: Client, Path: layout.PKI + "/apiserver-kubelet-client", Roles: cp},
+		{Name: APIServerEtcdClient, CA: Etcd, CN: "kube-apiserver-etcd-client", Usage: Client, Path: layout.PKI + "/apiserver-etcd-client", Roles: cp},
+		{Name: FrontProxyClient, CA: FrontProxyCA, CN: "front-proxy-client", Usage: Client, Path: layout.PKI + "/front-proxy-client", Roles: cp},
+		{Name: EtcdServer, CA: Etcd, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/server", Roles: cp},
+		{Name: EtcdPeer, CA: Etcd, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/peer", Roles: cp},
+		{Name: EtcdHealthcheckClient, CA: Etcd, CN: "kube-etcd-healthcheck-client", Usage: Client, Path: layout.EtcdPKI + "/healthcheck-client", Roles: cp},
+		{Name: ControllerManager, CA: Kubernetes, CN: "system:kube-controller-manager", Usage: Client, Kubeconfig: layout.Kubernetes + "/controller-manager.conf", Roles: cp},
+		{Name: Scheduler, CA: Kubernetes, CN: "system:kube-scheduler", Usage: Client, Kubeconfig: layout.Kubernetes + "/scheduler.conf", Roles: cp},
+		{Name: Kubelet, CA: Kubernetes, CN: "system:node:", O: "system:nodes", Usage: Client, Kubeconfig: layout.KubeletConf, Roles: members},
+		{Name: KubeletServing, CA: Kubernetes, CN: "system:node:", O: "system:nodes", Usage: Server, SANs: ServingSANs, Path: layout.KubeletPKI + "/kubelet", Roles: members},
+		{Name: Metrics, CA: Kubernetes, CN: "slipway:control-plane-metrics", Usage: Server, SANs: ServingSANs, Path: MetricsPath, Roles: cp},
+		{Name: Admin, CA: Kubernetes, CN: "kubernetes-admin", O: "kubeadm:cluster-admins", Usage: Client, Kubeconfig: layout.AdminConf, Roles: cp, Shared: true},
+		{Name: SuperAdmin, CA: Kubernetes, CN: "kubernetes-super-admin", O: "system:masters", Usage: Client, Shared: true},
+	}
+}
