@@ -1,6 +1,7 @@
 package components
 
 import (
+	"net/netip"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -12,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/templates"
 )
@@ -72,7 +74,7 @@ func (in *Input) dnsService() *corev1.Service {
 		Spec: corev1.ServiceSpec{
 			ClusterIP: in.DNSAddress().String(),
 			Selector:  map[string]string{"k8s-app": "kube-dns"},
-			Ports:     []corev1.ServicePort{port("dns", 53, "UDP"), port("dns-tcp", 53, "TCP"), port("metrics", 9153, "TCP")},
+			Ports:     []corev1.ServicePort{port("dns", 53, "UDP"), port("dns-tcp", 53, "TCP"), port("metrics", layout.CoreDNSMetricsPort, "TCP")},
 		},
 	}
 }
@@ -128,7 +130,7 @@ func addonTolerations() []corev1.Toleration {
 	return []corev1.Toleration{
 		{Key: Uninitialized, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a cloud controller may need DNS
 		{Key: "CriticalAddonsOnly", Operator: corev1.TolerationOpExists},
-		{Key: controlPlaneRole, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
+		{Key: layout.ControlPlaneRole, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	}
 }
 
@@ -154,4 +156,13 @@ func podProbe(path string, port int, period, failures int32) *corev1.Probe {
 	p := probe(httpGet(corev1.URISchemeHTTP, "", port, path), period, failures)
 	p.TimeoutSeconds = 5
 	return p
+}
+
+// DNSAddress returns the cluster IP of the DNS Service, which is the tenth address of the Service range.
+func (in *Input) DNSAddress() netip.Addr {
+	a := in.Cluster.Network.Services.Masked().Addr()
+	for range 10 {
+		a = a.Next()
+	}
+	return a
 }

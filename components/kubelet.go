@@ -3,8 +3,6 @@ package components
 import (
 	"cmp"
 	"fmt"
-	"sort"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -47,10 +45,10 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	inputs = append(append(inputs, secrets...), in.noOverrides(n, "kubelet.service")...)
+	inputs = append(append(inputs, secrets...), in.noOverrides(n, layout.KubeletService)...)
 	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay()}, inputs...)
 	out = append(out, program("kubectl"), program("kube-proxy"))
-	return append(out, node.Resource{Unit: &node.Unit{Name: "kubelet.service", RestartOn: ids(inputs)}}), nil
+	return append(out, node.Resource{Unit: &node.Unit{Name: layout.KubeletService, RestartOn: ids(inputs)}}), nil
 }
 
 // logindDelay lets the kubelet hold up a shutdown for that long. The kubelet would write the same file, and have logind
@@ -82,25 +80,6 @@ func (in *Input) kubeletArgs(n config.Node) []string {
 		args = append(args, "--node-labels="+labels)
 	}
 	return args
-}
-
-// OwnLabel reports whether a kubelet may give itself a label of this key when it registers; NodeRestriction forbids it the
-// rest of the kubernetes.io names, which are set through the API.
-func OwnLabel(key string) bool {
-	domain, _, ok := strings.Cut(key, "/")
-	return !ok || !strings.HasSuffix(domain, "kubernetes.io") && !strings.HasSuffix(domain, "k8s.io")
-}
-
-// selfLabels are those of n that its kubelet gives itself.
-func selfLabels(n config.Node) string {
-	var pairs []string
-	for k, v := range n.Labels {
-		if OwnLabel(k) {
-			pairs = append(pairs, k+"="+v)
-		}
-	}
-	sort.Strings(pairs)
-	return strings.Join(pairs, ",")
 }
 
 func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
@@ -159,19 +138,6 @@ func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
 		cfg.RegisterWithTaints = append(cfg.RegisterWithTaints, corev1.Taint{Key: Uninitialized, Value: "true", Effect: corev1.TaintEffectNoSchedule})
 	}
 	return cfg
-}
-
-// Taints are the node's own. Where the file says nothing of them, a control plane beside workers has the
-// usual one, which keeps workloads off.
-func (in *Input) Taints(n config.Node) []corev1.Taint {
-	if n.Taints == nil && n.Role == config.ControlPlane && len(in.Cluster.Workers()) > 0 {
-		return []corev1.Taint{{Key: controlPlaneRole, Effect: corev1.TaintEffectNoSchedule}}
-	}
-	var out []corev1.Taint
-	for _, t := range n.Taints {
-		out = append(out, corev1.Taint{Key: t.Key, Value: t.Value, Effect: corev1.TaintEffect(t.Effect)})
-	}
-	return out
 }
 
 func optional(n int) *int32 {
