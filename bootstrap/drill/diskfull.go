@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// DiskFullFor is how long the disk stays full after etcd has stopped, unless --for says otherwise.
+	// DiskFullFor is the default for how long [DiskFull] keeps the disk full after etcd has stopped.
 	DiskFullFor = 20 * time.Second
 	// maxFill is the most that a drill writes, in bytes. A larger disk is seldom etcd's alone, and takes long to fill.
 	maxFill = 64 << 30

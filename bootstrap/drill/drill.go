@@ -1,4 +1,7 @@
-// Package drill breaks clusters on purpose while load runs, and reports what clients saw.
+// Package drill breaks or upgrades a cluster on purpose while test traffic runs, and reports what clients saw.
+//
+// Each exported function runs one drill. Once the traffic has started, a drill returns a report even if it also returns
+// an error or is interrupted. The report then covers the time until the failure.
 package drill
 
 import (
@@ -19,18 +22,18 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Options sets the load of a drill, and what it breaks for how long.
+// Options sets the traffic of a drill, which machine the drill breaks, and for how long.
 type Options struct {
 	Rate     float64       // API requests per second
 	PollRate float64       // polls of the canary's Service, per second and node
-	Calm     time.Duration // load before and after the scenario, for comparison
+	Calm     time.Duration // how long traffic runs undisturbed before and after the scenario
 
-	Node string        // the machine to break, if the drill lets one choose; "" for the one whose loss hurts most
-	For  time.Duration // how long it stays broken; for EtcdRestore, how long clients write after the snapshot
+	Node string        // the machine to break, if the drill offers a choice; "" lets the drill choose
+	For  time.Duration // how long the fault lasts; for EtcdRestore, how long clients write after the snapshot
 }
 
-// Upgrade upgrades the cluster to the version of f.Cluster, as slipway apply does, while load runs, and reports what clients saw. Once
-// load has begun there is a report, also beside an error or after an interruption: it shows what was seen until then.
+// Upgrade upgrades the cluster to the declared Kubernetes version while test traffic runs, and reports what clients
+// saw. It changes nothing and returns an error if there is nothing to upgrade, or if the plan has other risks.
 func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	if _, err := record.Sync(ctx, f); err != nil {
 		return nil, err
@@ -56,7 +59,7 @@ func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, er
 	return underLoad(ctx, f, o, about, scenario{run: func(ctx context.Context, _ *drilling) error { return a.Run(ctx, p) }})
 }
 
-// Watch runs load for that time and reports what clients saw. It breaks nothing.
+// Watch sends test traffic for the given duration and reports what clients saw. It breaks nothing.
 func Watch(ctx context.Context, f *fleet.Fleet, o Options, long time.Duration) (*report.Report, error) {
 	if err := connect(ctx, f); err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// LeaderLoss kills etcd on the machine where it leads, as a crash would, and waits until the kubelet has started it again.
+// LeaderLoss kills the etcd leader's process, as a crash would, and waits until the kubelet has restarted it.
 func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	return drillEtcd(ctx, f, "leader-loss", 3, o, scenario{run: func(ctx context.Context, d *drilling) error {
 		// Looked up only now: the leader may have changed since the load began.

@@ -21,7 +21,8 @@ import (
 	"github.com/slipway/slipway/internal/drill/traffic"
 )
 
-// MachineLoss cuts a worker's power until a StatefulSet's pod has moved away from it.
+// MachineLoss switches a worker off through its BMC, waits until a StatefulSet's pod has moved to another node, and
+// switches the worker on again. It needs Slipway's cloud controller.
 func MachineLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	able := slices.DeleteFunc(f.Cluster.Workers(), func(n config.Node) bool { return n.BMC == nil })
 	if len(able) == 0 || f.Cluster.Cloud != config.OwnCloud {

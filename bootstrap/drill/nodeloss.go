@@ -18,7 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// NodeLossFor is how long the node is cut off, unless --for says otherwise.
+// NodeLossFor is the default for how long [NodeLoss] keeps the node off the network.
 const NodeLossFor = time.Minute
 
 // NodeLoss cuts a control plane off the network for o.For. Only the SSH connection that does this is kept.

@@ -1,4 +1,4 @@
-// Package images brings the user's own images to machines, for networks where these can fetch none.
+// Package images loads, lists and removes the user's container images on nodes that cannot pull from a registry.
 package images
 
 import (
@@ -29,7 +29,8 @@ type inputError struct{ error }
 // ExitCode is for exit.Code.
 func (inputError) ExitCode() int { return exit.Input }
 
-// Open opens files of images. They are for machines of that architecture.
+// Open opens the named image archives, such as docker save writes, and reads their images for the architecture arch.
+// The caller must call closeAll.
 func Open(arch string, names []string) (files []*imagefile.File, closeAll func() error, err error) {
 	closeAll = func() error {
 		var errs []error
@@ -71,7 +72,8 @@ func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 	return f.EachStage("connect", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Reach(ctx) })
 }
 
-// Load brings all images of the files to the nodes, which are sent only what they lack. It returns the images' names.
+// Load imports all images in the named archive files on the given nodes, or on all control planes and workers if nodes
+// is empty. A node receives only the blobs that it lacks. Load returns the references of the images.
 func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []string, err error) {
 	if err := reach(ctx, f, nodes); err != nil {
 		return nil, err
@@ -114,13 +116,14 @@ func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []st
 	})
 }
 
-// Held is an image, and the nodes that hold it.
+// Held is a container image with the nodes that have it.
 type Held struct {
 	node.HeldImage
 	Nodes []string `json:"nodes"`
 }
 
-// List gives the images that nodes hold, by name.
+// List returns the images on the given nodes, sorted by reference. Without nodes, it asks all control planes and
+// workers.
 func List(ctx context.Context, f *fleet.Fleet, nodes []string) ([]Held, error) {
 	if err := reach(ctx, f, nodes); err != nil {
 		return nil, err
@@ -170,7 +173,8 @@ func fullNames(names []string) (refs []string, err error) {
 	return refs, nil
 }
 
-// Remove makes nodes forget images. It returns their full names.
+// Remove removes the named images from the given nodes, or from all control planes and workers if nodes is empty. It
+// returns the full references of the images.
 func Remove(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []string, err error) {
 	if refs, err = fullNames(names); err != nil {
 		return nil, err

@@ -1,4 +1,5 @@
-// Package kubeconfig gives people what they use a cluster with: kubeconfigs, and kubectl. It needs the state directory and no machine.
+// Package kubeconfig creates, saves and merges kubeconfigs for a cluster, and prepares kubectl commands. It reads the
+// cluster's keys locally and connects to no machine.
 package kubeconfig
 
 import (
@@ -10,7 +11,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Administrator returns the kubeconfig of the cluster's administrator.
+// Administrator returns a kubeconfig that embeds the certificate and key of the cluster's administrator.
 func Administrator(f *fleet.Fleet) ([]byte, error) {
 	certs, server, err := way(f)
 	if err != nil {
@@ -19,14 +20,15 @@ func Administrator(f *fleet.Fleet) ([]byte, error) {
 	return pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.Kubernetes).Cert, "admin", certs.Shared(pki.Admin))
 }
 
-// Grant is one person's access.
+// Grant is a kubeconfig that [Issue] created for one user.
 type Grant struct {
 	Kubeconfig []byte
-	Ends       time.Time
-	Cut        bool // it ends sooner than asked for, with the cluster's certificate authority
+	Ends       time.Time // when the client certificate expires
+	Cut        bool      // the lifetime is shorter than requested, because the cluster's CA expires first
 }
 
-// Issue gives a person access for the lifetime. The private key is in the returned kubeconfig and nowhere else.
+// Issue signs a client certificate for p with the given lifetime, and returns a kubeconfig that embeds it. The private
+// key is stored nowhere else.
 func Issue(f *fleet.Fleet, p pki.Person, lifetime time.Duration) (*Grant, error) {
 	certs, server, err := way(f)
 	if err != nil {

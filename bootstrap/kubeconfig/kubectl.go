@@ -21,8 +21,9 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Kubectl prepares a run of kubectl as the cluster's administrator. It is the cluster's own kubectl if its bundle is at hand and has programs for
-// this machine, else the one in PATH.
+// Kubectl returns a command, not yet started, that runs kubectl with args as the cluster's administrator. It unpacks
+// kubectl from the cluster's bundle into the user's cache directory. Without a bundle for this machine, it uses the
+// kubectl in PATH.
 func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	if f.Here != "" { // a control plane has both
 		return command(layout.Programs+"/kubectl", layout.AdminConf, args), nil

@@ -20,14 +20,14 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Merged is what Merge did.
+// Merged describes the context that [Merge] wrote.
 type Merged struct {
 	File    string `json:"file"`
 	Context string `json:"context"`
-	Current bool   `json:"current"` // kubectl uses the context unless it is told another
+	Current bool   `json:"current"` // the context is kubectl's current context
 }
 
-// UsersFiles are the kubeconfigs that kubectl reads. It writes new entries into the first.
+// UsersFiles returns the kubeconfig files that kubectl reads: those in $KUBECONFIG, or else ~/.kube/config.
 func UsersFiles() []string {
 	files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
 	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
@@ -37,10 +37,12 @@ func UsersFiles() []string {
 	return files
 }
 
-// Merge adds the only cluster and user of a kubeconfig to the first of the files, as a context of that name. It replaces what an earlier Merge
-// added, and keeps everything else. The context becomes the current one if none of the files has one. On error nothing has changed.
+// Merge adds the cluster and user of kubeconfig to files[0], under the given context name. It replaces the entries of
+// an earlier Merge and keeps all others. The context becomes the current one if none of the files sets one. After an
+// error, nothing has changed.
 //
-// clientcmd.ModifyConfig would write the file several times, in place: who reads it meanwhile, or after a crash, has half of it.
+// Merge does not use clientcmd.ModifyConfig, which rewrites the file in place: a concurrent reader or a crash could see
+// half a file.
 func Merge(files []string, kubeconfig []byte, context string) (*Merged, error) {
 	added, err := clientcmd.Load(kubeconfig)
 	if err != nil {

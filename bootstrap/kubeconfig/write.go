@@ -16,7 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Save writes a kubeconfig to a file of its own. It refuses to replace a file of another kind, or one that has other contexts.
+// Save writes kubeconfig to path with mode 0600. It refuses to overwrite a file that is not a kubeconfig, or that has
+// other contexts.
 func Save(path string, kubeconfig []byte) error {
 	saved, err := clientcmd.Load(kubeconfig)
 	if err != nil {

@@ -11,13 +11,14 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Loss is what Lost has done.
+// Loss is the result of [Lost]: the node and the pods that were deleted from it.
 type Loss struct {
 	Node    string   `json:"node"`
 	Deleted []string `json:"deleted"` // pods, as "namespace/name"
 }
 
-// Lost takes a node out of service on the operator's word, which agree asks for. It refuses at any sign of life. Idempotent.
+// Lost marks a dead node as out of service and deletes its pods, so that they start elsewhere. It refuses if the node
+// shows any sign of life. Otherwise it first calls agree, which asks the operator to confirm. It is idempotent.
 func Lost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) (*Loss, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {

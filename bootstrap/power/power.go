@@ -1,4 +1,5 @@
-// Package power reads and switches the power of machines, and moves the pods of a machine that the operator knows to be off.
+// Package power reads and switches the power of machines through their BMCs, and marks dead nodes as out of service so
+// that their pods move.
 package power
 
 import (
@@ -21,14 +22,15 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// State is the power of one machine.
+// State is the power state of one machine, as its BMC reports it.
 type State struct {
 	Node  string    `json:"node"`
 	BMC   string    `json:"bmc"`
 	Power bmc.Power `json:"power"` // "Unknown" if the BMC does not say
 }
 
-// Nodes finds the named nodes, each of which must have a BMC. Without names, it finds all that have one.
+// Nodes returns the named nodes of c, or all nodes with a BMC if no name is given. It returns an error if a named node
+// has no BMC, or if no node has one.
 func Nodes(c *config.Cluster, names ...string) ([]config.Node, error) {
 	all := slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool { return n.BMC == nil })
 	if len(all) == 0 {
@@ -42,7 +44,8 @@ func Nodes(c *config.Cluster, names ...string) ([]config.Node, error) {
 	return slices.DeleteFunc(all, func(n config.Node) bool { return len(names) > 0 && !slices.Contains(names, n.Name) }), nil
 }
 
-// Status asks the BMCs of nodes, straight from this machine. There is a State for each node, also beside an error.
+// Status asks each node's BMC for its power state, directly from this machine. It returns one [State] per node, even
+// together with an error.
 func Status(ctx context.Context, nodes ...config.Node) ([]State, error) {
 	states, failures := make([]State, len(nodes)), make([]error, len(nodes))
 	var all errgroup.Group
@@ -77,7 +80,8 @@ func unfit(n config.Node, err error) error {
 	return err
 }
 
-// Switch switches n's machine on, or cuts its power, and waits until its BMC reports that. Idempotent.
+// Switch powers n's machine on or off through its BMC, and waits until the BMC reports the new state. It refuses to
+// power off a machine that belongs to another cluster. It is idempotent.
 func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, sink event.Sink) error {
 	b, err := fleet.BMCOf(n)
 	if err != nil {
@@ -118,7 +122,8 @@ func guardOwner(ctx context.Context, f *fleet.Fleet, n config.Node) error {
 	return nil
 }
 
-// Cycle switches n's machine off and on again.
+// Cycle powers n's machine off and on again. If fencing is enabled, Cycle waits in between, for up to a minute, until
+// the node is out of service.
 func Cycle(ctx context.Context, f *fleet.Fleet, n config.Node, sink event.Sink) error {
 	if err := Switch(ctx, f, n, bmc.Off, sink); err != nil {
 		return err

@@ -25,12 +25,12 @@ import (
 	"github.com/slipway/slipway/internal/bundle/release"
 )
 
-// Options say what to build and where.
+// Options configures [Build].
 type Options struct {
 	Kubernetes string // any patch release of a known minor version
 	Distro     string // directory of the distribution's modules and package lists
 	Cache      string // directory; made as needed, and used by one build at a time
-	Output     string // the bundle's file
+	Output     string // path of the bundle to write
 	// Like is a bundle of the same version of Kubernetes, or nil. Its recorded modfiles take the place of those in Distro.
 	Like *Bundle
 	// Relabel is another patch release of the same minor version, or "". The bundle and its programs then claim to be that one.
@@ -38,7 +38,7 @@ type Options struct {
 	Relabel string
 }
 
-// Report is what a build took.
+// Report describes a finished build: the bundle, and the size and build time of each part.
 type Report struct {
 	Path     string        `json:"path"`
 	Digest   string        `json:"digest"` // Manifest.Digest
@@ -54,7 +54,7 @@ type Report struct {
 	Debian      map[string]string `json:"-"` // every Debian package that images are made of → its version
 }
 
-// Took is what one part of a bundle took to make.
+// Took holds the size and build time of one program or one list of Debian packages.
 type Took struct {
 	Name    string        `json:"name"`
 	Version string        `json:"version,omitempty"`
@@ -63,9 +63,8 @@ type Took struct {
 	Cached  bool          `json:"cached"`
 }
 
-// Build compiles the parts of a bundle, makes its images and writes it. What an earlier build with
-// the same cache made of the same inputs is used again. The same inputs give the same bytes,
-// whatever the cache. The output is there whole or not at all; an older one is replaced.
+// Build compiles the programs, assembles the images, and atomically writes the bundle to o.Output. It reuses cached
+// results of earlier builds. The same inputs always give the same bytes.
 func Build(ctx context.Context, o Options, sink event.Sink) (Report, error) {
 	if o.Like != nil && sameFile(o.Like.path, o.Output) {
 		return Report{}, fmt.Errorf("%s is the bundle that is built again: name another file for the result", o.Output)

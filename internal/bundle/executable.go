@@ -14,7 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/blob"
 )
 
-// Program finds the binary of that name.
+// Program returns the manifest's entry for the named binary, or an error if the bundle has none.
 func (b *Bundle) Program(name string) (Binary, error) {
 	i := slices.IndexFunc(b.manifest.Binaries, func(x Binary) bool { return x.Name == name })
 	if i < 0 {
@@ -23,7 +23,7 @@ func (b *Bundle) Program(name string) (Binary, error) {
 	return b.manifest.Binaries[i], nil
 }
 
-// Extract writes the binary's own bytes to w and checks them. Only if there is no error, w has the program of the manifest.
+// Extract decompresses the binary to w and verifies its checksum. The output is valid only if the error is nil.
 func (b *Bundle) Extract(binary Binary, w io.Writer) error {
 	hash := digest.SHA256.Digester()
 	if err := b.writeExecutable(io.MultiWriter(w, hash.Hash()), binary); err != nil {

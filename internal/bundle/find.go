@@ -19,7 +19,7 @@ import (
 // usualArch is that of a cluster's machines, whichever the operator's computer has. Releases have no other bundles.
 const usualArch = "amd64"
 
-// FileName is the usual name of a bundle.
+// FileName returns the conventional file name of the bundle for a Kubernetes version and an architecture.
 func FileName(kubernetes, arch string) string {
 	return "slipway-" + kubernetes + "-" + arch + ".bundle"
 }

@@ -18,7 +18,8 @@ const registry = node.OwnRegistry
 
 var notInTag = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
 
-// Reference is how the image of that name and version is called in a bundle and on machines. Debian's versions may hold what a tag may not.
+// Reference returns the reference of a bundled image, such as slipway.local/etcd:v3.6.14. It replaces characters of
+// version that a tag does not allow.
 func Reference(name, version string) string {
 	return registry + "/" + name + ":v" + notInTag.ReplaceAllString(strings.TrimPrefix(version, "v"), "-")
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/slipway/slipway/internal/bundle/imagefile"
 )
 
-// AddImages writes the bundle b anew, with images of the user's for all machines that run pods. An image that was added before under the same name is
-// replaced. The signature stays, and covers everything but the added images. It returns the new digest.
+// AddImages writes a copy of b to path, with the user's images from files added for control planes and workers, and
+// returns the new digest. It replaces images that were added earlier under the same name. The signature stays valid,
+// but does not cover added images.
 func AddImages(b *Bundle, path string, files ...*imagefile.File) (string, error) {
 	m := b.manifest
 	m.Images = slices.Clone(m.Images)
@@ -31,7 +32,7 @@ func AddImages(b *Bundle, path string, files ...*imagefile.File) (string, error)
 	return sum, writeFile(path, func(w io.Writer) error { return writeArchive(w, m, b.signature, named) })
 }
 
-// OfImages writes a bundle of nothing but images, to send them to machines.
+// OfImages writes a bundle to path that holds only the images from files, so that they can be sent to machines.
 func OfImages(path, arch string, files ...*imagefile.File) error {
 	m, blobs := Manifest{Format: FormatVersion, Arch: arch}, blobSet{}
 	if err := m.addImages(blobs, files); err != nil {

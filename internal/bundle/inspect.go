@@ -13,7 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Print writes m as tables for a reader.
+// Print writes the bundle's versions, binaries, images and sizes to w as text tables.
 func (m Manifest) Print(w io.Writer) error {
 	var out strings.Builder
 	fmt.Fprintf(&out, "Kubernetes %s for %s, %s\n", m.Kubernetes, m.Arch, m.Digest)
@@ -66,7 +66,7 @@ func (m Manifest) Print(w io.Writer) error {
 	return err
 }
 
-// Print writes what a build took as tables for a reader.
+// Print writes the size and build time of each part to w as a text table.
 func (r Report) Print(w io.Writer) error {
 	parts := plainTable("part", "version", "size", "took", "")
 	for _, p := range append(slices.Clone(r.Parts), r.Packages...) {

@@ -22,7 +22,7 @@ const (
 	oldestFormat = 2
 )
 
-// Manifest says what a bundle holds.
+// Manifest lists the versions, binaries and images in a bundle.
 type Manifest struct {
 	// Digest is "sha256:…" of this manifest's compact JSON with an empty Digest: it stands for the
 	// whole bundle, whose blobs the manifest names by digest.
@@ -40,8 +40,8 @@ type Manifest struct {
 	Images   []Image   `json:"images"`
 }
 
-// Binary is one executable for the machine itself: a blob of its own, or a file in one of the bundle's images, so that
-// it is sent and stored once. Roles "control-plane", "worker" and "load-balancer" say who receives it.
+// Binary is an executable that is installed on machines with one of the given roles. The bundle stores it as a blob of
+// its own, or as a file in one of its images, so that it is sent only once.
 type Binary struct {
 	Name   string    `json:"name"` // kube, containerd, containerd-shim-runc-v2, ctr, crictl, runc, bridge, host-local, loopback, portmap, etcdctl, etcdutl
 	Roles  []string  `json:"roles"`

@@ -34,16 +34,15 @@ type Bundle struct {
 // section is where a blob lies in the file.
 type section struct{ offset, size int64 }
 
-// Open opens a bundle, and does not ask who built it: use [OpenTrusted] if its programs are to be run. One that other users may have
-// made or changed is a *safefile.Error. Open reads the manifest, the index and the CRDs, but no other blob.
-// A file that is no bundle, is of another format version, or lacks blobs
-// that its manifest names is an error that says so.
+// Open opens a bundle without checking who built it: use [OpenTrusted] before running its programs. It reads the
+// manifest, the index and the CRDs, but no other blob. It returns an error if other users could have changed the file,
+// if the format is unsupported, or if blobs are missing. The caller must close the bundle.
 func Open(path string) (*Bundle, error) {
 	f, err := safefile.Open(path)
 	return opened(path, f, err)
 }
 
-// OpenUntrusted is Open for looking into a bundle and no more: it does not matter whose it is.
+// OpenUntrusted is like [Open], but does not check the file's owner and permissions. Use it only to inspect a bundle.
 func OpenUntrusted(path string) (*Bundle, error) {
 	f, err := os.Open(path)
 	return opened(path, f, err)
@@ -60,17 +59,17 @@ func opened(path string, f *os.File, err error) (*Bundle, error) {
 	return b, nil
 }
 
-// Close closes the file; readers of blobs end with it.
+// Close closes the file. Readers from [Bundle.Blob] stop working.
 func (b *Bundle) Close() error { return b.file.Close() }
 
-// Path is the file's path as it was given to Open.
+// Path returns the path that the bundle was opened with.
 func (b *Bundle) Path() string { return b.path }
 
-// Manifest says what the bundle holds. Its slices are shared: do not change them.
+// Manifest returns the bundle's manifest. The caller must not modify its slices or maps.
 func (b *Bundle) Manifest() Manifest { return b.manifest }
 
-// Blob returns the blob as it is stored, with its Size. Bytes are not checked here: Verify does it
-// beforehand and the machine that receives them does it again.
+// Blob returns a reader for the stored, still compressed bytes of a blob. It does not verify the digest:
+// [Bundle.Verify] and the receiving machine do.
 func (b *Bundle) Blob(digest string) (*io.SectionReader, error) {
 	s, ok := b.index[digest]
 	if !ok {

@@ -18,8 +18,8 @@ const (
 	pauseVersion        = "1.0.0"
 )
 
-// Parts lists what runs on the machines of a cluster of o.Kubernetes, in a fixed order. For a patch release that
-// the source tree does not pin, it first writes a modfile into o.Cache, which needs the module proxy.
+// Parts returns the build definitions of all programs in a bundle for o.Kubernetes, in a fixed order. For a patch
+// release that the source tree does not pin, it first writes a modfile into o.Cache, which needs the module proxy.
 func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, error) {
 	if err := kubeversion.Known().Check(o.Kubernetes); err != nil {
 		return nil, err
@@ -49,7 +49,7 @@ func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, err
 	return parts, nil
 }
 
-// CloudController is a program in the part kube. Old bundles lack it.
+// CloudController is the key of the cloud controller manager in [Manifest.Versions]. Old bundles lack it.
 const CloudController = "cloud-controller-manager"
 
 // kubePart sets the version variables as upstream's hack/lib/version.sh does. A Go module does not
@@ -107,7 +107,8 @@ func runcPart(v programVersions) compile.Part {
 	}
 }
 
-// PolicyPlugin is the part that holds a new pod back until its NetworkPolicies apply. Bundles without it cannot enforce any.
+// PolicyPlugin is the name of the CNI plugin that delays a new pod until its NetworkPolicies apply. A bundle without it
+// cannot enforce NetworkPolicies.
 const PolicyPlugin = "slipway-policy"
 
 func cniParts(v programVersions) []compile.Part {

@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Select returns what a machine of the role receives, in the manifest's order.
+// Select returns the binaries and images for machines with the given role, in the manifest's order.
 func (b *Bundle) Select(role string) (binaries []Binary, images []Image) {
 	return b.manifest.forRole(role)
 }
@@ -29,7 +29,7 @@ func (m Manifest) forRole(role string) (binaries []Binary, images []Image) {
 	return binaries, images
 }
 
-// Resource is the binary as a node wants it at path.
+// Resource returns the node resource that installs the binary at path.
 func (b Binary) Resource(path string) node.Resource {
 	r := node.Binary{Path: path, Mode: 0o755, SHA256: b.SHA256, Size: b.Size, Blob: b.Blob}
 	if b.Image != "" {
@@ -38,13 +38,13 @@ func (b Binary) Resource(path string) node.Resource {
 	return node.Resource{Binary: &r}
 }
 
-// Resource is the image as a node wants it.
+// Resource returns the node resource that imports the image.
 func (i Image) Resource() node.Resource {
 	return node.Resource{Image: &node.Image{Ref: i.Ref, Manifest: i.Manifest, Blobs: i.Blobs}}
 }
 
-// WriteTar writes the blobs as the stream that blob.Store.Receive reads. Progress, unless nil, is
-// called from this goroutine with the number of blob bytes written since the last call.
+// WriteTar writes the blobs with the given digests to w, as the tar stream that blob.Store.Receive reads. If progress
+// is not nil, it is called with the number of bytes written since the last call.
 func (b *Bundle) WriteTar(w io.Writer, digests []string, progress func(n int64)) error {
 	out := tar.NewWriter(w)
 	for _, d := range digests {

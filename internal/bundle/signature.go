@@ -40,7 +40,7 @@ func (b *Bundle) readSignature(entry io.Reader, size int64) error {
 	return nil
 }
 
-// Signer is the fingerprint of the key that signed the bundle; "" if nobody did.
+// Signer returns the fingerprint of the key that signed the bundle, or "" if the bundle is unsigned.
 func (b *Bundle) Signer() string { return b.signer }
 
 // OpenTrusted opens a bundle whose programs are to be installed or run. It is [Open] followed by [CheckTrust].
@@ -92,7 +92,7 @@ func (m Manifest) signedText() ([]byte, error) {
 	return seal(m)
 }
 
-// Sign writes the bundle anew, with a signature. An older one is replaced.
+// Sign writes a copy of the bundle to path, signed by signer. The new signature replaces any earlier one.
 func (b *Bundle) Sign(path string, signer *release.Signer) error {
 	manifest, err := b.manifest.signedText()
 	if err != nil {

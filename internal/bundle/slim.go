@@ -2,8 +2,8 @@ package bundle
 
 import "path"
 
-// slim says which files of unpacked Debian packages an image does without: what serves installing,
-// reading or other programs, and what the container runtime or the machine brings itself.
+// slim reports whether a file of a Debian package is left out of images: documentation, installation tools, and what
+// the container runtime provides.
 func slim(name string) bool {
 	if ok, _ := path.Match("usr/share/doc/*/copyright", name); ok {
 		return false // licences ask to travel along

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/bundle/debian"
 )
 
-// BuildTestSuite makes what the end-to-end tests of Kubernetes are run with. The bundle holds the images of their pods, named as upstream's
-// are. Among the report's executables are the tests (e2e.test), their runner (ginkgo) and kubectl (kube).
+// BuildTestSuite builds the Kubernetes end-to-end tests, and a bundle with the images of their pods.
+// [Report.Executables] includes the tests (e2e.test), their runner (ginkgo) and kubectl (kube).
 func BuildTestSuite(ctx context.Context, o Options, sink event.Sink) (Report, error) {
 	all, err := Parts(ctx, o, sink)
 	if err != nil {

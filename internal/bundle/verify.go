@@ -23,9 +23,8 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Verify reads the whole bundle and reports everything that is not as its manifest says: changed
-// blobs, each by what it belongs to, executables and layers that decompress to other bytes than
-// promised, blobs that nothing names, and any other byte that Build would not have written.
+// Verify reads the whole bundle and compares it with its manifest. The error lists corrupt blobs, blobs that decompress
+// to the wrong contents, unreferenced blobs, and changes to the tar structure.
 func (b *Bundle) Verify(ctx context.Context, sink event.Sink) error {
 	names := b.manifest.namesByDigest()
 	var problems problemList
@@ -143,8 +142,8 @@ func decompress(w io.Writer, r io.Reader) error {
 	return err
 }
 
-// Uncompressed returns the contents of a blob of a bundle. The caller closes the result. Slipway compresses with zstd.
-// The layers of the user's images keep their format, which may be gzip or no compression.
+// Uncompressed returns a reader that decompresses a blob. It detects zstd and gzip, and passes other data through. The
+// caller must close the reader.
 func Uncompressed(stored io.Reader) (io.ReadCloser, error) {
 	r := bufio.NewReader(stored)
 	start, err := r.Peek(2)

@@ -104,7 +104,8 @@ func (b bmc) stop() error {
 	return err
 }
 
-// ServeBMC serves Redfish on the socket that is this process's standard input, until ctx ends. It is for Config.BMC to call.
+// ServeBMC serves the lab's emulated Redfish BMC on the listening socket that is this process's standard input, until
+// ctx ends. The command in [Config.BMC] calls it.
 func ServeBMC(ctx context.Context, l *Lab) error {
 	b := bmc{l}
 	password, err := ensurePassword(b.password())

@@ -12,12 +12,12 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// Cut pulls the machine's network cable; idempotent. The machine stays on.
+// Cut takes the named machine off the network by setting its link down. The machine keeps running. It is idempotent.
 func (l *Lab) Cut(name string) error {
 	return l.onCable(name, "cut", netlink.LinkSetDown)
 }
 
-// Mend plugs the cable in again; idempotent. Start does so too.
+// Mend restores the network link that [Lab.Cut] took down. It is idempotent.
 func (l *Lab) Mend(name string) error {
 	return l.onCable(name, "mend", netlink.LinkSetUp)
 }

@@ -13,8 +13,8 @@ import (
 //go:embed check.sh
 var checkScript string
 
-// Check tries out in the machine what container runtimes and Kubernetes will ask of it, and leaves
-// nothing behind. The error says what does not work.
+// Check runs a script in the named machine that tests the kernel features that containerd and Kubernetes need. The
+// error says which one does not work. The script leaves nothing behind.
 func (l *Lab) Check(ctx context.Context, name string) error {
 	cmd, err := l.Command(ctx, name, "/bin/sh", "-s")
 	if err != nil {

@@ -13,16 +13,16 @@ import (
 	"strings"
 )
 
-// DefaultName is the lab that is meant when none is named.
+// DefaultName is the name of a lab if the user gives none.
 const DefaultName = "default"
 
-// Config says what lab to make. The zero value of a field means its default.
+// Config describes the lab that [Up] creates. A zero field takes its default.
 type Config struct {
-	Dir    string       // the lab's folder, on a filesystem that is not overlayfs; "build/lab", or "build/lab-NAME"
-	Cache  string       // the base system's folder; "build/cache/lab-base-<hash of the recipe>"
-	Mirror string       // Debian mirror to build the base from; mmdebstrap's own default
-	Name   string       // tells labs on one host apart: 1 to 9 of a-z, 0-9; "default"
-	Subnet netip.Prefix // of the bridge; 10.77.0.0/24; its first address is the operator's
+	Dir    string       // not on overlayfs; default "build/lab" or "build/lab-NAME"
+	Cache  string       // directory of the base system; default "build/cache/lab-base-HASH"
+	Mirror string       // Debian mirror for the base system; default is mmdebstrap's
+	Name   string       // unique on the host, 1 to 9 of a-z and 0-9; default "default"
+	Subnet netip.Prefix // default 10.77.0.0/24; the host gets the first address
 	Nodes  []Machine
 
 	// NAT gives each machine two interfaces, as Vagrant does: eth0 with 10.0.2.15, the same on every
@@ -37,7 +37,7 @@ type Config struct {
 	BMC []string
 }
 
-// Machine is one machine as declared.
+// Machine is the configuration of one lab machine: its name, address and resource limits.
 type Machine struct {
 	Name    string     `json:"name"`
 	Address netip.Addr `json:"address"`
@@ -81,7 +81,7 @@ func (c Config) complete() (Config, error) {
 	return c, errors.Join(checkPath(c.Dir), checkPath(c.Cache), c.checkNodes())
 }
 
-// DefaultDir is the folder of the lab called name, relative to the working directory.
+// DefaultDir returns the default directory of the named lab, relative to the working directory.
 func DefaultDir(name string) string {
 	if name == "" || name == DefaultName {
 		return filepath.Join("build", "lab")

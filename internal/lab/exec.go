@@ -13,9 +13,8 @@ import (
 	"time"
 )
 
-// Command prepares a program to run in the machine called name as root, in "/", with nothing of the
-// caller's environment. It needs no network: it works on a machine that is cut off. The caller sets
-// the streams and runs it.
+// Command returns a command, not yet started, that runs a program as root in the named machine, in "/" and with a clean
+// environment. It uses nsenter, so it also works while the machine is disconnected.
 func (l *Lab) Command(ctx context.Context, name string, args ...string) (*exec.Cmd, error) {
 	if err := requireRoot(); err != nil {
 		return nil, err
@@ -27,8 +26,8 @@ func (l *Lab) Command(ctx context.Context, name string, args ...string) (*exec.C
 	return m.command(ctx, args...)
 }
 
-// Exec runs a program in the machine called name, as Command does, and returns its standard output.
-// The error of one that fails quotes the end of its standard error.
+// Exec runs a program in the named machine, as with [Lab.Command], and returns its standard output. If the program
+// fails, the error includes the end of its standard error.
 func (l *Lab) Exec(ctx context.Context, name string, args ...string) ([]byte, error) {
 	cmd, err := l.Command(ctx, name, args...)
 	if err != nil {

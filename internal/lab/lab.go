@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// Start switches machines on and returns when all answer; one that is on is only waited for. Their
-// disks are as they were, their network interfaces are new, and their cables are plugged in.
+// Start powers on the named machines, if they are off, and waits until all have booted. A machine that was off keeps
+// its disk and gets new, connected network interfaces.
 func (l *Lab) Start(ctx context.Context, sink event.Sink, names ...string) error {
 	var machines []instance
 	for _, name := range names {
@@ -33,8 +33,8 @@ func (l *Lab) Start(ctx context.Context, sink event.Sink, names ...string) error
 	return awaitAll(ctx, machines, event.On(sink, "", "lab"))
 }
 
-// Restart switches a machine on that has ended in a reboot, unless it was killed meanwhile. It is for
-// Config.Restart to call.
+// Restart powers the named machine on again after it has exited to reboot, unless it was killed meanwhile. The command
+// in [Config.Restart] calls it.
 func (l *Lab) Restart(name string) error {
 	m, err := l.machine(name)
 	if err != nil {
@@ -48,8 +48,8 @@ func (l *Lab) Restart(name string) error {
 	})
 }
 
-// Kill is power loss: every process of the machine is gone at once, its disk stays. A machine with
-// [Machine.LoopDisk] also loses all that it has not synced. Idempotent.
+// Kill simulates a power loss: it kills all processes of the named machine and keeps its disk. A machine with
+// [Machine.LoopDisk] also loses unsynced data. It is idempotent.
 func (l *Lab) Kill(name string) error {
 	m, err := l.machine(name)
 	if err != nil {
@@ -58,8 +58,8 @@ func (l *Lab) Kill(name string) error {
 	return l.locked(drive{m}.cutPower)
 }
 
-// Down ends the machines and removes all that the lab made, its folder included. The cached base
-// system stays. Idempotent: a Down that failed may be run again.
+// Down stops all machines and removes everything that the lab created, including its directory. The cached base system
+// stays. After a failure, Down can be called again.
 func (l *Lab) Down() error { return l.locked(l.down) }
 
 func (l *Lab) down() error {
@@ -92,8 +92,8 @@ func (l *Lab) removeDir() error {
 	return errors.Join(os.Remove(filepath.Join(l.dir, stateFile)), os.RemoveAll(l.dir))
 }
 
-// Remove takes down the lab in dir, and is content when there is none; what an Up left there that was
-// killed before it made anything is removed too.
+// Remove removes the lab in dir, as [Lab.Down] does, including what an interrupted [Up] left. It returns nil if dir
+// does not exist, and refuses a directory that holds other files but no lab.
 func Remove(dir string) error {
 	l, err := Open(dir)
 	if err == nil {
@@ -146,17 +146,17 @@ func (l *Lab) locked(do func() error) error {
 	return do()
 }
 
-// MachineStatus is a machine as it is now.
+// MachineStatus is the current power and network state of a lab machine.
 type MachineStatus struct {
 	Machine
 	On     bool   `json:"on"`
-	Cut    bool   `json:"cut,omitempty"`    // its network cable is pulled
-	PID    int    `json:"pid,omitempty"`    // its init, on the host
-	Bridge string `json:"bridge,omitempty"` // the bridge its cable leads to
-	Veth   string `json:"veth,omitempty"`   // the bridge's end of its cable
+	Cut    bool   `json:"cut,omitempty"`    // the network link is down
+	PID    int    `json:"pid,omitempty"`    // host process ID of the machine's init
+	Bridge string `json:"bridge,omitempty"` // name of the lab's bridge
+	Veth   string `json:"veth,omitempty"`   // name of the host's end of the veth pair
 }
 
-// List says how each machine is, in the order of declaration.
+// List returns the status of each machine, in the order of declaration.
 func (l *Lab) List() ([]MachineStatus, error) {
 	var all []MachineStatus
 	for _, m := range l.instances() {

@@ -8,8 +8,8 @@ import (
 	"slices"
 )
 
-// RemoveMachines takes single machines out of the lab in dir. The others stay as they are; with the last machine, the lab is gone. If a name is
-// unknown, nothing is removed.
+// RemoveMachines stops and deletes the named machines of the lab in dir. Removing the last machine removes the lab. If
+// a name is unknown, nothing is removed.
 func RemoveMachines(dir string, names ...string) error {
 	l, err := Open(dir)
 	if err != nil {

@@ -40,17 +40,17 @@ type state struct {
 	Numbers map[string]int `json:"numbers,omitempty"`
 }
 
-// Lab is a lab whose folder exists. Its methods are safe for concurrent use, also from several
-// processes: those that change the host hold a lock on the folder.
+// Lab is a handle to an existing lab. Its methods are safe for concurrent use, also from several processes: those that
+// change the host lock the lab's directory.
 type Lab struct {
 	dir   string
 	state state
 }
 
-// ErrNoLab is what Open returns for a folder that holds no lab.
+// ErrNoLab means that a directory holds no lab.
 var ErrNoLab = errors.New("no lab here")
 
-// Open finds the lab that Up made in dir.
+// Open returns the lab that [Up] created in dir. The error wraps [ErrNoLab] if there is none.
 func Open(dir string) (*Lab, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -90,7 +90,7 @@ func (l *Lab) lock() (unlock func(), err error) {
 	return func() { _ = lock.Close() }, nil
 }
 
-// machine finds a declared machine and its index.
+// machine returns the named machine.
 func (l *Lab) machine(name string) (instance, error) {
 	for i, m := range l.state.Machines {
 		if m.Name == name {
@@ -108,17 +108,17 @@ func (l *Lab) instances() []instance {
 	return all
 }
 
-// Dir is the lab's folder, absolute.
+// Dir returns the absolute path of the lab's directory.
 func (l *Lab) Dir() string { return l.dir }
 
-// Machines are the declared machines.
+// Machines returns a copy of the configuration of the lab's machines.
 func (l *Lab) Machines() []Machine { return append([]Machine(nil), l.state.Machines...) }
 
-// PrivateKey is the path of the SSH key that every machine's root, admin and ops accept.
+// PrivateKey returns the path of the SSH key that logs in as root, admin or ops on every machine.
 func (l *Lab) PrivateKey() string { return filepath.Join(l.dir, "id_ed25519") }
 
-// KnownHosts is the path of the file with every machine's host key.
+// KnownHosts returns the path of the known_hosts file with every machine's host key.
 func (l *Lab) KnownHosts() string { return filepath.Join(l.dir, "known_hosts") }
 
-// SudoPassword is the path of the file with the password that sudo asks of the user ops.
+// SudoPassword returns the path of the file with the sudo password of the user ops.
 func (l *Lab) SudoPassword() string { return filepath.Join(l.dir, "ops-password") }

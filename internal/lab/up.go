@@ -15,9 +15,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Up makes the lab that c describes and returns when every machine answers. On a lab that exists it
-// starts what is off and adds the machines that are new; it never changes or removes a machine.
-// When it fails or is cancelled, what it made stays for the next Up, or for Down.
+// Up creates the lab that c describes, and waits until every machine has booted. In an existing lab, it starts stopped
+// machines and adds new ones, but never changes or removes a machine. After a failure, a later Up continues, or
+// [Lab.Down] cleans up. It needs root.
 func Up(ctx context.Context, c Config, sink event.Sink) (*Lab, error) {
 	begin := time.Now()
 	c, err := c.complete()

@@ -20,8 +20,9 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// Fetch finds an archive among those of List, and puts it into dir if it lies elsewhere. Without a name it takes the one that was proven
-// last, or else the newest.
+// Fetch finds the named archive among those that [List] returns, and downloads it into dir unless it is a local file.
+// It returns the local path and the manifest from the listing. With an empty name, Fetch chooses the last verified
+// archive, or else the newest.
 func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (file string, listed *archive.Manifest, err error) {
 	if err := loadKeys(ctx, f); err != nil {
 		return "", nil, err

@@ -1,4 +1,4 @@
-// Package backup makes archives of a cluster, and lists those that there are.
+// Package backup implements the commands that create, list, fetch and read the backup archives of a cluster.
 package backup
 
 import (
@@ -22,28 +22,28 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Options says what goes into an archive, and where it is written.
+// Options configures [Create].
 type Options struct {
-	Path       string // a file, or a folder to put one into; "" for the state directory's folder "backups"
-	Recipients []archive.Recipient
-	Slipway    string      // version of this program
-	Force      bool        // replace what is there
-	Keep       int         // how many archives of the cluster to leave in the archive's folder or store; 0: all
-	Store      store.Store // where it goes, under a name of its own, instead of Path; nil for Path
+	Path       string              // output file or directory; "" for "backups" in the state directory
+	Recipients []archive.Recipient // who can decrypt the cluster's keys in the archive
+	Slipway    string              // version of this program
+	Force      bool                // overwrite an existing file
+	Keep       int                 // how many of the cluster's archives to keep at the destination; 0 keeps all
+	Store      store.Store         // if not nil, the archive is uploaded there and Path is ignored
 }
 
-// Made is an archive that was made.
+// Made describes the archive that [Create] wrote.
 type Made struct {
 	Path     string           `json:"path"`
 	Bytes    int64            `json:"bytes"`
 	Seconds  float64          `json:"seconds"`
-	Deleted  []string         `json:"deleted,omitempty"` // older archives
-	Kept     string           `json:"kept,omitempty"`    // why older ones were not deleted that were to be
+	Deleted  []string         `json:"deleted,omitempty"` // paths of the older archives that retention deleted
+	Kept     string           `json:"kept,omitempty"`    // why retention deleted nothing although archives were due
 	Manifest archive.Manifest `json:"manifest"`
 }
 
-// Create makes an archive of the cluster. It asks the followers before the leader, which has more to do, and takes the first control
-// plane that succeeds.
+// Create writes a backup archive of the cluster, and then deletes older archives according to [Options.Keep]. It tries
+// the etcd followers before the leader, and uses the first control plane that succeeds.
 func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Made, err error) {
 	began := time.Now()
 	if err := fleet.RequireCluster(ctx, f); err != nil {

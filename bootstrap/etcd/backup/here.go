@@ -15,8 +15,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// CreateHere makes an archive on this control plane if it is its turn; the result is nil if it is not. Timers call it. The result is also
-// recorded for slipway status, even if there is an error.
+// CreateHere runs the scheduled backup on the local control plane. A systemd timer calls it. The result is nil if no
+// backup is due. Success and failure are both recorded for slipway status. slipway is this program's version.
 func CreateHere(ctx context.Context, slipway string) (*schedule.Turn, error) {
 	return turnFilesHere().inTurn(ctx, schedule.Making, func(m *schedule.Maker) (*schedule.Turn, error) {
 		m.Slipway = slipway
@@ -24,7 +24,8 @@ func CreateHere(ctx context.Context, slipway string) (*schedule.Turn, error) {
 	})
 }
 
-// VerifyHere verifies the newest archive on this control plane if it is its turn, by calling prove: see backup.Maker.
+// VerifyHere runs the scheduled verification of the newest archive on the local control plane. The result is nil if no
+// verification is due here. prove does the work: see [schedule.Maker.Prove].
 func VerifyHere(ctx context.Context, prove func(ctx context.Context, path string, keys map[string][]byte, quota int64) (schedule.Proof, error)) (*schedule.Turn, error) {
 	return turnFilesHere().inTurn(ctx, schedule.Proving, func(m *schedule.Maker) (*schedule.Turn, error) {
 		m.Prove = prove
@@ -61,7 +62,7 @@ func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*sc
 	return work(m)
 }
 
-// maker returns the backup.Maker of this machine. The caller closes its Member.
+// maker returns the [schedule.Maker] of this machine. The caller closes its Member.
 func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Maker, error) {
 	files, err := readFiles(append(pki.LastingPaths(), etcdClientPaths()...))
 	if err != nil {

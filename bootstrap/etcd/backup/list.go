@@ -16,26 +16,27 @@ import (
 // ArchiveList lists the archives that were found, newest first, as "slipway etcd backups -o json" prints it.
 type ArchiveList struct {
 	Archives []KeptArchive   `json:"archives"`
-	Others   []OtherWriter   `json:"others,omitempty"` // who has written archives of them that the cluster's backups do not delete
-	Unread   []UnreadArchive `json:"unread,omitempty"` // places that could not be looked at
+	Others   []OtherWriter   `json:"others,omitempty"` // other clusters with the same CA whose archives retention never deletes
+	Unread   []UnreadArchive `json:"unread,omitempty"` // locations that could not be listed
 	signer   string          // hash of the cluster's authority; "" where it is not known
 }
 
-// KeptArchive is one file whose name is that of an archive.
+// KeptArchive is an archive file that [List] found, with the machine that stores it.
 type KeptArchive struct {
-	Node string `json:"node,omitempty"` // the machine that it lies on; "" for this one, and for object stores
+	Node string `json:"node,omitempty"` // "" for the local machine and for object stores
 	schedule.Listed
-	Foreign bool `json:"foreign,omitempty"` // it bears the signature of another authority than the cluster's
+	Foreign bool `json:"foreign,omitempty"` // signed by another CA than the cluster's
 }
 
-// UnreadArchive is a place that could not be looked at.
+// UnreadArchive is a directory or bucket whose archives could not be listed.
 type UnreadArchive struct {
 	Node  string `json:"node,omitempty"`
 	Place string `json:"place"`
 	Error string `json:"error"`
 }
 
-// Add adds what was found in one place, or why nothing was.
+// Add adds the archives found in one location and sorts the list, newest first. If err is not nil, Add also records the
+// location in [ArchiveList.Unread].
 func (l *ArchiveList) Add(node, place string, found []schedule.Listed, err error) {
 	if err != nil {
 		l.Unread = append(l.Unread, UnreadArchive{node, place, err.Error()})

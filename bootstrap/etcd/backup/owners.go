@@ -12,10 +12,10 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// OtherWriter is another cluster with the same CA that has written archives: the one that this cluster was restored from, or a copy of
-// it.
+// OtherWriter is another cluster with the same CA that has written archives: the original that this cluster was
+// restored from, or a restored copy.
 type OtherWriter struct {
-	Writer   string `json:"writer"` // ID of its etcd
+	Writer   string `json:"writer"` // etcd cluster ID, in hex
 	Archives int    `json:"archives"`
 }
 
@@ -36,8 +36,8 @@ func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
 	})
 }
 
-// Replace records in etcd that this cluster has replaced another writer of the list for good. That writer's archives then count as its
-// own, and retention deletes the oldest of them.
+// Replace records in etcd that this cluster has permanently replaced writer, which must be in l.Others, and removes
+// writer from l.Others. The writer's archives then count as this cluster's own, so retention may delete them.
 func Replace(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string) error {
 	i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
 	if i < 0 {

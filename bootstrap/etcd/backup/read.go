@@ -32,23 +32,24 @@ func (e *ArchiveError) Remedy() string { return e.remedy }
 // ExitCode is for exit.Code.
 func (*ArchiveError) ExitCode() int { return exit.Input }
 
-// Reader reads the objects in archives.
+// Reader reads the Kubernetes objects in an archive, after checking who signed the archive.
 type Reader struct {
 	verify.Options
-	Namespace string
+	Namespace string            // limits what is read, as in kube.Reading
 	Listed    *archive.Manifest // by which the archive was chosen; nil if the user named the file
 	Trust     bool              // the archive needs no known signature
 	Fleet     *fleet.Fleet      // gives the keys, and a control plane to read on; nil for none
 }
 
-// Past is what a cluster held when an archive was taken.
+// Past holds the Kubernetes objects that were read from an archive.
 type Past struct {
-	Archive  string // its name
+	Archive  string // file name
 	Taken    time.Time
 	Contents []kube.Collection
 }
 
-// Read runs servers over the archive: on this machine if it has a bundle and Linux, and else on a control plane.
+// Read returns the Kubernetes objects in the archive at file. It starts a temporary etcd and API server on this machine
+// if it runs Linux and has a suitable bundle, and otherwise on a control plane.
 func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 	query := verify.Query{Namespace: r.Namespace}
 	if r.Fleet != nil {
@@ -105,7 +106,8 @@ func (r Reader) trusted(m archive.Manifest, name string) error {
 	return nil
 }
 
-// Reach sets f.Certs, and makes the control planes that answer the fleet's machines. It does nothing if there are some.
+// Reach connects to the control planes, loads the cluster's keys, and keeps the machines that answer in f. It fails if
+// none answers or they hold no cluster. It does nothing if f already has machines.
 func Reach(ctx context.Context, f *fleet.Fleet) error {
 	if len(f.Machines) > 0 {
 		return nil

@@ -1,15 +1,15 @@
-// Package archive is the one file that a cluster can be made again from: a snapshot of its etcd, what it was declared as, and
-// the keys that read it, which are sealed to those who may. It is a tar file, so that it opens without Slipway, too:
+// Package archive reads and writes backup archives. An archive holds all that a restore needs: an etcd snapshot, the
+// cluster file, and the cluster's keys, encrypted with age. It is a tar file, so it can be opened without Slipway:
 //
-//	manifest.json     what it is and where it came from, and the sums of what follows but one
-//	signature         over manifest.json, by the key of the cluster's authority
-//	cluster.hcl       the cluster's declaration; nothing secret in it
-//	secrets.age       authorities, the service-account pair and the key that seals Secrets, encrypted with age
-//	snapshot.db.zst   etcd's database with the sum that etcd sent behind it, compressed
-//	sha256            the sum of every byte of the file before this entry
+//	manifest.json     origin of the archive, and checksums of the cluster file, the keys and the snapshot
+//	signature         signature of manifest.json by the cluster's CA key
+//	cluster.hcl       the cluster file, without secrets
+//	secrets.age       the CAs, the service account key pair and the encryption key of Secrets
+//	snapshot.db.zst   the compressed etcd snapshot, including etcd's own checksum
+//	sha256            checksum of all bytes before this entry
 //
-// Whoever has such a file and one of the identities that it is sealed to has the cluster. The signature covers all that is restored: the manifest
-// holds the sums of the declaration, of the sealed keys and of the snapshot.
+// An archive together with a recipient's identity gives full access to the cluster. The signature covers everything
+// that is restored, through the checksums in the manifest.
 package archive
 
 import (
@@ -21,7 +21,8 @@ import (
 	"time"
 )
 
-// Format is the version of the archives that this program writes, and the newest that it reads. Those of unsignedFormat bear no signature.
+// Format is the archive format that this program writes, and the newest that it reads. Archives in unsignedFormat have
+// no signature.
 const (
 	Format         = 2
 	unsignedFormat = 1
@@ -36,10 +37,11 @@ const (
 	sumEntry       = "sha256"
 )
 
-// block is tar's unit: headers are one, contents are filled up to whole ones.
+// block is the tar block size in bytes.
 const block = 512
 
-// TailSize is what stands behind the bytes that are summed: the header of the sum, the sum, and the two empty blocks that end a tar file.
+// TailSize is the number of bytes at the end of an archive that the checksum does not cover: the checksum's tar entry,
+// and the two empty blocks that end a tar file.
 const TailSize = 4 * block
 
 // header is the tar header of an entry, always one block: GNU's form, which has room for any size.
@@ -52,17 +54,17 @@ func header(name string, size int64) []byte {
 	return b.Bytes()
 }
 
-// filled is how many bytes fill up size to whole blocks.
+// filled returns the number of bytes that pad size to whole blocks.
 func filled(size int64) int64 { return (block - size%block) % block }
 
-// tail is how a file ends whose other bytes have this sum. It has no byte that could be another.
+// tail returns the last [TailSize] bytes of an archive with the given checksum.
 func tail(sum []byte) []byte {
 	text := hex.EncodeToString(sum) + "\n"
 	out := append(header(sumEntry, int64(len(text))), text...)
 	return append(out, make([]byte, TailSize-len(out))...)
 }
 
-// sumOf is the sum of the first size bytes.
+// sumOf returns the SHA-256 of the first size bytes of r.
 func sumOf(r io.ReaderAt, size int64) ([]byte, error) {
 	h := sha256.New()
 	_, err := io.Copy(h, io.NewSectionReader(r, 0, size))

@@ -15,17 +15,18 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// Contents is what goes into an archive.
+// Contents is the input of [Create].
 type Contents struct {
-	Manifest   Manifest          // without what Create fills in
-	Spec       []byte            // the cluster's declaration, as config.Write gives it
-	Secrets    map[string][]byte // by path on a control plane, as pki.Rebuild takes them
-	Recipients []Recipient       // at least one
-	Signer     crypto.Signer     // key of the cluster's authority
+	Manifest   Manifest          // Create fills in the format, recipients, checksums and signer
+	Spec       []byte            // the cluster file, as config.Write returns it
+	Secrets    map[string][]byte // key files by their path on a control plane, as pki.Rebuild takes them
+	Recipients []Recipient       // who can decrypt Secrets; at least one
+	Signer     crypto.Signer     // the cluster's CA key
 	Snapshot   string            // path of the file that etcd.Client.Snapshot wrote
 }
 
-// Create writes an archive to path, mode 0600, whole or not at all, and returns its manifest. What is at path already is replaced.
+// Create atomically writes a signed archive to path, with mode 0600, and returns its manifest. It replaces an existing
+// file.
 func Create(path string, c Contents) (Manifest, error) {
 	m, err := create(path, c)
 	if err != nil {
@@ -94,7 +95,7 @@ func (c Contents) check() error {
 	return c.Manifest.check()
 }
 
-// describe is the manifest with what Create knows itself. A snapshot that is damaged already gets no further.
+// describe returns the completed manifest. It fails if the snapshot is damaged.
 func (c Contents) describe(snapshot *os.File, keys []byte) (m Manifest, err error) {
 	m = c.Manifest
 	m.Format, m.Taken, m.Recipients = Format, m.Taken.UTC(), nil
@@ -124,8 +125,7 @@ func writeEntry(w io.Writer, name string, content []byte) error {
 	return nil
 }
 
-// writeSnapshot compresses straight into the file: how much that gives is known only then, and entered into the header that was
-// left empty.
+// writeSnapshot compresses the snapshot directly into out. It writes the tar header afterwards, when the size is known.
 func writeSnapshot(out, snapshot *os.File) error {
 	at, err := out.Seek(0, io.SeekCurrent)
 	if err != nil {
@@ -159,7 +159,7 @@ func writeSnapshot(out, snapshot *os.File) error {
 	return err
 }
 
-// finish puts the sum of what is in the file behind it.
+// finish appends the checksum trailer to out.
 func finish(out *os.File) error {
 	size, err := out.Seek(0, io.SeekEnd)
 	if err != nil {

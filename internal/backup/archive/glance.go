@@ -8,9 +8,11 @@ import (
 	"io"
 )
 
-// Glance reads what a file of that size says it is, from its first bytes and its last: an archive that was not cut off, and the sum
-// that it ends with, in hex. What the manifest says is signed as SignedBy tells. Whether its other bytes are those that were written, only Open tells. What is no archive is a
-// *DamagedError.
+// Glance returns the manifest of an archive and the checksum stored at its end, in hex. It reads only the start and the
+// end of the file, through read. size is the file's size, and path is used in errors.
+//
+// It checks the manifest's signature (see [Manifest.SignedBy]) but not the checksum: [Open] does that. It returns a
+// [*DamagedError] if the file is truncated or is not an archive.
 func Glance(path string, size int64, read func(offset, length int64) ([]byte, error)) (m Manifest, sum string, err error) {
 	a := &Archive{path: path, size: size}
 	if size < TailSize+2*block || size%block != 0 {

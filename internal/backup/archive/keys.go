@@ -12,19 +12,19 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Recipient is one to whom keys are sealed: the public half of an age or SSH key.
+// Recipient is an age or SSH public key for which the cluster's keys in an archive are encrypted.
 type Recipient struct {
 	name string
 	key  age.Recipient
 }
 
-// String is how the recipient stands in the manifest: of age all of it, of SSH its type and fingerprint.
+// String returns the recipient as the manifest lists it: the whole age key, or the type and fingerprint of an SSH key.
 func (r Recipient) String() string { return r.name }
 
-// Identity is the private half.
+// Identity is the private key of a [Recipient]. It decrypts the cluster's keys in an archive.
 type Identity = age.Identity
 
-// ParseRecipient reads age1…, or a line as of an SSH public key file: ssh-ed25519 AAAA… or ssh-rsa AAAA….
+// ParseRecipient parses an age recipient (age1…) or an SSH public key (ssh-ed25519 … or ssh-rsa …).
 func ParseRecipient(text string) (Recipient, error) {
 	text = strings.TrimSpace(text)
 	switch {
@@ -50,7 +50,7 @@ func ParseRecipient(text string) (Recipient, error) {
 	return Recipient{}, fmt.Errorf("recipient %q: expected age1… or a line of an SSH public key, ssh-ed25519 … or ssh-rsa …", shorten(text))
 }
 
-// ParseRecipients reads one recipient a line; empty lines and those that begin with # are passed over.
+// ParseRecipients parses one recipient per line. It skips empty lines and lines that begin with #.
 func ParseRecipients(text string) ([]Recipient, error) {
 	var out []Recipient
 	var errs []error
@@ -68,7 +68,8 @@ func ParseRecipients(text string) ([]Recipient, error) {
 	return out, errors.Join(errs...)
 }
 
-// ReadIdentities reads a file of age identities, as age-keygen writes it, or an SSH private key. Errors never quote it.
+// ReadIdentities reads a file of age identities, as age-keygen writes it, or an SSH private key without a passphrase.
+// Errors never quote the file's contents.
 func ReadIdentities(path string) ([]Identity, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -92,7 +93,7 @@ func ReadIdentities(path string) ([]Identity, error) {
 	return keys, nil
 }
 
-// shorten keeps an error readable, and no more of a secret that was given by mistake than its beginning.
+// shorten truncates text for an error message, in case it is a secret that was passed by mistake.
 func shorten(text string) string {
 	const most = 24
 	if len(text) > most {

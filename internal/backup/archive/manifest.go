@@ -12,53 +12,53 @@ import (
 	"unicode"
 )
 
-// Manifest says what an archive is. Nothing in it is secret.
+// Manifest describes an archive: when and where it was taken, and the checksums of its entries. It holds no secrets.
 type Manifest struct {
 	Format     int       `json:"format"`
 	Taken      time.Time `json:"taken"`
 	Cluster    Cluster   `json:"cluster"`
 	Versions   Versions  `json:"versions"`
-	Node       string    `json:"node"` // the machine whose member it came from
+	Node       string    `json:"node"` // the machine whose etcd member gave the snapshot
 	Etcd       Etcd      `json:"etcd"`
 	Snapshot   Snapshot  `json:"snapshot"`   // filled in by Create
-	Recipients []string  `json:"recipients"` // whom the keys are sealed to; filled in by Create
+	Recipients []string  `json:"recipients"` // who can decrypt the keys; filled in by Create
 	Sums       Sums      `json:"sums,omitzero"`
-	Signer     []byte    `json:"signer,omitempty"` // public key that the archive is signed with, in PKIX form; filled in by Create
+	Signer     []byte    `json:"signer,omitempty"` // public signing key in PKIX form; filled in by Create
 }
 
-// Sums are those of the entries between the manifest and the snapshot, sha256 in hex; filled in by Create.
+// Sums holds the SHA-256 checksums, in hex, of an archive's cluster file and encrypted keys.
 type Sums struct {
 	Spec    string `json:"cluster.hcl"`
 	Secrets string `json:"secrets.age"`
 }
 
-// Cluster is what the archive is of. ID is pki.Set's ClusterID.
+// Cluster identifies the cluster that an archive was taken from. ID is the result of pki.Set.ClusterID.
 type Cluster struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
 }
 
-// Versions are those that ran when it was taken.
+// Versions holds the versions that were running when an archive was taken.
 type Versions struct {
 	Kubernetes string `json:"kubernetes"` // 1.30.3
 	Etcd       string `json:"etcd"`       // 3.6.16
 	Slipway    string `json:"slipway"`
 }
 
-// Etcd is the member and what it held. IDs are in hex, as etcdctl prints them. Cluster is another one after each restore, also in a copy of
-// the cluster.
+// Etcd describes the etcd member that gave the snapshot, and its data. IDs are in hex, as etcdctl prints them. The
+// cluster ID changes with every restore.
 type Etcd struct {
 	Cluster string `json:"cluster"`
 	Member  string `json:"member"`
-	// Revision is the last one in the snapshot. HashKV is the member's own hash of all keys and values at that revision, which
-	// depends on the revision that was compacted last: the restored database must give the same three.
+	// Revision is the snapshot's last revision. HashKV is the member's hash of all keys and values at that revision,
+	// and depends on CompactRevision. A restored database must have the same three values.
 	Revision        int64    `json:"revision"`
 	CompactRevision int64    `json:"compactRevision"`
 	HashKV          uint32   `json:"hashKV"`
 	Members         []Member `json:"members"`
 }
 
-// Member is one of the members that there were.
+// Member is an etcd member at the time of the backup. Peer and Client are its URLs.
 type Member struct {
 	ID      string `json:"id"`
 	Name    string `json:"name"`
@@ -67,7 +67,7 @@ type Member struct {
 	Learner bool   `json:"learner,omitempty"`
 }
 
-// Snapshot is the file that etcd gave, uncompressed, the sum at its end included.
+// Snapshot holds the size in bytes and the checksum of the uncompressed etcd snapshot, including etcd's trailing hash.
 type Snapshot struct {
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
@@ -78,13 +78,13 @@ func (m Manifest) encode() ([]byte, error) {
 	return append(b, '\n'), err
 }
 
-// word is what names, IDs and versions are made of. They stand in the names of files, and in commands that people copy.
+// word matches valid names, IDs and versions. These appear in file names and in commands that users copy.
 var word = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._+-]{0,252}$`)
 
-// longestText is that of a recipient whose key withstands quantum computers, and some.
+// longestText limits each string in a manifest. It leaves room for a post-quantum recipient.
 const longestText = 4096
 
-// check is nil where whatever a restore goes by is there, and is what it is called.
+// check returns an error if a field that a restore needs is missing or malformed.
 func (m Manifest) check() error {
 	var missing []error
 	for name, there := range map[string]bool{
@@ -110,7 +110,7 @@ func (m Manifest) check() error {
 	return errors.Join(missing...)
 }
 
-// printable refuses texts that would command a terminal or fill it, wherever in the manifest they stand.
+// printable rejects a manifest with a string that is too long or has control characters.
 func printable(text []byte) error {
 	in := json.NewDecoder(bytes.NewReader(text))
 	for {
@@ -128,7 +128,8 @@ func printable(text []byte) error {
 	}
 }
 
-// decodeManifest reads the format before all else: what another one means is not known here.
+// decodeManifest parses and validates a manifest. It checks the format first, because other formats may have other
+// fields.
 func decodeManifest(text []byte) (m Manifest, err error) {
 	var is struct {
 		Format int `json:"format"`

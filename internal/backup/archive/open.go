@@ -15,8 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// How large the entries that are held in memory may be. They are some KiB. And how large a snapshot may say that it is: databases of
-// etcd's are of some GiB at most.
+// Size limits in bytes, for the entries that are held in memory and for the size that a snapshot may claim.
 const (
 	mostManifest = 1 << 20
 	mostSpec     = 4 << 20
@@ -24,7 +23,7 @@ const (
 	mostSnapshot = 1 << 40
 )
 
-// Archive is an archive that is whole. Safe for concurrent use.
+// Archive is an open archive whose checksum has been verified. It is safe for concurrent use.
 type Archive struct {
 	path        string
 	file        io.ReaderAt
@@ -38,8 +37,8 @@ type Archive struct {
 	snapshot    *io.SectionReader // compressed
 }
 
-// Open reads all of the file and compares its sum before it returns: one byte that is not as it was written, or is missing, is a
-// *DamagedError. Close it when done.
+// Open opens the archive at path, and reads the whole file to verify its checksum. It returns a [*DamagedError] if the
+// file was changed or truncated. The caller must close the archive.
 func Open(path string) (*Archive, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -63,16 +62,16 @@ func Open(path string) (*Archive, error) {
 // Close releases the file.
 func (a *Archive) Close() error { return a.close() }
 
-// Manifest says what the archive is.
+// Manifest returns the archive's manifest.
 func (a *Archive) Manifest() Manifest { return a.manifest }
 
-// Spec is the cluster's declaration, in HCL.
+// Spec returns a copy of the cluster file in the archive, in HCL.
 func (a *Archive) Spec() []byte { return bytes.Clone(a.spec) }
 
-// Sum is that of all bytes of the file but its tail, which follows from it, sha256 in hex.
+// Sum returns the SHA-256 checksum of the file without its trailer, in hex.
 func (a *Archive) Sum() string { return a.sum }
 
-// Size of the file in bytes.
+// Size returns the size of the file in bytes.
 func (a *Archive) Size() int64 { return a.size }
 
 func (a *Archive) damaged(format string, args ...any) error {
@@ -111,7 +110,7 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 	return a, nil
 }
 
-// head reads the manifest, and holds the signature behind it to the key that it names.
+// head reads the manifest and verifies its signature against the key that the manifest names.
 func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 	text, err := a.entry(files, manifestEntry, mostManifest)
 	if err != nil {
@@ -160,7 +159,7 @@ func (a *Archive) checkSum() error {
 	return a.damaged("it is damaged: its bytes have the sum %x, and at its end stands another", sum)
 }
 
-// checkSize refuses a file that is larger than what it says to hold can make it: who fetches it would fetch anything.
+// checkSize rejects a file that is larger than its manifest allows, which limits the size of downloads.
 func (a *Archive) checkSize(m Manifest) error {
 	packed := m.Snapshot.Size + m.Snapshot.Size/100 // what cannot be compressed grows by less
 	if most := packed + mostManifest + mostSpec + mostSecrets; a.size > most {
@@ -197,7 +196,7 @@ func (a *Archive) entry(files *tar.Reader, name string, most int64) ([]byte, err
 	return content, nil
 }
 
-// counted knows how far it was read. It cannot seek, so that tar reads headers and no further.
+// counted counts the bytes read. It hides Seek, so that the count is the tar reader's position.
 type counted struct {
 	r io.Reader
 	n int64
@@ -209,9 +208,8 @@ func (c *counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteSnapshot writes etcd's snapshot, with the sum behind it as etcd sent it, to w. One that says that it has more than most bytes is
-// a *TooLargeError, before anything is written: some KiB can unpack to any size, and what the archive says of itself is no limit. An
-// error after the last byte is possible: what was written counts only when it returns nil.
+// WriteSnapshot decompresses the etcd snapshot to w and verifies its checksum. If the snapshot is larger than most
+// bytes, WriteSnapshot writes nothing and returns a [*TooLargeError]. The output is valid only if the error is nil.
 func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	if size := a.manifest.Snapshot.Size; size > most {
 		return &TooLargeError{Path: a.path, Size: size, Most: most}
@@ -236,7 +234,7 @@ func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	return nil
 }
 
-// failing tells what the disk says apart from what the archive does.
+// failing records the writer's error, to distinguish it from damage to the archive.
 type failing struct {
 	w   io.Writer
 	err error
@@ -247,7 +245,7 @@ func (f *failing) Write(p []byte) (n int, err error) {
 	return n, f.err
 }
 
-// ExtractSnapshot is WriteSnapshot to a file at path, mode 0600, which is whole or not there.
+// ExtractSnapshot is like [Archive.WriteSnapshot], but atomically writes a file at path, with mode 0600.
 func (a *Archive) ExtractSnapshot(path string, most int64) (err error) {
 	out, err := durable.Create(path, 0o600)
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"filippo.io/age"
 )
 
-// sealed is what is encrypted. In archives without a signature sums hold the keys to the rest: to the snapshot, whose sum is in the manifest, and
-// to the declaration, by which the restored cluster seals its next archives. What was exchanged is noticed by whoever can read the keys.
+// sealed is the plaintext of secrets.age. In unsigned archives, its checksums bind the keys to the manifest and to the
+// cluster file, so that decryption detects a replaced entry.
 type sealed struct {
 	Manifest string            `json:"manifest,omitempty"` // sha256 of manifest.json, in hex
 	Spec     string            `json:"spec,omitempty"`     // sha256 of cluster.hcl, in hex; "" in archives of before it was noted
@@ -48,8 +48,8 @@ func seal(s sealed, recipients []Recipient) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Secrets decrypts the keys: files by their paths on a control plane, as pki.Rebuild takes them. The error is a
-// *WrongKeyError where the archive is sealed to others.
+// Secrets decrypts the cluster's key files and returns them by their path on a control plane, as pki.Rebuild takes
+// them. It returns a [*WrongKeyError] if no identity matches a recipient.
 func (a *Archive) Secrets(identities ...Identity) (map[string][]byte, error) {
 	wrong := &WrongKeyError{Path: a.path, Recipients: a.manifest.Recipients, Tried: len(identities)}
 	if len(identities) == 0 {

@@ -11,12 +11,11 @@ import (
 	"fmt"
 )
 
-// mostSignature is more than any key's signature has, in bytes.
+// mostSignature limits the size of a signature, in bytes.
 const mostSignature = 2 * block
 
-// SignedBy is the hash of the public key that signed the archive, "sha256:" and hex, as pki.Set.CAHash gives that of a cluster's authority; ""
-// where nobody did. A Manifest that was read from a file bears the signature of that key. The key stands in the archive itself, so that the
-// signature proves nothing until somebody compares the hash with one from elsewhere.
+// SignedBy returns the hash of the public key that signed the archive, in the form of pki.Set.CAHash, or "" if the
+// archive is unsigned. The key comes from the archive itself, so the caller must compare the hash with a trusted one.
 func (m Manifest) SignedBy() string {
 	if len(m.Signer) == 0 {
 		return ""
@@ -24,8 +23,8 @@ func (m Manifest) SignedBy() string {
 	return "sha256:" + hexSum(m.Signer)
 }
 
-// sign is the signature over the bytes of manifest.json. The key is that of an authority, which signs certificates, too: those begin with
-// 0x30, a manifest with a brace, so that the one never passes for the other.
+// sign signs manifest.json with the CA key. A certificate begins with 0x30 and a manifest with a brace, so a signature
+// of one is never valid for the other.
 func sign(manifest []byte, key crypto.Signer) ([]byte, error) {
 	hash := crypto.SHA256
 	if _, whole := key.Public().(ed25519.PublicKey); whole { // which hashes by itself
@@ -34,7 +33,7 @@ func sign(manifest []byte, key crypto.Signer) ([]byte, error) {
 	return crypto.SignMessage(key, rand.Reader, manifest, hash)
 }
 
-// checkSignature is nil where the key that m names has signed text, which m was read from.
+// checkSignature verifies that the key in m signed text, the encoded form of m.
 func (m Manifest) checkSignature(text, signature []byte) error {
 	key, err := x509.ParsePKIXPublicKey(m.Signer)
 	if err != nil {

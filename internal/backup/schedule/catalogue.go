@@ -17,21 +17,22 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
-// Listed is one file that is called as archives are.
+// Listed describes an archive file that [Catalogue] found in a store.
 type Listed struct {
 	Path     string            `json:"path"`
 	Name     string            `json:"name"`
 	Bytes    int64             `json:"bytes"`
-	Whole    bool              `json:"whole"`           // it was read, and has the sum that it ends with
-	Error    string            `json:"error,omitempty"` // why it is not sound
-	Ahead    bool              `json:"ahead,omitempty"` // it is dated in the future, by a clock that was wrong
+	Whole    bool              `json:"whole"`           // the whole file was read, and its checksum is correct
+	Error    string            `json:"error,omitempty"` // why the file is damaged or unreadable
+	Ahead    bool              `json:"ahead,omitempty"` // dated in the future by a wrong clock
 	Manifest *archive.Manifest `json:"manifest,omitempty"`
 	sum      string
 }
 
-// Catalogue lists what is called as archives are, newest first and what is none last. Archives in a directory are read from beginning
-// to end; those in an object store only with whole, and else their beginning and their end. One that cannot be read has an Error, and
-// says nothing of the others: the error is that of a place that cannot be listed or is lost meanwhile.
+// Catalogue lists the archives in s, sorted by [NewestFirst]. It verifies the checksums of archives in a directory. In
+// an object store it does so only if whole is set, and otherwise reads just the start and end of each archive.
+//
+// A damaged or unreadable archive is listed with [Listed.Error] set. An error means that the store itself failed.
 func Catalogue(ctx context.Context, s store.Store, whole bool) ([]Listed, error) {
 	entries, err := s.List(ctx)
 	if err != nil {
@@ -60,7 +61,7 @@ func Catalogue(ctx context.Context, s store.Store, whole bool) ([]Listed, error)
 	return out, nil
 }
 
-// unsound is why an archive is not sound: what is wrong with it, or that it cannot be read.
+// unsound returns the text for [Listed.Error], or "" if err is nil.
 func unsound(err error) string {
 	var damaged *archive.DamagedError
 	switch {
@@ -72,7 +73,8 @@ func unsound(err error) string {
 	return "it cannot be read: " + err.Error()
 }
 
-// NewestFirst compares archives for sorting by when they were taken: what is dated in the future after the others, what is none last.
+// NewestFirst is a comparison function that sorts archives from newest to oldest. Archives dated in the future follow
+// the others, and files without a manifest come last.
 func NewestFirst(a, b Listed) int {
 	if of := cmp.Compare(a.place(), b.place()); of != 0 || a.Manifest == nil {
 		return of
@@ -80,7 +82,7 @@ func NewestFirst(a, b Listed) int {
 	return cmp.Or(b.Manifest.Taken.Compare(a.Manifest.Taken), cmp.Compare(b.Manifest.Etcd.Revision, a.Manifest.Etcd.Revision))
 }
 
-// place is how far down in a list it belongs, whatever its date.
+// place returns the archive's group in the sort order.
 func (a Listed) place() int {
 	switch {
 	case a.Manifest == nil:
@@ -112,7 +114,7 @@ func look(ctx context.Context, s store.Store, e store.Entry, whole bool) (Listed
 	return a, err
 }
 
-// readWhole compares the sum of all bytes with the one at the archive's end.
+// readWhole reads the whole archive and compares its checksum with the one at its end.
 func readWhole(ctx context.Context, s store.Store, a Listed) (err error) {
 	r, err := s.Read(ctx, a.Name, 0, -1)
 	if err != nil {

@@ -2,15 +2,15 @@ package schedule
 
 import "time"
 
-// Skew is how far the machines' clocks may be apart. What is dated further ahead was dated by a clock that was wrong, or is looked at
-// with one that is.
+// Skew is the largest tolerated difference between the machines' clocks. A time that is further in the future is
+// attributed to a wrong clock.
 const Skew = 5 * time.Minute
 
-// ahead reports whether a time is in the future. What is dated so is not the latest that there is: else nothing would be due, and
-// nothing newer, until that time has come.
+// ahead reports whether at is more than [Skew] after now. Such a time must not count as the latest, or no backup would
+// be due until then.
 func ahead(at, now time.Time) bool { return at.After(now.Add(Skew)) }
 
-// later reports whether a was after b, as far as times can be believed: what is dated ahead counts as before all that is not.
+// later reports whether a is after b. A time in the future counts as earlier than every other time.
 func later(a, b, now time.Time) bool {
 	if ahead(a, now) != ahead(b, now) {
 		return ahead(b, now)
@@ -18,7 +18,7 @@ func later(a, b, now time.Time) bool {
 	return a.After(b)
 }
 
-// Ahead reports whether the turn is dated in the future.
+// Ahead reports whether the run started more than [Skew] after now. It returns false for a nil t.
 func (t *Turn) Ahead(now time.Time) bool { return t != nil && ahead(t.Began, now) }
 
 // newer reports whether t was after other, which may be nil.

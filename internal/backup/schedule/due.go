@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Due reports whether the schedule has come round since a time. systemd itself says so, by which the timers go, too.
+// Due reports whether the systemd calendar expression schedule has elapsed between since and now. It runs
+// systemd-analyze.
 func Due(ctx context.Context, schedule string, since time.Time) (bool, error) {
 	ask := CalendarQuestion(schedule, since)
 	said, err := exec.CommandContext(ctx, ask[0], ask[1:]...).Output()
@@ -27,15 +28,15 @@ func Due(ctx context.Context, schedule string, since time.Time) (bool, error) {
 	return !next.IsZero() && !next.After(time.Now()), nil
 }
 
-// CalendarQuestion is the command that says when a schedule comes round after a time. It is meant for control planes: others may not
-// have systemd, and have another time zone.
+// CalendarQuestion returns the systemd-analyze command line that prints when schedule next elapses after since. Run it
+// on a control plane: other machines may lack systemd or have another time zone.
 func CalendarQuestion(schedule string, since time.Time) []string {
 	const form = "2006-01-02 15:04:05 MST"
 	return []string{"env", "LC_ALL=C", "SYSTEMD_COLORS=0", "systemd-analyze", "calendar", "--base-time=" + since.UTC().Format(form), "--", schedule}
 }
 
-// CalendarAnswer reads what systemd-analyze calendar prints: in UTC where the machine's own time is another. It is zero where the
-// schedule does not come round any more.
+// CalendarAnswer parses the output of the command from [CalendarQuestion], and returns the time in UTC. It returns the
+// zero time if the schedule never elapses again.
 func CalendarAnswer(said string) (time.Time, error) {
 	for _, line := range []string{`(?m)^\s*\(in UTC\): \w+ (\S+ \S+) UTC$`, `(?m)^\s*Next elapse: \w+ (\S+ \S+) UTC$`} {
 		if found := regexp.MustCompile(line).FindStringSubmatch(said); found != nil {

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// Extension is how archives are called.
+// Extension is the file name extension of archives.
 const Extension = ".slipway"
 
-// FileName is how an archive of that cluster and time is called. By the writer, archive.Etcd's Cluster or "", a cluster and a copy of it that put
-// archives into one place at one time do not want the same name.
+// FileName returns the file name for an archive of cluster that was taken at the given time. writer is the etcd cluster
+// ID, or "". It keeps the names of a cluster and a restored copy apart in a shared store.
 func FileName(cluster string, taken time.Time, writer string) string {
 	if writer != "" {
 		writer = "-" + writer
@@ -17,7 +17,7 @@ func FileName(cluster string, taken time.Time, writer string) string {
 	return cluster + "-" + taken.UTC().Format(stamp) + writer + Extension
 }
 
-// TimeOf is the time in a name that FileName gives.
+// TimeOf returns the time in a file name from [FileName]. It returns false for any other name.
 func TimeOf(name string) (time.Time, bool) {
 	found := named.FindStringSubmatch(name)
 	if found == nil {

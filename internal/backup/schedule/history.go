@@ -14,44 +14,46 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// Turn is what came of one turn: an archive that was made, or one that was proven.
+// Turn is the record of one scheduled backup or verification, successful or not.
 type Turn struct {
 	Node     string       `json:"node"`
 	Began    time.Time    `json:"began"`
 	Seconds  float64      `json:"seconds"`
-	Archive  string       `json:"archive,omitempty"` // its name
-	Sums     archive.Sums `json:"sums,omitzero"`     // of an archive to prove: a copy of it may have any name
-	Writer   string       `json:"writer,omitempty"`  // Owner's, of an archive that was made
-	Places   []string     `json:"places,omitempty"`  // where it lies
+	Archive  string       `json:"archive,omitempty"` // file name
+	Sums     archive.Sums `json:"sums,omitzero"`     // identifies the verified archive, whatever its name
+	Writer   string       `json:"writer,omitempty"`  // etcd cluster ID in the new archive
+	Places   []string     `json:"places,omitempty"`  // paths and URLs of the archive
 	Bytes    int64        `json:"bytes,omitempty"`
 	Revision int64        `json:"revision,omitempty"`
-	Deleted  []string     `json:"deleted,omitempty"` // older archives
-	Kept     []string     `json:"kept,omitempty"`    // places where older archives were to go and did not, and why
-	Found    string       `json:"found,omitempty"`   // what a proof has shown
-	Open     []string     `json:"open,omitempty"`    // what a proof could not look at
+	Deleted  []string     `json:"deleted,omitempty"` // older archives that retention deleted
+	Kept     []string     `json:"kept,omitempty"`    // stores where retention was skipped or failed, and why
+	Found    string       `json:"found,omitempty"`   // summary of what was verified
+	Open     []string     `json:"open,omitempty"`    // what could not be verified
 	Error    string       `json:"error,omitempty"`
-	Against  bool         `json:"against,omitempty"` // a proof that failed at the archive, not before it came to look at it
+	Against  bool         `json:"against,omitempty"` // verification failed because of the archive itself
 }
 
-// mostTold is how many of the things that a turn has to say are remembered.
+// mostTold limits each list of messages in a [Turn].
 const mostTold = 20
 
-// tell makes what the turn says fit to be kept and shown. Some of it are words of archives, programs and servers.
+// tell makes the texts safe to store and print. Some come from archives, programs and servers.
 func (t *Turn) tell() {
 	t.Node, t.Archive, t.Found, t.Error = sanitize.Line(t.Node), sanitize.Line(t.Archive), sanitize.Line(t.Found), sanitize.Line(t.Error)
 	t.Open, t.Kept = sanitize.Lines(t.Open, mostTold), sanitize.Lines(t.Kept, mostTold)
 }
 
-// History is what happened last, on one machine or in the cluster. Nothing in it is secret.
+// History holds the last successful and the last failed backup and verification, of one machine or of the cluster. A
+// field is nil if there was no such run. History holds no secrets.
 type History struct {
-	Made        *Turn `json:"made,omitempty"` // the last archive
+	Made        *Turn `json:"made,omitempty"` // the last successful backup
 	MakeFailed  *Turn `json:"makeFailed,omitempty"`
-	Proven      *Turn `json:"proven,omitempty"`
+	Proven      *Turn `json:"proven,omitempty"` // the last successful verification
 	ProofFailed *Turn `json:"proofFailed,omitempty"`
-	lost        error // why what was remembered before is not known
+	lost        error // why the stored history could not be decoded
 }
 
-// Merge takes over from other what is newer. What is dated in the future is so only beside what is, too.
+// Merge replaces each run in h with the one from other, if that is newer. A run dated in the future counts as older
+// than one that is not.
 func (h *History) Merge(other History) {
 	now := time.Now()
 	for _, pair := range []struct {
@@ -64,12 +66,12 @@ func (h *History) Merge(other History) {
 	}
 }
 
-// named reports whether the last archive that was made, or was not made everywhere, is called so.
+// named reports whether the last successful or failed backup used this archive name.
 func (h History) named(archive string) bool {
 	return h.Made != nil && h.Made.Archive == archive || h.MakeFailed != nil && h.MakeFailed.Archive == archive
 }
 
-// DecodeHistory reads what History is written as; of nothing it is an empty one.
+// DecodeHistory parses a [History] from JSON and sanitizes its texts. Empty input gives an empty history.
 func DecodeHistory(text []byte) (h History, err error) {
 	if len(text) == 0 {
 		return h, nil
@@ -85,8 +87,7 @@ func DecodeHistory(text []byte) (h History, err error) {
 	return h, nil
 }
 
-// noted is the history in the file at path, empty where there is none or none that can be read: it only tells of the past, and is written
-// anew.
+// noted reads the history at path. A missing or corrupt file gives an empty history, and is rewritten later.
 func noted(path string) (History, error) {
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -99,7 +100,7 @@ func noted(path string) (History, error) {
 	return h, nil
 }
 
-// note adds to the history in the file at path, which is replaced in one step.
+// note merges add into the history at path, and replaces the file atomically.
 func note(path string, add History) error {
 	h, err := noted(path)
 	if err != nil {

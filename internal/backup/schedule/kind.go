@@ -2,16 +2,16 @@ package schedule
 
 import "time"
 
-// Kind is what a turn is for.
+// Kind is the kind of a scheduled run: backup or verification.
 type Kind int
 
-// The two that there are.
+// The kinds of scheduled runs.
 const (
-	Making  Kind = iota // an archive
-	Proving             // of the newest
+	Making  Kind = iota // creates an archive
+	Proving             // verifies the newest archive
 )
 
-// last is the turn of its kind that went well last.
+// last returns the last successful run of kind k, or nil.
 func (k Kind) last(h History) *Turn {
 	if k == Proving {
 		return h.Proven
@@ -19,7 +19,7 @@ func (k Kind) last(h History) *Turn {
 	return h.Made
 }
 
-// history is what there is to remember of a turn.
+// history returns a history that holds only t.
 func (k Kind) history(t *Turn) History {
 	switch {
 	case k == Proving && t.Error != "":
@@ -32,8 +32,8 @@ func (k Kind) history(t *Turn) History {
 	return History{Made: t}
 }
 
-// NotBegun keeps in the machine's own History, at path, that a turn ended by err before there was anybody to take it. Only there: what is
-// missing may be what etcd is reached with. Where the history cannot be written, the error of that is returned.
+// NotBegun records in the history file at path that a run on node failed with err before it could start. It does not
+// write to etcd, which may be unreachable. It returns the failed run, and any error from writing the file.
 func (k Kind) NotBegun(path, node string, err error) (*Turn, error) {
 	t := &Turn{Node: node, Began: time.Now().UTC()}
 	t.finish(err)

@@ -15,7 +15,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// takeAndStore takes an archive and keeps it in every store; one that fails does not keep it from the others.
+// takeAndStore creates an archive and writes it to every store, even if some stores fail.
 func (m *Maker) takeAndStore(ctx context.Context, t *Turn, h History) (err error) {
 	recipients, err := m.Settings.recipients()
 	if err != nil {
@@ -61,8 +61,8 @@ func (m *Maker) takeAndStore(ctx context.Context, t *Turn, h History) (err error
 	return errors.Join(append(errs, ctx.Err())...)
 }
 
-// retain deletes older archives from the store. What goes wrong is told with the turn: the archive is made all the same, and the next in line would
-// only make one more.
+// retain prunes old archives in s. It notes failures in t without failing the run: the next control plane would only
+// make another archive.
 func (m *Maker) retain(ctx context.Context, s store.Store, t *Turn, h History) {
 	owner, err := m.owner(ctx)
 	if err != nil {
@@ -79,8 +79,7 @@ func (m *Maker) retain(ctx context.Context, s store.Store, t *Turn, h History) {
 	}
 }
 
-// name gives the turn's archive its name. Names go by the second: where the turn before has this one's, in a directory that the machines
-// share or in the object store, the turn begins with the next.
+// name sets t.Archive. Names have a resolution of one second, so it waits if the previous run used the same name.
 func (m *Maker) name(ctx context.Context, t *Turn, h History) error {
 	own, err := noted(m.History) // what the cluster remembers may have been lost
 	if err != nil {
@@ -105,7 +104,7 @@ func (m *Maker) name(ctx context.Context, t *Turn, h History) error {
 	}
 }
 
-// keep puts the archive at path into the store; into a directory only where there is room for it.
+// keep writes the archive at path to s. For a directory, it checks the free space first.
 func (m *Maker) keep(ctx context.Context, s store.Store, t *Turn, path string) error {
 	if store.Near(s) {
 		if err := m.room(s.Path(""), "the archive", t.Bytes); err != nil {
@@ -115,7 +114,7 @@ func (m *Maker) keep(ctx context.Context, s store.Store, t *Turn, path string) e
 	return store.Keep(ctx, s, t.Archive, path)
 }
 
-// scratch is a folder for what is made and unpacked. What a turn that was killed left is deleted, before it is looked whether there is room.
+// scratch creates a temporary directory, and deletes those that killed runs have left.
 func (m *Maker) scratch() (*scratch.Dir, error) {
 	if err := durable.MkdirAll(m.folder(), 0o700); err != nil {
 		return nil, err
@@ -123,7 +122,7 @@ func (m *Maker) scratch() (*scratch.Dir, error) {
 	return scratch.New(m.folder(), scratchPrefix)
 }
 
-// owner is the cluster that the machine is part of.
+// owner returns the [Owner] for this machine's cluster.
 func (m *Maker) owner(ctx context.Context) (Owner, error) {
 	certs, err := pki.Trusted(m.Files[layout.PKI+"/ca.crt"])
 	if err != nil {
@@ -137,7 +136,7 @@ func (m *Maker) owner(ctx context.Context) (Owner, error) {
 
 func (m *Maker) folder() string { return filepath.Dir(m.History) }
 
-// roomToTake is nil where there is room for the snapshot, and beside it for the copy that it is compared by and then for the archive.
+// roomToTake checks that there is space for the snapshot and for one copy of it.
 func (m *Maker) roomToTake(ctx context.Context) error {
 	status, err := m.Member.Status(ctx)
 	if err != nil {
@@ -146,7 +145,7 @@ func (m *Maker) roomToTake(ctx context.Context) error {
 	return m.room(m.folder(), "a backup", 2*status.DBSize)
 }
 
-// room is nil where so many bytes can be written below the path, which need not be there yet, with some to spare.
+// room checks that the file system of path has the given bytes free, plus a reserve. path need not exist.
 func (m *Maker) room(path, what string, bytes int64) error {
 	return scratch.Room(path, what, bytes, m.Free)
 }

@@ -9,33 +9,35 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// Maker makes archives on one control plane, and proves them, when it is their time and nobody else has done it.
+// Maker runs the scheduled backups and verifications on one control plane.
 type Maker struct {
 	Settings    Settings
-	Member      *etcd.Client      // the machine's own
-	Files       map[string][]byte // of pki.LastingPaths, as they are on the machine
-	Kubernetes  string            // version that runs
+	Member      *etcd.Client      // client of the local etcd member
+	Files       map[string][]byte // contents of pki.LastingPaths on this machine
+	Kubernetes  string            // running version
 	Slipway     string            // version of this program
-	Credentials string            // path; for an object store only
-	History     string            // path of the machine's own History; archives are made in a folder beside it
-	// LeaderDelay is how long the machine of etcd's leader lets the others go first. Zero means five seconds.
+	Credentials string            // path of the object store's credentials
+	History     string            // path of the local history file; its directory also holds temporary files
+	// LeaderDelay is how long the etcd leader's machine waits, so that a follower gets the lock first. Zero means five
+	// seconds.
 	LeaderDelay time.Duration
-	// Due reports whether a schedule has come round since a time.
+	// Due reports whether schedule has elapsed between since and now.
 	Due func(ctx context.Context, schedule string, since time.Time) (bool, error)
-	// Free is how many bytes can be written to the file system that a path is on.
+	// Free returns the free bytes on the file system of path.
 	Free func(path string) (int64, error)
-	// Prove proves the archive at path with keys, which are Files, unless its snapshot is larger than the quota of the cluster's etcd allows
-	// for. An error that is ErrNotTried says nothing against the archive.
+	// Prove verifies the archive at path. keys is [Maker.Files], and quota is etcd's quota in bytes, which limits the
+	// snapshot's size. An error that wraps [ErrNotTried] does not mean that the archive is bad.
 	Prove func(ctx context.Context, path string, keys map[string][]byte, quota int64) (Proof, error)
 }
 
-// Make makes an archive and puts it into every store, unless another machine has since the schedule came round last: then there is
-// no Turn. A Turn that failed has an Error, which is the error, too. Either way it is remembered, on the machine and in etcd.
+// Make creates an archive, writes it to every store, and prunes old archives. It returns nil, nil if no backup is due,
+// for example because another control plane has made it. A failed run is returned together with its error. The run is
+// recorded on this machine and, if it got the lock, in etcd.
 func (m *Maker) Make(ctx context.Context) (*Turn, error) {
 	return m.turn(ctx, Making, m.Settings.Schedule, m.takeAndStore)
 }
 
-// turn waits for this machine's turn and does what is due.
+// turn takes the lock in etcd, calls work if the schedule has elapsed, and records the result.
 func (m *Maker) turn(ctx context.Context, kind Kind, schedule string, work func(context.Context, *Turn, History) error) (*Turn, error) {
 	t := &Turn{Node: m.Settings.Node, Began: time.Now().UTC()}
 	done := false
@@ -66,8 +68,8 @@ func (m *Maker) turn(ctx context.Context, kind Kind, schedule string, work func(
 	return t, errors.Join(err, note(m.History, kind.history(t)))
 }
 
-// due reports whether the schedule has come round since the turn before, nil for none. One that is dated in the future says nothing of
-// when it was: better an archive too many than none until that day.
+// due reports whether the schedule has elapsed since the run before. It returns true if before is nil or is dated in
+// the future.
 func (m *Maker) due(ctx context.Context, schedule string, before *Turn) (bool, error) {
 	if before == nil || before.Ahead(time.Now()) {
 		return true, nil
@@ -83,7 +85,7 @@ func (t *Turn) finish(err error) {
 	t.tell()
 }
 
-// yield lets the others go first where this machine's member leads.
+// yield waits for [Maker.LeaderDelay] if the local etcd member is the leader and has followers.
 func (m *Maker) yield(ctx context.Context) error {
 	status, err := m.Member.Status(ctx)
 	if err != nil {

@@ -12,16 +12,17 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Owner says which archives are a cluster's own. A cluster that was restored elsewhere beside the original has the same authority, bucket and
-// schedule. Its etcd has another ID, as after every restore: so each deletes what it has written itself, and nothing of the other's.
+// Owner identifies the archives that a cluster wrote and may delete. A restored copy shares the CA and the bucket with
+// the original, but has another etcd cluster ID. So neither deletes the other's archives.
 type Owner struct {
-	Cluster  string   // archive.Cluster's ID
-	SignedBy string   // hash of the authority's key
-	Writer   string   // archive.Etcd's Cluster, of archives that it makes now
-	Replaced []string // those of clusters whose place it has taken, as the operator says
+	Cluster  string   // cluster ID, as in archive.Cluster
+	SignedBy string   // hash of the CA's public key
+	Writer   string   // current etcd cluster ID, in hex
+	Replaced []string // etcd cluster IDs of the clusters that this one has replaced
 }
 
-// OwnerOf is the cluster with those certificates that the member belongs to.
+// OwnerOf returns the [Owner] for the cluster with these certificates. It asks member for the etcd cluster ID and for
+// the clusters that were replaced.
 func OwnerOf(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner, error) {
 	status, err := member.Status(ctx)
 	if err != nil {
@@ -38,7 +39,8 @@ func OwnerOf(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner, e
 	return o, nil
 }
 
-// Replace remembers that the cluster has taken the place of another for good, whose archives are its own from now on.
+// Replace records in etcd that this cluster has permanently replaced the one with the etcd cluster ID writer. From the
+// next [OwnerOf] on, that writer's archives count as this cluster's own. It is idempotent.
 func (o Owner) Replace(ctx context.Context, member *etcd.Client, writer string) error {
 	if slices.Contains(o.Replaced, writer) {
 		return nil
@@ -50,15 +52,17 @@ func (o Owner) Replace(ctx context.Context, member *etcd.Client, writer string) 
 	return member.Remember(ctx, o.replacedKey(), text)
 }
 
-// replacedKey names the writer: what is restored from the cluster's archives, such as a copy, has another and does not take this over.
+// replacedKey includes the etcd cluster ID, so that a restored copy does not inherit the list.
 func (o Owner) replacedKey() string { return "/slipway/backup/replaced/" + o.Writer }
 
-// Related reports whether the archive is of this cluster, whichever copy of it or predecessor has written it.
+// Related reports whether the archive has this cluster's ID and CA signature. That includes archives of restored copies
+// and of predecessors. It returns false for a nil m.
 func (o Owner) Related(m *archive.Manifest) bool {
 	return m != nil && m.Cluster.ID == o.Cluster && m.SignedBy() == o.SignedBy
 }
 
-// Owns reports whether the archive is the cluster's own to delete.
+// Owns reports whether this cluster, or one that it has replaced, wrote the archive. Retention deletes only such
+// archives.
 func (o Owner) Owns(m *archive.Manifest) bool {
 	return o.Related(m) && (m.Etcd.Cluster == o.Writer || slices.Contains(o.Replaced, m.Etcd.Cluster))
 }

@@ -9,18 +9,17 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
-// Proof is what came of proving an archive.
+// Proof summarizes the verification of one archive.
 type Proof struct {
-	Found string   // what of it was proven
-	Open  []string // what could not be looked at
+	Found string   // what was verified
+	Open  []string // what could not be verified
 }
 
-// ErrNotTried is a proof that could not be carried out: nothing is proven, and nothing found wrong.
+// ErrNotTried means that a verification could not be carried out. It says nothing about the archive.
 var ErrNotTried = errors.New("nothing of it was proven")
 
-// Check proves the newest archive that this machine can reach, unless another machine has proven one since the schedule came round
-// last, or there is none yet of this very cluster, or it is for another to do: an archive that lies in a directory only is proven by who made it.
-// What comes of it is told as by Make.
+// Check verifies the cluster's newest archive, and records the run as [Maker.Make] does. It returns nil, nil if no
+// verification is due, if the cluster has no archive yet, or if the archive exists only on another control plane.
 func (m *Maker) Check(ctx context.Context) (*Turn, error) {
 	owner, err := m.owner(ctx)
 	if err != nil {
@@ -73,8 +72,7 @@ func (m *Maker) check(ctx context.Context, t *Turn, h History, owner Owner) (err
 	return err
 }
 
-// quota is that of the cluster's etcd, in bytes, or the size of its database where that is larger: the quota was made smaller then. A
-// negative one is none.
+// quota returns etcd's quota in bytes, or the size of the database if that is larger. A negative value means no quota.
 func (m *Maker) quota(ctx context.Context) (int64, error) {
 	status, err := m.Member.Status(ctx)
 	if err != nil || status.Quota < 0 {
@@ -83,9 +81,9 @@ func (m *Maker) quota(ctx context.Context) (int64, error) {
 	return max(status.Quota, status.DBSize), nil
 }
 
-// newestOf is the cluster's newest archive of a catalogue. One that is damaged counts, and so does the one that was made last where it
-// cannot be read: that it is no good must be told. Others that cannot be read are passed over. Of several with the same manifest it is the one with the name that the cluster
-// gave it: anybody who can write there can put the manifest, signature and all, before other data.
+// newestOf returns the cluster's newest archive in all, even a damaged one. It fails if the last backup is unreadable,
+// and skips other unreadable files. Among copies with the same manifest it prefers the name in h, because an attacker
+// can put a signed manifest in front of other data.
 func newestOf(all []Listed, owner Owner, h History) (Listed, error) {
 	unread := ""
 	for _, a := range all {

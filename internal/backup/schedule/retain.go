@@ -11,17 +11,18 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
-// Retention says which archives of a store stay.
+// Retention is the policy by which [Retain] deletes old archives.
 type Retention struct {
 	Owner
-	Keep   int          // so many of the newest stay
-	Made   string       // name of the one that was just made, which stays whatever the clocks say; "" for none
-	Proven archive.Sums // of the last one that was proven, which stays beside them, whatever it is called; none where none is known
-	Doubt  string       // why none is deleted at all; "" where nothing speaks against it
+	Keep   int          // how many of the newest archives to keep
+	Made   string       // name of the new archive, which is always kept; "" for none
+	Proven archive.Sums // identifies the last verified archive, which is always kept; zero for none
+	Doubt  string       // if not empty, nothing is deleted, for this reason
 }
 
-// Retention is what to keep of the archives of a cluster that remembers this, once the one called made is: beside the newest the last one of which it is known that
-// it can be restored. As long as proofs are to be made and the last one has found fault, older archives may be the only good ones.
+// Retention returns the policy to apply after a backup: keep the newest keep archives, the new one named made, and the
+// last verified one. The policy deletes nothing if the history was unreadable, or if proofs (scheduled verification) is
+// set and the last verification found a bad archive.
 func (h History) Retention(owner Owner, made string, keep int, proofs bool) Retention {
 	r := Retention{Owner: owner, Made: made, Keep: keep}
 	if h.Proven != nil {
@@ -37,13 +38,12 @@ func (h History) Retention(owner Owner, made string, keep int, proofs bool) Rete
 	return r
 }
 
-// Retain deletes the oldest archives of the cluster from the store that need not stay, and returns their paths; or it deletes none, and
-// returns why, where something speaks against it.
-// Only archives that are whole and the owner's count, and only they are deleted: a damaged one, one that cannot be read, one that is not signed, another
-// cluster's or that of a copy, or any other file is never touched. Nor does one count twice that somebody has copied under other names.
-// One that is dated in the future is neither: as the newest it would push good ones out, and it may be as good as they.
-// In a directory that is whole which has the right sum; in an object store, which looks after sums itself, what ends as an archive
-// does. Where something is to be deleted, the newest that stays is read from beginning to end first.
+// Retain deletes the archives in s that the policy does not keep, and returns their paths. If [Retention.Doubt]
+// prevents a deletion, it deletes nothing and returns the reason as withheld. Before deleting, it verifies the checksum
+// of the newest archive.
+//
+// Only intact, signed archives of the policy's [Owner] are counted or deleted. Copies under other names count once.
+// Archives dated in the future are ignored.
 func Retain(ctx context.Context, s store.Store, how Retention) (deleted []string, withheld string, err error) {
 	if how.Keep < 1 {
 		return nil, "", errors.New("at least one archive must be kept")
@@ -73,7 +73,7 @@ func Retain(ctx context.Context, s store.Store, how Retention) (deleted []string
 	return deleted, "", errors.Join(errs...)
 }
 
-// sort are the cluster's archives that count, newest first, and those of them that need not stay.
+// sort returns the archives that count, newest first, and those among them to delete.
 func (how Retention) sort(all []Listed) (own, old []Listed) {
 	for _, a := range all { // newest first
 		copied := func(other Listed) bool { return other.Manifest.Sums == a.Manifest.Sums }

@@ -11,40 +11,41 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// Where a control plane finds what it needs to make archives by itself, and where it keeps what came of it.
+// Paths on a control plane: the backup settings, the object store's credentials, and the local [History].
 const (
 	SettingsPath    = layout.Settings + "/backup.json"
 	CredentialsPath = layout.Settings + "/s3-credentials" // in the form of AWS's shared credentials
 	HistoryPath     = layout.Home + "/backup/last.json"
 )
 
-// SettingsVersion is the version of Settings that this program writes and reads.
+// SettingsVersion is the format version of [Settings] that this program writes and reads.
 const SettingsVersion = 1
 
-// Settings are what a control plane needs to know to make archives by itself. Nothing in them is secret.
+// Settings configures scheduled backups on one control plane. It is stored at [SettingsPath] and holds no secrets.
 type Settings struct {
 	Version    int             `json:"version"`
 	Node       string          `json:"node"`
 	Etcd       string          `json:"etcd"` // URL of the machine's own member
 	Cluster    archive.Cluster `json:"cluster"`
-	Kubernetes string          `json:"kubernetes"` // version declared
-	Schedule   string          `json:"schedule"`   // as systemd takes it
-	Verify     string          `json:"verify,omitempty"`
-	Retain     int             `json:"retain"`
+	Kubernetes string          `json:"kubernetes"`       // version declared
+	Schedule   string          `json:"schedule"`         // when to back up, as a systemd calendar expression
+	Verify     string          `json:"verify,omitempty"` // when to verify, likewise; "" for never
+	Retain     int             `json:"retain"`           // how many archives to keep
 	Recipients []string        `json:"recipients"`
 	Directory  string          `json:"directory"`
 	Bucket     *store.Bucket   `json:"s3,omitempty"`
-	Spec       string          `json:"spec"` // the cluster's declaration
+	Spec       string          `json:"spec"` // the cluster file
 }
 
-// Encode is s as ReadSettings takes it; the same settings give the same bytes.
+// Encode returns s as JSON for [ReadSettings]. Equal settings give equal bytes.
 func (s Settings) Encode() ([]byte, error) {
 	s.Version = SettingsVersion
 	text, err := json.MarshalIndent(s, "", "  ")
 	return append(text, '\n'), err
 }
 
-// ReadSettings reads those at path. The error is fs.ErrNotExist where no archives are made by schedule.
+// ReadSettings reads the settings file at path. The error wraps [fs.ErrNotExist] if the machine has no scheduled
+// backups.
 func ReadSettings(path string) (s Settings, err error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -61,7 +62,8 @@ func ReadSettings(path string) (s Settings, err error) {
 	return s, nil
 }
 
-// Stores are all places that archives go to, the directory first.
+// Stores returns the stores that archives are written to: the local directory, and then the bucket if there is one.
+// credentials is the path of the bucket's credentials file.
 func (s Settings) Stores(credentials string) ([]store.Store, error) {
 	out := []store.Store{store.Dir(s.Directory)}
 	if s.Bucket == nil {

@@ -8,13 +8,13 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// Keys in etcd, beside what is Kubernetes'.
+// Keys in etcd, outside the prefix of Kubernetes.
 const (
-	turnKey = "/slipway/backup/turn" // held by the control plane whose turn it is
+	turnKey = "/slipway/backup/turn" // lock, held by the control plane that runs
 	lastKey = "/slipway/backup/last" // the cluster's History
 )
 
-// Recall is what the cluster remembers of its backups, as the member knows it.
+// Recall reads the cluster's backup history from etcd. It reads the member's local copy, which may be stale.
 func Recall(ctx context.Context, member *etcd.Client) (History, error) {
 	text, err := member.Recall(ctx, lastKey, true)
 	if err != nil {
@@ -23,8 +23,7 @@ func Recall(ctx context.Context, member *etcd.Client) (History, error) {
 	return DecodeHistory(text)
 }
 
-// recall is what the cluster remembers now, by a quorum. What cannot be read ends no turn: it only tells of the past, and is written anew
-// after it.
+// recall reads the cluster's history with a quorum. A corrupt history is not an error: it is rewritten after the run.
 func (m *Maker) recall(ctx context.Context) (History, error) {
 	text, err := m.Member.Recall(ctx, lastKey, false)
 	if err != nil {
@@ -37,8 +36,8 @@ func (m *Maker) recall(ctx context.Context) (History, error) {
 	return h, nil
 }
 
-// remember adds to what the cluster remembers: as it is now, for who took too long has lost the turn to another meanwhile. Whatever ended
-// the work, that it ended is told.
+// remember merges add into the cluster's history, even if ctx has ended. It reads the history again, because a slow run
+// may have lost the lock.
 func (m *Maker) remember(ctx context.Context, add History) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()

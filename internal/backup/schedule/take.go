@@ -1,4 +1,6 @@
-// Package schedule takes archives of a cluster.
+// Package schedule runs the scheduled backups of a cluster, and their verification, on the control planes. A lock in
+// etcd lets one control plane run at a time. The package also creates, names, lists and prunes archives for the backup
+// commands.
 package schedule
 
 import (
@@ -16,24 +18,24 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Source is one control plane that an archive is taken from.
+// Source describes the control plane that [Take] backs up, and what else goes into the archive.
 type Source struct {
 	Node       string
 	Member     *etcd.Client
 	Cluster    archive.Cluster
-	CAHash     string            // that Files must have, as pki.Set.CAHash; "" on the machine itself, which knows no other
+	CAHash     string            // expected pki.Set.CAHash of Files; "" skips the check
 	Kubernetes string            // version of the cluster
 	Slipway    string            // version of this program
-	Spec       []byte            // the cluster's declaration
-	Files      map[string][]byte // of pki.LastingPaths, as they are on the machine
+	Spec       []byte            // the cluster file
+	Files      map[string][]byte // contents of pki.LastingPaths on the machine
 	Recipients []archive.Recipient
 }
 
-// scratchPrefix is that of the folders beside archives in which they are made.
+// scratchPrefix starts the names of the temporary directories in which archives are made.
 const scratchPrefix = ".slipway-backup-"
 
-// Take writes an archive to path, whole or not at all. The member must have a quorum behind it: an archive of a member that
-// was left behind would be one of the past.
+// Take takes an etcd snapshot from the source, atomically writes an archive to path, and returns its manifest. It fails
+// if the member has no quorum, because its data could be stale.
 func Take(ctx context.Context, from Source, path string) (m archive.Manifest, err error) {
 	signer, err := from.check()
 	if err != nil {
@@ -75,8 +77,7 @@ func Take(ctx context.Context, from Source, path string) (m archive.Manifest, er
 	return archive.Create(path, archive.Contents{Manifest: m, Spec: from.Spec, Secrets: from.Files, Recipients: from.Recipients, Signer: signer, Snapshot: snapshot})
 }
 
-// check makes sure that the keys are all there and belong to the cluster before anything is written: an archive without them
-// would be found out when it is needed. It returns the one that signs the archive.
+// check verifies that the keys are complete and belong to the cluster. It returns the key that signs the archive.
 func (from Source) check() (crypto.Signer, error) {
 	set, err := pki.Rebuild(map[string]map[string][]byte{from.Node: from.Files})
 	if err != nil {

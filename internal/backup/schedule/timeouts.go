@@ -2,13 +2,15 @@ package schedule
 
 import "time"
 
-// courtesy is how long a leader lets the others go first, who have less to do. TurnWithin bounds the work of one turn, from when it is
-// given. All timers go off at once: who waits must outlast two who hang, one after the other. StartWithin is when whoever has started
-// may take it for lost: then the machine's own disk does not answer.
+// Time limits of a scheduled run.
 const (
-	courtesy    = 5 * time.Second
-	TurnWithin  = 2 * time.Hour
-	waitWithin  = 2*TurnWithin + time.Hour
-	grace       = 5 * time.Minute
+	// courtesy is the default of [Maker.LeaderDelay].
+	courtesy = 5 * time.Second
+	// TurnWithin limits one backup or verification, counted from when it gets the lock.
+	TurnWithin = 2 * time.Hour
+	// waitWithin limits the wait for the lock. All timers fire at once, so it must outlast two runs that hang.
+	waitWithin = 2*TurnWithin + time.Hour
+	grace      = 5 * time.Minute
+	// StartWithin limits the whole process: the wait for the lock, the run, and the cleanup.
 	StartWithin = waitWithin + TurnWithin + 2*grace
 )

@@ -15,7 +15,8 @@ import (
 // dir is a directory. What is being written has a hidden name until it is whole and on disk.
 type dir struct{ path string }
 
-// Dir is the directory at path, which is made with mode 0700 when the first file goes there. An absent one is empty.
+// Dir returns a [Store] for the directory at path. The first Put creates the directory with mode 0700. A missing
+// directory is an empty store.
 func Dir(path string) Store { return dir{path} }
 
 func (d dir) Path(name string) string { return filepath.Join(d.path, name) }
@@ -51,7 +52,7 @@ func (d dir) Put(ctx context.Context, name, path string) (err error) {
 	return durable.SyncDir(d.path)
 }
 
-// copyFile is whole and on disk when it returns nil.
+// copyFile copies a file and syncs the copy.
 func copyFile(ctx context.Context, from, to string) error {
 	in, err := os.Open(from)
 	if err != nil {
@@ -118,7 +119,7 @@ func (d dir) Delete(_ context.Context, name string) error {
 	return durable.SyncDir(d.path)
 }
 
-// reader ends with its context.
+// reader fails once its context has ended.
 type reader struct {
 	ctx context.Context
 	r   io.Reader

@@ -18,17 +18,17 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// Bucket is where in an object store archives go, and how it is reached. Nothing in it is secret.
+// Bucket is the location of archives in an object store, with the connection settings. It holds no secrets.
 type Bucket struct {
 	Endpoint string `json:"endpoint"` // host, or host:port
 	Name     string `json:"bucket"`
-	Prefix   string `json:"prefix,omitempty"` // without slashes at its ends
+	Prefix   string `json:"prefix,omitempty"` // no leading or trailing slash
 	Region   string `json:"region"`
 	Insecure bool   `json:"insecure,omitempty"` // plain HTTP
 	CA       []byte `json:"ca,omitempty"`       // PEM; nil for the system's authorities
 }
 
-// ParseBucket reads s3://BUCKET or s3://BUCKET/PREFIX; ok is false for anything that does not begin so.
+// ParseBucket parses s3://BUCKET or s3://BUCKET/PREFIX. ok is false if text does not begin with s3://.
 func ParseBucket(text string) (b Bucket, ok bool, err error) {
 	rest, ok := strings.CutPrefix(text, "s3://")
 	if !ok {
@@ -42,11 +42,10 @@ func ParseBucket(text string) (b Bucket, ok bool, err error) {
 	return b, true, nil
 }
 
-// largestPut is the most that S3 takes in one request. What is sent so is there at once or not at all, and nothing is left of a
-// request that was cut off; what is larger goes in parts.
+// largestPut is S3's size limit for a single upload, which is atomic. Larger files use a multipart upload.
 const largestPut = 5 << 30
 
-// mostObjects is how many objects under a prefix are listed. A test lowers it.
+// mostObjects limits how many objects under a prefix are listed. A test lowers it.
 var mostObjects = 100_000
 
 type s3 struct {
@@ -54,8 +53,8 @@ type s3 struct {
 	client *minio.Client
 }
 
-// S3 prepares a store in a bucket, with the credentials in the file at path, in the form of AWS's shared credentials. It asks
-// nothing of the server yet.
+// S3 returns a [Store] for the bucket. path names a file in the format of AWS's shared credentials. S3 does not contact
+// the server.
 func S3(b Bucket, path string) (Store, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, fmt.Errorf("credentials of %s: %w", s3{Bucket: b}.Path(""), err)
@@ -184,7 +183,7 @@ func (s s3) Delete(ctx context.Context, name string) error {
 	return s.told(name, s.client.RemoveObject(ctx, s.Name, s.key(name), minio.RemoveObjectOptions{}))
 }
 
-// told is err as the errors of a Store are, with what it is about.
+// told converts an S3 error into the errors that [Store] documents.
 func (s s3) told(name string, err error) error {
 	if err == nil {
 		return nil

@@ -1,4 +1,4 @@
-// Package store keeps archives: in a directory, or in an object store of S3's kind.
+// Package store stores backup archives in a directory or in an S3-compatible object store.
 package store
 
 import (
@@ -15,39 +15,39 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Store keeps files under names. Safe for concurrent use.
+// Store is a flat collection of named files. It is safe for concurrent use.
 //
-// Names are plain: no folders, nothing hidden. Others may keep things in the same place; List passes over what has no plain name, and
-// nothing is ever changed that was not named. Of a name that is not there the error is fs.ErrNotExist, of one that may
-// not be read fs.ErrPermission.
+// A name has no slash and does not begin with a dot. A store ignores other files in the same location. Errors wrap
+// [fs.ErrNotExist] for a missing file, and [fs.ErrPermission] if access is denied.
 type Store interface {
-	// Put keeps the file at path under name, whole or not at all; where there is one of that name already, the error is fs.ErrExist
-	// and nothing is changed.
+	// Put atomically stores the local file at path under name. If name exists, Put changes nothing and returns
+	// [fs.ErrExist].
 	Put(ctx context.Context, name, path string) error
-	// List is what is there, sorted by name.
+	// List returns the files in the store, sorted by name.
 	List(ctx context.Context) ([]Entry, error)
-	// Read gives length bytes from offset on, or less where the file ends before; all of the rest with a negative length.
+	// Read returns a reader for up to length bytes of a file, starting at offset. A negative length reads to the end.
 	Read(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error)
 	// Delete deletes one file.
 	Delete(ctx context.Context, name string) error
-	// Path is how people name a file of the store, or with "" the store itself.
+	// Path returns the path or URL of a file, for display. With an empty name it returns that of the store.
 	Path(name string) string
 }
 
-// Near reports whether reading from s costs no more than a look at a disk.
+// Near reports whether s is a local directory, which is cheap to read.
 func Near(s Store) bool {
 	_, near := s.(dir)
 	return near
 }
 
-// Entry is one file.
+// Entry describes one file in a [Store].
 type Entry struct {
 	Name     string
 	Size     int64 // bytes
 	Modified time.Time
 }
 
-// Keep is Put that reads back what was put: nil says that the store gives the same bytes. What it does not give so is deleted again.
+// Keep stores the file at path under name, reads it back, and compares the checksums. If they differ, it deletes the
+// stored file and returns an error.
 func Keep(ctx context.Context, s Store, name, path string) error {
 	if err := s.Put(ctx, name, path); err != nil {
 		return err
@@ -75,11 +75,11 @@ func sumOf[R io.ReadCloser](r R, err error) (sum [sha256.Size]byte, _ error) {
 	return [sha256.Size]byte(h.Sum(nil)), errors.Join(err, r.Close())
 }
 
-// ErrTooLarge is a file that has more bytes than it may have.
+// ErrTooLarge means that a file exceeds the size limit given to [Fetch].
 var ErrTooLarge = errors.New("it is too large")
 
-// Fetch writes the file of that name to path, mode 0600, whole or not at all. Where it has more than most bytes, whatever the store said
-// before, the error is ErrTooLarge, and nothing is left.
+// Fetch atomically copies the named file from s to path, with mode 0600. If the file has more than most bytes, Fetch
+// returns [ErrTooLarge] and leaves nothing at path.
 func Fetch(ctx context.Context, s Store, name, path string, most int64) (err error) {
 	r, err := s.Read(ctx, name, 0, -1)
 	if err != nil {
@@ -101,7 +101,7 @@ func Fetch(ctx context.Context, s Store, name, path string, most int64) (err err
 	return out.Commit()
 }
 
-// plain reports whether name is one that a store takes.
+// plain reports whether a store accepts name.
 func plain(name string) bool {
 	return regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,254}$`).MatchString(name)
 }

@@ -32,8 +32,9 @@ const (
 	unfinished = "slipway.dev/undelete-unfinished"
 )
 
-// Apply carries the plan out. What the API refuses is noted in its step, and holds back only what needs it. The error is that of ctx.
-// If it is interrupted, a new plan has the rest.
+// Apply creates and updates the planned objects in the cluster. An API error is recorded in the object's step (see
+// [Plan.Recoveries]) and blocks only the steps that depend on it. Apply returns an error only if ctx ends. After an
+// interruption, a new plan covers the remaining work.
 func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) error {
 	var done atomic.Int64
 	waves := map[int][]*step{}

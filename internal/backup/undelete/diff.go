@@ -14,13 +14,14 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Hasher shows the values of Secrets as hashes. Its key is random, so nobody can test guesses against them. A nil Hasher shows the values.
+// Hasher renders objects for display, and replaces the values of Secrets with keyed hashes. The key is random, so
+// guesses cannot be tested against the hashes. A nil value renders Secrets unredacted.
 type Hasher struct{ key []byte }
 
-// NewHasher makes one with a new key.
+// NewHasher returns a [Hasher] with a new random key.
 func NewHasher() *Hasher { return &Hasher{[]byte(rand.Text())} }
 
-// Show is a copy of o for readers.
+// Show returns a copy of o without managedFields. In a Secret, hashes replace the values of data and annotations.
 func (h *Hasher) Show(o *Object) map[string]any {
 	o = o.copy()
 	drop(o.table("metadata"), "managedFields")
@@ -37,7 +38,7 @@ func (h *Hasher) Show(o *Object) map[string]any {
 	return o.Object
 }
 
-// YAML is Show as text.
+// YAML returns the result of [Hasher.Show] as YAML.
 func (h *Hasher) YAML(o *Object) string {
 	text, err := yaml.Marshal(h.Show(o))
 	if err != nil {
@@ -46,7 +47,8 @@ func (h *Hasher) YAML(o *Object) string {
 	return string(text)
 }
 
-// Diff lists what people and their tools have changed. It leaves out what an undelete does, and kinds that one side could not read.
+// Diff returns the selected objects that were created, changed or deleted between before and after, sorted by ID. It
+// omits objects that the cluster generates itself, and kinds that either side could not read.
 func Diff(before, after *Set, sel Selection, secrets *Hasher) []plan.Object {
 	out := []plan.Object{}
 	for _, was := range before.all {

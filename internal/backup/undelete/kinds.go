@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// leftOut reports whether the cluster makes o itself, or whether it must not come back.
+// leftOut reports whether o is never recreated, because the cluster generates it or because it must stay deleted.
 func leftOut(s *Set, o *Object) bool {
 	if o.GetDeletionTimestamp() != nil {
 		return true
@@ -43,7 +43,8 @@ func leftOut(s *Set, o *Object) bool {
 	return controller != nil && controller.Kind == "Pod"
 }
 
-// wave is when o is created. What others need comes first. What could refuse others, before its own server runs, comes last.
+// wave returns o's position in the order of creation. Prerequisites come first. Webhooks and quotas, which could reject
+// other objects, come last.
 func wave(o *Object) int {
 	waves := [][]string{
 		{definitionKind, namespaceKind, "StorageClass.storage.k8s.io", "PriorityClass.scheduling.k8s.io", "RuntimeClass.node.k8s.io", "IngressClass.networking.k8s.io"},

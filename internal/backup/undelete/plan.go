@@ -13,7 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Plan is what an undelete would do.
+// Plan is the ordered list of objects that an undelete recreates, overwrites or leaves alone.
 type Plan struct {
 	steps      []*step // in the order of their waves
 	byKey      map[key]*step
@@ -36,7 +36,7 @@ func (s *step) note(format string, args ...any) {
 	s.Notes = append(s.Notes, fmt.Sprintf(format, args...))
 }
 
-// Options say what an undelete may write.
+// Options controls which objects an undelete may write.
 type Options struct {
 	Overwrite bool // objects that differ get their old content back
 
@@ -45,7 +45,9 @@ type Options struct {
 	Reserved func(*unstructured.Unstructured) bool
 }
 
-// NewPlan compares the selected objects of an archive with a cluster.
+// NewPlan compares the selected objects in past (the archive) with live (the cluster), and returns the steps that bring
+// them back, together with their dependents and prerequisites. It changes nothing. It fails if sel names something that
+// past lacks.
 func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
 	chosen, err := sel.Of(past)
 	if err != nil {
@@ -185,7 +187,8 @@ func (s *step) holdBack() {
 	}
 }
 
-// Recoveries are the steps as people and programs see them. After Apply they have what was refused.
+// Recoveries returns the plan's steps in order, for display. After [Plan.Apply], they include the errors of failed
+// steps.
 func (p *Plan) Recoveries() []plan.Recovery {
 	out := []plan.Recovery{}
 	for _, s := range p.steps {

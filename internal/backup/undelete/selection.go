@@ -11,10 +11,10 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Selection is what the command line names. The zero Selection is everything.
+// Selection selects objects by namespace, kind and name, as kubectl's arguments do. The zero value selects everything.
 type Selection struct {
 	Namespace string
-	Names     []string // KIND/NAME, or KIND for all of it
+	Names     []string // KIND/NAME, or KIND for all objects of a kind
 }
 
 // NotFoundError is something that was named, and is not in the archive.
@@ -30,7 +30,7 @@ func (*NotFoundError) Remedy() string {
 // ExitCode is for exit.Code.
 func (*NotFoundError) ExitCode() int { return exit.Input }
 
-// Of lists the selected objects. Each name must match some.
+// Of returns the objects in s that sel selects. It returns an error if the namespace or a name matches nothing.
 func (sel Selection) Of(s *Set) ([]*Object, error) {
 	if sel.Namespace != "" && s.byKey[key{namespaceKind, "", sel.Namespace}] == nil {
 		return nil, &NotFoundError{"namespace " + sel.Namespace}
@@ -50,7 +50,8 @@ func (sel Selection) has(o *Object) bool {
 	return sel.Namespace == "" || o.GetNamespace() == sel.Namespace || o.key() == key{namespaceKind, "", sel.Namespace}
 }
 
-// calls goes by kubectl's rules: a kind has several names, and without -n the namespace is "default".
+// calls reports whether the argument typed names o. As in kubectl, a kind has several names, and the namespace defaults
+// to "default".
 func (sel Selection) calls(typed string, o *Object) bool {
 	kind, name, one := strings.Cut(typed, "/")
 	kind, group, grouped := strings.Cut(strings.ToLower(kind), ".")

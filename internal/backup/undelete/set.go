@@ -1,4 +1,5 @@
-// Package undelete compares the objects of an archive with those of a cluster, and creates the missing ones again.
+// Package undelete compares the Kubernetes objects in a backup archive with those in a cluster, and recreates the
+// missing ones.
 package undelete
 
 import (
@@ -12,7 +13,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// Object is one of any kind.
+// Object is a Kubernetes object of any kind, with the resource that it belongs to.
 type Object struct {
 	*unstructured.Unstructured
 	of *kube.Collection
@@ -34,7 +35,7 @@ func (o *Object) kind() string { return o.GroupVersionKind().GroupKind().String(
 
 func (o *Object) key() key { return key{o.kind(), o.GetNamespace(), o.GetName()} }
 
-// ID is its name for people.
+// ID returns the object's kind, namespace and name, for display.
 func (o *Object) ID() string { return kube.ID(o.Unstructured) }
 
 func (o *Object) copy() *Object { return &Object{o.DeepCopy(), o.of} }
@@ -72,7 +73,7 @@ func drop(from map[string]any, names ...string) {
 	}
 }
 
-// Set is all objects of an archive or a cluster.
+// Set is an index of all objects in an archive or in a cluster.
 type Set struct {
 	all    []*Object
 	byKey  map[key]*Object
@@ -80,7 +81,7 @@ type Set struct {
 	unread map[string]string // why, by kind
 }
 
-// NewSet indexes the collections.
+// NewSet returns a [Set] of the objects in collections.
 func NewSet(collections []kube.Collection) *Set {
 	s := &Set{byKey: map[key]*Object{}, byKind: map[string][]*Object{}, unread: map[string]string{}}
 	for i, c := range collections {
@@ -95,7 +96,7 @@ func NewSet(collections []kube.Collection) *Set {
 	return s
 }
 
-// Unread says which kinds could not be read, and why.
+// Unread returns a line "kind: reason" for each kind that could not be read, sorted by kind.
 func (s *Set) Unread() (out []string) {
 	for _, kind := range slices.Sorted(maps.Keys(s.unread)) {
 		out = append(out, kind+": "+s.unread[kind])

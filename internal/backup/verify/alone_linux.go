@@ -2,7 +2,8 @@ package verify
 
 import "syscall"
 
-// alone keeps a terminal's Ctrl-C from the program, which is this process's to stop, and ends it where this process is killed.
+// alone puts the program in its own process group, so that Ctrl-C does not reach it, and kills it when this process
+// dies.
 func alone() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

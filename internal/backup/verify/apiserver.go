@@ -76,7 +76,7 @@ func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 	return nil
 }
 
-// furnish writes the files that the API server is started with.
+// furnish writes the files that the API server needs, and picks its port.
 func (r *run) furnish() (port int, token string, err error) {
 	random := make([]byte, 32)
 	if _, err := rand.Read(random); err != nil {
@@ -106,8 +106,8 @@ func (r *run) furnish() (port int, token string, err error) {
 	return l.Addr().(*net.TCPAddr).Port, token, l.Close()
 }
 
-// anyPair is a pair to sign tokens with that nobody will ask for. With the cluster's own, each of its service accounts could read every
-// Secret here, from any pod on the machine's network.
+// anyPair generates a throwaway key pair for service account tokens. With the cluster's own pair, any pod on the
+// machine's network could read every Secret here.
 func anyPair() (public, private []byte, err error) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

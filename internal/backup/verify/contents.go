@@ -15,17 +15,18 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// ErrNoPrograms is an archive for which this machine has no etcd and API server.
+// ErrNoPrograms means that this machine has no etcd and API server that can read the archive.
 var ErrNoPrograms = errors.New("there are no programs to read the archive with")
 
-// Query is what is wanted of an archive.
+// Query selects what [Read] returns, and supplies the key for Secrets.
 type Query struct {
-	Sum        string `json:"sum"`        // of the file that was found trustworthy
+	Sum        string `json:"sum"`        // checksum that the archive must have; "" for any
 	Namespace  string `json:"namespace"`  // as in kube.Reading
-	Encryption []byte `json:"encryption"` // the API server's file with the key of Secrets; nil for that of Options
+	Encryption []byte `json:"encryption"` // the API server's encryption configuration; nil for the keys in Options
 }
 
-// Read runs the same servers as Prove, and returns the objects. The caller decides whether to trust the archive.
+// Read restores the archive into a temporary etcd and API server, and returns the Kubernetes objects that q selects.
+// The caller must decide first whether to trust the archive.
 func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err error) {
 	r := &run{Options: o, sum: q.Sum}
 	if q.Encryption != nil {
@@ -52,7 +53,8 @@ func (r *run) fits(version string) bool {
 	return kubeversion.SameMinor(version, own) || r.use != nil && Reads(version, own)
 }
 
-// Reads reports whether an API server can read what one of the version written has stored.
+// Reads reports whether an API server of the Kubernetes version reader can read data stored by the version written.
+// That is the case for the same minor version and for the next one.
 func Reads(reader, written string) bool {
 	ahead := kubeversion.MinorsBetween(written, reader)
 	return ahead == 0 || ahead == 1
@@ -67,7 +69,8 @@ func (r *run) lacksPrograms(why error) error {
 	return nil
 }
 
-// ReadSent is Read on a control plane, with its programs. in has a Query as JSON, and the archive right after it.
+// ReadSent is like [Read], but runs on a control plane with the installed programs. in holds a [Query] as JSON,
+// followed directly by the archive.
 func ReadSent(ctx context.Context, in io.Reader) (_ []kube.Collection, err error) {
 	var q Query
 	decoder := json.NewDecoder(in)

@@ -33,7 +33,7 @@ var (
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/registry/core/rest/storage_core.go
 var internals = []string{"ranges/", "masterleases/", "peerserverleases/"}
 
-// census reads every object of every resource as it was at the archive's revision, and holds their number to that of the keys.
+// census reads every object at the archive's revision, and compares their number with the number of keys in etcd.
 func (r *run) census(ctx context.Context, a *api, stored etcd.Stored) error {
 	resources, err := r.resources(ctx, a)
 	if err != nil {
@@ -53,7 +53,7 @@ func (r *run) census(ctx context.Context, a *api, stored etcd.Stored) error {
 	return r.account(stored)
 }
 
-// account holds what was read to what is stored.
+// account compares the number of objects read with the number of stored keys.
 func (r *run) account(stored etcd.Stored) error {
 	own, sealed := 0, 0
 	for _, key := range stored.Keys {

@@ -8,8 +8,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// openKeys makes a whole PKI of the archive's keys, as a restore would; or of those that were given, where nobody is there to open the
-// archive's. That such open with whose identity they are sealed to then stays to be seen.
+// openKeys decrypts the archive's keys and rebuilds the PKI, as a restore would. Without an identity it uses
+// [Options.Keys], if set.
 func (r *run) openKeys(context.Context) error {
 	began, files, whose := time.Now(), r.Keys, "the keys that were given"
 	switch {
@@ -46,7 +46,7 @@ func (r *run) openKeys(context.Context) error {
 	return nil
 }
 
-// checkSigner finds out who made the archive: all else in it may be as it should and somebody else's.
+// checkSigner compares the archive's signer with the expected CA.
 func (r *run) checkSigner(context.Context) error {
 	began, by := time.Now(), r.report.Manifest.SignedBy()
 	switch {

@@ -35,7 +35,7 @@ func extract(b *bundle.Bundle, name, path string) error {
 	return nil
 }
 
-// program is one of the bundle's at work. It is killed with ctx, and at the latest with this process.
+// program is a running etcd or API server. It is killed when its context ends or this process exits.
 type program struct {
 	name  string
 	log   string // path of what it says
@@ -79,7 +79,7 @@ func (p *program) stop() {
 	<-p.ended
 }
 
-// alive is nil while it runs; else it says what its last words were.
+// alive returns nil while the program runs, and otherwise an error with the last line of its log.
 func (p *program) alive() error {
 	select {
 	case <-p.ended:
@@ -89,7 +89,7 @@ func (p *program) alive() error {
 	}
 }
 
-// lastWords is the last line of its log.
+// lastWords returns the last line of the program's log.
 func (p *program) lastWords() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {

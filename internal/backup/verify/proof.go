@@ -1,5 +1,5 @@
-// Package verify shows that an archive is good for what it is kept for: it restores it, runs the real etcd and the real API server of
-// the archive's versions over it, and reads every object back.
+// Package verify checks that a backup archive can be restored. It restores the snapshot into a temporary etcd, starts
+// an API server of the archive's version, and reads every object back.
 package verify
 
 import (
@@ -23,28 +23,28 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Options are how an archive is proven.
+// Options configures [Prove] and [Read].
 type Options struct {
-	Path       string
-	Identities []archive.Identity
-	// Keys are those of the cluster as they are on this machine, of pki.LastingPaths, for when there are no Identities: with them Secrets are
-	// read all the same.
+	Path       string             // the archive
+	Identities []archive.Identity // decrypt the archive's keys; optional
+	// Keys holds the contents of pki.LastingPaths on this machine. They decrypt Secrets if Identities is empty.
 	Keys map[string][]byte
-	// CAHash is the hash of the authority that must have signed it, pki.Set's; "" where it is not known, or to be that of Keys.
+	// CAHash is the pki.Set.CAHash of the CA that must have signed the archive. If it is empty and Keys is used, the CA
+	// in Keys is expected. Otherwise the signer stays unverified.
 	CAHash string
-	// FindBundle is asked for the bundle of the archive's version, whose programs are run.
+	// FindBundle opens the bundle that provides etcd and the API server for a Kubernetes version.
 	FindBundle func(kubernetes string) (*bundle.Bundle, error)
-	// Programs is a folder in which the programs of the archive's version lie, as on a control plane; with it no bundle is asked for.
+	// Programs is a directory with installed programs, as on a control plane. If it is set, FindBundle is not called.
 	Programs string
-	Temp     string // folder for what is unpacked, "" for the system's; deleted in the end
-	Quota    int64  // of the cluster's etcd in bytes, as etcd takes it: a snapshot that is larger than it allows for is not unpacked
+	Temp     string // parent of the temporary directory; "" for the system's
+	Quota    int64  // etcd's quota in bytes; a snapshot that exceeds it is not unpacked
 	Sink     event.Sink
 }
 
-// prefix is that of scratch folders. What a run that was killed left is deleted by the next one.
+// prefix starts the names of temporary directories. A run deletes those that killed runs have left.
 const prefix = "slipway-verify-"
 
-// run is one proof at work.
+// run holds the state of one verification.
 type run struct {
 	Options
 	archive *archive.Archive
@@ -57,8 +57,9 @@ type run struct {
 	use     func(context.Context, *api) error // takes the place of the census; nil in a proof
 }
 
-// Prove proves as much of the archive as it can. An error is an archive that is not good, or a proof that could not be carried
-// out; a report that is not Proven says what is still open, and that all else holds.
+// Prove verifies the archive at o.Path by restoring it into a temporary etcd and API server and reading every object.
+// An error means that the archive is bad or that the verification could not run. Checks that had to be skipped are
+// listed in [Report.Open].
 func Prove(ctx context.Context, o Options) (*Report, error) { return (&run{Options: o}).prove(ctx) }
 
 func (r *run) prove(ctx context.Context) (_ *Report, err error) {
@@ -98,14 +99,14 @@ func (r *run) temp() string {
 	return os.TempDir()
 }
 
-// did notes a step that went well.
+// did adds a successful step to the report.
 func (r *run) did(what, found string, began time.Time) {
 	what, found = sanitize.Line(what), sanitize.Line(found)
 	r.report.Steps = append(r.report.Steps, Step{what, found, time.Since(began).Seconds()})
 	r.Sink.Emit(event.Event{Kind: event.Done, Subject: what, Message: found})
 }
 
-// open notes what is not proven.
+// open adds a skipped check to the report.
 func (r *run) open(format string, args ...any) {
 	r.report.Open = append(r.report.Open, sanitize.Line(fmt.Sprintf(format, args...)))
 }
@@ -164,11 +165,11 @@ func (r *run) restore(ctx context.Context) (err error) {
 	return r.serve(ctx)
 }
 
-// unpacked is how many bytes the programs have.
+// unpacked is the approximate size of the unpacked programs, in bytes.
 const unpacked = 250 << 20
 
-// room is nil where there is room for the snapshot, for what is restored from it and what etcd makes of that, and for the programs. What
-// is too large by itself is left for ExtractSnapshot to tell.
+// room checks that there is space for three copies of the snapshot and for the programs. ExtractSnapshot reports a
+// snapshot that exceeds the quota.
 func (r *run) room() error {
 	size := r.report.Manifest.Snapshot.Size
 	if size > etcd.LargestSnapshot(r.Quota) {
@@ -184,7 +185,8 @@ func (r *run) room() error {
 // programs are the executables that are run, by their names in a bundle and on a control plane.
 func programs() map[string]string { return map[string]string{"etcdutl": "etcd", "kube": "kube"} }
 
-// link takes the programs that lie on this machine, or tells why they do not do.
+// link links the installed programs into the temporary directory. why is set if they are missing or have the wrong
+// version.
 func (r *run) link(ctx context.Context) (why, err error) {
 	for name, program := range programs() {
 		path := filepath.Join(r.Programs, name)

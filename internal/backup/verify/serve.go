@@ -72,7 +72,7 @@ func (r *run) etcdutl(ctx context.Context) error {
 	return nil
 }
 
-// compare holds the restored data to what its member said of its own when the archive was made.
+// compare checks that the restored data has the hash that the manifest records.
 func (r *run) compare(ctx context.Context, client *etcd.Client, began time.Time) error {
 	was := r.report.Manifest.Etcd
 	own, err := client.HashKV(ctx, was.Revision)

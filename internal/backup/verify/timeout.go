@@ -9,10 +9,10 @@ import (
 	"github.com/slipway/slipway/internal/base/wait"
 )
 
-// startWithin is how long a program may take until it serves. On a busy machine with a large database that is minutes.
+// startWithin limits how long a server may take to start. A large database on a busy machine needs minutes.
 const startWithin = 5 * time.Minute
 
-// await waits for a program to serve, and no longer than it runs.
+// await waits until test passes. It fails early if the program exits.
 func (r *run) await(ctx context.Context, p *program, what string, test func(context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, startWithin, fmt.Errorf("%s did not serve within %s", p.name, startWithin))
 	defer cancel()

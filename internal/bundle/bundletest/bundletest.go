@@ -20,7 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Blob is what a program with that content is sent as.
+// Blob returns the digest and size of the compressed blob that [Write] stores for a program with this content.
 func Blob(t testing.TB, content string) node.Blob {
 	t.Helper()
 	b := pack(t, content)
@@ -39,13 +39,14 @@ func pack(t testing.TB, content string) []byte {
 	return enc.EncodeAll([]byte(content), nil)
 }
 
-// Write writes to path a bundle for a Kubernetes version that holds a program for every role, "tool", from each content.
+// Write writes a bundle for a Kubernetes version to path. For each of contents, the bundle has a program named "tool"
+// for all roles.
 func Write(t testing.TB, path, kubernetes string, contents ...string) {
 	t.Helper()
 	WriteProgram(t, path, kubernetes, "tool", contents...)
 }
 
-// WriteProgram is Write with another name for the program.
+// WriteProgram is like [Write], but takes the program's name.
 func WriteProgram(t testing.TB, path, kubernetes, program string, contents ...string) {
 	t.Helper()
 	m := bundle.Manifest{Format: bundle.FormatVersion, Kubernetes: kubernetes, Arch: "amd64", Versions: map[string]string{program: "1.0", bundle.CloudController: kubernetes, bundle.PolicyPlugin: "1.0.0"}}

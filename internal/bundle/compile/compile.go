@@ -20,18 +20,18 @@ import (
 	"github.com/slipway/slipway/internal/bundle/pin"
 )
 
-// Compiler turns parts into executables, and keeps them.
+// Compiler compiles parts into executables, and caches them.
 type Compiler struct {
 	Distro string // directory of the nested modules
 	Cache  string // directory of the executables
 	Arch   string // GOARCH
 }
 
-// Executable is a part and its executable in the cache.
+// Executable is a compiled [Part].
 type Executable struct {
 	Part
-	Path   string
-	Cached bool // its inputs are those of an earlier build, so go build was not even started
+	Path   string // file in the cache
+	Cached bool   // an earlier build had the same inputs, so nothing was compiled
 }
 
 // Compile compiles p into the cache, unless the same inputs were compiled before. It reports its progress to sink.

@@ -10,7 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/bundle/overlay"
 )
 
-// List finds a package as p is compiled with it. Go downloads its module if needed, and checks the module's sum.
+// List runs go list with p's modfile and build tags, and returns the package that pattern names. Go downloads the
+// module if needed.
 func (c Compiler) List(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
 	args := slices.Concat([]string{"list", "-find", "-json"}, p.buildFlags(), []string{pattern})
 	cmd := c.command(ctx, p, args...)

@@ -20,23 +20,23 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// Unpacker unpacks Debian packages into root filesystems, and keeps them.
+// Unpacker unpacks lists of Debian packages into root file systems, and caches them.
 type Unpacker struct {
 	Lists string // directory of NAME.txt: package names, # comments
 	Cache string
 	Arch  string // GOARCH, which Debian names alike for those we support
 }
 
-// Root is the unpacked packages of one list with all that they depend on.
+// Root is a root file system with the packages of one list and their dependencies.
 type Root struct {
 	Path     string            // tar archive as mmdebstrap left it
 	Versions map[string]string // of the packages on the list and of those that they need
 	Cached   bool
-	Stale    bool // Debian did not answer, and may have newer versions
+	Stale    bool // Debian's mirror was unreachable, so newer versions may exist
 }
 
-// Unpack makes the root filesystem of list, or finds it made for the very versions that Debian has
-// now. Without a network it falls back, with a warning, on what was made last.
+// Unpack returns a root file system with the current versions of the packages in the named list. It runs mmdebstrap
+// unless the cache has those versions. Without a network, it warns and returns the last cached result.
 func (d Unpacker) Unpack(ctx context.Context, list string, sink event.Sink) (Root, error) {
 	wanted, err := d.read(list)
 	if err != nil {
@@ -68,7 +68,7 @@ func (d Unpacker) Unpack(ctx context.Context, list string, sink event.Sink) (Roo
 	return Root{Path: base + ".tar", Versions: versions}, durable.WriteFile(base+".json", note, 0o644)
 }
 
-// last is what was made last for wanted.
+// last returns the newest cached root file system for wanted.
 func (d Unpacker) last(wanted []string) (Root, error) {
 	notes, err := filepath.Glob(d.base(wanted) + "-*.json")
 	if err != nil || len(notes) == 0 {

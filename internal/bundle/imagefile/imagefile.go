@@ -18,9 +18,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// File is an open file of images.
+// File is an open tar archive of container images.
 type File struct {
-	Images []node.Image // what they are named, and what they consist of
+	Images []node.Image // the references and blobs of the images
 
 	file    *os.File
 	entries map[string]*io.SectionReader // of the archive, by name
@@ -30,7 +30,8 @@ type File struct {
 // maxDocument bounds what is read into memory: manifests and configurations have some KiB.
 const maxDocument = 16 << 20
 
-// Open reads which images for that architecture the file holds. Close it.
+// Open opens an image archive in OCI or Docker format, and lists its images for linux/arch. It returns an error if an
+// image has no name or is not available for that platform. The caller must close the file.
 func Open(name, arch string) (_ *File, err error) {
 	file, err := os.Open(name)
 	if err != nil {
@@ -63,7 +64,8 @@ func Open(name, arch string) (_ *File, err error) {
 // Close closes the file, and with it the readers of blobs.
 func (f *File) Close() error { return f.file.Close() }
 
-// Blob is a blob of the images. Its bytes are not checked.
+// Blob returns a reader for the blob with digest d, which must belong to one of f.Images. It does not verify the
+// digest.
 func (f *File) Blob(d string) io.ReadSeeker {
 	r := f.blobs[d]
 	return io.NewSectionReader(r, 0, r.Size())

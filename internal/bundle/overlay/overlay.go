@@ -1,4 +1,4 @@
-// Package overlay makes the main packages of other modules importable, by an overlay for go build.
+// Package overlay writes an overlay for go build that makes the main packages of other modules importable.
 package overlay
 
 import (

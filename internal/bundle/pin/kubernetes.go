@@ -128,7 +128,8 @@ func (m Module) raiseBuildList(ctx context.Context, minimums Minimums) (Versions
 	return versions, err
 }
 
-// Libraries returns the versions of Kubernetes' libraries in a modfile that Kubernetes wrote, and of all that they require.
+// Libraries returns the versions of the k8s.io libraries and of the dependencies of k8s.io/apiserver. The modfile must
+// come from [Module.Kubernetes].
 func (m Module) Libraries(ctx context.Context) (Versions, error) {
 	goMod, err := m.run(ctx, "list", "-m", "-f", "{{.GoMod}}", "k8s.io/apiserver")
 	if err != nil {
@@ -147,7 +148,8 @@ func (m Module) Libraries(ctx context.Context) (Versions, error) {
 
 var released = regexp.MustCompile(regexp.QuoteMeta(KubernetesModule) + ` v\S+ // (?:indirect; )?released (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)\n`)
 
-// Released returns the time of the release for which Kubernetes wrote the modfile, in RFC 3339 format.
+// Released returns the time of the pinned Kubernetes release in RFC 3339 format. [Module.Kubernetes] records it in the
+// modfile.
 func (m Module) Released() (string, error) {
 	text, err := os.ReadFile(m.Path())
 	if err != nil {
@@ -160,7 +162,7 @@ func (m Module) Released() (string, error) {
 	return string(match[1]), nil
 }
 
-// SumFile returns the name of the file of sums that belongs to a modfile.
+// SumFile returns the path of the checksum file that belongs to a modfile, such as go.sum for go.mod.
 func SumFile(modfile string) string {
 	return strings.TrimSuffix(modfile, filepath.Ext(modfile)) + ".sum"
 }

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// Minimums are the lowest versions of modules that a program may be compiled with, by module path.
-// A module has several if it is maintained in several minor versions. They are in ascending order.
+// Minimums maps a module path to the lowest versions that a program may be compiled with, in ascending order. A module
+// has one minimum for each maintained minor version.
 type Minimums map[string][]string
 
 // ReadMinimums reads minimums.txt in the directory of the distribution.

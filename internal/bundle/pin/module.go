@@ -73,7 +73,8 @@ func (m Module) parse() (*modfile.File, error) {
 	return modfile.Parse(m.Path(), text, nil)
 }
 
-// Required returns what the modfile requires. A module that is replaced by another version of itself has that version.
+// Required returns the module versions that the modfile requires. If a replace directive selects another version of the
+// same module, that version is returned.
 func (m Module) Required() (Versions, error) {
 	f, err := m.parse()
 	if err != nil {
@@ -103,9 +104,9 @@ func (m Module) Require(versions Versions) error {
 	})
 }
 
-// Hold tidies the modfile, and keeps the modules that it uses at the given versions although others require newer ones.
-// It excludes the newer versions, in place of all earlier exclusions. A replacement would also work, but Go
-// compiles a replaced module again even if another program has the same version.
+// Hold runs go mod tidy, and keeps the modules in held at their given versions even if other modules require newer
+// ones. It does so with exclude directives, which replace all earlier ones. A replace directive would also work, but
+// would defeat Go's build cache.
 func (m Module) Hold(ctx context.Context, held Versions) error {
 	var excluded []module.Version
 	for {

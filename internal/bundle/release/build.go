@@ -1,19 +1,19 @@
-// Package release tells which release this program is, and who has signed a file.
+// Package release reports the version of the running program, signs release files, and decides which bundles to trust.
 package release
 
 import (
 	"runtime/debug"
 )
 
-// Build is what the Go linker wrote into a program about its source.
+// Build is the version control information that the Go linker recorded in a program.
 type Build struct {
 	Version string `json:"version"`          // v1.2.0; between releases one like v1.2.1-0.20261220101500-e4ae77a8a1b2; "unknown" without git
 	Commit  string `json:"commit,omitempty"` // whole hash
 	Date    string `json:"date,omitempty"`   // of the commit, as RFC 3339
-	Changed bool   `json:"changed"`          // it contains changes that no commit has
+	Changed bool   `json:"changed"`          // the source tree had uncommitted changes
 }
 
-// This is the running program.
+// This returns the version and commit of the running program.
 func This() Build {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -22,7 +22,7 @@ func This() Build {
 	return Of(info)
 }
 
-// Of takes the Build out of what Go knows of a program.
+// Of extracts the version and commit from a program's build information.
 func Of(info *debug.BuildInfo) Build {
 	b := Build{Version: info.Main.Version}
 	if b.Version == "" || b.Version == "(devel)" {

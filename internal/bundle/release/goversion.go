@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// CheckGo returns an error if programs that this release of Go compiles, such as "go1.26.0", must not reach users.
-// It needs no database, and so knows only one flaw. make vulncheck finds the others.
+// CheckGo returns an error if a Go version, such as "go1.26.0", is invalid or too old for a release. It knows only
+// CVE-2026-97032. make vulncheck finds other vulnerabilities.
 func CheckGo(compiler string) error {
 	compiler, _, _ = strings.Cut(compiler, " ") // experiments follow
 	if !version.IsValid(compiler) {

@@ -14,7 +14,7 @@ import (
 // in another way is as local as its bundles.
 var key string
 
-// Key is the fingerprint of the key that this program's release was signed with; "" if it was built locally.
+// Key returns the fingerprint of the release key that is linked into this program, or "" for a local build.
 func Key() (string, error) {
 	if key == "" {
 		return "", nil
@@ -30,7 +30,8 @@ func Key() (string, error) {
 	return ssh.FingerprintSHA256(public), nil
 }
 
-// SignedBy is the fingerprint of the key that signed the message. Whether that key is to be trusted is another question.
+// SignedBy verifies an armored SSH signature of message in the given namespace, and returns the fingerprint of the
+// signing key. The caller must decide whether to trust that key.
 func SignedBy(namespace string, message, signature []byte) (string, error) {
 	s, err := sshsig.Unarmor(signature)
 	if err != nil {

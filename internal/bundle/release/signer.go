@@ -13,14 +13,14 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 )
 
-// Signer has the key of a release.
+// Signer signs release files with an SSH key.
 type Signer struct {
 	public ssh.PublicKey
 	signer ssh.Signer // nil if it can only name its key
 }
 
-// ReadSigner reads an OpenSSH key. A public key, or one with a passphrase, signs through the ssh-agent. If the release is unsigned, a public key is
-// enough.
+// ReadSigner returns a [Signer] for the OpenSSH key at path. A public key, or a private key with a passphrase, signs
+// through the ssh-agent. If unsigned is set, the agent is not contacted, and such a signer can only identify its key.
 func ReadSigner(path string, unsigned bool) (*Signer, error) {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -64,13 +64,14 @@ func fromAgent(public ssh.PublicKey) (ssh.Signer, error) {
 	return nil, errors.New("the ssh-agent does not have it")
 }
 
-// Encoded is the public key as the linker writes it into slipway.
+// Encoded returns the public key in base64, as the linker embeds it in slipway.
 func (s *Signer) Encoded() string { return base64.StdEncoding.EncodeToString(s.public.Marshal()) }
 
-// Fingerprint names the key, as ssh-keygen -l does: "SHA256:…".
+// Fingerprint returns the key's fingerprint, as ssh-keygen -l prints it: "SHA256:…".
 func (s *Signer) Fingerprint() string { return ssh.FingerprintSHA256(s.public) }
 
-// Sign signs a message as "ssh-keygen -Y sign" does. A namespace is what the signature is for: one for a bundle is worth nothing for another file.
+// Sign returns an armored signature of message, as "ssh-keygen -Y sign" does. The signature is valid only in the given
+// namespace.
 func (s *Signer) Sign(namespace string, message []byte) ([]byte, error) {
 	signature, err := sshsig.Sign(bytes.NewReader(message), s.signer, sshsig.HashSHA512, namespace)
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// AcceptedFile is the project's list of accepted flaws, from the root of the source tree.
+// AcceptedFile is the path of the list of accepted vulnerabilities, relative to the root of the source tree.
 const AcceptedFile = "distro/accepted-flaws.yaml"
 
 // http2Crash is CVE-2026-97032. Anybody who reaches a kubelet's port can use it, so it is never accepted.
 const http2Crash = "GO-2026-6617"
 
-// Acceptance lets a release have one flaw of one module in the named programs.
+// Acceptance is an entry in [AcceptedFile]. It allows one vulnerability of one module in the named programs.
 type Acceptance struct {
 	ID       string   `json:"id"`
 	Module   string   `json:"module"`

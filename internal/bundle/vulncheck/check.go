@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// Finding is a known flaw in one version of a module, whose functions are linked into programs.
+// Finding is a known vulnerability in one version of a module, with the programs that link an affected function.
 type Finding struct {
 	ID       string   // GO-2026-1234
 	Aliases  []string // CVE-2026-12345, GHSA-…
@@ -24,7 +24,7 @@ type Finding struct {
 // NeedsNewerGo reports whether the flaw is in the standard library, and a newer Go fixes it.
 func (f Finding) NeedsNewerGo() bool { return f.Module == stdlib && f.Fixed != "" }
 
-// Checker checks programs against one database and one list of accepted flaws.
+// Checker checks programs against a vulnerability database and a list of accepted vulnerabilities.
 type Checker struct {
 	Database    Database
 	govulncheck string

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// Online is the Go project's database.
+	// Online is the URL of the Go vulnerability database.
 	Online = "https://vuln.go.dev"
 	// DatabaseModule is the Go module that the online database is made from.
 	DatabaseModule = "golang.org/x/vulndb"
@@ -23,7 +23,7 @@ const (
 	maxAge = 14 * 24 * time.Hour
 )
 
-// Database is a database of known flaws.
+// Database identifies a Go vulnerability database and the date of its last change.
 type Database struct {
 	Name string    // its URL, or the module with its version
 	Date time.Time // of its last change
@@ -32,7 +32,7 @@ type Database struct {
 
 func (d Database) String() string { return d.Name + " of " + d.Date.UTC().Format(time.DateOnly) }
 
-// IsOld reports whether the database has not changed for so long that it probably lacks flaws.
+// IsOld reports whether the database last changed more than 14 days before now, and so is probably outdated.
 func (d Database) IsOld(now time.Time) bool { return now.Sub(d.Date) > maxAge }
 
 // openDatabase finds the database that source names, and its date. A database without a date is an error.

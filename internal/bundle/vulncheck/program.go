@@ -1,5 +1,5 @@
-// Package vulncheck finds known flaws in compiled Go programs with govulncheck, and compares them with the flaws that
-// the project has accepted.
+// Package vulncheck finds known vulnerabilities in compiled Go programs with govulncheck, and compares them with those
+// that the project has accepted.
 package vulncheck
 
 import (

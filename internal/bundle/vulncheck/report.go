@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Report is the result of a check.
+// Report is the result of [Checker.Check].
 type Report struct {
 	Database  Database
 	Programs  []string // the names of all that were checked
@@ -42,13 +42,13 @@ func (r Report) Err() error {
 	return errors.Join(problems...)
 }
 
-// WithoutGo returns the report without the findings that a newer Go fixes.
+// WithoutGo returns a copy of the report without the findings that a newer Go release fixes.
 func (r Report) WithoutGo() Report {
 	r.Findings = slices.DeleteFunc(slices.Clone(r.Findings), Finding.NeedsNewerGo)
 	return r
 }
 
-// Markdown is the report for a terminal or for release notes. Its headings have level 3.
+// Markdown formats the report as Markdown with level 3 headings, for a terminal or for release notes.
 func (r Report) Markdown() string {
 	var out strings.Builder
 	fmt.Fprintf(&out, "- Database: %s\n- Programs: %s\n- Compiled with: %s\n", r.Database, strings.Join(r.Programs, ", "), strings.Join(r.Go, ", "))

@@ -5,21 +5,21 @@ import (
 	"slices"
 )
 
-// Figures sum up requests. Latencies are in seconds, of how long a client that tries twice waited for its good answer: a
-// refusal that comes fast is none, and must not make the percentiles better.
+// Figures summarizes a set of requests. Latencies are in seconds, and measure the time until a successful response,
+// including one retry. Requests that never succeeded do not count toward them.
 type Figures struct {
 	Requests    int     `json:"requests"`
-	Failed      int     `json:"failed"`      // without a retry
-	FailedTwice int     `json:"failedTwice"` // also with one retry
-	Slow        int     `json:"slow"`        // a good answer that took over a second
+	Failed      int     `json:"failed"`      // the first attempt failed
+	FailedTwice int     `json:"failedTwice"` // the retry failed too
+	Slow        int     `json:"slow"`        // succeeded after more than a second
 	Unmeasured  int     `json:"unmeasured,omitempty"`
-	Outage      float64 `json:"outage"` // seconds of the longest; 0 without any failure
+	Outage      float64 `json:"outage"` // longest outage in seconds; 0 for none
 	P50         float64 `json:"p50"`
 	P99         float64 `json:"p99"`
 	Max         float64 `json:"max"`
 }
 
-// figures sum up the samples of some kinds, but for outages.
+// figures computes the statistics of the samples of the given kinds, except for the outage.
 func figures(samples []Sample, kinds ...Kind) Figures {
 	var f Figures
 	var latencies []float64
@@ -50,7 +50,7 @@ func figures(samples []Sample, kinds ...Kind) Figures {
 	return f
 }
 
-// percentile is the smallest of sorted that p per cent of them do not exceed; 0 of none.
+// percentile returns the p-th percentile of sorted by the nearest rank, or 0 if sorted is empty.
 func percentile(sorted []float64, p float64) float64 {
 	if len(sorted) == 0 {
 		return 0
@@ -59,7 +59,7 @@ func percentile(sorted []float64, p float64) float64 {
 	return sorted[max(rank, 1)-1]
 }
 
-// share is the part of requests that failed.
+// share returns the fraction of requests that failed.
 func (f Figures) share() float64 {
 	if f.Requests == 0 {
 		return 0

@@ -2,7 +2,7 @@ package report
 
 import "fmt"
 
-// Goal is one thing that must hold, with what was seen.
+// Goal is one pass criterion of a drill, with the expected and the observed result.
 type Goal struct {
 	Name string `json:"name"`
 	Want string `json:"want"`
@@ -15,17 +15,17 @@ const (
 	failedShare   = 0.001 // of requests, without a retry
 )
 
-// bar is what the API has to come up to in one kind of drill. The Service, which needs no API, has the same to come up to in all.
+// bar holds the API's goals for one kind of drill. The Service's goals are the same in all drills.
 type bar struct {
-	outage float64 // seconds that the API may be out at the longest; 0: as long as the recovery takes
+	outage float64 // longest allowed API outage in seconds; 0 for no limit
 	each   bool    // single requests that fail count, too
 	breaks bool    // the cluster is broken, and has to come back
 	moves  float64 // seconds until a StatefulSet's pod must run elsewhere; 0 if none moves
 	anew   bool    // a watch from before has to end, and begin anew from a list
 }
 
-// barOf is that of the drill of that name. A balancer takes a second or two to see that a server does not answer, so that where one is
-// broken on purpose requests fail, and what counts is how soon they do not any more.
+// barOf returns the goals of the named drill. A load balancer needs a second or two to notice a dead server, so drills
+// that break one limit the outage and not the number of failed requests.
 func barOf(drill string) bar {
 	switch drill {
 	case "leader-loss", "disk-full":

@@ -28,7 +28,7 @@ type notable struct {
 // mostNotable keeps a page of a cluster that was down for an hour readable.
 const mostNotable = 2000
 
-// HTML writes the report as one page that needs nothing else.
+// HTML writes the report to w as a self-contained HTML page.
 func (r *Report) HTML(w io.Writer) error {
 	t, err := template.New("report").Funcs(template.FuncMap{
 		"latency": latency, "length": length, "names": func(s Stage) string { return strings.Join(s.Names(), ", ") },

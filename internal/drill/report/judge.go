@@ -40,7 +40,7 @@ func (r *Report) judge() {
 	}
 }
 
-// Missed are the goals that were not met.
+// Missed returns the goals that were not met.
 func (r *Report) Missed() []Goal {
 	var out []Goal
 	for _, g := range r.Goals {

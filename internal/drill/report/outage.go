@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// Outage is a stretch in which nothing but failures was seen: from when the last request was due that went well before, until
-// the first good answer after it. The truth lies within; a client cannot know it more exactly.
+// Outage is a period in which all requests of one kind failed. It runs from the scheduled time of the last successful
+// request before it until the first successful response after it, so it is an upper bound.
 type Outage struct {
-	Kind     Kind     `json:"kind"`           // of what: an API that can be read and not written is out for writers
-	Node     string   `json:"node,omitempty"` // whose way to the Service; "" for the API
+	Kind     Kind     `json:"kind"`           // reads and writes have separate outages
+	Node     string   `json:"node,omitempty"` // the node that the Service was polled through; "" for the API
 	Start    float64  `json:"start"`
 	Seconds  float64  `json:"seconds"`
 	Failed   int      `json:"failed"` // requests
 	Error    string   `json:"error"`  // of the first
 	Stages   []string `json:"stages,omitempty"`
-	Unending bool     `json:"unending,omitempty"` // no good answer came any more
+	Unending bool     `json:"unending,omitempty"` // the outage lasted until the end of the drill
 }
 
 // firstAnswer is when the first good answer came, of samples of which the first is good: it need not be that one's.
@@ -32,7 +32,7 @@ func firstAnswer(samples []Sample) float64 {
 	return first
 }
 
-// Of names what is out.
+// Of returns what was unavailable, such as "API writes" or "Service on worker-1".
 func (o Outage) Of() string {
 	if o.Kind == Poll {
 		return "Service on " + o.Node

@@ -9,8 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// Recorder takes in what happens while a drill runs. It is an event.Sink, and so learns what is at work. Safe for
-// concurrent use.
+// Recorder collects the requests, stages and cluster changes of a running drill. It implements [event.Sink], and is
+// safe for concurrent use.
 type Recorder struct {
 	began time.Time
 	now   func() time.Time
@@ -24,51 +24,53 @@ type Recorder struct {
 	recovery *Recovery
 }
 
-// NewRecorder begins a record now.
+// NewRecorder returns a [Recorder] whose clock starts now.
 func NewRecorder() *Recorder { return newRecorder(time.Now) }
 
 func newRecorder(now func() time.Time) *Recorder { return &Recorder{began: now(), now: now} }
 
-// Began is when the record begins.
+// Began returns the time at which recording started.
 func (r *Recorder) Began() time.Time { return r.began }
 
-// Since is t as the record has it: in seconds after its beginning.
+// Since returns the seconds from the start of the recording to t.
 func (r *Recorder) Since(t time.Time) float64 { return rounded(t.Sub(r.began).Seconds()) }
 
-// Add takes one request.
+// Add records one request.
 func (r *Recorder) Add(s Sample) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.samples = append(r.samples, s)
 }
 
-// Late notes that a request was sent so long after it was due: this side was busy.
+// Late records that a request was sent later than scheduled. The report shows the longest such delay.
 func (r *Recorder) Late(by time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.late = max(r.late, rounded(by.Seconds()))
 }
 
-// Change is something about the cluster that turned into something else.
+// Change records that an [Aspect] of the cluster took a new value.
 type Change struct {
 	At   float64 `json:"at"`
 	What Aspect  `json:"what"`
-	Node string  `json:"node,omitempty"` // that it is about; "" for the cluster
-	Is   string  `json:"is"`             // from then on; "" for nobody, nothing
+	Node string  `json:"node,omitempty"` // the node concerned; "" for the whole cluster
+	Is   string  `json:"is"`             // the new value; "" for none
 }
 
-// Aspect is what of a cluster is followed.
+// Aspect is a property of the cluster that a drill tracks over time.
 type Aspect string
 
+// The aspects that a drill tracks, and their values.
 const (
-	Leader  Aspect = "leader"  // of etcd: Is names its node
-	Holder  Aspect = "holder"  // of the endpoint's address: Is names its node
-	Version Aspect = "version" // of a node's kubelet
-	Ready   Aspect = "ready"   // a node: Is says "yes", or why not
-	Cordon  Aspect = "cordon"  // a node: Is says "yes" or "no"
+	Leader  Aspect = "leader"  // the node of etcd's leader
+	Holder  Aspect = "holder"  // the nodes that have the virtual IP
+	Version Aspect = "version" // a node's kubelet version
+	Ready   Aspect = "ready"   // "yes", or the reason why a node is not Ready
+	Cordon  Aspect = "cordon"  // "yes" or "no"
 )
 
-// Note takes down what an aspect is now, where it differs from what it was.
+// Note records the current value of an aspect, unless it equals the last recorded value. node is "" for an aspect of
+// the whole cluster.
 func (r *Recorder) Note(what Aspect, node, is string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -83,7 +85,8 @@ func (r *Recorder) Note(what Aspect, node, is string) {
 	r.changes = append(r.changes, Change{r.Since(r.now()), what, node, is})
 }
 
-// Emit learns from e which stages and nodes are at work. Times are those of arrival: machines' clocks differ.
+// Emit records the start and end of stages from progress events. It uses the time of arrival, because the machines'
+// clocks may differ.
 func (r *Recorder) Emit(e event.Event) {
 	if e.Stage == "" || e.Subject != "" {
 		return
@@ -139,7 +142,8 @@ func (r *Recorder) open(name string) int {
 	return -1
 }
 
-// Report is what was recorded so far, with what about says of the rest. What has not ended ends now.
+// Report returns a copy of about, completed with the recorded data, the statistics and the goals. Stages that are still
+// running end now.
 func (r *Recorder) Report(about Report) *Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()

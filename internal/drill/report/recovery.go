@@ -5,40 +5,41 @@ import (
 	"slices"
 )
 
-// Recovery is how a cluster that was broken came back.
+// Recovery describes the fault that a drill injected, and how long the cluster took to recover.
 type Recovery struct {
-	What   string   `json:"what"`             // that was done to it
-	Nodes  []string `json:"nodes"`            // that it was done to
-	Cut    bool     `json:"cut,omitempty"`    // nobody reached them meanwhile, so that polls through them say nothing of the Service
-	Broke  float64  `json:"broke"`            // when, in seconds after the drill began
-	Mended float64  `json:"mended,omitempty"` // when it was taken back, likewise; 0 where the cluster had to do without
-	// Writes is how many seconds no write was acknowledged, at the longest since it was broken. What waits counts like what fails. 0 where
-	// that was no more than a second.
+	What   string   `json:"what"`             // description of the fault
+	Nodes  []string `json:"nodes"`            // the affected nodes
+	Cut    bool     `json:"cut,omitempty"`    // the nodes were unreachable, so failed polls through them are ignored
+	Broke  float64  `json:"broke"`            // when the fault began, in seconds from the drill's start
+	Mended float64  `json:"mended,omitempty"` // when the drill reverted the fault, likewise; 0 if it did not
+	// Writes is the longest time after the fault without an acknowledged write, in seconds. It is 0 if no gap exceeded
+	// a second.
 	Writes   float64 `json:"writes"`
-	Resumed  float64 `json:"resumed,omitempty"`  // when one was acknowledged again then, in seconds after the drill began
-	Unending bool    `json:"unending,omitempty"` // none was any more
-	Moved    float64 `json:"moved,omitempty"`    // seconds after it was broken until a StatefulSet's pod ran elsewhere; 0 where none did
-	Whole    float64 `json:"whole"`              // seconds after it was broken until all was as before; 0 where it never was
+	Resumed  float64 `json:"resumed,omitempty"`  // when that gap ended, in seconds from the drill's start
+	Unending bool    `json:"unending,omitempty"` // writes never resumed
+	Moved    float64 `json:"moved,omitempty"`    // seconds from the fault until the test pod ran elsewhere; 0 for never
+	Whole    float64 `json:"whole"`              // seconds from the fault until full recovery; 0 for never
 }
 
-// Loss is what was acknowledged and is not there any more, and could not be: it came after what the cluster was brought back from.
+// Loss describes the acknowledged writes that were lost as expected, because etcd was restored to an earlier state.
 type Loss struct {
 	Writes  int     `json:"writes"`
-	First   float64 `json:"first,omitempty"` // when the first of them was acknowledged, in seconds after the drill began
-	Seconds float64 `json:"seconds"`         // from then until the cluster was broken: the data-loss window
-	// Before and After are the last revision that a write was acknowledged with before, and the first after.
+	First   float64 `json:"first,omitempty"` // when the first was acknowledged, in seconds from the drill's start
+	Seconds float64 `json:"seconds"`         // the data loss window: from First until the fault
+	// Before and After are the revisions of the last acknowledged write before the restore, and of the first after it.
 	Before int64 `json:"before"`
 	After  int64 `json:"after"`
 }
 
-// Broke notes that the cluster is broken from now on. What is cut off is not reached by anybody meanwhile.
+// Broke records that the drill injects a fault on nodes now. what describes the fault. cut means that the nodes are
+// unreachable while it lasts.
 func (r *Recorder) Broke(what string, cut bool, nodes ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recovery = &Recovery{What: what, Cut: cut, Nodes: slices.Clone(nodes), Broke: r.Since(r.now())}
 }
 
-// Mended notes that what was broken is taken back now.
+// Mended records that the drill has reverted the fault. Only the first call counts.
 func (r *Recorder) Mended() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -47,7 +48,7 @@ func (r *Recorder) Mended() {
 	}
 }
 
-// Moved notes that the pod of the broken machine runs elsewhere.
+// Moved records that the pod from the broken machine now runs on another node.
 func (r *Recorder) Moved() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -56,7 +57,7 @@ func (r *Recorder) Moved() {
 	}
 }
 
-// Whole notes that all is as before.
+// Whole records that the cluster has fully recovered from the fault. Only the first call counts.
 func (r *Recorder) Whole() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -65,7 +66,7 @@ func (r *Recorder) Whole() {
 	}
 }
 
-// disregard takes polls through nodes that nobody reached for what they are: they say nothing of the Service.
+// disregard marks failed polls through unreachable nodes as unmeasured.
 func (r *Report) disregard() {
 	broken := r.Recovery
 	if broken == nil || !broken.Cut {
@@ -83,7 +84,7 @@ func (r *Report) disregard() {
 	}
 }
 
-// reckon works out when the API took writes again, and how far back what is lost reaches.
+// reckon computes the gap in acknowledged writes and the data loss window.
 func (r *Report) reckon() {
 	broken := r.Recovery
 	if broken == nil {
@@ -123,7 +124,7 @@ func (r *Report) acknowledgements() (at []float64, end float64) {
 	return at, end
 }
 
-// WritesAgain is when the API took writes again, in words.
+// WritesAgain returns a phrase for how soon writes resumed: "after 2.1 s", "never" or "never stopped".
 func (r *Recovery) WritesAgain() string {
 	switch {
 	case r.Unending:
@@ -134,7 +135,7 @@ func (r *Recovery) WritesAgain() string {
 	return fmt.Sprintf("after %.1f s", r.Writes)
 }
 
-// WholeAgain is when all was as before, in words.
+// WholeAgain returns a phrase for how soon the cluster fully recovered: "after 30.0 s" or "not by the end".
 func (r *Recovery) WholeAgain() string { return after(r.Whole) }
 
 func after(seconds float64) string {
@@ -144,7 +145,7 @@ func after(seconds float64) string {
 	return fmt.Sprintf("after %.1f s", seconds)
 }
 
-// Window is the data-loss window, in words.
+// Window returns a phrase for the lost writes, such as "nothing lost" or "3 writes of the last 1.2 s before".
 func (r *Report) Window() string {
 	if n := len(r.Writes.Lost); n > 0 {
 		return fmt.Sprintf("%s lost that had to be there", writes(n))

@@ -2,10 +2,10 @@ package report
 
 import "time"
 
-// FormatVersion is that of a Report as JSON. It changes when a reader of the old one would misread the new.
+// FormatVersion is the version of a [Report]'s JSON format. It changes if an older reader would misread a new report.
 const FormatVersion = 1
 
-// Report is all that a drill showed. Times are seconds after Began. docs/manual/drills.md describes it as JSON.
+// Report is the result of a drill. Times are in seconds after Began. docs/manual/drills.md describes the JSON form.
 type Report struct {
 	Format  int       `json:"format"`
 	Drill   string    `json:"drill"` // "upgrade", "watch", "leader-loss", …
@@ -15,19 +15,19 @@ type Report struct {
 	Began   time.Time `json:"began"`
 	Seconds float64   `json:"seconds"`
 
-	Endpoint string  `json:"endpoint"` // that requests went to
-	Via      string  `json:"via"`      // and from where: "this machine", or a node
+	Endpoint string  `json:"endpoint"` // the API endpoint that received the requests
+	Via      string  `json:"via"`      // where they were sent from: "this machine", or a node
 	Rate     float64 `json:"rate"`     // requests per second
 	PollRate float64 `json:"pollRate"` // per second and node
-	Late     float64 `json:"late"`     // the longest that a request was sent after it was due, because this side was busy
+	Late     float64 `json:"late"`     // longest delay in sending a request, in seconds
 
 	Interrupted bool   `json:"interrupted,omitempty"`
-	Failure     string `json:"failure,omitempty"` // of what was done to the cluster, not of what clients saw
+	Failure     string `json:"failure,omitempty"` // the error of the drill's own operations, if any
 
-	Recovery *Recovery `json:"recovery,omitempty"` // of a drill that breaks the cluster
-	Loss     *Loss     `json:"loss,omitempty"`     // of one that brings it back from what it was earlier
+	Recovery *Recovery `json:"recovery,omitempty"` // nil unless the drill injected a fault
+	Loss     *Loss     `json:"loss,omitempty"`     // nil unless etcd was restored to an earlier state
 
-	Met     bool      `json:"met"`
+	Met     bool      `json:"met"` // all goals were met
 	Goals   []Goal    `json:"goals"`
 	API     Figures   `json:"api"`
 	Service Figures   `json:"service"`
@@ -41,13 +41,13 @@ type Report struct {
 	Nodes   []Machine `json:"nodes"`
 }
 
-// Machine is a node of the cluster, in the order of its file.
+// Machine is the name and role of a node in the drilled cluster.
 type Machine struct {
 	Name string `json:"name"`
 	Role string `json:"role"`
 }
 
-// Writes is what became of every write that the API acknowledged.
+// Writes is the result of checking that the cluster kept every write that the API acknowledged.
 type Writes struct {
 	Unchecked    string   `json:"unchecked,omitempty"` // why they could not be compared
 	Acknowledged int      `json:"acknowledged"`
@@ -58,22 +58,22 @@ type Writes struct {
 	Backwards []string `json:"backwards,omitempty"`
 }
 
-// Watch is what a client saw that watched all writes.
+// Watch is the result of checking that a watch delivered an event for every acknowledged write.
 type Watch struct {
 	Unchecked string   `json:"unchecked,omitempty"`
-	Seen      int      `json:"seen"`             // of the acknowledged
+	Seen      int      `json:"seen"`             // acknowledged writes that the watch delivered
 	Missed    []string `json:"missed,omitempty"` // acknowledged writes that were never seen
-	Breaks    int      `json:"breaks"`           // how often it had to be established anew
-	Relists   int      `json:"relists"`          // of these, how often it could not go on where it stood
+	Breaks    int      `json:"breaks"`           // how often the watch had to reconnect
+	Relists   int      `json:"relists"`          // how often it had expired and needed a new list
 	Delay     float64  `json:"delay"`            // longest from a write's acknowledgement to its event, in seconds
 }
 
-// Objects compares what the cluster held before and after.
+// Objects is the result of comparing the cluster's ConfigMaps, Secrets and Deployments before and after a drill.
 type Objects struct {
 	Unchecked string   `json:"unchecked,omitempty"`
 	Compared  int      `json:"compared"`
 	Lost      []string `json:"lost,omitempty"`
-	Changed   []string `json:"changed,omitempty"` // and nobody wrote them
-	ByDesign  int      `json:"byDesign"`          // that Slipway or Kubernetes itself changed, as they should
-	Others    []string `json:"others,omitempty"`  // that somebody else wrote meanwhile, with whom
+	Changed   []string `json:"changed,omitempty"` // changed without a recorded writer
+	ByDesign  int      `json:"byDesign"`          // changed by Slipway or Kubernetes, as expected
+	Others    []string `json:"others,omitempty"`  // changed by another client, with its name
 }

@@ -1,41 +1,41 @@
-// Package report makes a report of what clients saw of a cluster while something was done to it: every request with its
-// fate, the stage and node at work meanwhile, outages, and whether the goals were met. It takes what others measure and
-// connects to nothing.
+// Package report records what clients saw during a drill, and turns it into a report: requests, outages, stages, and
+// whether the goals were met. It makes no connections itself.
 package report
 
 import "math"
 
-// Kind is what a client asked for.
+// Kind is the kind of a test request: an API write, an API read, or a poll of a Service.
 type Kind string
 
+// The kinds of test requests.
 const (
-	Write Kind = "write" // an object of the API, created or changed
-	Read  Kind = "read"  // an object of the API
-	Poll  Kind = "poll"  // a Service, through kube-proxy of one node
+	Write Kind = "write" // creates or updates an API object
+	Read  Kind = "read"  // gets an API object
+	Poll  Kind = "poll"  // calls a Service through one node's kube-proxy
 )
 
-// Kinds of one series are judged together.
+// apiKinds returns the kinds of requests that go to the API server.
 func apiKinds() []Kind { return []Kind{Write, Read} }
 
-// SlowAfter is how many seconds an answer may take until it counts as slow.
+// SlowAfter is the latency in seconds above which a response counts as slow.
 const SlowAfter = 1.0
 
-// Sample is one request with its fate. Its times count from when it was due, not from when this side got round to sending it: a
-// client that is late because the one before was slow would hide the very thing that is looked for.
+// Sample is the outcome of one test request. Its latency counts from when the request was scheduled, not from when it
+// was sent, so that a stalled client cannot hide an outage.
 type Sample struct {
 	Kind    Kind    `json:"kind"`
 	Node    string  `json:"node,omitempty"`  // of a poll: whose kube-proxy it went through
 	At      float64 `json:"at"`              // when it was due, in seconds after the drill began
 	Seconds float64 `json:"seconds"`         // until its answer, or until it failed
 	Error   string  `json:"error,omitempty"` // why it failed; "" for a good answer
-	Retry   *Retry  `json:"retry,omitempty"` // the one more that followed a failure
-	// Unmeasured is a poll that failed because the way to the node broke, which says nothing of the Service.
+	Retry   *Retry  `json:"retry,omitempty"` // the second attempt; nil if the first succeeded
+	// Unmeasured marks a poll that failed because the node was unreachable. It does not count against the Service.
 	Unmeasured bool `json:"unmeasured,omitempty"`
 }
 
-// Retry is what became of a request that failed and was sent once more.
+// Retry is the outcome of the second attempt at a failed request.
 type Retry struct {
-	Seconds float64 `json:"seconds"` // from when the first was due until this one's answer or failure
+	Seconds float64 `json:"seconds"` // from the first attempt's scheduled time until this one ended
 	Error   string  `json:"error,omitempty"`
 }
 

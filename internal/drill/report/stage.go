@@ -2,8 +2,8 @@ package report
 
 import "slices"
 
-// Stage is one part of the course, such as one control plane's turn, with what clients saw meanwhile. Stages may overlap: a
-// request belongs to each that was at work when it was due.
+// Stage is one step of a drill, such as the upgrade of a control plane, with the statistics of the requests that were
+// scheduled during it. Stages may overlap.
 type Stage struct {
 	Name    string  `json:"stage"`
 	Nodes   []Part  `json:"nodes,omitempty"` // that it worked on; none for the cluster as a whole
@@ -16,7 +16,7 @@ type Stage struct {
 	open bool
 }
 
-// Part is a stage on one node.
+// Part is the time that a [Stage] spent on one node.
 type Part struct {
 	Node    string  `json:"node"`
 	Start   float64 `json:"start"`
@@ -40,7 +40,7 @@ func (s Stage) ended(now float64) Stage {
 
 func (s Stage) has(at float64) bool { return s.Start <= at && at < s.Start+s.Seconds }
 
-// Names are those of the nodes, sorted.
+// Names returns the sorted names of the nodes that the stage worked on.
 func (s Stage) Names() []string {
 	var out []string
 	for _, p := range s.Nodes {
@@ -52,7 +52,7 @@ func (s Stage) Names() []string {
 	return out
 }
 
-// Label is the stage with its node, where it works on one.
+// Label returns the stage's name, followed by the node's name if the stage worked on exactly one node.
 func (s Stage) Label() string {
 	if names := s.Names(); len(names) == 1 {
 		return s.Name + " " + names[0]
@@ -60,7 +60,7 @@ func (s Stage) Label() string {
 	return s.Name
 }
 
-// attribute gives every stage what was seen while it was at work, and every outage the stages that it fell into.
+// attribute computes the statistics of each stage and of the whole drill, and assigns outages to stages.
 func (r *Report) attribute() {
 	for i := range r.Stages {
 		s := &r.Stages[i]

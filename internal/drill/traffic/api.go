@@ -16,17 +16,17 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// Namespace holds all that a drill puts into a cluster.
+// Namespace is the namespace of all objects that a drill creates.
 const Namespace = "slipway-drill"
 
-// Access is how to reach the API, and as whom.
+// Access holds the address, credentials and dialer for connecting to the API server.
 type Access struct {
 	Server        string // https://10.0.0.100:6443
 	CA, Cert, Key []byte // PEM
 	Dial          func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// fresh is a client that makes a new connection for each request, and tries each once.
+// fresh opens a new connection for each request, and never retries.
 type fresh struct{ api *rest.RESTClient }
 
 func newFresh(a Access) (*fresh, error) {
@@ -68,7 +68,7 @@ func (f *fresh) put(ctx context.Context, o *corev1.ConfigMap) (*corev1.ConfigMap
 	return out, request.Namespace(Namespace).Resource("configmaps").Body(o).MaxRetries(0).Do(ctx).Into(out)
 }
 
-// kept is a client as programs in and around clusters have it: its connection stays.
+// kept returns an ordinary client, which keeps its connection open.
 func kept(a Access) (kubernetes.Interface, error) {
 	config := &rest.Config{
 		Host: a.Server, TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key},
@@ -81,7 +81,7 @@ func kept(a Access) (kubernetes.Interface, error) {
 	return client, nil
 }
 
-// Dialer connects from this machine.
+// Dialer returns a dial function that connects directly from this machine, with a timeout of five seconds.
 func Dialer() func(ctx context.Context, network, address string) (net.Conn, error) {
 	return (&net.Dialer{Timeout: attemptWithin, KeepAlive: 15 * time.Second}).DialContext
 }

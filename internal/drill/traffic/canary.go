@@ -19,18 +19,17 @@ const (
 	healthPort = 8080
 	readyPort  = 8181
 
-	// CanaryReplicas run on as many nodes.
+	// CanaryReplicas is the number of replicas of the canary.
 	CanaryReplicas = 2
 )
 
-// Canary is a workload as people run theirs: two replicas on two nodes, a budget that keeps one of them, a readiness probe, and
-// an end that waits until nobody asks any more. Its program is CoreDNS, which every cluster of Slipway has: of it, only the
-// answers about its health are used.
+// Canary configures the test workload of a drill: a Deployment with a Service, a disruption budget, a readiness probe
+// and a graceful shutdown. It runs CoreDNS, whose image every node has, and uses only its health endpoints.
 type Canary struct {
 	Image    string
 	Replicas int32
-	Anywhere bool     // control planes, too: there are no two workers
-	Not      []string // nodes where it must not run
+	Anywhere bool     // tolerate control planes, for clusters with fewer than two workers
+	Not      []string // nodes where the canary must not run
 }
 
 func marks() map[string]string {

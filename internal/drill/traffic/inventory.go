@@ -26,11 +26,12 @@ type thing struct {
 	byName  bool      // only that it is there is compared
 }
 
-// Inventory is what a cluster holds of users' things, by "Kind namespace/name".
+// Inventory is a snapshot of a cluster's ConfigMaps, Secrets and Deployments, keyed by "Kind namespace/name". It holds
+// hashes instead of contents.
 type Inventory map[string]thing
 
-// Take lists all ConfigMaps, Secrets and Deployments but the drill's own. Of those that owned names, and of those that
-// Kubernetes itself keeps up to date, it will only be compared that they are there.
+// Take lists all ConfigMaps, Secrets and Deployments outside [Namespace]. For the objects in owned, and for those that
+// the API server maintains, [Inventory.Compare] checks only that they still exist.
 func Take(ctx context.Context, client kubernetes.Interface, owned map[string]bool) (Inventory, error) {
 	out := Inventory{}
 	add := func(kind string, m metav1.ObjectMeta, content any) error {
@@ -96,7 +97,7 @@ func lastWriter(m metav1.ObjectMeta) (who string, when time.Time) {
 	return who, when
 }
 
-// Compare tells what of before is no longer as it was.
+// Compare reports which objects of before are missing or changed in after. It ignores new objects.
 func (before Inventory) Compare(after Inventory) report.Objects {
 	var out report.Objects
 	for _, id := range slices.Sorted(maps.Keys(before)) {

@@ -43,8 +43,8 @@ type ledger struct {
 	era       era
 }
 
-// era is the time since the cluster was last brought back from what it was earlier. What was acknowledged before it, until
-// kept, has to be there all the same.
+// era is the period since etcd was last restored to an earlier state. Earlier writes must survive if they were
+// acknowledged until kept.
 type era struct {
 	number        int // 0 as long as the cluster was never brought back
 	kept          time.Time

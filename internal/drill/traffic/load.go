@@ -1,6 +1,5 @@
-// Package traffic puts a steady, small load on a running cluster and takes down the fate of every request: writers and readers of the
-// API with a new connection each, a watch, and polls of a Service through every node. It is told how to connect, and knows
-// nothing of SSH.
+// Package traffic sends steady test traffic to a cluster and records the outcome of every request: API writes and
+// reads, a watch, and polls of a canary Service through every node. The caller supplies the dialers.
 package traffic
 
 import (

@@ -14,7 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// FollowNodes notes versions of kubelets, and which nodes are Ready and cordoned, until ctx ends.
+// FollowNodes watches the nodes until ctx ends, and records in rec their kubelet versions and whether they are Ready or
+// cordoned.
 func FollowNodes(ctx context.Context, a Access, rec *report.Recorder) error {
 	client, err := kept(a)
 	if err != nil {

@@ -13,15 +13,17 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// Way is how to reach the Service through one node.
+// Way is a way to reach the canary's Service through one node.
 type Way struct {
 	Node string
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Open is nil where the way itself is. It is asked after a failure, to tell one of the way from one of the Service.
+	// Open returns nil if the node is reachable. It is called after a failed poll, to distinguish a lost node from a
+	// failure of the Service.
 	Open func(ctx context.Context) error
 }
 
-// Poll asks for url at a steady rate along each way, with a new connection each time, until ctx ends.
+// Poll requests url through each route, rate times per second, and records the outcomes in rec. Each request uses a new
+// connection. Poll returns after ctx has ended.
 func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rate float64) {
 	var all sync.WaitGroup
 	for i, w := range ways {
@@ -44,7 +46,7 @@ func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rat
 	all.Wait()
 }
 
-// Answers is nil when url answers along the way.
+// Answers requests url once through the node. It returns an error unless the status is 200.
 func (w Way) Answers(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptWithin)
 	defer cancel()

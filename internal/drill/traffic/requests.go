@@ -20,7 +20,7 @@ const (
 	weightKey = "weight"
 )
 
-// API writes and reads through one endpoint, half and half, and remembers what was acknowledged.
+// API sends alternating writes and reads of ConfigMaps to the API server, and tracks which writes were acknowledged.
 type API struct {
 	rec    *report.Recorder
 	client *fresh
@@ -28,11 +28,11 @@ type API struct {
 	watch  *watcher
 	access Access
 
-	// Weight is how many bytes each written object is made heavier by.
+	// Weight is the number of extra bytes in each written object.
 	Weight int
 }
 
-// NewAPI prepares the load; it connects to nothing yet.
+// NewAPI returns an [API] that records its requests in rec. It does not connect yet.
 func NewAPI(a Access, rec *report.Recorder) (*API, error) {
 	client, err := newFresh(a)
 	if err != nil {
@@ -41,11 +41,11 @@ func NewAPI(a Access, rec *report.Recorder) (*API, error) {
 	return &API{rec: rec, client: client, ledger: newLedger(), access: a}, nil
 }
 
-// Rewind says that the cluster is brought back from what it was earlier, and that what was acknowledged until kept has to be there
-// then. Nothing may be acknowledged while it is called: the API must be down.
+// Rewind declares that etcd is being restored to an earlier state. Writes acknowledged until kept must survive, and
+// later ones may be lost. Call it only while the API is down.
 func (a *API) Rewind(kept time.Time) { a.ledger.rewind(kept) }
 
-// Run sends requests at a steady rate until ctx ends, and returns when the last has its fate.
+// Run sends rate requests per second until ctx ends, and then waits for the outstanding ones.
 func (a *API) Run(ctx context.Context, rate float64) {
 	pace(ctx, rate, 0, a.rec, func(n int, due time.Time) {
 		if n%2 == 0 {

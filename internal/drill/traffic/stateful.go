@@ -14,7 +14,7 @@ import (
 // stateful is a StatefulSet with one pod like the canary's. Kubernetes replaces that only when it knows that it has ended.
 const stateful = "stateful"
 
-// StartStateful creates it, with its pod on that node. The canary must have settled.
+// StartStateful creates a test StatefulSet with one pod that is pinned to node. [Settle] must have been called.
 func StartStateful(ctx context.Context, client kubernetes.Interface, image, node string) error {
 	pod := Canary{Image: image, Anywhere: true}.deployment().Spec.Template
 	pod.Labels, pod.Spec.NodeName, pod.Spec.TopologySpreadConstraints = map[string]string{"app": stateful}, node, nil
@@ -28,13 +28,13 @@ func StartStateful(ctx context.Context, client kubernetes.Interface, image, node
 	return err
 }
 
-// FreeStateful lets its next pod run on any node. The present one stays.
+// FreeStateful allows the test StatefulSet's next pod to run on any node. The current pod keeps running.
 func FreeStateful(ctx context.Context, client kubernetes.Interface) error {
 	_, err := client.AppsV1().StatefulSets(Namespace).Patch(ctx, stateful, types.MergePatchType, []byte(`{"spec":{"template":{"spec":{"nodeName":null}}}}`), metav1.PatchOptions{})
 	return err
 }
 
-// StatefulNode is where its pod is ready. It is an error if it is not.
+// StatefulNode returns the node of the test StatefulSet's pod, or an error if the pod is not ready.
 func StatefulNode(ctx context.Context, client kubernetes.Interface) (string, error) {
 	pod, err := client.CoreV1().Pods(Namespace).Get(ctx, stateful+"-0", metav1.GetOptions{})
 	if err != nil {

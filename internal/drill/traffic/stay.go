@@ -14,11 +14,11 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// ErrGoing is a namespace that is still being emptied: ask again.
+// ErrGoing means that the drill's namespace is still being deleted. The caller should try again.
 var ErrGoing = errors.New("is still being emptied")
 
-// Clear removes the namespace with all that is in it, and is nil once it is gone. A namespace of that name which no drill made is
-// left alone.
+// Clear starts to delete [Namespace] and does not wait. It returns [ErrGoing] while the namespace exists, and nil once
+// it is gone. It refuses to delete a namespace of that name that no drill created.
 func Clear(ctx context.Context, client kubernetes.Interface) error {
 	ns, err := client.CoreV1().Namespaces().Get(ctx, Namespace, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -55,7 +55,8 @@ func (*StrangeError) Remedy() string {
 	return "a drill puts all that it needs into a namespace of that name, and removes it afterwards: rename yours, or delete it"
 }
 
-// Settle creates the namespace with the canary in it, and gives the URL at which its Service answers.
+// Settle creates [Namespace] and the canary in it, and returns the URL of the canary's Service. It does not wait for
+// the pods.
 func Settle(ctx context.Context, client kubernetes.Interface, c Canary) (string, error) {
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: Namespace, Labels: marks()}}
 	if _, err := client.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{}); err != nil {
@@ -77,7 +78,7 @@ func Settle(ctx context.Context, client kubernetes.Interface, c Canary) (string,
 	return address(service), nil
 }
 
-// Running is nil when all replicas of the canary are available.
+// Running returns an error unless all replicas of the canary are available.
 func Running(ctx context.Context, client kubernetes.Interface) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -91,7 +92,8 @@ func Running(ctx context.Context, client kubernetes.Interface) error {
 	return nil
 }
 
-// UseImage gives the canary another image, where that is another: nodes that were upgraded have the old one no more.
+// UseImage sets the image of the canary's Deployment. An upgrade needs this, because upgraded nodes delete the old
+// image.
 func UseImage(ctx context.Context, client kubernetes.Interface, image string) error {
 	patch := fmt.Appendf(nil, `{"spec":{"template":{"spec":{"containers":[{"name":%q,"image":%q}]}}}}`, canary, image)
 	_, err := client.AppsV1().Deployments(Namespace).Patch(ctx, canary, types.StrategicMergePatchType, patch, metav1.PatchOptions{})

@@ -33,15 +33,15 @@ func verified(entries []entry, there []corev1.ConfigMap) (lost []string) {
 	return lost
 }
 
-// Verified is what became of all that was acknowledged.
+// Verified is the result of [API.Verify].
 type Verified struct {
 	Writes Writes
 	Watch  Watch
-	Loss   *Loss // nil where the cluster was not brought back from what it was earlier
+	Loss   *Loss // nil unless etcd was restored to an earlier state
 }
 
-// Verify tells what became of the acknowledged writes and of the watch's events, once Run has returned. It asks client, which need not
-// go by the endpoint.
+// Verify checks that the cluster still has every acknowledged write, and that the watch delivered each one. Call it
+// after [API.Run] has returned. client may use any API server.
 func (a *API) Verify(ctx context.Context, client kubernetes.Interface) Verified {
 	all := a.ledger.snapshot()
 	out := Verified{Writes: Writes{Acknowledged: len(all.acks), Unknown: all.unknown, Stale: all.stale, Backwards: all.backwards}}

@@ -21,11 +21,11 @@ import (
 )
 
 type (
-	// Writes is what became of acknowledged writes.
+	// Writes is an alias for the result of checking the acknowledged writes.
 	Writes = report.Writes
-	// Watch is what a watch saw of them.
+	// Watch is an alias for the result of checking the watch's events.
 	Watch = report.Watch
-	// Loss is what was acknowledged and could not be kept.
+	// Loss is an alias for the writes that a restore discarded.
 	Loss = report.Loss
 )
 
@@ -39,7 +39,7 @@ type watcher struct {
 	lists  int
 }
 
-// Watch begins to watch what is written, until ctx ends. The namespace must be there.
+// Watch starts a background watch of the written objects, which runs until ctx ends. [Namespace] must exist.
 func (a *API) Watch(ctx context.Context) error {
 	client, err := kept(a.access)
 	if err != nil {
@@ -151,8 +151,8 @@ func (w *watcher) saw(o *corev1.ConfigMap, list map[string]int64) {
 	}
 }
 
-// patience is how long events may be under way after the load. A connection whose other end is silently gone is found out by
-// HTTP/2's pings, after 45 s.
+// patience limits the wait for outstanding watch events after the traffic has stopped. HTTP/2 pings detect a dead
+// connection only after 45 s.
 const patience = 60 * time.Second
 
 // settle waits until all acks were seen, and tells what was.

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Commit names the source tree at root for a page of results: its abbreviated commit, and whether code has changed since. It runs git.
+// Commit runs git and returns the abbreviated commit of the source tree at root. It appends "with uncommitted changes"
+// if the code was modified.
 func Commit(root string) (string, error) {
 	out, err := exec.Command("git", "-C", root, "rev-parse", "--short", "HEAD").Output()
 	if err != nil {

@@ -14,8 +14,9 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Dir names the folder for a new lab. The folder above it is the test's own. Both go when the test ends.
-// remove is lab.Remove; that package's own tests could not use this one if it were imported here.
+// Dir returns a directory path for a new lab, inside a private directory of the test. Both are removed when the test
+// ends. Dir first removes the labs of killed tests. Pass lab.Remove as remove: importing it here would create an import
+// cycle in that package's tests.
 func Dir(t testing.TB, remove func(dir string) error) string {
 	t.Helper()
 	all := folders{filepath.Join(os.TempDir(), "slipway-test-labs"), remove}

@@ -1,4 +1,5 @@
-// Package loopdisk keeps an ext4 file system in a file, and cuts its power. It needs root, mount and e2fsprogs.
+// Package loopdisk keeps an ext4 file system in a file, and simulates power loss on it. It needs root, mount and
+// e2fsprogs.
 package loopdisk
 
 import (
@@ -14,7 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Disk is a file system in a file.
+// Disk is an ext4 file system in an image file, which is mounted through a loop device.
 type Disk struct {
 	Image string // the file
 	Dir   string // the mount point; it must exist
@@ -42,8 +43,8 @@ const (
 	ext4NoLogFlush = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH
 )
 
-// Cut stops the mounted file system at once: nothing in the page cache or in the open transaction of the journal will
-// reach the image. Every later access fails. Unmount it, then call [Disk.Copy] and [Disk.Mount].
+// Cut simulates a power loss: it shuts the mounted file system down, and discards the page cache and the journal's open
+// transaction. Every later access fails. Unmount the disk, then call [Disk.Copy] and [Disk.Mount].
 func (d Disk) Cut() error {
 	dir, err := os.Open(d.Dir)
 	if err != nil {

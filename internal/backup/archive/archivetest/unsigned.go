@@ -1,4 +1,4 @@
-// Package archivetest makes archives that nobody should trust.
+// Package archivetest creates untrustworthy archives for tests.
 package archivetest
 
 import (
@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// Unsigned is a copy of the signed archive at path as anybody can make it who can write where archives lie: in the form of before they were signed, with
-// another manifest where change is given. Its keys, which are not opened for it, are of no use.
+// Unsigned writes an unsigned copy (format 1) of the archive at path, as an attacker with write access to the store
+// could, and returns the copy's path. If change is not nil, it edits the manifest. The copy's keys are unusable.
 func Unsigned(t testing.TB, path string, change func(manifest map[string]any)) string {
 	t.Helper()
 	entries, err := entriesOf(path)

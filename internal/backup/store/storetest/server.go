@@ -20,35 +20,35 @@ import (
 	"github.com/slipway/slipway/internal/base/needtest"
 )
 
-// Server is a real S3 server over a folder, with one bucket.
+// Server is a running S3 server for tests. It has one bucket, and stores objects in a directory.
 type Server struct {
 	store.Bucket
 	Credentials string // path of a file, in the form of AWS's shared credentials
-	Secret      string // that is in it
-	Folder      string // that the objects lie in
+	Secret      string // the secret access key
+	Folder      string // directory that holds the objects
 	tls         []string
 }
 
-// Serve starts versitygw, by plain HTTP, and stops it when the test ends.
+// Serve starts the S3 server versitygw on the loopback address, with plain HTTP. The server stops when the test ends.
 func Serve(t testing.TB) *Server {
 	t.Helper()
 	return serve(t, versitygw, loopback, nil)
 }
 
-// ServeRclone starts rclone's server instead.
+// ServeRclone is like [Serve], but starts rclone's S3 server.
 func ServeRclone(t testing.TB) *Server {
 	t.Helper()
 	needtest.Tool(t, "rclone")
 	return serve(t, rclone, loopback, nil)
 }
 
-// ServeAt starts one of plain HTTP at an address of this machine other than loopback's, which other machines reach.
+// ServeAt is like [Serve], but listens on the given local IP address, so that other machines can connect.
 func ServeAt(t testing.TB, address string) *Server {
 	t.Helper()
 	return serve(t, versitygw, address, nil)
 }
 
-// ServeTLS starts one of HTTPS, whose certificate is its own authority, in Bucket's CA.
+// ServeTLS is like [Serve], but uses HTTPS. The server's self-signed certificate is in the CA field of the result.
 func ServeTLS(t testing.TB) *Server {
 	t.Helper()
 	return serve(t, versitygw, loopback, newPair(t))
