@@ -53,8 +53,9 @@ func seal(m Manifest) (_ []byte, err error) {
 	return append(b, '\n'), err
 }
 
-// writeArchive writes a bundle; signature is empty for one that nobody has signed. Its bytes depend on the arguments alone. Each blob is
-// checked on its way: one that is not what its digest says, such as from a damaged cache, is an error.
+// writeArchive writes a bundle; signature is empty for one that nobody has signed. Its bytes depend on the arguments
+// alone. Each blob is checked on its way: one that is not what its digest says, such as from a damaged cache, is an
+// error.
 func writeArchive(w io.Writer, m Manifest, signature []byte, blobs blobSet) error {
 	manifest, err := seal(m)
 	if err != nil {

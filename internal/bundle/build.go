@@ -31,10 +31,11 @@ type Options struct {
 	Distro     string // directory of the distribution's modules and package lists
 	Cache      string // directory; made as needed, and used by one build at a time
 	Output     string // path of the bundle to write
-	// Like is a bundle of the same version of Kubernetes, or nil. Its recorded modfiles take the place of those in Distro.
+	// Like is a bundle of the same version of Kubernetes, or nil. Its recorded modfiles take the place of those in
+	// Distro.
 	Like *Bundle
-	// Relabel is another patch release of the same minor version, or "". The bundle and its programs then claim to be that one.
-	// Only the linker runs again, so tests get a bundle to upgrade to in seconds.
+	// Relabel is another patch release of the same minor version, or "". The bundle and its programs then claim to be
+	// that one. Only the linker runs again, so tests get a bundle to upgrade to in seconds.
 	Relabel string
 }
 
@@ -44,8 +45,8 @@ type Report struct {
 	Digest   string        `json:"digest"` // Manifest.Digest
 	Size     int64         `json:"size"`   // bytes of the bundle
 	Took     time.Duration `json:"took"`   // nanoseconds
-	Parts    []Took        `json:"parts"`
-	Packages []Took        `json:"packages"` // lists of Debian packages
+	Parts    []PartReport  `json:"parts"`
+	Packages []PartReport  `json:"packages"` // lists of Debian packages
 
 	Like          string `json:"like,omitempty"`          // how the bundle compares with Options.Like, as a sentence
 	StalePackages bool   `json:"stalePackages,omitempty"` // Debian did not answer, and the packages are those of an earlier build
@@ -54,8 +55,8 @@ type Report struct {
 	Debian      map[string]string `json:"-"` // every Debian package that images are made of → its version
 }
 
-// Took holds the size and build time of one program or one list of Debian packages.
-type Took struct {
+// PartReport holds the size and build time of one program or one list of Debian packages.
+type PartReport struct {
 	Name    string        `json:"name"`
 	Version string        `json:"version,omitempty"`
 	Size    int64         `json:"size"` // bytes of the executable, or of the unpacked packages as an archive
@@ -158,7 +159,7 @@ func (b *builder) compileAll(ctx context.Context, report *Report) error {
 			return err
 		}
 		b.parts[p.Name] = made
-		took := Took{p.Name, p.Version, info.Size(), time.Since(start), made.Cached}
+		took := PartReport{p.Name, p.Version, info.Size(), time.Since(start), made.Cached}
 		report.Parts = append(report.Parts, took)
 		b.done("part "+p.Name, took)
 	}
@@ -168,7 +169,7 @@ func (b *builder) compileAll(ctx context.Context, report *Report) error {
 // unpackAll unpacks all lists at once, for most of that is waiting for Debian's archive.
 func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Report) error {
 	lists := b.lists()
-	roots, took := make([]debian.Root, len(lists)), make([]Took, len(lists))
+	roots, took := make([]debian.Root, len(lists)), make([]PartReport, len(lists))
 	tasks, ctx := errgroup.WithContext(ctx)
 	for i, list := range lists {
 		tasks.Go(func() error {
@@ -182,7 +183,7 @@ func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Repo
 			if err != nil {
 				return err
 			}
-			roots[i], took[i] = root, Took{list, "", info.Size(), time.Since(start), root.Cached}
+			roots[i], took[i] = root, PartReport{list, "", info.Size(), time.Since(start), root.Cached}
 			b.done("packages "+list, took[i])
 			return nil
 		})
@@ -202,7 +203,7 @@ func (b *builder) start(subject string) time.Time {
 	return time.Now()
 }
 
-func (b *builder) done(subject string, t Took) {
+func (b *builder) done(subject string, t PartReport) {
 	how := "not cached"
 	if t.Cached {
 		how = "cached"
@@ -227,8 +228,7 @@ func lockCache(ctx context.Context, dir string, sink event.Sink) (unlock func() 
 	return lock.Unlock, nil
 }
 
-// writeFile writes by way of a file beside path that the next try overwrites, so that a killed build
-// leaves neither half a bundle nor ever more rubbish.
+// writeFile atomically writes path through path.part. The next attempt overwrites what a killed build has left.
 func writeFile(path string, write func(io.Writer) error) (err error) {
 	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err

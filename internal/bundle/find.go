@@ -16,7 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// usualArch is that of a cluster's machines, whichever the operator's computer has. Releases have no other bundles.
+// usualArch is the architecture of released bundles, whatever the operator's computer has.
 const usualArch = "amd64"
 
 // FileName returns the conventional file name of the bundle for a Kubernetes version and an architecture.
@@ -58,8 +58,8 @@ func Find(specDir, exePath, version string) (string, error) {
 
 var fileName = regexp.MustCompile(`^slipway-([0-9.]+)-(.+)\.bundle$`)
 
-// List returns the paths of bundles by their Kubernetes version, which it takes from the files' names. It looks beside the
-// cluster file, in the working directory, in ./build, beside the executable, and in the source tree that holds the
+// List returns the paths of bundles by their Kubernetes version, which it takes from the files' names. It looks beside
+// the cluster file, in the working directory, in ./build, beside the executable, and in the source tree that holds the
 // executable. The first place wins, and in it the usual architecture. List does not pass over a file that other users
 // may have put there: Open refuses it.
 func List(specDir, exePath string) (map[string]string, error) {

@@ -35,11 +35,11 @@ func TestManifestPrint(t *testing.T) {
 
 func TestReportPrint(t *testing.T) {
 	r := Report{Path: "build/b.bundle", Digest: "sha256:0123", Size: 300_000_000, Took: 301 * time.Second,
-		Parts: []Took{
+		Parts: []PartReport{
 			{"kube", "1.30.3", 139_000_000, 288 * time.Second, false},
 			{"etcd", "3.6.16", 58_000_000, 12 * time.Millisecond, true},
 		},
-		Packages: []Took{{"loadbalancer", "", 130_000_000, 5 * time.Second, false}},
+		Packages: []PartReport{{"loadbalancer", "", 130_000_000, 5 * time.Second, false}},
 	}
 	var out strings.Builder
 	if err := r.Print(&out); err != nil {

@@ -1,17 +1,18 @@
 // Package bundle reads and builds the one file that holds everything a cluster of one Kubernetes
 // version needs on its machines: binaries and OCI images, content-addressed.
 //
-// A bundle is an uncompressed tar archive: "manifest.json" first, "manifest.json.sig" if the bundle is signed, then one entry
-// "blobs/sha256/HEX" per blob, in order of digest. Blobs are compressed one by one (zstd), so that any
-// one can be sent to a machine as it lies here.
+// A bundle is an uncompressed tar archive: "manifest.json" first, "manifest.json.sig" if the bundle is signed, then one
+// entry "blobs/sha256/HEX" per blob, in order of digest. Blobs are compressed one by one (zstd), so that any one can be
+// sent to a machine as it lies here.
 package bundle
 
 import "github.com/slipway/slipway/internal/node"
 
 const (
-	// FormatVersion is the format of new bundles. A Slipway uses every bundle of a format and a minor version of Kubernetes
-	// that it knows, also one that was made later. Raise the format, and set formatSince, if an older Slipway could not
-	// use the new bundles: if the manifest gets a field, or if a program needs other flags, files or permissions.
+	// FormatVersion is the format of new bundles. A Slipway uses every bundle of a format and a minor version of
+	// Kubernetes that it knows, also one that was made later. Raise the format, and set formatSince, if an older
+	// Slipway could not use the new bundles: if the manifest gets a field, or if a program needs other flags, files or
+	// permissions.
 	FormatVersion = 4
 	// HardenedFormat is the first format whose flannel checks what other nodes announce, and whose approver records
 	// the names that it grants.

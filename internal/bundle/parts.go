@@ -28,7 +28,7 @@ func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, err
 	if err != nil {
 		return nil, err
 	}
-	released, err := modules["kube"].Released()
+	released, err := modules["kube"].KubernetesReleaseTime()
 	if err != nil {
 		return nil, err
 	}

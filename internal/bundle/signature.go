@@ -32,7 +32,7 @@ func (b *Bundle) readSignature(entry io.Reader, size int64) error {
 	if err != nil {
 		return err
 	}
-	signer, err := release.SignedBy(signedAs, manifest, text)
+	signer, err := release.VerifySignature(signedAs, manifest, text)
 	if err != nil {
 		return fmt.Errorf("%s: %w: get the bundle again from where it was released", signatureEntry, err)
 	}
@@ -67,7 +67,8 @@ func CheckTrust(b *Bundle, trusted []string, sink event.Sink) error {
 	}
 	if added := b.manifest.AddedImages(); b.signer != "" && len(added) > 0 && !slices.Contains(trusted, b.manifest.Digest) {
 		for _, i := range b.manifest.Images {
-			// containerd finds an image by its name, even if the name has a digest. So this one could replace a pinned image.
+			// containerd finds an image by its name, even if the name has a digest. So this one could replace a pinned
+			// image.
 			if _, pinned, ok := strings.Cut(i.Ref, "@"); ok && i.Added && pinned != i.Manifest.Digest {
 				return fmt.Errorf("the added image %s has another digest than its name says, so the bundle counts as unsigned: %w",
 					i.Ref, &release.UntrustedError{Origin: release.Origin{Path: b.path, Digest: b.manifest.Digest}})

@@ -21,7 +21,7 @@ func BuildTestSuite(ctx context.Context, o Options, sink event.Sink) (Report, er
 	if err != nil {
 		return Report{}, err
 	}
-	agnhost, err := compile.Compiler{Distro: o.Distro, Arch: runtime.GOARCH}.List(ctx, all[0], "k8s.io/kubernetes/test/images/agnhost")
+	agnhost, err := compile.Compiler{Distro: o.Distro, Arch: runtime.GOARCH}.FindPackage(ctx, all[0], "k8s.io/kubernetes/test/images/agnhost")
 	if err != nil {
 		return Report{}, fmt.Errorf("find the source of Kubernetes %s: %w", o.Kubernetes, err)
 	}
@@ -56,8 +56,8 @@ func testSuite(all []compile.Part, sources string) (recipe, error) {
 	return recipe{parts: parts, images: images, packages: []string{"busybox-static", "nginx"}}, err
 }
 
-// testImages are those that conformance tests and tests of the network need. Upstream makes them of Alpine Linux, which is BusyBox and a
-// few packages. Here both are Debian's.
+// testImages are those that conformance tests and tests of the network need. Upstream makes them of Alpine Linux, which
+// is BusyBox and a few packages. Here both are Debian's.
 func testImages(sources string) ([]imageRecipe, error) {
 	files := map[string]string{}
 	for _, name := range []string{"agnhost/porter/localhost.crt", "agnhost/porter/localhost.key", "kitten/html/data.json", "nautilus/html/data.json"} {
@@ -112,7 +112,8 @@ if env | grep -q '^[A-Za-z0-9_]*[^A-Za-z0-9_=][^=]*='; then exec bash-static "$@
 exec -a "$0" /bin/busybox "$@"
 `
 
-// applets are the programs that BusyBox is, as busybox --list prints them. Maintainer scripts, which do not run here, would link them.
+// applets are the programs that BusyBox is, as busybox --list prints them. Maintainer scripts, which do not run here,
+// would link them.
 const applets = `[ [[ acpid adjtimex ar arch arp arping ascii ash awk base64 basename bc blkdiscard blockdev brctl bunzip2 bzcat bzip2 cal cat chgrp chmod
 chown chroot chvt clear cmp cp cpio crc32 crond crontab cttyhack cut date dc dd deallocvt depmod devmem df diff dirname dmesg dnsdomainname
 dos2unix dpkg dpkg-deb du dumpkmap dumpleases echo ed egrep env expand expr factor fallocate false fatattr fdisk fgrep find findfs fold free

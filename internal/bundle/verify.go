@@ -133,7 +133,7 @@ func (b *Bundle) verifyBlob(ctx context.Context, d string, content digest.Digest
 
 // decompress writes what r holds.
 func decompress(w io.Writer, r io.Reader) error {
-	raw, err := Uncompressed(r)
+	raw, err := Decompress(r)
 	if err != nil {
 		return err
 	}
@@ -142,9 +142,9 @@ func decompress(w io.Writer, r io.Reader) error {
 	return err
 }
 
-// Uncompressed returns a reader that decompresses a blob. It detects zstd and gzip, and passes other data through. The
+// Decompress returns a reader that decompresses a blob. It detects zstd and gzip, and passes other data through. The
 // caller must close the reader.
-func Uncompressed(stored io.Reader) (io.ReadCloser, error) {
+func Decompress(stored io.Reader) (io.ReadCloser, error) {
 	r := bufio.NewReader(stored)
 	start, err := r.Peek(2)
 	if err != nil {

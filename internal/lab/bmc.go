@@ -24,7 +24,8 @@ import (
 	"github.com/slipway/slipway/distro/kube/bmc/emulator"
 )
 
-// bmc is the lab's one management controller: a process that serves Redfish on the bridge's address. Each machine is a system of it.
+// bmc is the lab's one management controller: a process that serves Redfish on the bridge's address. Each machine is a
+// system of it.
 type bmc struct{ lab *Lab }
 
 const bmcPort = 8623

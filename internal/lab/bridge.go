@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bridge is what the cables of a lab's machines lead to. The operator has an address on it, too.
+// bridge is the Linux bridge that connects a lab's machines. The host has an address on it too.
 type bridge struct {
 	name    string
 	owner   string // the lab's folder
@@ -52,7 +52,7 @@ func (b bridge) address6(a netip.Addr) netip.Addr {
 	return netip.AddrFrom16(six)
 }
 
-// families are the folders below /proc/sys/net of what the host speaks.
+// families returns the host's IP families, as named below /proc/sys/net.
 func families() []string {
 	if _, err := os.Stat("/proc/sys/net/ipv6"); err != nil {
 		return []string{"ipv4"}

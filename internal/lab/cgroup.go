@@ -17,7 +17,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cgroup holds all that runs in a machine. With cgroup v1 it is a folder in every hierarchy, and with v2 a scope of systemd's.
+// cgroup holds all that runs in a machine. With cgroup v1 it is a folder in every hierarchy, and with v2 a scope of
+// systemd's.
 type cgroup struct {
 	machine string // its name
 	parents cgroupParents

@@ -21,7 +21,8 @@ func unified() bool {
 	return unix.Statfs(cgroupRoot, &fs) == nil && fs.Type == unix.CGROUP2_SUPER_MAGIC
 }
 
-// cgroupParents are, with cgroup v1, the mount point of each hierarchy and the lab's folder in it. There are none with v2.
+// cgroupParents are, with cgroup v1, the mount point of each hierarchy and the lab's folder in it. There are none with
+// v2.
 type cgroupParents map[string]string
 
 // findCgroupParents finds where in each hierarchy the lab's machines belong: below this process's own

@@ -55,7 +55,7 @@ func testIdentity(t *testing.T, l *Lab) {
 	if got, want := inMachine(t, l, "a", "cat /etc/resolv.conf"), "nameserver 10.79.0.1"; got != want {
 		t.Errorf("resolv.conf holds %q, want %q", got, want)
 	}
-	for _, file := range []string{l.PrivateKey(), l.SudoPassword()} {
+	for _, file := range []string{l.PrivateKeyPath(), l.SudoPasswordPath()} {
 		if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {
 			t.Errorf("%s: mode %v, %v; want 0600", file, info.Mode(), err)
 		}

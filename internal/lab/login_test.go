@@ -16,7 +16,7 @@ import (
 // login opens an SSH session with nothing but what the lab's folder offers.
 func login(t *testing.T, l *Lab, user, address string) (*ssh.Client, error) {
 	t.Helper()
-	raw, err := os.ReadFile(l.PrivateKey())
+	raw, err := os.ReadFile(l.PrivateKeyPath())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func login(t *testing.T, l *Lab, user, address string) (*ssh.Client, error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	known, err := knownhosts.New(l.KnownHosts())
+	known, err := knownhosts.New(l.KnownHostsPath())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +34,7 @@ func login(t *testing.T, l *Lab, user, address string) (*ssh.Client, error) {
 }
 
 func testUsers(t *testing.T, l *Lab) {
-	password, err := os.ReadFile(l.SudoPassword())
+	password, err := os.ReadFile(l.SudoPasswordPath())
 	if err != nil {
 		t.Fatal(err)
 	}

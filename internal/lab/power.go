@@ -55,7 +55,7 @@ func (m instance) powerOn() error {
 	if err := (drive{m}).finishCut(); err != nil {
 		return err
 	}
-	if pids, err := m.keepers(); err != nil || len(pids) > 0 {
+	if pids, err := m.supervisors(); err != nil || len(pids) > 0 {
 		return err
 	}
 	// What was left by a machine that ended by itself, or half way.
@@ -117,7 +117,7 @@ func (m instance) powerOff() error {
 	}
 	deadline := time.Now().Add(10 * time.Second)
 	for {
-		pids, err := m.keepers() // first, so that no one inside sees the others go; and when not in the cgroup yet
+		pids, err := m.supervisors() // first, so that no one inside sees the others go; and when not in the cgroup yet
 		if err != nil {
 			return err
 		}

@@ -13,10 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// keepers are the host's processes that keep the machine on: its nspawn, and what starts and awaits
-// it. They are found by the machine's root, which is an argument of its own in each of them, so that
-// no stored process id can go stale. None: the machine is off.
-func (m instance) keepers() ([]int, error) {
+// supervisors returns the host processes that run the machine: nspawn and its wrappers. They are found by their
+// arguments, so no stored process ID can go stale. The machine is off if there are none.
+func (m instance) supervisors() ([]int, error) {
 	want := "--directory=" + m.root()
 	return findProcesses(func(pid int) bool {
 		raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
@@ -36,14 +35,14 @@ func (m instance) keepers() ([]int, error) {
 func (m instance) hasProcesses() (bool, error) {
 	pids, err := m.cgroup().processes()
 	if err == nil && len(pids) == 0 { // it may be about to enter its cgroup
-		pids, err = m.keepers()
+		pids, err = m.supervisors()
 	}
 	return len(pids) > 0, err
 }
 
 // leader is the process id, on the host, of the machine's init; 0 when there is none (yet).
 func (m instance) leader() (int, error) {
-	keepers, err := m.keepers()
+	keepers, err := m.supervisors()
 	if err != nil || len(keepers) == 0 {
 		return 0, err
 	}
@@ -81,9 +80,9 @@ func findProcesses(is func(pid int) bool) ([]int, error) {
 	return found, nil
 }
 
-// killLeaves kills the descendants of a process that have none themselves, or the process when it has
-// none. Those between, such as nsenter, end by themselves, having awaited what they started: else a
-// dead program of the machine would wait for the host's init to collect it, and the machine for it.
+// killLeaves kills the childless descendants of a process, or the process itself if it has none. Parents such as
+// nsenter then reap their children and exit. Otherwise the machine could wait for zombies that only the host's init can
+// reap.
 func killLeaves(pid int) error {
 	children, err := findProcesses(func(child int) bool {
 		return strings.Contains(statusOf(child), fmt.Sprintf("\nPPid:\t%d\n", pid))

@@ -114,11 +114,11 @@ func (l *Lab) Dir() string { return l.dir }
 // Machines returns a copy of the configuration of the lab's machines.
 func (l *Lab) Machines() []Machine { return append([]Machine(nil), l.state.Machines...) }
 
-// PrivateKey returns the path of the SSH key that logs in as root, admin or ops on every machine.
-func (l *Lab) PrivateKey() string { return filepath.Join(l.dir, "id_ed25519") }
+// PrivateKeyPath returns the path of the SSH key that logs in as root, admin or ops on every machine.
+func (l *Lab) PrivateKeyPath() string { return filepath.Join(l.dir, "id_ed25519") }
 
-// KnownHosts returns the path of the known_hosts file with every machine's host key.
-func (l *Lab) KnownHosts() string { return filepath.Join(l.dir, "known_hosts") }
+// KnownHostsPath returns the path of the known_hosts file with every machine's host key.
+func (l *Lab) KnownHostsPath() string { return filepath.Join(l.dir, "known_hosts") }
 
-// SudoPassword returns the path of the file with the sudo password of the user ops.
-func (l *Lab) SudoPassword() string { return filepath.Join(l.dir, "ops-password") }
+// SudoPasswordPath returns the path of the file with the sudo password of the user ops.
+func (l *Lab) SudoPasswordPath() string { return filepath.Join(l.dir, "ops-password") }

@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 )
 
-// makeFolder makes a folder, and those above it that are not there, with this mode whatever the caller's umask. The folder over a machine's
-// base system is the machine's /, which every user there must be able to enter.
+// makeFolder makes a folder, and those above it that are not there, with this mode whatever the caller's umask. The
+// folder over a machine's base system is the machine's /, which every user there must be able to enter.
 func makeFolder(path string, mode fs.FileMode) error {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		return nil
@@ -26,5 +26,6 @@ func makeFolder(path string, mode fs.FileMode) error {
 	return os.Chmod(path, mode)
 }
 
-// withUsualUmask is the beginning of a command for tools that make files of a machine: what they make is for all of its users to read.
+// withUsualUmask returns a command prefix that sets umask 022, so that all users of a machine can read the files that a
+// tool creates.
 func withUsualUmask() []string { return []string{"/bin/sh", "-c", `umask 022; exec "$@"`, "sh"} }

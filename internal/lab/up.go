@@ -129,10 +129,10 @@ func awaitAll(ctx context.Context, machines []instance, sink event.Sink) error {
 }
 
 func (l *Lab) makeLocked(ctx context.Context) error {
-	if _, err := ensureKey(l.PrivateKey(), "slipway lab "+l.state.Name); err != nil {
+	if _, err := ensureKey(l.PrivateKeyPath(), "slipway lab "+l.state.Name); err != nil {
 		return err
 	}
-	if _, err := ensurePassword(l.SudoPassword()); err != nil {
+	if _, err := ensurePassword(l.SudoPasswordPath()); err != nil {
 		return err
 	}
 	if err := l.writeClientFiles(); err != nil {

@@ -21,10 +21,10 @@ import (
 	"time"
 )
 
-// Format is the archive format that this program writes, and the newest that it reads. Archives in unsignedFormat have
-// no signature.
+// FormatVersion is the archive format that this program writes, and the newest that it reads. Archives in
+// unsignedFormat have no signature.
 const (
-	Format         = 2
+	FormatVersion  = 2
 	unsignedFormat = 1
 )
 
@@ -40,11 +40,11 @@ const (
 // block is the tar block size in bytes.
 const block = 512
 
-// TailSize is the number of bytes at the end of an archive that the checksum does not cover: the checksum's tar entry,
+// TrailerSize is the number of bytes at the end of an archive that the checksum does not cover: the checksum's tar entry,
 // and the two empty blocks that end a tar file.
-const TailSize = 4 * block
+const TrailerSize = 4 * block
 
-// header is the tar header of an entry, always one block: GNU's form, which has room for any size.
+// header returns the tar header of an entry. It uses the GNU format, which fits any size into one block.
 func header(name string, size int64) []byte {
 	var b bytes.Buffer
 	err := tar.NewWriter(&b).WriteHeader(&tar.Header{Name: name, Size: size, Mode: 0o600, ModTime: time.Unix(0, 0).UTC(), Format: tar.FormatGNU})
@@ -54,14 +54,14 @@ func header(name string, size int64) []byte {
 	return b.Bytes()
 }
 
-// filled returns the number of bytes that pad size to whole blocks.
-func filled(size int64) int64 { return (block - size%block) % block }
+// padding returns the number of bytes that pad size to whole blocks.
+func padding(size int64) int64 { return (block - size%block) % block }
 
-// tail returns the last [TailSize] bytes of an archive with the given checksum.
-func tail(sum []byte) []byte {
+// trailer returns the last [TrailerSize] bytes of an archive with the given checksum.
+func trailer(sum []byte) []byte {
 	text := hex.EncodeToString(sum) + "\n"
 	out := append(header(sumEntry, int64(len(text))), text...)
-	return append(out, make([]byte, TailSize-len(out))...)
+	return append(out, make([]byte, TrailerSize-len(out))...)
 }
 
 // sumOf returns the SHA-256 of the first size bytes of r.

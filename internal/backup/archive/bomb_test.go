@@ -62,7 +62,7 @@ func TestBomb(t *testing.T) {
 
 	// One that says to be small ends where it said it would.
 	body := bytesOf(t, path)
-	b := resum(t, resigned(body[:len(body)-TailSize], `"size": 314572832`, `"size": 100000032`))
+	b := resum(t, resigned(body[:len(body)-TrailerSize], `"size": 314572832`, `"size": 100000032`))
 	liar, err := read("a", bytes.NewReader(b), int64(len(b)))
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +84,7 @@ func (c *counter) Write(p []byte) (int, error) {
 func TestSizesThatCannotBe(t *testing.T) {
 	_, recipient := identity(t)
 	whole := bytesOf(t, write(t, contents(t, recipient)))
-	body := whole[:len(whole)-TailSize]
+	body := whole[:len(whole)-TrailerSize]
 	for size, want := range map[string]string{"4611686018427387904": "expected 1 to", "-1": "expected 1 to", "0": "expected 1 to"} {
 		text := bytes.Replace(body, []byte(`"size": 12320`), []byte(`"size": `+size), 1)
 		manifest := text[block : block+bytes.IndexByte(text[block:], 0)]

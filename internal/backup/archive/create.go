@@ -98,7 +98,7 @@ func (c Contents) check() error {
 // describe returns the completed manifest. It fails if the snapshot is damaged.
 func (c Contents) describe(snapshot *os.File, keys []byte) (m Manifest, err error) {
 	m = c.Manifest
-	m.Format, m.Taken, m.Recipients = Format, m.Taken.UTC(), nil
+	m.Format, m.Taken, m.Recipients = FormatVersion, m.Taken.UTC(), nil
 	for _, r := range c.Recipients {
 		m.Recipients = append(m.Recipients, r.String())
 	}
@@ -117,7 +117,7 @@ func (c Contents) describe(snapshot *os.File, keys []byte) (m Manifest, err erro
 
 func writeEntry(w io.Writer, name string, content []byte) error {
 	size := int64(len(content))
-	for _, part := range [][]byte{header(name, size), content, make([]byte, filled(size))} {
+	for _, part := range [][]byte{header(name, size), content, make([]byte, padding(size))} {
 		if _, err := w.Write(part); err != nil {
 			return err
 		}
@@ -152,7 +152,7 @@ func writeSnapshot(out, snapshot *os.File) error {
 		return err
 	}
 	size := end - at - block
-	if _, err := out.Write(make([]byte, filled(size))); err != nil {
+	if _, err := out.Write(make([]byte, padding(size))); err != nil {
 		return err
 	}
 	_, err = out.WriteAt(header(snapshotEntry, size), at)
@@ -169,6 +169,6 @@ func finish(out *os.File) error {
 	if err != nil {
 		return err
 	}
-	_, err = out.Write(tail(sum))
+	_, err = out.Write(trailer(sum))
 	return err
 }

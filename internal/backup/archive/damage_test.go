@@ -42,7 +42,7 @@ func TestEveryByteCounts(t *testing.T) {
 		}
 		refused("cut", i, whole[:i])
 	}
-	for _, more := range []int{1, block, 2 * block, TailSize} {
+	for _, more := range []int{1, block, 2 * block, TrailerSize} {
 		refused("longer", len(whole)+more, append(bytes.Clone(whole), make([]byte, more)...))
 	}
 }
@@ -54,7 +54,7 @@ func resum(t testing.TB, body []byte) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(bytes.Clone(body), tail(sum)...)
+	return append(bytes.Clone(body), trailer(sum)...)
 }
 
 // resigned is a body that says something else of itself, as long as it was, and is signed for it: anybody can, with a key of his own.
@@ -71,7 +71,7 @@ func TestSoundSumAndWrongContents(t *testing.T) {
 	_, recipient := identity(t)
 	c := contents(t, recipient)
 	whole := bytesOf(t, write(t, c))
-	body := whole[:len(whole)-TailSize]
+	body := whole[:len(whole)-TrailerSize]
 	untilSpec := body[:bytes.Index(body, header(specEntry, int64(len(c.Spec))))]
 	for name, c := range map[string]struct {
 		body []byte
@@ -107,7 +107,7 @@ func TestSoundSumAndWrongContents(t *testing.T) {
 func FuzzOpen(f *testing.F) {
 	key, recipient := identity(f)
 	whole := bytesOf(f, write(f, contents(f, recipient)))
-	f.Add(whole[:len(whole)-TailSize])
+	f.Add(whole[:len(whole)-TrailerSize])
 	f.Add([]byte{})
 	f.Add(header(manifestEntry, 1<<50))
 	f.Fuzz(func(t *testing.T, body []byte) {

@@ -43,7 +43,7 @@ func (e *TooLargeError) Error() string {
 type FormatError struct{ Format int }
 
 func (e *FormatError) Error() string {
-	return fmt.Sprintf("it is in format %d, this program reads formats up to %d", e.Format, Format)
+	return fmt.Sprintf("it is in format %d, this program reads formats up to %d", e.Format, FormatVersion)
 }
 
 // ExitCode is for exit.Code.

@@ -140,7 +140,7 @@ func decodeManifest(text []byte) (m Manifest, err error) {
 	if err := json.Unmarshal(text, &is); err != nil {
 		return m, fmt.Errorf("%s: %w", manifestEntry, err)
 	}
-	if is.Format != Format && is.Format != unsignedFormat {
+	if is.Format != FormatVersion && is.Format != unsignedFormat {
 		return m, &FormatError{Format: is.Format}
 	}
 	in := json.NewDecoder(bytes.NewReader(text))
@@ -151,8 +151,8 @@ func decodeManifest(text []byte) (m Manifest, err error) {
 	if signed := m.Signer != nil && m.Sums != (Sums{}); signed != (m.Format != unsignedFormat) {
 		return m, fmt.Errorf("%s is of format %d, and says otherwise who signed what", manifestEntry, m.Format)
 	}
-	if m.Snapshot.Size < 1 || m.Snapshot.Size > mostSnapshot {
-		return m, fmt.Errorf("%s says that the snapshot has %d bytes, expected 1 to %d", manifestEntry, m.Snapshot.Size, int64(mostSnapshot))
+	if m.Snapshot.Size < 1 || m.Snapshot.Size > maxSnapshot {
+		return m, fmt.Errorf("%s says that the snapshot has %d bytes, expected 1 to %d", manifestEntry, m.Snapshot.Size, int64(maxSnapshot))
 	}
 	return m, m.check()
 }

@@ -17,10 +17,10 @@ import (
 
 // Size limits in bytes, for the entries that are held in memory and for the size that a snapshot may claim.
 const (
-	mostManifest = 1 << 20
-	mostSpec     = 4 << 20
-	mostSecrets  = 16 << 20
-	mostSnapshot = 1 << 40
+	maxManifest = 1 << 20
+	maxSpec     = 4 << 20
+	maxSecrets  = 16 << 20
+	maxSnapshot = 1 << 40
 )
 
 // Archive is an open archive whose checksum has been verified. It is safe for concurrent use.
@@ -83,17 +83,17 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 	if err := a.checkSum(); err != nil {
 		return nil, err
 	}
-	body := &counted{r: io.NewSectionReader(file, 0, size-TailSize)}
+	body := &counted{r: io.NewSectionReader(file, 0, size-TrailerSize)}
 	files := tar.NewReader(body)
 	m, err := a.head(files)
 	if err != nil {
 		return nil, err
 	}
 	a.manifest = m
-	if a.spec, err = a.entry(files, specEntry, mostSpec); err != nil {
+	if a.spec, err = a.entry(files, specEntry, maxSpec); err != nil {
 		return nil, err
 	}
-	if a.sealed, err = a.entry(files, secretsEntry, mostSecrets); err != nil {
+	if a.sealed, err = a.entry(files, secretsEntry, maxSecrets); err != nil {
 		return nil, err
 	}
 	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); m.Signer != nil && is != m.Sums {
@@ -103,7 +103,7 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	if end := body.n + h.Size + filled(h.Size); end != size-TailSize {
+	if end := body.n + h.Size + padding(h.Size); end != size-TrailerSize {
 		return nil, a.damaged("%s does not end where the sum begins", snapshotEntry)
 	}
 	a.snapshot = io.NewSectionReader(file, body.n, h.Size)
@@ -112,7 +112,7 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 
 // head reads the manifest and verifies its signature against the key that the manifest names.
 func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
-	text, err := a.entry(files, manifestEntry, mostManifest)
+	text, err := a.entry(files, manifestEntry, maxManifest)
 	if err != nil {
 		return m, err
 	}
@@ -126,7 +126,7 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 	if err := a.checkSize(m); err != nil || m.Signer == nil {
 		return m, err
 	}
-	signature, err := a.entry(files, signatureEntry, mostSignature)
+	signature, err := a.entry(files, signatureEntry, maxSignature)
 	if err != nil {
 		return m, err
 	}
@@ -138,19 +138,19 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 
 // checkSum compares the file's last bytes with what they must be.
 func (a *Archive) checkSum() error {
-	if a.size < TailSize || a.size%block != 0 {
+	if a.size < TrailerSize || a.size%block != 0 {
 		return a.damaged("it is cut off, or no archive: %d bytes are no whole blocks", a.size)
 	}
-	sum, err := sumOf(a.file, a.size-TailSize)
+	sum, err := sumOf(a.file, a.size-TrailerSize)
 	if err != nil {
 		return err
 	}
-	have := make([]byte, TailSize)
-	if _, err := a.file.ReadAt(have, a.size-TailSize); err != nil {
+	have := make([]byte, TrailerSize)
+	if _, err := a.file.ReadAt(have, a.size-TrailerSize); err != nil {
 		return err
 	}
 	switch {
-	case bytes.Equal(have, tail(sum)):
+	case bytes.Equal(have, trailer(sum)):
 		a.sum = hex.EncodeToString(sum)
 		return nil
 	case !bytes.HasPrefix(have, header(sumEntry, int64(hex.EncodedLen(sha256.Size)+1))):
@@ -162,7 +162,7 @@ func (a *Archive) checkSum() error {
 // checkSize rejects a file that is larger than its manifest allows, which limits the size of downloads.
 func (a *Archive) checkSize(m Manifest) error {
 	packed := m.Snapshot.Size + m.Snapshot.Size/100 // what cannot be compressed grows by less
-	if most := packed + mostManifest + mostSpec + mostSecrets; a.size > most {
+	if most := packed + maxManifest + maxSpec + maxSecrets; a.size > most {
 		return a.damaged("it has %d bytes, and by %s it can have %d at most", a.size, manifestEntry, most)
 	}
 	return nil

@@ -11,8 +11,8 @@ import (
 	"fmt"
 )
 
-// mostSignature limits the size of a signature, in bytes.
-const mostSignature = 2 * block
+// maxSignature limits the size of a signature, in bytes.
+const maxSignature = 2 * block
 
 // SignedBy returns the hash of the public key that signed the archive, in the form of pki.Set.CAHash, or "" if the
 // archive is unsigned. The key comes from the archive itself, so the caller must compare the hash with a trusted one.

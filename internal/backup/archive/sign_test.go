@@ -73,7 +73,7 @@ func TestSigned(t *testing.T) {
 func forged(t *testing.T, path string, change func(body []byte) []byte) (*Archive, error) {
 	t.Helper()
 	whole := bytesOf(t, path)
-	b := resum(t, change(whole[:len(whole)-TailSize]))
+	b := resum(t, change(whole[:len(whole)-TrailerSize]))
 	return read("a", bytes.NewReader(b), int64(len(b)))
 }
 
@@ -97,7 +97,7 @@ func TestForged(t *testing.T) {
 	two.Snapshot, two.Manifest.Etcd.Revision = snapshotFile(t, 4), 9000
 	two.Spec = append([]byte("# the attacker's recipients\n"), two.Spec...)
 	a, other := write(t, one), bytesOf(t, write(t, two))
-	other = other[:len(other)-TailSize]
+	other = other[:len(other)-TrailerSize]
 	for _, name := range []string{manifestEntry, signatureEntry, specEntry, secretsEntry, snapshotEntry} {
 		got, err := forged(t, a, func(body []byte) []byte {
 			from, to := entryAt(body, name)

@@ -33,13 +33,13 @@ type Turn struct {
 	Against  bool         `json:"against,omitempty"` // verification failed because of the archive itself
 }
 
-// mostTold limits each list of messages in a [Turn].
-const mostTold = 20
+// maxMessages limits each list of messages in a [Turn].
+const maxMessages = 20
 
-// tell makes the texts safe to store and print. Some come from archives, programs and servers.
-func (t *Turn) tell() {
+// sanitize makes the texts safe to store and print. Some come from archives, programs and servers.
+func (t *Turn) sanitize() {
 	t.Node, t.Archive, t.Found, t.Error = sanitize.Line(t.Node), sanitize.Line(t.Archive), sanitize.Line(t.Found), sanitize.Line(t.Error)
-	t.Open, t.Kept = sanitize.Lines(t.Open, mostTold), sanitize.Lines(t.Kept, mostTold)
+	t.Open, t.Kept = sanitize.Lines(t.Open, maxMessages), sanitize.Lines(t.Kept, maxMessages)
 }
 
 // History holds the last successful and the last failed backup and verification, of one machine or of the cluster. A
@@ -81,14 +81,14 @@ func DecodeHistory(text []byte) (h History, err error) {
 	}
 	for _, t := range []*Turn{h.Made, h.MakeFailed, h.Proven, h.ProofFailed} {
 		if t != nil { // any control plane may have written it
-			t.tell()
+			t.sanitize()
 		}
 	}
 	return h, nil
 }
 
-// noted reads the history at path. A missing or corrupt file gives an empty history, and is rewritten later.
-func noted(path string) (History, error) {
+// readHistoryFile reads the history at path. A missing or corrupt file gives an empty history, and is rewritten later.
+func readHistoryFile(path string) (History, error) {
 	text, err := os.ReadFile(path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return History{}, err
@@ -100,9 +100,9 @@ func noted(path string) (History, error) {
 	return h, nil
 }
 
-// note merges add into the history at path, and replaces the file atomically.
-func note(path string, add History) error {
-	h, err := noted(path)
+// updateHistoryFile merges add into the history at path, and replaces the file atomically.
+func updateHistoryFile(path string, add History) error {
+	h, err := readHistoryFile(path)
 	if err != nil {
 		return err
 	}

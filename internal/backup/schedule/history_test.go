@@ -17,10 +17,10 @@ func TestWhatIsRememberedIsPlain(t *testing.T) {
 	turn := &Turn{Node: "cp-1", Began: time.Now(), Found: hostile, Open: []string{hostile}, Kept: make([]string, 1000)}
 	turn.finish(errors.New(hostile))
 	path := filepath.Join(t.TempDir(), "last.json")
-	if err := note(path, Proving.history(turn)); err != nil {
+	if err := updateHistoryFile(path, Proving.history(turn)); err != nil {
 		t.Fatal(err)
 	}
-	h, err := noted(path)
+	h, err := readHistoryFile(path)
 	if err != nil || h.ProofFailed == nil {
 		t.Fatal(h, err)
 	}

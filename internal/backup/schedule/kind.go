@@ -37,5 +37,5 @@ func (k Kind) history(t *Turn) History {
 func (k Kind) NotBegun(path, node string, err error) (*Turn, error) {
 	t := &Turn{Node: node, Began: time.Now().UTC()}
 	t.finish(err)
-	return t, note(path, k.history(t))
+	return t, updateHistoryFile(path, k.history(t))
 }

@@ -77,7 +77,7 @@ func (d dir) List(context.Context) ([]Entry, error) {
 	}
 	var out []Entry
 	for _, e := range entries {
-		if !e.Type().IsRegular() || !plain(e.Name()) {
+		if !e.Type().IsRegular() || !validName(e.Name()) {
 			continue
 		}
 		info, err := e.Info()

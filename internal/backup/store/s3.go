@@ -45,8 +45,8 @@ func ParseBucket(text string) (b Bucket, ok bool, err error) {
 // largestPut is S3's size limit for a single upload, which is atomic. Larger files use a multipart upload.
 const largestPut = 5 << 30
 
-// mostObjects limits how many objects under a prefix are listed. A test lowers it.
-var mostObjects = 100_000
+// maxObjects limits how many objects under a prefix are listed. A test lowers it.
+var maxObjects = 100_000
 
 type s3 struct {
 	Bucket
@@ -96,7 +96,7 @@ func (s s3) Put(ctx context.Context, name, path string) error {
 	}
 	if _, err := s.client.StatObject(ctx, s.Name, s.key(name), minio.StatObjectOptions{}); err == nil {
 		return isThere(s, name)
-	} else if err = s.told(name, err); !errors.Is(err, fs.ErrNotExist) {
+	} else if err = s.wrapError(name, err); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	f, err := os.Open(path)
@@ -112,7 +112,7 @@ func (s s3) Put(ctx context.Context, name, path string) error {
 	how.SetMatchETagExcept("*") // servers that know it refuse what somebody else has put there meanwhile
 	put, err := s.client.PutObject(ctx, s.Name, s.key(name), f, info.Size(), how)
 	if err != nil {
-		return s.told(name, err)
+		return s.wrapError(name, err)
 	}
 	if put.Size != info.Size() {
 		return fmt.Errorf("write %s: %d of %d bytes", s.Path(name), put.Size, info.Size())
@@ -128,12 +128,12 @@ func (s s3) List(ctx context.Context) ([]Entry, error) {
 	seen := 0
 	for o := range s.client.ListObjects(ctx, s.Name, minio.ListObjectsOptions{Prefix: prefix}) {
 		if o.Err != nil {
-			return nil, s.told("", o.Err)
+			return nil, s.wrapError("", o.Err)
 		}
-		if seen++; seen > mostObjects {
-			return nil, fmt.Errorf("object store %s: %s holds more than %d objects: give archives a prefix of their own", s.Endpoint, s.Path(""), mostObjects)
+		if seen++; seen > maxObjects {
+			return nil, fmt.Errorf("object store %s: %s holds more than %d objects: give archives a prefix of their own", s.Endpoint, s.Path(""), maxObjects)
 		}
-		if name := strings.TrimPrefix(o.Key, prefix); plain(name) {
+		if name := strings.TrimPrefix(o.Key, prefix); validName(name) {
 			out = append(out, Entry{name, o.Size, o.LastModified})
 		}
 	}
@@ -161,7 +161,7 @@ func (s s3) Read(ctx context.Context, name string, offset, length int64) (io.Rea
 	// Unlike GetObject, one request and its answer: GetObject makes its own when it is read.
 	body, _, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.Name, s.key(name), how)
 	if err != nil {
-		return nil, s.told(name, err)
+		return nil, s.wrapError(name, err)
 	}
 	if length < 0 {
 		return body, nil
@@ -178,13 +178,13 @@ func (s s3) Delete(ctx context.Context, name string) error {
 	}
 	// S3 deletes what is not there without a word.
 	if _, err := s.client.StatObject(ctx, s.Name, s.key(name), minio.StatObjectOptions{}); err != nil {
-		return s.told(name, err)
+		return s.wrapError(name, err)
 	}
-	return s.told(name, s.client.RemoveObject(ctx, s.Name, s.key(name), minio.RemoveObjectOptions{}))
+	return s.wrapError(name, s.client.RemoveObject(ctx, s.Name, s.key(name), minio.RemoveObjectOptions{}))
 }
 
-// told converts an S3 error into the errors that [Store] documents.
-func (s s3) told(name string, err error) error {
+// wrapError converts an S3 error into the errors that [Store] documents.
+func (s s3) wrapError(name string, err error) error {
 	if err == nil {
 		return nil
 	}

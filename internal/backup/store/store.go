@@ -33,8 +33,8 @@ type Store interface {
 	Path(name string) string
 }
 
-// Near reports whether s is a local directory, which is cheap to read.
-func Near(s Store) bool {
+// IsLocal reports whether s is a local directory, which is cheap to read.
+func IsLocal(s Store) bool {
 	_, near := s.(dir)
 	return near
 }
@@ -101,13 +101,13 @@ func Fetch(ctx context.Context, s Store, name, path string, most int64) (err err
 	return out.Commit()
 }
 
-// plain reports whether a store accepts name.
-func plain(name string) bool {
+// validName reports whether a store accepts name.
+func validName(name string) bool {
 	return regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.:-]{0,254}$`).MatchString(name)
 }
 
 func checkName(name string) error {
-	if !plain(name) {
+	if !validName(name) {
 		return fmt.Errorf("%q is no name for an archive: expected letters, digits and _ . : -", name)
 	}
 	return nil

@@ -27,8 +27,9 @@ import (
 
 const (
 	manager = "slipway-undelete"
-	// unfinished marks an object that still lacks its owners, or the managers of its fields. Its value is the old UID. Owners are created
-	// after what they own, and with a reference to an old UID the garbage collector would delete the object again.
+	// unfinished marks an object that still lacks its owners, or the managers of its fields. Its value is the old UID.
+	// Owners are created after what they own, and with a reference to an old UID the garbage collector would delete the
+	// object again.
 	unfinished = "slipway.dev/undelete-unfinished"
 )
 
@@ -112,7 +113,7 @@ func (s *step) create(ctx context.Context, api dynamic.ResourceInterface) error 
 	return err
 }
 
-// replace writes over an object only if it is as expected: what people have changed since the plan is not lost.
+// replace overwrites an object only if expected accepts it, so that changes made since planning are not lost.
 func (s *step) replace(ctx context.Context, api dynamic.ResourceInterface, expected func(*Object) bool) error {
 	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		now, err := api.Get(ctx, s.want.GetName(), metav1.GetOptions{})
@@ -136,7 +137,7 @@ func (s *step) replace(ctx context.Context, api dynamic.ResourceInterface, expec
 	})
 }
 
-// finish gives an object its owners, and gives its fields back to those who applied them. An owner that stays deleted is left out.
+// finish restores an object's owner references and field managers. It omits owners that stay deleted.
 func (p *Plan) finish(ctx context.Context, s *step, api dynamic.ResourceInterface) error {
 	if s.is == nil || s.is.GetAnnotations()[unfinished] == "" {
 		return nil

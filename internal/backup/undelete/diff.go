@@ -53,7 +53,7 @@ func Diff(before, after *Set, sel Selection, secrets *Hasher) []plan.Object {
 	out := []plan.Object{}
 	for _, was := range before.all {
 		switch is := after.byKey[was.key()]; {
-		case !sel.has(was) || leftOut(before, was) || after.unread[was.kind()] != "":
+		case !sel.has(was) || excluded(before, was) || after.unread[was.kind()] != "":
 		case is == nil:
 			out = append(out, plan.Object{ID: was.ID(), Action: node.Delete})
 		case !same(declared(was), declared(is)):
@@ -61,7 +61,7 @@ func Diff(before, after *Set, sel Selection, secrets *Hasher) []plan.Object {
 		}
 	}
 	for _, is := range after.all {
-		if sel.has(is) && !leftOut(after, is) && before.byKey[is.key()] == nil && before.unread[is.kind()] == "" {
+		if sel.has(is) && !excluded(after, is) && before.byKey[is.key()] == nil && before.unread[is.kind()] == "" {
 			out = append(out, plan.Object{ID: is.ID(), Action: node.Create})
 		}
 	}

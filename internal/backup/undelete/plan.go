@@ -22,7 +22,7 @@ type Plan struct {
 	options    Options
 }
 
-// step is what happens to one object.
+// step is the planned action for one object.
 type step struct {
 	plan.Recovery
 	was   *Object // in the archive
@@ -59,7 +59,7 @@ func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
 		case own && len(sel.Names) > 0 && sel.has(o) && o.kind() != namespaceKind:
 			refused := plan.Recovery{ID: o.ID(), Action: plan.Keep, Refused: "it belongs to Slipway: slipway apply repairs it"}
 			p.steps = append(p.steps, &step{Recovery: refused, was: o})
-		case !own && !leftOut(past, o):
+		case !own && !excluded(past, o):
 			p.add(o, options.Overwrite)
 		}
 	}
@@ -82,7 +82,7 @@ func (p *Plan) slipwaysOwn(o *Object) bool {
 	return applied(o) || applied(p.live.byKey[o.key()]) || p.options.Reserved != nil && p.options.Reserved(o.Unstructured)
 }
 
-// add returns nil if there is nothing to do or to say.
+// add adds a step for o. It returns nil if o needs no action and no note.
 func (p *Plan) add(o *Object, overwrite bool) *step {
 	s := &step{Recovery: plan.Recovery{ID: o.ID()}, was: o, want: declared(o), is: p.live.byKey[o.key()], wave: wave(o)}
 	if o.kind() == "Service" {
@@ -100,9 +100,9 @@ func (p *Plan) add(o *Object, overwrite bool) *step {
 		s.Action, s.Refused = plan.Create, "it is still being deleted: wait until it is gone; slipway doctor says what holds it"
 	case s.is.GetAnnotations()[unfinished] == string(o.GetUID()):
 		s.Action = plan.Finish
-	case o.kind() == namespaceKind && len(p.strangers(s)) > 0:
+	case o.kind() == namespaceKind && len(p.newRoleBindings(s)) > 0:
 		s.Action = plan.Keep
-		s.note("CHECK WHOSE IT IS: it was created anew, and these bindings will give access to all that comes back: %s", strings.Join(p.strangers(s), ", "))
+		s.note("CHECK WHOSE IT IS: it was created anew, and these bindings will give access to all that comes back: %s", strings.Join(p.newRoleBindings(s), ", "))
 	case same(s.want, declared(s.is)), isToken(o):
 		return nil
 	case o.kind() == claimKind || o.kind() == volumeKind:
@@ -118,7 +118,7 @@ func (p *Plan) add(o *Object, overwrite bool) *step {
 	return s
 }
 
-// prepare says what will be different about an object that is created again.
+// prepare adds notes on how a recreated object will differ.
 func (p *Plan) prepare(s *step) {
 	switch kind := s.was.kind(); {
 	case kind == volumeKind:
@@ -152,7 +152,7 @@ func (p *Plan) addNeeds(s *step) {
 
 func (p *Plan) need(s *step, k key) {
 	needed, was, is := p.byKey[k], p.past.byKey[k], p.live.byKey[k]
-	if needed == nil && was != nil && !leftOut(p.past, was) && !p.slipwaysOwn(was) && (is == nil || k.kind == claimKind || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
+	if needed == nil && was != nil && !excluded(p.past, was) && !p.slipwaysOwn(was) && (is == nil || k.kind == claimKind || is.GetDeletionTimestamp() != nil || is.GetAnnotations()[unfinished] != "") {
 		needed = p.add(was, false)
 	}
 	if needed != nil && (needed.Action == plan.Create || needed.Refused != "") {
@@ -160,7 +160,7 @@ func (p *Plan) need(s *step, k key) {
 	}
 }
 
-// ownerStep is nil if nothing happens to that owner of s.
+// ownerStep returns the step for the owner that ref names, or nil.
 func (p *Plan) ownerStep(s *step, ref metav1.OwnerReference) *step {
 	if owner := ownerIn(p.past, s.was, ref); owner != nil {
 		return p.byKey[owner.key()]
@@ -168,8 +168,8 @@ func (p *Plan) ownerStep(s *step, ref metav1.OwnerReference) *step {
 	return nil
 }
 
-// strangers are the new RoleBindings in a namespace that somebody has created again.
-func (p *Plan) strangers(namespace *step) (names []string) {
+// newRoleBindings returns the new or changed RoleBindings in a namespace that was recreated after the backup.
+func (p *Plan) newRoleBindings(namespace *step) (names []string) {
 	for _, b := range p.live.byKind["RoleBinding.rbac.authorization.k8s.io"] {
 		was := p.past.byKey[b.key()]
 		if b.GetNamespace() == namespace.is.GetName() && namespace.is.GetUID() != namespace.was.GetUID() && (was == nil || !same(declared(was), declared(b))) {

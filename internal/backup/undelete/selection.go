@@ -36,7 +36,7 @@ func (sel Selection) Of(s *Set) ([]*Object, error) {
 		return nil, &NotFoundError{"namespace " + sel.Namespace}
 	}
 	for _, name := range sel.Names {
-		if !slices.ContainsFunc(s.all, func(o *Object) bool { return sel.calls(name, o) }) {
+		if !slices.ContainsFunc(s.all, func(o *Object) bool { return sel.matches(name, o) }) {
 			return nil, &NotFoundError{name}
 		}
 	}
@@ -45,32 +45,32 @@ func (sel Selection) Of(s *Set) ([]*Object, error) {
 
 func (sel Selection) has(o *Object) bool {
 	if len(sel.Names) > 0 {
-		return slices.ContainsFunc(sel.Names, func(name string) bool { return sel.calls(name, o) })
+		return slices.ContainsFunc(sel.Names, func(name string) bool { return sel.matches(name, o) })
 	}
 	return sel.Namespace == "" || o.GetNamespace() == sel.Namespace || o.key() == key{namespaceKind, "", sel.Namespace}
 }
 
-// calls reports whether the argument typed names o. As in kubectl, a kind has several names, and the namespace defaults
+// matches reports whether the argument typed names o. As in kubectl, a kind has several names, and the namespace defaults
 // to "default".
-func (sel Selection) calls(typed string, o *Object) bool {
+func (sel Selection) matches(typed string, o *Object) bool {
 	kind, name, one := strings.Cut(typed, "/")
 	kind, group, grouped := strings.Cut(strings.ToLower(kind), ".")
 	return slices.Contains(o.of.Names, kind) && (!grouped || group == o.of.Resource.Group) && (!one || name == o.GetName()) &&
 		(o.GetNamespace() == "" || o.GetNamespace() == cmp.Or(sel.Namespace, metav1.NamespaceDefault))
 }
 
-// containers are the objects whose deletion takes o along: its namespace and its definition.
+// containers returns the keys of o's namespace and CustomResourceDefinition. Deleting either deletes o.
 func containers(o *Object) []key {
 	return []key{{namespaceKind, "", o.GetNamespace()}, {definitionKind, "", o.of.Resource.GroupResource().String()}}
 }
 
-// ownerIn is nil if s does not have the owner.
+// ownerIn returns o's owner in s, or nil.
 func ownerIn(s *Set, o *Object, owner metav1.OwnerReference) *Object {
 	kind := schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind).GroupKind().String()
 	return cmp.Or(s.byKey[key{kind, o.GetNamespace(), owner.Name}], s.byKey[key{kind, "", owner.Name}])
 }
 
-// withDependents adds to chosen what was deleted along with them.
+// withDependents returns chosen, and the objects that would have been deleted along with them.
 func withDependents(past *Set, chosen []*Object) []*Object {
 	dependents, has := map[key][]*Object{}, map[*Object]bool{}
 	for _, o := range past.all {

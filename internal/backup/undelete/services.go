@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// assignAddresses lets a missing Service keep its address and node ports, but for those that others have by now. One that exists keeps its own.
+// assignAddresses keeps the old cluster IP and node ports of a missing Service, unless another Service uses them now.
+// An existing Service keeps its current IP.
 func (p *Plan) assignAddresses(s *step) {
 	wanted := s.want.table("spec")
 	if s.is != nil && hasAddress(s.is) && hasAddress(s.want) {

@@ -16,7 +16,7 @@ func retained(volume *Object) bool {
 	return volume.text("spec", "persistentVolumeReclaimPolicy") == string(corev1.PersistentVolumeReclaimRetain)
 }
 
-// claimsOf are those that a workload mounts. A StatefulSet would replace a missing one by an empty one.
+// claimsOf returns the claims that a workload mounts. A StatefulSet would replace a missing claim with an empty one.
 func claimsOf(past *Set, o *Object) (out []key) {
 	for _, v := range append(o.tables("spec", "template", "spec", "volumes"), o.tables("spec", "volumes")...) {
 		if name, _, _ := unstructured.NestedString(v, "persistentVolumeClaim", "claimName"); name != "" {
@@ -38,7 +38,8 @@ func claimsOf(past *Set, o *Object) (out []key) {
 	return out
 }
 
-// bind finds the data of a missing claim. Where that is in doubt it refuses the claim: an empty volume would hide the loss.
+// bind finds the volume for a missing claim. It refuses the claim in case of doubt, because an empty volume would hide
+// the loss.
 func (p *Plan) bind(claim *step) {
 	name := claim.was.text("spec", "volumeName")
 	k := key{volumeKind, "", name}
@@ -54,7 +55,7 @@ func (p *Plan) bind(claim *step) {
 	case is != nil:
 		p.rebind(claim, is)
 	case name == "":
-	case was != nil && retained(was) && !leftOut(p.past, was):
+	case was != nil && retained(was) && !excluded(p.past, was):
 		p.need(claim, k)
 	default:
 		claim.Empty = true
@@ -64,7 +65,7 @@ func (p *Plan) bind(claim *step) {
 	}
 }
 
-// releasedBy is the newest volume that a claim of this name has left behind; nil for none.
+// releasedBy returns the newest volume that a claim of this name has used, or nil.
 func (p *Plan) releasedBy(claim *Object) (newest *Object) {
 	for _, v := range p.live.byKind[volumeKind] {
 		made := v.GetCreationTimestamp().Time
@@ -101,7 +102,8 @@ func (p *Plan) rebind(claim *step, volume *Object) {
 	claim.needs = append(claim.needs, s)
 }
 
-// checkVolume is for one that is missing, and whose policy was to keep its data.
+// checkVolume prepares the step for a missing volume with the policy Retain. It refuses if another volume now uses the
+// same storage.
 func (p *Plan) checkVolume(s *step) {
 	s.note("its policy was Retain, so its data is there unless somebody has deleted it by hand")
 	if s.was.text("status", "phase") == string(corev1.VolumeReleased) { // or whoever takes the old claim's name would get the data

@@ -22,8 +22,9 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// egress lets the API server reach nothing: whatever it would dial for an object in the archive, such as webhooks and aggregated
-// APIs, goes through a proxy that nobody is. It does not concern etcd.
+// egress is a configuration that blocks the API server's connections to webhooks and aggregated APIs in the archive, by
+// routing them to a socket that nothing listens on. It does not affect etcd.
+//
 // https://kubernetes.io/docs/tasks/extend-kubernetes/setup-konnectivity/
 const egress = `apiVersion: apiserver.k8s.io/v1beta1
 kind: EgressSelectorConfiguration
@@ -43,7 +44,7 @@ type api struct {
 // readBack runs the archive's API server over the restored etcd and reads every object through it.
 func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 	began := time.Now()
-	port, token, err := r.furnish()
+	port, token, err := r.writeServerFiles()
 	if err != nil {
 		return err
 	}
@@ -60,24 +61,24 @@ func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 	if err := r.await(ctx, server, "the API server is ready", func(ctx context.Context) error { return r.ready(ctx, a) }); err != nil {
 		return err
 	}
-	r.did("run kube-apiserver "+r.version, "it is ready over the restored data", began)
+	r.recordStep("run kube-apiserver "+r.version, "it is ready over the restored data", began)
 	if r.use != nil {
 		return errors.Join(r.use(ctx, a), server.alive())
 	}
 	began = time.Now()
-	if err := r.census(ctx, a, stored); err != nil {
+	if err := r.countObjects(ctx, a, stored); err != nil {
 		if ended := server.alive(); ended != nil {
 			return ended
 		}
 		return err
 	}
 	r.report.Restored = true
-	r.did("read every object", fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
+	r.recordStep("read every object", fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
 	return nil
 }
 
-// furnish writes the files that the API server needs, and picks its port.
-func (r *run) furnish() (port int, token string, err error) {
+// writeServerFiles writes the files that the API server needs, and picks its port.
+func (r *run) writeServerFiles() (port int, token string, err error) {
 	random := make([]byte, 32)
 	if _, err := rand.Read(random); err != nil {
 		return 0, "", err
@@ -145,7 +146,7 @@ func (r *run) apiserverFlags(port int) []string {
 	return flags
 }
 
-// ready is nil when the API server says so. Without the keys it never comes to read Secrets, which some of it waits for.
+// ready returns nil if the API server is ready. Without keys it skips the informer check, which needs to read Secrets.
 func (r *run) ready(ctx context.Context, a *api) (err error) {
 	if a.disco == nil {
 		if _, err := os.Stat(a.config.CAFile); err != nil {

@@ -19,7 +19,7 @@ import (
 // pageSize is how many objects are asked for at once.
 const pageSize = "500"
 
-// metadataOnly spares the way of all but names: the server has read and decoded each object all the same.
+// metadataOnly requests only metadata. The server still reads and decodes each object.
 const metadataOnly = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"
 
 // Resources that are listed and not stored, or stored under another name.
@@ -29,12 +29,13 @@ var (
 	secrets    = schema.GroupResource{Resource: "secrets"}
 )
 
-// internals are keys in etcd that are no objects of any resource: the API server's own books.
+// internals are the prefixes of etcd keys that hold the API server's internal state and no objects.
+//
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/registry/core/rest/storage_core.go
 var internals = []string{"ranges/", "masterleases/", "peerserverleases/"}
 
-// census reads every object at the archive's revision, and compares their number with the number of keys in etcd.
-func (r *run) census(ctx context.Context, a *api, stored etcd.Stored) error {
+// countObjects reads every object at the archive's revision, and compares their number with the number of keys in etcd.
+func (r *run) countObjects(ctx context.Context, a *api, stored etcd.Stored) error {
 	resources, err := r.resources(ctx, a)
 	if err != nil {
 		return err
@@ -45,7 +46,7 @@ func (r *run) census(ctx context.Context, a *api, stored etcd.Stored) error {
 			return err
 		}
 		if n > 0 {
-			r.report.Resources = append(r.report.Resources, Count{s.String(), n})
+			r.report.Resources = append(r.report.Resources, ResourceCount{s.String(), n})
 			r.report.Objects += n
 			r.progress(r.report.Objects, len(stored.Keys))
 		}
@@ -67,7 +68,7 @@ func (r *run) account(stored etcd.Stored) error {
 	read := r.report.Objects
 	if r.report.Secrets == nil {
 		read += sealed
-		r.open("that its %d Secrets can be read: they are encrypted, and the key is among the archive's keys", sealed)
+		r.recordUnverified("that its %d Secrets can be read: they are encrypted, and the key is among the archive's keys", sealed)
 	} else {
 		r.report.Secrets.Sealed = stored.Sealed
 		if n := r.report.Secrets.Objects; n != sealed {
@@ -75,12 +76,13 @@ func (r *run) account(stored etcd.Stored) error {
 		}
 	}
 	if over := len(stored.Keys) - own - read; over != 0 {
-		r.open("that everything in it can be read: %d keys are stored, of which %d are the API server's own, and %d objects were read", len(stored.Keys), own, read)
+		r.recordUnverified("that everything in it can be read: %d keys are stored, of which %d are the API server's own, and %d objects were read", len(stored.Keys), own, read)
 	}
 	return nil
 }
 
-// read counts the objects of one resource. Those of custom ones that a webhook in the cluster would have to convert stay open.
+// read counts the objects of one resource. An unreadable custom resource is recorded as unverified, because it may need
+// a conversion webhook.
 func (r *run) read(ctx context.Context, a *api, s served) (n int, err error) {
 	if s.GroupResource == secrets {
 		return r.readSecrets(ctx, a)
@@ -105,17 +107,17 @@ func (r *run) read(ctx context.Context, a *api, s served) (n int, err error) {
 	if !s.custom || ctx.Err() != nil {
 		return 0, err
 	}
-	r.open("that %s can be read: %v", s, reasons[0])
+	r.recordUnverified("that %s can be read: %v", s, reasons[0])
 	return 0, nil
 }
 
-// readSecrets reads every Secret whole. Without the keys that is left open.
+// readSecrets reads and decrypts every Secret. It does nothing without keys.
 func (r *run) readSecrets(ctx context.Context, a *api) (int, error) {
 	if r.keys == nil {
 		return 0, nil
 	}
 	began := time.Now()
-	var found Secrets
+	var found SecretStats
 	_, err := r.pages(ctx, a, "/api/v1/secrets", "application/json", func(text []byte) (int, string, error) {
 		var page corev1.SecretList
 		if err := json.Unmarshal(text, &page); err != nil {
@@ -132,13 +134,13 @@ func (r *run) readSecrets(ctx context.Context, a *api) (int, error) {
 	})
 	if err != nil {
 		whose := "its key"
-		if r.report.Given {
+		if r.report.UsedLocalKeys {
 			whose = "this machine's key"
 		}
 		return 0, fmt.Errorf("archive %s: its Secrets cannot be decrypted with %s: %w", r.Path, whose, err)
 	}
 	r.report.Secrets = &found
-	r.did("decrypt every Secret", fmt.Sprintf("%d Secrets with %d values, %d bytes", found.Objects, found.Values, found.Bytes), began)
+	r.recordStep("decrypt every Secret", fmt.Sprintf("%d Secrets with %d values, %d bytes", found.Objects, found.Values, found.Bytes), began)
 	return found.Objects, nil
 }
 

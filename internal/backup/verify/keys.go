@@ -20,11 +20,11 @@ func (r *run) openKeys(context.Context) error {
 		}
 		whose = "its keys"
 	case files == nil:
-		r.open("that its keys can be read: no identity was given")
+		r.recordUnverified("that its keys can be read: no identity was given")
 		return nil
 	default:
-		r.report.Given = true
-		r.open("that its sealed keys can be opened: that was not tried, for want of an identity")
+		r.report.UsedLocalKeys = true
+		r.recordUnverified("that its sealed keys can be opened: that was not tried, for want of an identity")
 	}
 	m := r.report.Manifest
 	set, err := pki.Rebuild(map[string]map[string][]byte{m.Node: files})
@@ -34,15 +34,15 @@ func (r *run) openKeys(context.Context) error {
 	if by := m.SignedBy(); by != "" && by != set.CAHash() {
 		return fmt.Errorf("archive %s: %s are of another cluster than the authority that signed it, or somebody made it up", r.Path, whose)
 	}
-	if r.report.Given && r.CAHash == "" {
+	if r.report.UsedLocalKeys && r.CAHash == "" {
 		r.CAHash = set.CAHash()
 	}
 	r.keys = files
 	did := "decrypt the keys"
-	if r.report.Given {
+	if r.report.UsedLocalKeys {
 		did = "take this machine's keys"
 	}
-	r.did(did, fmt.Sprintf("%d files; all authorities, the service-account pair and the key of Secrets are there", len(files)), began)
+	r.recordStep(did, fmt.Sprintf("%d files; all authorities, the service-account pair and the key of Secrets are there", len(files)), began)
 	return nil
 }
 
@@ -51,13 +51,13 @@ func (r *run) checkSigner(context.Context) error {
 	began, by := time.Now(), r.report.Manifest.SignedBy()
 	switch {
 	case by == "":
-		r.open("who made it: it bears no signature, so that whoever could write to where it lay can have made it up")
+		r.recordUnverified("who made it: it bears no signature, so that whoever could write to where it lay can have made it up")
 	case r.CAHash == "":
-		r.open("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
+		r.recordUnverified("who made it: it is signed, and no hash of your cluster's authority was given to compare the signer with")
 	case r.CAHash != by:
 		return fmt.Errorf("archive %s: it is signed by another authority than the one that was given: it is of another cluster, or somebody made it up", r.Path)
 	default:
-		r.did("check the signature", "the cluster's authority has signed all of it", began)
+		r.recordStep("check the signature", "the cluster's authority has signed all of it", began)
 	}
 	return nil
 }

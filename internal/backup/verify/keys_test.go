@@ -145,8 +145,8 @@ func TestKeysOfTheMachine(t *testing.T) {
 			} else if err != nil {
 				t.Fatal(err)
 			}
-			if !slices.Equal(r.report.Open, c.open) || r.report.Given != c.given {
-				t.Errorf("open %q, given %t", r.report.Open, r.report.Given)
+			if !slices.Equal(r.report.Open, c.open) || r.report.UsedLocalKeys != c.given {
+				t.Errorf("open %q, given %t", r.report.Open, r.report.UsedLocalKeys)
 			}
 			if has := r.keys != nil; has == (name == "neither") || has && !bytes.Equal(r.keys[pki.EncryptionPath], files[pki.EncryptionPath]) {
 				t.Error("other keys than those")
@@ -154,7 +154,7 @@ func TestKeysOfTheMachine(t *testing.T) {
 			// Secrets that were read are none that stay open.
 			r.report.Objects = 2
 			if r.keys != nil {
-				r.report.Secrets = &Secrets{Objects: 1}
+				r.report.Secrets = &SecretStats{Objects: 1}
 			} else {
 				r.report.Objects = 1
 			}

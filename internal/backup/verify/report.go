@@ -8,21 +8,21 @@ import (
 
 // Report is the result of a verification that found no fault. [Report.Open] lists the checks that were skipped.
 type Report struct {
-	Path      string           `json:"path"`
-	Proven    bool             `json:"proven"`          // no check was skipped
-	Restored  bool             `json:"restored"`        // the data was restored and read back
-	Given     bool             `json:"given,omitempty"` // Options.Keys decrypted the Secrets
-	Open      []string         `json:"open,omitempty"`  // skipped checks, with reasons
-	Notes     []string         `json:"notes,omitempty"` // remarks that do not affect the result
-	Bytes     int64            `json:"bytes"`           // of the file
-	Age       float64          `json:"ageSeconds"`
-	Seconds   float64          `json:"seconds"`
-	Steps     []Step           `json:"steps"`
-	Keys      int              `json:"keys"`    // number of Kubernetes keys in etcd
-	Objects   int              `json:"objects"` // number of objects read through the API
-	Secrets   *Secrets         `json:"secrets,omitempty"`
-	Resources []Count          `json:"resources,omitempty"`
-	Manifest  archive.Manifest `json:"manifest"`
+	Path          string           `json:"path"`
+	Proven        bool             `json:"proven"`          // no check was skipped
+	Restored      bool             `json:"restored"`        // the data was restored and read back
+	UsedLocalKeys bool             `json:"given,omitempty"` // Options.Keys decrypted the Secrets
+	Open          []string         `json:"open,omitempty"`  // skipped checks, with reasons
+	Notes         []string         `json:"notes,omitempty"` // remarks that do not affect the result
+	Bytes         int64            `json:"bytes"`           // of the file
+	Age           float64          `json:"ageSeconds"`
+	Seconds       float64          `json:"seconds"`
+	Steps         []Step           `json:"steps"`
+	Keys          int              `json:"keys"`    // number of Kubernetes keys in etcd
+	Objects       int              `json:"objects"` // number of objects read through the API
+	Secrets       *SecretStats     `json:"secrets,omitempty"`
+	Resources     []ResourceCount  `json:"resources,omitempty"`
+	Manifest      archive.Manifest `json:"manifest"`
 }
 
 // Found returns a short phrase that says which data was verified, or "" if the data was not restored.
@@ -32,7 +32,7 @@ func (r *Report) Found() string {
 		return ""
 	case r.Secrets == nil:
 		return "its data, without Secrets"
-	case r.Given:
+	case r.UsedLocalKeys:
 		return fmt.Sprintf("its data and every Secret (%d), with this machine's key", r.Secrets.Objects)
 	}
 	return fmt.Sprintf("its data and every Secret (%d), with its own key", r.Secrets.Objects)
@@ -45,14 +45,14 @@ type Step struct {
 	Seconds float64 `json:"seconds"`
 }
 
-// Count is the number of objects of one resource that were read.
-type Count struct {
+// ResourceCount is the number of objects of one resource that were read.
+type ResourceCount struct {
 	Resource string `json:"resource"` // deployments.apps
 	Objects  int    `json:"objects"`
 }
 
-// Secrets counts the Secrets that were read and decrypted.
-type Secrets struct {
+// SecretStats counts the Secrets that were read and decrypted.
+type SecretStats struct {
 	Objects int `json:"objects"`
 	Sealed  int `json:"sealed"` // values in etcd that are encrypted
 	Values  int `json:"values"` // entries in the data of all Secrets

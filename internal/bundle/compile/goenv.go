@@ -2,8 +2,8 @@ package compile
 
 import "os"
 
-// goFlags are the same for all that the project compiles, so that Go compiles each package only once. The Makefile has them, too.
-// No program keeps debug information, so none is made.
+// goFlags are the same for all that the project compiles, so that Go compiles each package only once. The Makefile has
+// them, too. No program keeps debug information, so none is made.
 const goFlags = "-trimpath -gcflags=all=-dwarf=false"
 
 // GoEnv returns the environment for a go command that compiles one of the project's programs, with the variables in

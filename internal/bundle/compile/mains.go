@@ -10,9 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/bundle/overlay"
 )
 
-// List runs go list with p's modfile and build tags, and returns the package that pattern names. Go downloads the
+// FindPackage runs go list with p's modfile and build tags, and returns the package that pattern names. Go downloads the
 // module if needed.
-func (c Compiler) List(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
+func (c Compiler) FindPackage(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
 	args := slices.Concat([]string{"list", "-find", "-json"}, p.buildFlags(), []string{pattern})
 	cmd := c.command(ctx, p, args...)
 	var stderr bytes.Buffer
@@ -32,7 +32,7 @@ func (c Compiler) List(ctx context.Context, p Part, pattern string) (overlay.Pac
 func (c Compiler) writeOverlay(ctx context.Context, p Part, dir string) (string, error) {
 	var packages []overlay.Package
 	for _, path := range append([]string{p.Upstream}, p.Mains...) {
-		found, err := c.List(ctx, p, path)
+		found, err := c.FindPackage(ctx, p, path)
 		if err != nil {
 			return "", err
 		}

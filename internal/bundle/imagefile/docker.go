@@ -12,7 +12,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// readDocker reads images as docker save has always written them. They have no manifest of their own there, so they get one.
+// readDocker reads images as docker save has always written them. They have no manifest of their own there, so they get
+// one.
 // https://github.com/moby/docker-image-spec/blob/v1.3.1/spec.md#combined-image-json--filesystem-changeset-format
 func (f *File) readDocker(arch string) error {
 	var images []struct {

@@ -10,8 +10,8 @@ import (
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
 )
 
-// nameOf is the full name of an image in an index, or "". docker and ctr write it as containerd's. Others have only the standard's annotation, which is
-// often no more than a tag.
+// nameOf is the full name of an image in an index, or "". docker and ctr write it as containerd's. Others have only the
+// standard's annotation, which is often no more than a tag.
 func nameOf(d ocispec.Descriptor) string {
 	if name := d.Annotations["io.containerd.image.name"]; name != "" {
 		return name

@@ -22,9 +22,9 @@ type Package struct {
 	Module                          struct{ Dir string }
 }
 
-// Write writes an overlay into dir, and returns the argument for go build -overlay. The overlay puts mains below the package
-// host, and replaces host's file run.go with one whose Run calls them by their import paths. With -trimpath, the path of dir
-// does not reach the executable. A main package that has more than Go files is an error.
+// Write writes an overlay into dir, and returns the argument for go build -overlay. The overlay puts mains below the
+// package host, and replaces host's file run.go with one whose Run calls them by their import paths. With -trimpath,
+// the path of dir does not reach the executable. A main package that has more than Go files is an error.
 func Write(dir string, host Package, mains []Package) (string, error) {
 	files := map[string][]byte{} // by path below host.Dir
 	var imports, cases string
@@ -54,7 +54,8 @@ func Write(dir string, host Package, mains []Package) (string, error) {
 	return overlay, os.WriteFile(overlay, text, 0o644)
 }
 
-// addRenamed adds the files of a main package to files, below folder. Only their package clause changes. One more file exports main as Main.
+// addRenamed adds the files of a main package to files, below folder. Only their package clause changes. One more file
+// exports main as Main.
 func addRenamed(files map[string][]byte, folder string, main Package) error {
 	if other := slices.Concat(main.CgoFiles, main.SFiles, main.EmbedPatterns); len(other) > 0 {
 		return fmt.Errorf("%s needs %v, expected only Go files: make it a part of its own", main.ImportPath, other)

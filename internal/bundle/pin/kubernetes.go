@@ -75,7 +75,8 @@ func (m Module) startFromUpstream(ctx context.Context, version string, template 
 	for _, r := range upstream.Require {
 		text = fmt.Appendf(text, "\t%s %s // indirect\n", r.Mod.Path, r.Mod.Version)
 	}
-	// Upstream replaces each staging repository by a directory. That only works in its own tree, so the published module takes its place.
+	// Upstream replaces each staging repository by a directory. That only works in its own tree, so the published
+	// module takes its place.
 	text = append(text, ")\n\nreplace (\n"...)
 	for _, r := range upstream.Replace {
 		if strings.HasPrefix(r.New.Path, "./staging/") {
@@ -148,9 +149,9 @@ func (m Module) Libraries(ctx context.Context) (Versions, error) {
 
 var released = regexp.MustCompile(regexp.QuoteMeta(KubernetesModule) + ` v\S+ // (?:indirect; )?released (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)\n`)
 
-// Released returns the time of the pinned Kubernetes release in RFC 3339 format. [Module.Kubernetes] records it in the
-// modfile.
-func (m Module) Released() (string, error) {
+// KubernetesReleaseTime returns the time of the pinned Kubernetes release in RFC 3339 format. [Module.Kubernetes]
+// records it in the modfile.
+func (m Module) KubernetesReleaseTime() (string, error) {
 	text, err := os.ReadFile(m.Path())
 	if err != nil {
 		return "", err

@@ -80,7 +80,7 @@ func TestKubernetes(t *testing.T) {
 	if got, err := m.Required(); err != nil || !maps.Equal(got, want) {
 		t.Errorf("requires %v, want %v: %v", got, want, err)
 	}
-	if released, err := m.Released(); err != nil || released != "2024-05-06T07:08:09Z" {
+	if released, err := m.KubernetesReleaseTime(); err != nil || released != "2024-05-06T07:08:09Z" {
 		t.Errorf("released %q: %v", released, err)
 	}
 	if debug, err := m.run(t.Context(), "list", "-mod=readonly", "-f", "{{.DefaultGODEBUG}}", "."); err != nil || strings.TrimSpace(debug) == "" {

@@ -1,5 +1,5 @@
-// Package pin chooses the versions of the Go modules that a bundle's programs are compiled from, and writes their modfiles.
-// It runs the go command, which needs the module proxy or a module cache that has everything.
+// Package pin chooses the versions of the Go modules that a bundle's programs are compiled from, and writes their
+// modfiles. It runs the go command, which needs the module proxy or a module cache that has everything.
 package pin
 
 import (
@@ -20,7 +20,8 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// Module is a Go module and the modfile that it is compiled with. Its methods change that file and the file of sums beside it.
+// Module is a Go module and the modfile that it is compiled with. Its methods change that file and the file of sums
+// beside it.
 type Module struct {
 	Dir     string // directory of the sources
 	Modfile string // absolute, or relative to Dir; ends in .mod

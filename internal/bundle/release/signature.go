@@ -10,8 +10,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// key is the public half of the key that signs releases, in base64. Only cmd/release sets it, through the linker: a program that was built
-// in another way is as local as its bundles.
+// key is the public half of the key that signs releases, in base64. Only cmd/release sets it, through the linker: a
+// program that was built in another way is as local as its bundles.
 var key string
 
 // Key returns the fingerprint of the release key that is linked into this program, or "" for a local build.
@@ -30,9 +30,9 @@ func Key() (string, error) {
 	return ssh.FingerprintSHA256(public), nil
 }
 
-// SignedBy verifies an armored SSH signature of message in the given namespace, and returns the fingerprint of the
+// VerifySignature verifies an armored SSH signature of message in the given namespace, and returns the fingerprint of the
 // signing key. The caller must decide whether to trust that key.
-func SignedBy(namespace string, message, signature []byte) (string, error) {
+func VerifySignature(namespace string, message, signature []byte) (string, error) {
 	s, err := sshsig.Unarmor(signature)
 	if err != nil {
 		return "", fmt.Errorf("unreadable signature: %w", err)

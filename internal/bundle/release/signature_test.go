@@ -80,7 +80,7 @@ func TestSignedBy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := SignedBy("file", []byte("hello"), signature); err != nil || got != signer.Fingerprint() {
+	if got, err := VerifySignature("file", []byte("hello"), signature); err != nil || got != signer.Fingerprint() {
 		t.Errorf("%q, %v, want %q", got, err, signer.Fingerprint())
 	}
 	for name, test := range map[string]struct{ namespace, message, signature string }{
@@ -90,7 +90,7 @@ func TestSignedBy(t *testing.T) {
 		"a cut one":       {"file", "hello", string(signature[:len(signature)/2])},
 		"nothing":         {"file", "hello", ""},
 	} {
-		if _, err := SignedBy(test.namespace, []byte(test.message), []byte(test.signature)); err == nil {
+		if _, err := VerifySignature(test.namespace, []byte(test.message), []byte(test.signature)); err == nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}

@@ -26,9 +26,9 @@ type Origin struct {
 	Signer string // fingerprint of the key with a valid signature; "" if there is no signature
 }
 
-// Check returns an [*UntrustedError] unless the release key has signed the bundle, or trusted holds its digest or its signer.
-// trusted must come from the operator, never from a cluster or an archive. A program that was built locally has no release
-// key. It accepts every bundle if trusted is empty.
+// Check returns an [*UntrustedError] unless the release key has signed the bundle, or trusted holds its digest or its
+// signer. trusted must come from the operator, never from a cluster or an archive. A program that was built locally has
+// no release key. It accepts every bundle if trusted is empty.
 func (o Origin) Check(trusted []string) error {
 	key, err := Key()
 	switch {

@@ -71,7 +71,7 @@ func readLayer(b *bundle.Bundle, layer node.Blob) ([]Program, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := bundle.Uncompressed(stored)
+	r, err := bundle.Decompress(stored)
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// overlayModule is distro/addons/upstream. The main packages of other modules are compiled below it: see compile.Part.Mains.
+// overlayModule is distro/addons/upstream. The main packages of other modules are compiled below it: see
+// compile.Part.Mains.
 const overlayModule = "go.universe.tf/metallb/slipway"
 
 // renamedMain is one of those packages. part is its name in the versions of a bundle's manifest.

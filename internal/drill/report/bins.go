@@ -2,14 +2,14 @@ package report
 
 import "math"
 
-// bin is all samples that were due within one width on the page.
+// bin summarizes the samples in one column of the chart.
 type bin struct {
 	from, to float64
 	Figures
 }
 
-// bins are those of some samples, of which one is due every so often, none where nothing was due. Each is of as many, and of no fewer than
-// least: else some would seem to have more than others.
+// bins groups samples that were scheduled every so many seconds. All bins span the same whole number of intervals, and
+// no fewer than least. Empty bins are omitted.
 func (c *canvas) bins(samples []Sample, every, least float64) []bin {
 	if len(samples) == 0 {
 		return nil
@@ -24,7 +24,7 @@ func (c *canvas) bins(samples []Sample, every, least float64) []bin {
 			k++
 		}
 		k = max(k, i+1)
-		b.Figures = figures(samples[i:k], Write, Read, Poll)
+		b.Figures = summarize(samples[i:k], Write, Read, Poll)
 		out, i = append(out, b), k
 	}
 	return out

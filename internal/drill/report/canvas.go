@@ -34,23 +34,23 @@ type text struct {
 
 type path struct{ D, Class string }
 
-// x is where a moment stands.
+// x returns the horizontal position of a time.
 func (c *canvas) x(at float64) float64 {
-	return cut(c.left + min(max(at, 0), c.seconds)/c.seconds*(c.right-c.left))
+	return roundCoordinate(c.left + min(max(at, 0), c.seconds)/c.seconds*(c.right-c.left))
 }
 
-// span draws from one moment to another, wide enough to be seen.
+// span draws a box between two times, with a minimum width.
 func (c *canvas) span(from, to, y, h float64, class, tell string) {
 	x := c.x(from)
-	c.Boxes = append(c.Boxes, box{x, y, max(1.5, cut(c.x(to)-x)), h, class, tell})
+	c.Boxes = append(c.Boxes, box{x, y, max(1.5, roundCoordinate(c.x(to)-x)), h, class, tell})
 }
 
-// label says what a lane is, left of it.
+// label writes a lane's name to its left.
 func (c *canvas) label(y float64, class, say string) {
 	c.Texts = append(c.Texts, text{c.left - 10, y, "label " + class, say})
 }
 
-// within says something inside a span, where there is room.
+// within writes text inside a span, if it fits.
 func (c *canvas) within(from, to, y float64, class, say string) {
 	const letter = 6.1
 	if c.x(to)-c.x(from) > float64(len([]rune(say)))*letter+8 {
@@ -75,5 +75,5 @@ func curve(points [][2]float64, gap float64) string {
 	return b.String()
 }
 
-// cut leaves one place behind the point: no screen shows more, and a page has thousands of numbers.
-func cut(v float64) float64 { return float64(int(v*10+0.5)) / 10 }
+// roundCoordinate rounds to one decimal, which keeps the page small.
+func roundCoordinate(v float64) float64 { return float64(int(v*10+0.5)) / 10 }

@@ -24,8 +24,8 @@ func upgraded() *Report {
 	rec := newRecorder(c.read)
 	for _, n := range []string{"cp-1", "cp-2", "w-1"} {
 		rec.Note(Version, n, "1.29.4")
-		rec.Note(Cordon, n, "no")
-		rec.Note(Ready, n, "yes")
+		rec.Note(NodeCordoned, n, "no")
+		rec.Note(NodeReady, n, "yes")
 	}
 	rec.Note(Leader, "", "cp-1")
 	rec.Note(Holder, "", "cp-1")
@@ -60,14 +60,14 @@ func upgraded() *Report {
 	tell(26, event.Done, "control-planes", "")
 	tell(26, event.Started, "workers", "")
 	tell(26, event.Started, "workers", "w-1")
-	rec.Note(Cordon, "w-1", "yes")
+	rec.Note(NodeCordoned, "w-1", "yes")
 	c.to(30)
-	rec.Note(Ready, "w-1", "KubeletNotReady")
+	rec.Note(NodeReady, "w-1", "KubeletNotReady")
 	c.to(33)
-	rec.Note(Ready, "w-1", "yes")
+	rec.Note(NodeReady, "w-1", "yes")
 	rec.Note(Version, "w-1", "1.30.3")
 	tell(35, event.Failed, "workers", "w-1")
-	rec.Note(Cordon, "w-1", "no")
+	rec.Note(NodeCordoned, "w-1", "no")
 	tell(35, event.Done, "workers", "")
 	for n := range 160 {
 		at := float64(n) / 4
@@ -97,13 +97,13 @@ func upgraded() *Report {
 			rec.Add(s)
 		}
 	}
-	rec.Late(3 * time.Millisecond)
+	rec.RecordSendDelay(3 * time.Millisecond)
 	c.to(40)
 	return rec.Report(Report{
 		Drill: "upgrade", Cluster: "ha", From: "1.29.4", To: "1.30.3", Endpoint: "10.0.0.100:6443", Via: "this machine", Rate: 4, PollRate: 2,
-		Writes:  Writes{Acknowledged: 79, Unknown: 1, Lost: []string{"write-00003: number 7 was acknowledged, and it holds 6"}},
-		Watch:   Watch{Seen: 79, Breaks: 2, Delay: 0.031},
-		Objects: Objects{Compared: 31, ByDesign: 4},
+		Writes:  WriteCheck{Acknowledged: 79, Unknown: 1, Lost: []string{"write-00003: number 7 was acknowledged, and it holds 6"}},
+		Watch:   WatchCheck{Seen: 79, Breaks: 2, Delay: 0.031},
+		Objects: ObjectCheck{Compared: 31, ByDesign: 4},
 		Nodes:   []Machine{{"cp-1", "control-plane"}, {"cp-2", "control-plane"}, {"w-1", "worker"}},
 	})
 }
@@ -117,7 +117,7 @@ func restored() *Report {
 	nodes := []string{"cp-1", "cp-2", "cp-3"}
 	for _, n := range slices.Concat(nodes, []string{"w-1"}) {
 		rec.Note(Version, n, "1.30.3")
-		rec.Note(Ready, n, "yes")
+		rec.Note(NodeReady, n, "yes")
 	}
 	rec.Note(Leader, "", "cp-2")
 	rec.Note(Holder, "", "cp-1")
@@ -159,10 +159,10 @@ func restored() *Report {
 	c.to(40)
 	return rec.Report(Report{
 		Drill: "etcd-restore", Cluster: "ha", Endpoint: "10.0.0.100:6443", Via: "this machine", Rate: 4, PollRate: 2,
-		Writes:  Writes{Acknowledged: 57, Unknown: 23},
-		Loss:    &Loss{Writes: 9, First: 9.75, Before: 5120, After: 1000005301},
-		Watch:   Watch{Seen: 48, Breaks: 1, Relists: 1, Delay: 0.02},
-		Objects: Objects{Compared: 31},
+		Writes:  WriteCheck{Acknowledged: 57, Unknown: 23},
+		Loss:    &DataLoss{Writes: 9, First: 9.75, Before: 5120, After: 1000005301},
+		Watch:   WatchCheck{Seen: 48, Breaks: 1, Relists: 1, Delay: 0.02},
+		Objects: ObjectCheck{Compared: 31},
 		Nodes:   []Machine{{"cp-1", "control-plane"}, {"cp-2", "control-plane"}, {"cp-3", "control-plane"}, {"w-1", "worker"}},
 	})
 }

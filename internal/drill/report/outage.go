@@ -8,17 +8,18 @@ import (
 // Outage is a period in which all requests of one kind failed. It runs from the scheduled time of the last successful
 // request before it until the first successful response after it, so it is an upper bound.
 type Outage struct {
-	Kind     Kind     `json:"kind"`           // reads and writes have separate outages
-	Node     string   `json:"node,omitempty"` // the node that the Service was polled through; "" for the API
-	Start    float64  `json:"start"`
-	Seconds  float64  `json:"seconds"`
-	Failed   int      `json:"failed"` // requests
-	Error    string   `json:"error"`  // of the first
-	Stages   []string `json:"stages,omitempty"`
-	Unending bool     `json:"unending,omitempty"` // the outage lasted until the end of the drill
+	Kind     RequestKind `json:"kind"`           // reads and writes have separate outages
+	Node     string      `json:"node,omitempty"` // the node that the Service was polled through; "" for the API
+	Start    float64     `json:"start"`
+	Seconds  float64     `json:"seconds"`
+	Failed   int         `json:"failed"` // requests
+	Error    string      `json:"error"`  // of the first
+	Stages   []string    `json:"stages,omitempty"`
+	Unending bool        `json:"unending,omitempty"` // the outage lasted until the end of the drill
 }
 
-// firstAnswer is when the first good answer came, of samples of which the first is good: it need not be that one's.
+// firstAnswer returns the time of the earliest successful response. samples[0] must be successful, but a later request
+// may have been faster.
 func firstAnswer(samples []Sample) float64 {
 	first := samples[0].end()
 	for _, s := range samples {
@@ -40,10 +41,10 @@ func (o Outage) Of() string {
 	return "API " + string(o.Kind) + "s"
 }
 
-// outages finds those of every series, the API's writes and reads and each node's polls, longest first.
+// outages returns the outages of API writes, of API reads and of each node's polls, longest first.
 func outages(samples []Sample) []Outage {
 	type of struct {
-		kind Kind
+		kind RequestKind
 		node string
 	}
 	series := map[of][]Sample{}
@@ -62,8 +63,8 @@ func outages(samples []Sample) []Outage {
 	return out
 }
 
-// outagesOf are those of one series, whose samples are in the order of their due times.
-func outagesOf(kind Kind, node string, samples []Sample) []Outage {
+// outagesOf returns the outages in one series of samples, which must be sorted by scheduled time.
+func outagesOf(kind RequestKind, node string, samples []Sample) []Outage {
 	var out []Outage
 	var now *Outage
 	last, seen := 0.0, false // when the latest good one was due

@@ -32,8 +32,8 @@ func newRecorder(now func() time.Time) *Recorder { return &Recorder{began: now()
 // Began returns the time at which recording started.
 func (r *Recorder) Began() time.Time { return r.began }
 
-// Since returns the seconds from the start of the recording to t.
-func (r *Recorder) Since(t time.Time) float64 { return rounded(t.Sub(r.began).Seconds()) }
+// Offset returns the seconds from the start of the recording to t.
+func (r *Recorder) Offset(t time.Time) float64 { return rounded(t.Sub(r.began).Seconds()) }
 
 // Add records one request.
 func (r *Recorder) Add(s Sample) {
@@ -42,8 +42,8 @@ func (r *Recorder) Add(s Sample) {
 	r.samples = append(r.samples, s)
 }
 
-// Late records that a request was sent later than scheduled. The report shows the longest such delay.
-func (r *Recorder) Late(by time.Duration) {
+// RecordSendDelay records that a request was sent later than scheduled. The report shows the longest such delay.
+func (r *Recorder) RecordSendDelay(by time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.late = max(r.late, rounded(by.Seconds()))
@@ -62,11 +62,11 @@ type Aspect string
 
 // The aspects that a drill tracks, and their values.
 const (
-	Leader  Aspect = "leader"  // the node of etcd's leader
-	Holder  Aspect = "holder"  // the nodes that have the virtual IP
-	Version Aspect = "version" // a node's kubelet version
-	Ready   Aspect = "ready"   // "yes", or the reason why a node is not Ready
-	Cordon  Aspect = "cordon"  // "yes" or "no"
+	Leader       Aspect = "leader"  // the node of etcd's leader
+	Holder       Aspect = "holder"  // the nodes that have the virtual IP
+	Version      Aspect = "version" // a node's kubelet version
+	NodeReady    Aspect = "ready"   // "yes", or the reason why a node is not Ready
+	NodeCordoned Aspect = "cordon"  // "yes" or "no"
 )
 
 // Note records the current value of an aspect, unless it equals the last recorded value. node is "" for an aspect of
@@ -82,7 +82,7 @@ func (r *Recorder) Note(what Aspect, node, is string) {
 			break
 		}
 	}
-	r.changes = append(r.changes, Change{r.Since(r.now()), what, node, is})
+	r.changes = append(r.changes, Change{r.Offset(r.now()), what, node, is})
 }
 
 // Emit records the start and end of stages from progress events. It uses the time of arrival, because the machines'
@@ -93,7 +93,7 @@ func (r *Recorder) Emit(e event.Event) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	at := r.Since(r.now())
+	at := r.Offset(r.now())
 	switch e.Kind {
 	case event.Started:
 		r.begin(e.Stage, e.Node, at)
@@ -110,7 +110,7 @@ func (r *Recorder) begin(name, node string, at float64) {
 		i = len(r.stages) - 1
 	}
 	if node != "" {
-		r.stages[i].Nodes = append(r.stages[i].Nodes, Part{Node: node, Start: at})
+		r.stages[i].Nodes = append(r.stages[i].Nodes, NodeStage{Node: node, Start: at})
 	}
 }
 
@@ -148,16 +148,16 @@ func (r *Recorder) Report(about Report) *Report {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	out := &about
-	out.Format, out.Began, out.Seconds, out.Late = FormatVersion, r.began.UTC(), r.Since(r.now()), r.late
+	out.Format, out.Began, out.Seconds, out.Late = FormatVersion, r.began.UTC(), r.Offset(r.now()), r.late
 	out.Samples, out.Changes = slices.Clone(r.samples), slices.Clone(r.changes)
 	slices.SortStableFunc(out.Samples, func(a, b Sample) int { return cmp.Compare(a.At, b.At) })
 	if r.recovery != nil {
 		broken := *r.recovery
 		out.Recovery = &broken
 	}
-	out.disregard()
+	out.ignoreUnreachablePolls()
 	out.Outages = outages(out.Samples)
-	out.reckon()
+	out.measureRecovery()
 	for _, s := range r.stages {
 		out.Stages = append(out.Stages, s.ended(out.Seconds))
 	}

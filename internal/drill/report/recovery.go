@@ -7,11 +7,11 @@ import (
 
 // Recovery describes the fault that a drill injected, and how long the cluster took to recover.
 type Recovery struct {
-	What   string   `json:"what"`             // description of the fault
-	Nodes  []string `json:"nodes"`            // the affected nodes
-	Cut    bool     `json:"cut,omitempty"`    // the nodes were unreachable, so failed polls through them are ignored
-	Broke  float64  `json:"broke"`            // when the fault began, in seconds from the drill's start
-	Mended float64  `json:"mended,omitempty"` // when the drill reverted the fault, likewise; 0 if it did not
+	What        string   `json:"what"`             // description of the fault
+	Nodes       []string `json:"nodes"`            // the affected nodes
+	Unreachable bool     `json:"cut,omitempty"`    // the nodes were unreachable, so failed polls through them are ignored
+	Broke       float64  `json:"broke"`            // when the fault began, in seconds from the drill's start
+	Mended      float64  `json:"mended,omitempty"` // when the drill reverted the fault, likewise; 0 if it did not
 	// Writes is the longest time after the fault without an acknowledged write, in seconds. It is 0 if no gap exceeded
 	// a second.
 	Writes   float64 `json:"writes"`
@@ -21,8 +21,8 @@ type Recovery struct {
 	Whole    float64 `json:"whole"`              // seconds from the fault until full recovery; 0 for never
 }
 
-// Loss describes the acknowledged writes that were lost as expected, because etcd was restored to an earlier state.
-type Loss struct {
+// DataLoss describes the acknowledged writes that were lost as expected, because etcd was restored to an earlier state.
+type DataLoss struct {
 	Writes  int     `json:"writes"`
 	First   float64 `json:"first,omitempty"` // when the first was acknowledged, in seconds from the drill's start
 	Seconds float64 `json:"seconds"`         // the data loss window: from First until the fault
@@ -36,7 +36,7 @@ type Loss struct {
 func (r *Recorder) Broke(what string, cut bool, nodes ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.recovery = &Recovery{What: what, Cut: cut, Nodes: slices.Clone(nodes), Broke: r.Since(r.now())}
+	r.recovery = &Recovery{What: what, Unreachable: cut, Nodes: slices.Clone(nodes), Broke: r.Offset(r.now())}
 }
 
 // Mended records that the drill has reverted the fault. Only the first call counts.
@@ -44,7 +44,7 @@ func (r *Recorder) Mended() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.recovery != nil && r.recovery.Mended == 0 {
-		r.recovery.Mended = r.Since(r.now())
+		r.recovery.Mended = r.Offset(r.now())
 	}
 }
 
@@ -53,7 +53,7 @@ func (r *Recorder) Moved() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.recovery != nil {
-		r.recovery.Moved = rounded(r.Since(r.now()) - r.recovery.Broke)
+		r.recovery.Moved = rounded(r.Offset(r.now()) - r.recovery.Broke)
 	}
 }
 
@@ -62,14 +62,14 @@ func (r *Recorder) Whole() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.recovery != nil && r.recovery.Whole == 0 {
-		r.recovery.Whole = rounded(r.Since(r.now()) - r.recovery.Broke)
+		r.recovery.Whole = rounded(r.Offset(r.now()) - r.recovery.Broke)
 	}
 }
 
-// disregard marks failed polls through unreachable nodes as unmeasured.
-func (r *Report) disregard() {
+// ignoreUnreachablePolls marks failed polls through unreachable nodes as unmeasured.
+func (r *Report) ignoreUnreachablePolls() {
 	broken := r.Recovery
-	if broken == nil || !broken.Cut {
+	if broken == nil || !broken.Unreachable {
 		return
 	}
 	end := r.Seconds
@@ -84,8 +84,8 @@ func (r *Report) disregard() {
 	}
 }
 
-// reckon computes the gap in acknowledged writes and the data loss window.
-func (r *Report) reckon() {
+// measureRecovery computes the gap in acknowledged writes and the data loss window.
+func (r *Report) measureRecovery() {
 	broken := r.Recovery
 	if broken == nil {
 		return
@@ -93,7 +93,7 @@ func (r *Report) reckon() {
 	acknowledged, end := r.acknowledgements()
 	last := broken.Broke // nothing counts that was before
 	for _, at := range append(acknowledged, end) {
-		if gap := rounded(at - last); gap > SlowAfter && gap > broken.Writes {
+		if gap := rounded(at - last); gap > SlowSeconds && gap > broken.Writes {
 			broken.Writes, broken.Resumed = gap, at
 		}
 		last = max(last, at)
@@ -106,7 +106,8 @@ func (r *Report) reckon() {
 	}
 }
 
-// acknowledgements are when writes were acknowledged, at the first attempt or the next, in order, and when the last write had its fate.
+// acknowledgements returns the sorted times at which writes were acknowledged, and the time at which the last write
+// ended.
 func (r *Report) acknowledgements() (at []float64, end float64) {
 	for _, s := range r.Samples {
 		if s.Kind != Write {

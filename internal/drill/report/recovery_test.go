@@ -93,7 +93,7 @@ func TestWritesAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := &Report{Samples: c.samples, Recovery: &Recovery{Broke: 10}}
-			r.reckon()
+			r.measureRecovery()
 			if b := r.Recovery; b.Writes != c.writes || b.Resumed != c.resumed || b.Unending != c.unending {
 				t.Errorf("%+v", b)
 			}

@@ -25,20 +25,20 @@ type Report struct {
 	Failure     string `json:"failure,omitempty"` // the error of the drill's own operations, if any
 
 	Recovery *Recovery `json:"recovery,omitempty"` // nil unless the drill injected a fault
-	Loss     *Loss     `json:"loss,omitempty"`     // nil unless etcd was restored to an earlier state
+	Loss     *DataLoss `json:"loss,omitempty"`     // nil unless etcd was restored to an earlier state
 
-	Met     bool      `json:"met"` // all goals were met
-	Goals   []Goal    `json:"goals"`
-	API     Figures   `json:"api"`
-	Service Figures   `json:"service"`
-	Writes  Writes    `json:"writes"`
-	Watch   Watch     `json:"watch"`
-	Objects Objects   `json:"objects"`
-	Outages []Outage  `json:"outages"` // longest first
-	Stages  []Stage   `json:"stages"`  // in the order of their beginnings
-	Changes []Change  `json:"changes"`
-	Samples []Sample  `json:"samples"` // in the order in which they were due
-	Nodes   []Machine `json:"nodes"`
+	Met     bool        `json:"met"` // all goals were met
+	Goals   []Goal      `json:"goals"`
+	API     Figures     `json:"api"`
+	Service Figures     `json:"service"`
+	Writes  WriteCheck  `json:"writes"`
+	Watch   WatchCheck  `json:"watch"`
+	Objects ObjectCheck `json:"objects"`
+	Outages []Outage    `json:"outages"` // longest first
+	Stages  []Stage     `json:"stages"`  // in the order of their beginnings
+	Changes []Change    `json:"changes"`
+	Samples []Sample    `json:"samples"` // in the order in which they were due
+	Nodes   []Machine   `json:"nodes"`
 }
 
 // Machine is the name and role of a node in the drilled cluster.
@@ -47,19 +47,20 @@ type Machine struct {
 	Role string `json:"role"`
 }
 
-// Writes is the result of checking that the cluster kept every write that the API acknowledged.
-type Writes struct {
+// WriteCheck is the result of checking that the cluster kept every write that the API acknowledged.
+type WriteCheck struct {
 	Unchecked    string   `json:"unchecked,omitempty"` // why they could not be compared
 	Acknowledged int      `json:"acknowledged"`
 	Unknown      int      `json:"unknown"`         // failed twice, so that they may be there or not
 	Lost         []string `json:"lost,omitempty"`  // each with what was expected and what is there
 	Stale        []string `json:"stale,omitempty"` // reads that gave an older value than was acknowledged before them
-	// Backwards are writes that were acknowledged with a revision no later than one which was acknowledged before they were sent.
+	// Backwards are writes that were acknowledged with a revision no later than one which was acknowledged before they
+	// were sent.
 	Backwards []string `json:"backwards,omitempty"`
 }
 
-// Watch is the result of checking that a watch delivered an event for every acknowledged write.
-type Watch struct {
+// WatchCheck is the result of checking that a watch delivered an event for every acknowledged write.
+type WatchCheck struct {
 	Unchecked string   `json:"unchecked,omitempty"`
 	Seen      int      `json:"seen"`             // acknowledged writes that the watch delivered
 	Missed    []string `json:"missed,omitempty"` // acknowledged writes that were never seen
@@ -68,8 +69,8 @@ type Watch struct {
 	Delay     float64  `json:"delay"`            // longest from a write's acknowledgement to its event, in seconds
 }
 
-// Objects is the result of comparing the cluster's ConfigMaps, Secrets and Deployments before and after a drill.
-type Objects struct {
+// ObjectCheck is the result of comparing the cluster's ConfigMaps, Secrets and Deployments before and after a drill.
+type ObjectCheck struct {
 	Unchecked string   `json:"unchecked,omitempty"`
 	Compared  int      `json:"compared"`
 	Lost      []string `json:"lost,omitempty"`

@@ -131,7 +131,7 @@ func TestPercentiles(t *testing.T) {
 
 // TestFailuresAreNoFastAnswers: a refusal in a millisecond must not make the latencies better, and what nobody ever answered has none.
 func TestFailuresAreNoFastAnswers(t *testing.T) {
-	f := figures([]Sample{
+	f := summarize([]Sample{
 		{Kind: Read, Seconds: 0.001, Error: "refused", Retry: &Retry{Seconds: 1.2}},
 		{Kind: Read, Seconds: 0.001, Error: "refused", Retry: &Retry{Seconds: 6, Error: "timeout"}},
 		{Kind: Read, Seconds: 0.001, Error: "refused"},

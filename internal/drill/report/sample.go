@@ -4,31 +4,31 @@ package report
 
 import "math"
 
-// Kind is the kind of a test request: an API write, an API read, or a poll of a Service.
-type Kind string
+// RequestKind is the kind of a test request: an API write, an API read, or a poll of a Service.
+type RequestKind string
 
 // The kinds of test requests.
 const (
-	Write Kind = "write" // creates or updates an API object
-	Read  Kind = "read"  // gets an API object
-	Poll  Kind = "poll"  // calls a Service through one node's kube-proxy
+	Write RequestKind = "write" // creates or updates an API object
+	Read  RequestKind = "read"  // gets an API object
+	Poll  RequestKind = "poll"  // calls a Service through one node's kube-proxy
 )
 
 // apiKinds returns the kinds of requests that go to the API server.
-func apiKinds() []Kind { return []Kind{Write, Read} }
+func apiKinds() []RequestKind { return []RequestKind{Write, Read} }
 
-// SlowAfter is the latency in seconds above which a response counts as slow.
-const SlowAfter = 1.0
+// SlowSeconds is the latency in seconds above which a response counts as slow.
+const SlowSeconds = 1.0
 
 // Sample is the outcome of one test request. Its latency counts from when the request was scheduled, not from when it
 // was sent, so that a stalled client cannot hide an outage.
 type Sample struct {
-	Kind    Kind    `json:"kind"`
-	Node    string  `json:"node,omitempty"`  // of a poll: whose kube-proxy it went through
-	At      float64 `json:"at"`              // when it was due, in seconds after the drill began
-	Seconds float64 `json:"seconds"`         // until its answer, or until it failed
-	Error   string  `json:"error,omitempty"` // why it failed; "" for a good answer
-	Retry   *Retry  `json:"retry,omitempty"` // the second attempt; nil if the first succeeded
+	Kind    RequestKind `json:"kind"`
+	Node    string      `json:"node,omitempty"`  // of a poll: whose kube-proxy it went through
+	At      float64     `json:"at"`              // when it was due, in seconds after the drill began
+	Seconds float64     `json:"seconds"`         // until its answer, or until it failed
+	Error   string      `json:"error,omitempty"` // why it failed; "" for a good answer
+	Retry   *Retry      `json:"retry,omitempty"` // the second attempt; nil if the first succeeded
 	// Unmeasured marks a poll that failed because the node was unreachable. It does not count against the Service.
 	Unmeasured bool `json:"unmeasured,omitempty"`
 }
@@ -45,7 +45,7 @@ func (s Sample) failed() bool { return s.Error != "" && !s.Unmeasured }
 
 func (s Sample) failedTwice() bool { return s.failed() && (s.Retry == nil || s.Retry.Error != "") }
 
-// served is how long a client that tries twice waited for a good answer; false where it got none.
+// served returns the seconds until a successful response, including the retry. It returns false if there was none.
 func (s Sample) served() (float64, bool) {
 	switch {
 	case s.good():
@@ -56,10 +56,10 @@ func (s Sample) served() (float64, bool) {
 	return 0, false
 }
 
-func (s Sample) slow() bool { return s.good() && s.Seconds > SlowAfter }
+func (s Sample) slow() bool { return s.good() && s.Seconds > SlowSeconds }
 
 // end is when the sample's first answer or failure came.
 func (s Sample) end() float64 { return s.At + s.Seconds }
 
-// rounded to tenths of a millisecond: more says nothing, and makes files large.
+// rounded rounds seconds to tenths of a millisecond, which keeps reports small.
 func rounded(seconds float64) float64 { return math.Round(seconds*1e4) / 1e4 }

@@ -5,19 +5,19 @@ import "slices"
 // Stage is one step of a drill, such as the upgrade of a control plane, with the statistics of the requests that were
 // scheduled during it. Stages may overlap.
 type Stage struct {
-	Name    string  `json:"stage"`
-	Nodes   []Part  `json:"nodes,omitempty"` // that it worked on; none for the cluster as a whole
-	Start   float64 `json:"start"`           // seconds after the drill began
-	Seconds float64 `json:"seconds"`
-	Failed  bool    `json:"failed,omitempty"`
-	API     Figures `json:"api"`
-	Service Figures `json:"service"`
+	Name    string      `json:"stage"`
+	Nodes   []NodeStage `json:"nodes,omitempty"` // that it worked on; none for the cluster as a whole
+	Start   float64     `json:"start"`           // seconds after the drill began
+	Seconds float64     `json:"seconds"`
+	Failed  bool        `json:"failed,omitempty"`
+	API     Figures     `json:"api"`
+	Service Figures     `json:"service"`
 
 	open bool
 }
 
-// Part is the time that a [Stage] spent on one node.
-type Part struct {
+// NodeStage is the time that a [Stage] spent on one node.
+type NodeStage struct {
 	Node    string  `json:"node"`
 	Start   float64 `json:"start"`
 	Seconds float64 `json:"seconds"`
@@ -70,7 +70,7 @@ func (r *Report) attribute() {
 				within = append(within, sample)
 			}
 		}
-		s.API, s.Service = figures(within, apiKinds()...), figures(within, Poll)
+		s.API, s.Service = summarize(within, apiKinds()...), summarize(within, Poll)
 		for k := range r.Outages {
 			o := &r.Outages[k]
 			if o.Start >= s.Start+s.Seconds || s.Start >= o.Start+o.Seconds {
@@ -84,7 +84,7 @@ func (r *Report) attribute() {
 			}
 		}
 	}
-	r.API, r.Service = figures(r.Samples, apiKinds()...), figures(r.Samples, Poll)
+	r.API, r.Service = summarize(r.Samples, apiKinds()...), summarize(r.Samples, Poll)
 	for _, o := range r.Outages {
 		if o.Kind != Poll {
 			r.API.Outage = max(r.API.Outage, o.Seconds)

@@ -72,7 +72,7 @@ func (c *canvas) density(r *Report, y float64) float64 {
 	bottom := y + apiHeight
 	for _, b := range bins {
 		tell := fmt.Sprintf("+%.1f s: %d requests, %d failed, %d failed twice, %d slow", b.from, b.Requests, b.Failed, b.FailedTwice, b.Slow)
-		height := func(n int) float64 { return cut(float64(n) / float64(most) * apiHeight) }
+		height := func(n int) float64 { return roundCoordinate(float64(n) / float64(most) * apiHeight) }
 		at := bottom
 		for _, part := range []struct {
 			n     int
@@ -93,7 +93,7 @@ func (c *canvas) density(r *Report, y float64) float64 {
 	return bottom + 11
 }
 
-// mark is how a sample stands out; "" where it does not.
+// mark returns the CSS class of a failed or slow sample, and "" for others.
 func mark(s Sample) string {
 	switch {
 	case s.failedTwice():
@@ -128,7 +128,7 @@ func (c *canvas) latencies(r *Report, y float64) float64 {
 	c.label(y+27, "", "median, slowest")
 	bottom := y + latHeight
 	height := func(seconds float64) float64 {
-		return cut(bottom - min(max(math.Log10(max(seconds, 1e-3)/1e-3)/4, 0), 1)*latHeight)
+		return roundCoordinate(bottom - min(max(math.Log10(max(seconds, 1e-3)/1e-3)/4, 0), 1)*latHeight)
 	}
 	for _, g := range []struct {
 		at  float64
@@ -144,7 +144,7 @@ func (c *canvas) latencies(r *Report, y float64) float64 {
 			continue
 		}
 		class := "range"
-		if b.Max > SlowAfter {
+		if b.Max > SlowSeconds {
 			class = "range slow"
 		}
 		tell := fmt.Sprintf("+%.1f s: median %.1f ms, slowest %.1f ms", b.from, b.P50*1000, b.Max*1000)

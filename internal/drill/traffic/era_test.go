@@ -50,7 +50,7 @@ func TestOutlived(t *testing.T) {
 	if d := cmp.Diff(&Loss{Writes: 2, First: 1, Before: 14, After: 1000}, loss); d != "" {
 		t.Error(d)
 	}
-	if again := verified(all.ofEra(), there); len(again) != 0 || len(all.ofEra()) != 1 {
+	if again := findLostWrites(all.ofEra(), there); len(again) != 0 || len(all.ofEra()) != 1 {
 		t.Errorf("of this era: %v", again)
 	}
 	if _, expected := all.acks[ack{kept.name, 2}]; expected {

@@ -16,8 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// thing is one object as far as it is compared. Of what a Secret holds there is only a hash.
-type thing struct {
+// fingerprint holds what is compared of one object. It has only a hash of the contents.
+type fingerprint struct {
 	uid     string
 	version string
 	content [sha256.Size]byte
@@ -28,7 +28,7 @@ type thing struct {
 
 // Inventory is a snapshot of a cluster's ConfigMaps, Secrets and Deployments, keyed by "Kind namespace/name". It holds
 // hashes instead of contents.
-type Inventory map[string]thing
+type Inventory map[string]fingerprint
 
 // Take lists all ConfigMaps, Secrets and Deployments outside [Namespace]. For the objects in owned, and for those that
 // the API server maintains, [Inventory.Compare] checks only that they still exist.
@@ -43,7 +43,7 @@ func Take(ctx context.Context, client kubernetes.Interface, owned map[string]boo
 			return err
 		}
 		id := kind + " " + m.Namespace + "/" + m.Name
-		t := thing{uid: string(m.UID), version: m.ResourceVersion, content: sha256.Sum256(text), byName: owned[id] || keptUp(id)}
+		t := fingerprint{uid: string(m.UID), version: m.ResourceVersion, content: sha256.Sum256(text), byName: owned[id] || maintainedByAPIServer(id)}
 		t.writer, t.written = lastWriter(m)
 		out[id] = t
 		return nil
@@ -82,8 +82,8 @@ func Take(ctx context.Context, client kubernetes.Interface, owned map[string]boo
 	return out, nil
 }
 
-// keptUp reports whether API servers write the object by themselves when they start.
-func keptUp(id string) bool {
+// maintainedByAPIServer reports whether API servers rewrite the object when they start.
+func maintainedByAPIServer(id string) bool {
 	return id == "ConfigMap kube-system/extension-apiserver-authentication" || id == "ConfigMap kube-system/kube-apiserver-legacy-service-account-token-tracking"
 }
 
@@ -98,8 +98,8 @@ func lastWriter(m metav1.ObjectMeta) (who string, when time.Time) {
 }
 
 // Compare reports which objects of before are missing or changed in after. It ignores new objects.
-func (before Inventory) Compare(after Inventory) report.Objects {
-	var out report.Objects
+func (before Inventory) Compare(after Inventory) report.ObjectCheck {
+	var out report.ObjectCheck
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		was := before[id]
 		is, there := after[id]

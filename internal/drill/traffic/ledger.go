@@ -53,11 +53,10 @@ type era struct {
 
 func newLedger() *ledger { return &ledger{acks: map[ack]time.Time{}} }
 
-// renewal is how many writes there are to one that creates an object instead of changing one.
+// renewal means that every tenth write creates an object instead of updating one.
 const renewal = 10
 
-// take gives an object to be written next and the number to write: now and then a new one, and else the one that has been
-// idle for longest.
+// take returns the object to write next and the number to write. The object is new, or has been idle the longest.
 func (l *ledger) take(n int) (*entry, int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -83,7 +82,7 @@ func (l *ledger) acknowledge(e *entry, number int64, uid types.UID, version stri
 	l.idle = append(l.idle, e)
 }
 
-// follow holds the revision of an acknowledged write against those that were known when it was sent.
+// follow checks that an acknowledged write's revision is higher than all revisions known when it was sent.
 func (l *ledger) follow(e *entry) {
 	revision, err := strconv.ParseInt(e.version, 10, 64)
 	if err != nil {
@@ -105,14 +104,14 @@ func (l *ledger) rewind(kept time.Time) {
 	l.era, l.idle = era{number: l.era.number + 1, kept: kept, before: l.latest}, nil
 }
 
-// abandon leaves an object of which nobody knows whether the last write was taken: it may yet be.
+// abandon counts a write whose outcome is unknown. Its object is never written again.
 func (l *ledger) abandon() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unknown++
 }
 
-// pick gives an acknowledged object to read, as it was by now, in turn; false where there is none yet.
+// pick returns a copy of the next acknowledged entry to read. It returns false if there is none.
 func (l *ledger) pick() (entry, bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

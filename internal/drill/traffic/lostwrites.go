@@ -18,8 +18,8 @@ func (a *account) ofEra() (out []entry) {
 	return out
 }
 
-// outlived compares what was acknowledged in eras before with what is there: what was acknowledged until kept and is not there is lost,
-// and what came later is the price of bringing the cluster back. That is taken out of acks: nobody can see it any more.
+// outlived checks the writes from before a restore. A missing write is lost if it was acknowledged until era.kept. A
+// later one counts as expected loss, and is removed from a.acks.
 func (a *account) outlived(there []corev1.ConfigMap, since func(time.Time) float64) (lost []string, loss *Loss) {
 	holds := map[string]*corev1.ConfigMap{}
 	for i := range there {
@@ -61,7 +61,7 @@ func (a *account) outlived(there []corev1.ConfigMap, since func(time.Time) float
 	return lost, loss
 }
 
-// held is the number that e's object holds, 0 where there is none, and what is wrong with it whenever it is from.
+// held returns the number stored in e's object, or 0 if the object is missing, and describes any inconsistency.
 func held(e entry, got *corev1.ConfigMap) (number int64, wrong string) {
 	if got == nil {
 		return 0, ""

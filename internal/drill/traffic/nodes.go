@@ -17,7 +17,7 @@ import (
 // FollowNodes watches the nodes until ctx ends, and records in rec their kubelet versions and whether they are Ready or
 // cordoned.
 func FollowNodes(ctx context.Context, a Access, rec *report.Recorder) error {
-	client, err := kept(a)
+	client, err := newPersistentClient(a)
 	if err != nil {
 		return err
 	}
@@ -34,7 +34,7 @@ func FollowNodes(ctx context.Context, a Access, rec *report.Recorder) error {
 }
 
 func followNodes(ctx context.Context, client kubernetes.Interface, rec *report.Recorder) error {
-	within, cancel := context.WithTimeout(ctx, attemptWithin)
+	within, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	list, err := client.CoreV1().Nodes().List(within, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
@@ -62,7 +62,7 @@ func noteNode(rec *report.Recorder, n *corev1.Node) {
 	if n.Spec.Unschedulable {
 		cordoned = "yes"
 	}
-	rec.Note(report.Cordon, n.Name, cordoned)
+	rec.Note(report.NodeCordoned, n.Name, cordoned)
 	for _, c := range n.Status.Conditions {
 		if c.Type != corev1.NodeReady {
 			continue
@@ -71,6 +71,6 @@ func noteNode(rec *report.Recorder, n *corev1.Node) {
 		if c.Status != corev1.ConditionTrue {
 			ready = cmp.Or(c.Reason, string(c.Status))
 		}
-		rec.Note(report.Ready, n.Name, ready)
+		rec.Note(report.NodeReady, n.Name, ready)
 	}
 }

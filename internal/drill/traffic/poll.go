@@ -35,7 +35,7 @@ func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rat
 			pace(ctx, rate, delay, rec, func(_ int, due time.Time) {
 				s := attempt(ctx, rec, report.Sample{Kind: report.Poll, Node: w.Node}, due, func(ctx context.Context, _ bool) error { return ask(ctx, client, url) })
 				if s.Error != "" {
-					ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptWithin)
+					ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 					defer cancel()
 					s.Unmeasured = w.Open(ctx) != nil
 				}
@@ -48,7 +48,7 @@ func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rat
 
 // Answers requests url once through the node. It returns an error unless the status is 200.
 func (w Way) Answers(ctx context.Context, url string) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptWithin)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	if err := ask(ctx, w.client(), url); err != nil {
 		return fmt.Errorf("the Service through %s: %w", w.Node, err)

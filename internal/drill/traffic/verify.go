@@ -10,8 +10,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// verified compares what was acknowledged with what the API holds at the end.
-func verified(entries []entry, there []corev1.ConfigMap) (lost []string) {
+// findLostWrites returns the acknowledged writes that are missing or wrong in there.
+func findLostWrites(entries []entry, there []corev1.ConfigMap) (lost []string) {
 	byName := map[string]*corev1.ConfigMap{}
 	for i := range there {
 		byName[there[i].Name] = &there[i]
@@ -33,8 +33,8 @@ func verified(entries []entry, there []corev1.ConfigMap) (lost []string) {
 	return lost
 }
 
-// Verified is the result of [API.Verify].
-type Verified struct {
+// Verification is the result of [API.Verify].
+type Verification struct {
 	Writes Writes
 	Watch  Watch
 	Loss   *Loss // nil unless etcd was restored to an earlier state
@@ -42,18 +42,18 @@ type Verified struct {
 
 // Verify checks that the cluster still has every acknowledged write, and that the watch delivered each one. Call it
 // after [API.Run] has returned. client may use any API server.
-func (a *API) Verify(ctx context.Context, client kubernetes.Interface) Verified {
+func (a *API) Verify(ctx context.Context, client kubernetes.Interface) Verification {
 	all := a.ledger.snapshot()
-	out := Verified{Writes: Writes{Acknowledged: len(all.acks), Unknown: all.unknown, Stale: all.stale, Backwards: all.backwards}}
+	out := Verification{Writes: Writes{Acknowledged: len(all.acks), Unknown: all.unknown, Stale: all.stale, Backwards: all.backwards}}
 	list, err := client.CoreV1().ConfigMaps(Namespace).List(ctx, metav1.ListOptions{})
 	switch {
 	case err != nil:
 		out.Writes.Unchecked = "list what was written: " + err.Error()
 	case all.era.number == 0:
-		out.Writes.Lost = verified(all.entries, list.Items)
+		out.Writes.Lost = findLostWrites(all.entries, list.Items)
 	default:
-		lost, loss := all.outlived(list.Items, a.rec.Since)
-		out.Writes.Lost, out.Loss = append(lost, verified(all.ofEra(), list.Items)...), loss
+		lost, loss := all.outlived(list.Items, a.rec.Offset)
+		out.Writes.Lost, out.Loss = append(lost, findLostWrites(all.ofEra(), list.Items)...), loss
 	}
 	if a.watch == nil {
 		out.Watch = Watch{Unchecked: "there was no watch"}

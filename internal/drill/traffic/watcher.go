@@ -22,11 +22,11 @@ import (
 
 type (
 	// Writes is an alias for the result of checking the acknowledged writes.
-	Writes = report.Writes
+	Writes = report.WriteCheck
 	// Watch is an alias for the result of checking the watch's events.
-	Watch = report.Watch
+	Watch = report.WatchCheck
 	// Loss is an alias for the writes that a restore discarded.
-	Loss = report.Loss
+	Loss = report.DataLoss
 )
 
 // watcher keeps a watch of all writes open, as controllers do, and notes what it sees.
@@ -41,7 +41,7 @@ type watcher struct {
 
 // Watch starts a background watch of the written objects, which runs until ctx ends. [Namespace] must exist.
 func (a *API) Watch(ctx context.Context) error {
-	client, err := kept(a.access)
+	client, err := newPersistentClient(a.access)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (w *watcher) follow(ctx context.Context, version string) {
 
 // list takes what is there as seen, and gives the version to watch from.
 func (w *watcher) list(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptWithin)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	list, err := w.client.CoreV1().ConfigMaps(Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -93,8 +93,8 @@ func (w *watcher) list(ctx context.Context) (string, error) {
 	return list.ResourceVersion, nil
 }
 
-// stream is one watch to its end. It gives the version to go on from, "" where the server does not know it any more, and an error
-// where the watch was refused or broke rather than ended.
+// stream is one watch to its end. It gives the version to go on from, "" where the server does not know it any more,
+// and an error where the watch was refused or broke rather than ended.
 func (w *watcher) stream(ctx context.Context, version string) (string, error) {
 	stream, err := w.client.CoreV1().ConfigMaps(Namespace).Watch(ctx, metav1.ListOptions{ResourceVersion: version, AllowWatchBookmarks: true})
 	if err != nil {
@@ -151,13 +151,13 @@ func (w *watcher) saw(o *corev1.ConfigMap, list map[string]int64) {
 	}
 }
 
-// patience limits the wait for outstanding watch events after the traffic has stopped. HTTP/2 pings detect a dead
+// eventTimeout limits the wait for outstanding watch events after the traffic has stopped. HTTP/2 pings detect a dead
 // connection only after 45 s.
-const patience = 60 * time.Second
+const eventTimeout = 60 * time.Second
 
-// settle waits until all acks were seen, and tells what was.
+// settle waits until the watch has delivered all acks or the timeout passes, and returns the result.
 func (w *watcher) settle(ctx context.Context, acks map[ack]time.Time) Watch {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
 	defer cancel()
 	for {
 		out := w.compared(acks)

@@ -1,5 +1,5 @@
-// Package labtest gives tests folders for their labs. Machines outlive a test that is killed, and keep their names and addresses. So the next
-// test removes them first.
+// Package labtest gives tests folders for their labs. Machines outlive a test that is killed, and keep their names and
+// addresses. So the next test removes them first.
 package labtest
 
 import (

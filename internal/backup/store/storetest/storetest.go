@@ -17,7 +17,8 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
-// Run runs the conformance suite: every implementation of store.Store passes it. open returns an empty store, and is called once per test.
+// Run runs the conformance suite: every implementation of store.Store passes it. open returns an empty store, and is
+// called once per test.
 func Run(t *testing.T, open func(t *testing.T) store.Store) {
 	for _, c := range []struct {
 		name string

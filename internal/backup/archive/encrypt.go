@@ -1,0 +1,78 @@
+package archive
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"filippo.io/age"
+)
+
+// sealed is the plaintext of secrets.age. In unsigned archives, its checksums bind the keys to the manifest and to the
+// cluster file, so that decryption detects a replaced entry.
+type sealed struct {
+	Manifest string            `json:"manifest,omitempty"` // sha256 of manifest.json, in hex
+	Spec     string            `json:"spec,omitempty"`     // sha256 of cluster.hcl, in hex; "" in archives of before it was noted
+	Files    map[string][]byte `json:"files"`              // by their paths on a control plane
+}
+
+func hexSum(text []byte) string {
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:])
+}
+
+func seal(s sealed, recipients []Recipient) ([]byte, error) {
+	var keys []age.Recipient
+	for _, r := range recipients {
+		keys = append(keys, r.key)
+	}
+	text, err := json.Marshal(s)
+	if err != nil {
+		return nil, err
+	}
+	var out bytes.Buffer
+	w, err := age.Encrypt(&out, keys...)
+	if err != nil {
+		return nil, fmt.Errorf("encrypt the keys: %w", err)
+	}
+	if _, err := w.Write(text); err != nil {
+		return nil, err
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	return out.Bytes(), nil
+}
+
+// Secrets decrypts the cluster's key files and returns them by their path on a control plane, as pki.Rebuild takes
+// them. It returns a [*WrongKeyError] if no identity matches a recipient.
+func (a *Archive) Secrets(identities ...Identity) (map[string][]byte, error) {
+	wrong := &WrongKeyError{Path: a.path, Recipients: a.manifest.Recipients, Tried: len(identities)}
+	if len(identities) == 0 {
+		return nil, wrong
+	}
+	r, err := age.Decrypt(bytes.NewReader(a.sealed), identities...)
+	var none *age.NoIdentityMatchError
+	if errors.As(err, &none) {
+		return nil, wrong
+	}
+	if err != nil {
+		return nil, a.damaged("decrypt %s: %v", secretsEntry, err)
+	}
+	text, err := io.ReadAll(io.LimitReader(r, maxSecrets+1))
+	if err != nil {
+		return nil, a.damaged("decrypt %s: %v", secretsEntry, err)
+	}
+	var s sealed
+	if err := json.Unmarshal(text, &s); err != nil {
+		return nil, a.damaged("%s does not hold keys as slipway writes them", secretsEntry)
+	}
+	if a.manifest.Signer == nil && (s.Manifest != a.manifestSum || s.Spec != "" && s.Spec != hexSum(a.spec)) {
+		return nil, a.damaged("%s is of another archive than the rest: somebody put them together", secretsEntry)
+	}
+	return s.Files, nil
+}

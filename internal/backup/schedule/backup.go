@@ -1,0 +1,151 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/slipway/slipway/internal/backup/store"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/pki"
+)
+
+// takeAndStore creates an archive and writes it to every store, even if some stores fail.
+func (m *Maker) takeAndStore(ctx context.Context, t *Turn, h History) (err error) {
+	recipients, err := m.Settings.recipients()
+	if err != nil {
+		return err
+	}
+	stores, storesErr := m.Settings.Stores(m.Credentials)
+	if storesErr != nil { // the directory does not depend on it
+		stores = []store.Store{store.Dir(m.Settings.Directory)}
+	}
+	dir, err := m.scratch()
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, dir.Remove()) }()
+	if err := m.roomToTake(ctx); err != nil {
+		return err
+	}
+	if err := m.name(ctx, t, h); err != nil {
+		return err
+	}
+	path := dir.Path(t.Archive)
+	made, err := Take(ctx, Source{
+		Node: m.Settings.Node, Member: m.Member, Cluster: m.Settings.Cluster, Kubernetes: m.Kubernetes, Slipway: m.Slipway,
+		Spec: []byte(m.Settings.Spec), Files: m.Files, Recipients: recipients,
+	}, path)
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	t.Bytes, t.Revision, t.Writer = info.Size(), made.Etcd.Revision, made.Etcd.Cluster
+	errs := []error{storesErr}
+	for _, s := range stores {
+		if err := m.keep(ctx, s, t, path); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		t.Places = append(t.Places, s.Path(t.Archive))
+		m.retain(ctx, s, t, h)
+	}
+	return errors.Join(append(errs, ctx.Err())...)
+}
+
+// retain prunes old archives in s. It notes failures in t without failing the run: the next control plane would only
+// make another archive.
+func (m *Maker) retain(ctx context.Context, s store.Store, t *Turn, h History) {
+	owner, err := m.owner(ctx)
+	if err != nil {
+		t.Kept = append(t.Kept, fmt.Sprintf("%s: no archive is deleted, since it is not known which are this cluster's own: %v", s.Path(""), err))
+		return
+	}
+	deleted, withheld, err := Retain(ctx, s, h.Retention(owner, t.Archive, m.Settings.Retain, m.Settings.Verify != ""))
+	t.Deleted = append(t.Deleted, deleted...)
+	if withheld != "" {
+		t.Kept = append(t.Kept, withheld)
+	}
+	if err != nil {
+		t.Kept = append(t.Kept, fmt.Sprintf("%s: not all archives that were to go are deleted: %v", s.Path(""), err))
+	}
+}
+
+// name sets t.Archive. Names have a resolution of one second, so it waits if the previous run used the same name.
+func (m *Maker) name(ctx context.Context, t *Turn, h History) error {
+	own, err := readHistoryFile(m.History) // what the cluster remembers may have been lost
+	if err != nil {
+		return err
+	}
+	status, err := m.Member.Status(ctx)
+	if err != nil {
+		return err
+	}
+	for {
+		t.Archive = FileName(m.Settings.Cluster.Name, t.Began, hex(status.ClusterID))
+		if !h.named(t.Archive) && !own.named(t.Archive) {
+			return nil
+		}
+		next := t.Began.Truncate(time.Second).Add(time.Second)
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Until(next)):
+			t.Began = time.Now().UTC()
+		}
+	}
+}
+
+// keep writes the archive at path to s. For a directory, it checks the free space first.
+func (m *Maker) keep(ctx context.Context, s store.Store, t *Turn, path string) error {
+	if store.IsLocal(s) {
+		if err := m.room(s.Path(""), "the archive", t.Bytes); err != nil {
+			return err
+		}
+	}
+	return store.Keep(ctx, s, t.Archive, path)
+}
+
+// scratch creates a temporary directory, and deletes those that killed runs have left.
+func (m *Maker) scratch() (*scratch.Dir, error) {
+	if err := durable.MkdirAll(m.folder(), 0o700); err != nil {
+		return nil, err
+	}
+	return scratch.New(m.folder(), scratchPrefix)
+}
+
+// owner returns the [Owner] for this machine's cluster.
+func (m *Maker) owner(ctx context.Context) (Owner, error) {
+	certs, err := pki.Trusted(m.Files[layout.PKI+"/ca.crt"])
+	if err != nil {
+		return Owner{}, err
+	}
+	if err := certs.SetClusterID(m.Settings.Cluster.ID); err != nil {
+		return Owner{}, err
+	}
+	return OwnerOf(ctx, m.Member, certs)
+}
+
+func (m *Maker) folder() string { return filepath.Dir(m.History) }
+
+// roomToTake checks that there is space for the snapshot and for one copy of it.
+func (m *Maker) roomToTake(ctx context.Context) error {
+	status, err := m.Member.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return m.room(m.folder(), "a backup", 2*status.DBSize)
+}
+
+// room checks that the file system of path has the given bytes free, plus a reserve. path need not exist.
+func (m *Maker) room(path, what string, bytes int64) error {
+	return scratch.Room(path, what, bytes, m.Free)
+}

@@ -1,0 +1,86 @@
+package schedule
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/store"
+)
+
+// Retention is the policy by which [Retain] deletes old archives.
+type Retention struct {
+	Owner
+	Keep         int          // how many of the newest archives to keep
+	JustCreated  string       // name of the new archive, which is always kept; "" for none
+	LastVerified archive.Sums // identifies the last verified archive, which is always kept; zero for none
+	SkipReason   string       // if not empty, nothing is deleted, for this reason
+}
+
+// Retention returns the policy to apply after a backup: keep the newest keep archives, the new one named made, and the
+// last verified one. The policy deletes nothing if the history was unreadable, or if proofs (scheduled verification) is
+// set and the last verification found a bad archive.
+func (h History) Retention(owner Owner, made string, keep int, proofs bool) Retention {
+	r := Retention{Owner: owner, JustCreated: made, Keep: keep}
+	if h.Proven != nil {
+		r.LastVerified = h.Proven.Sums
+	}
+	if h.lost != nil {
+		r.SkipReason = fmt.Sprintf("which of them was proven last is not known: %v; they go with the next turn", h.lost)
+	}
+	if f := h.ProofFailed; proofs && f != nil && f.Against && f.newer(h.Proven, time.Now()) {
+		r.SkipReason = fmt.Sprintf("the last proof of one, of %s by %s at %s, found fault with it, and those before it may be the good ones; they go once one is proven",
+			f.Archive, f.Node, f.Began.Format(time.DateTime+" MST"))
+	}
+	return r
+}
+
+// Retain deletes the archives in s that the policy does not keep, and returns their paths. If [Retention.SkipReason]
+// prevents a deletion, it deletes nothing and returns the reason as withheld. Before deleting, it verifies the checksum
+// of the newest archive.
+//
+// Only intact, signed archives of the policy's [Owner] are counted or deleted. Copies under other names count once.
+// Archives dated in the future are ignored.
+func Retain(ctx context.Context, s store.Store, how Retention) (deleted []string, withheld string, err error) {
+	if how.Keep < 1 {
+		return nil, "", errors.New("at least one archive must be kept")
+	}
+	all, err := Catalogue(ctx, s, false)
+	if err != nil {
+		return nil, "", err
+	}
+	own, old := how.sort(all)
+	if len(old) == 0 {
+		return nil, "", nil
+	}
+	if how.SkipReason != "" {
+		return nil, fmt.Sprintf("%s: no archive is deleted: %s", s.Path(""), how.SkipReason), nil
+	}
+	if err := verifyChecksum(ctx, s, own[0]); err != nil {
+		return nil, "", fmt.Errorf("nothing is deleted: %w", err)
+	}
+	var errs []error
+	for _, a := range old { // one that may not be deleted is no reason for the others to stay
+		if err := s.Delete(ctx, a.Name); err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		deleted = append(deleted, a.Path)
+	}
+	return deleted, "", errors.Join(errs...)
+}
+
+// sort returns the archives that count, newest first, and those among them to delete.
+func (how Retention) sort(all []Listed) (own, old []Listed) {
+	for _, a := range all { // newest first
+		copied := func(other Listed) bool { return other.Manifest.Sums == a.Manifest.Sums }
+		if a.Error == "" && !a.Ahead && how.Owns(a.Manifest) && !slices.ContainsFunc(own, copied) {
+			own = append(own, a)
+		}
+	}
+	old = slices.DeleteFunc(slices.Clone(own[min(how.Keep, len(own)):]), func(a Listed) bool { return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified })
+	return own, old
+}

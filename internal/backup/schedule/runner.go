@@ -1,0 +1,120 @@
+package schedule
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/slipway/slipway/internal/client/etcd"
+)
+
+// Maker runs the scheduled backups and verifications on one control plane.
+type Maker struct {
+	Settings    Settings
+	Member      *etcd.Client      // client of the local etcd member
+	Files       map[string][]byte // contents of pki.LastingPaths on this machine
+	Kubernetes  string            // running version
+	Slipway     string            // version of this program
+	Credentials string            // path of the object store's credentials
+	History     string            // path of the local history file; its directory also holds temporary files
+	// LeaderDelay is how long the etcd leader's machine waits, so that a follower gets the lock first. Zero means five
+	// seconds.
+	LeaderDelay time.Duration
+	// Due reports whether schedule has elapsed between since and now.
+	Due func(ctx context.Context, schedule string, since time.Time) (bool, error)
+	// Free returns the free bytes on the file system of path.
+	Free func(path string) (int64, error)
+	// Prove verifies the archive at path. keys is [Maker.Files], and quota is etcd's quota in bytes, which limits the
+	// snapshot's size. An error that wraps [ErrNotTried] does not mean that the archive is bad.
+	Prove func(ctx context.Context, path string, keys map[string][]byte, quota int64) (Proof, error)
+}
+
+// Make creates an archive, writes it to every store, and prunes old archives. It returns nil, nil if no backup is due,
+// for example because another control plane has made it. A failed run is returned together with its error. The run is
+// recorded on this machine and, if it got the lock, in etcd.
+func (m *Maker) Make(ctx context.Context) (*Turn, error) {
+	return m.runIfDue(ctx, Making, m.Settings.Schedule, m.takeAndStore)
+}
+
+// runIfDue takes the lock in etcd, calls work if the schedule has elapsed, and records the result.
+func (m *Maker) runIfDue(ctx context.Context, kind Kind, schedule string, work func(context.Context, *Turn, History) error) (*Turn, error) {
+	t := &Turn{Node: m.Settings.Node, Began: time.Now().UTC()}
+	done := false
+	err := m.yield(ctx)
+	if err == nil {
+		err = m.Member.Turn(ctx, turnKey, etcd.Patience{Wait: lockTimeout, Work: TurnWithin, Grace: grace}, func(ctx context.Context) error {
+			h, err := m.readHistory(ctx)
+			if err != nil {
+				return err
+			}
+			due, err := m.due(ctx, schedule, kind.last(h))
+			if err != nil {
+				return err
+			}
+			if done = !due; done {
+				return nil
+			}
+			t.Began = time.Now().UTC()
+			err = work(ctx, t, h)
+			t.finish(err)
+			return errors.Join(err, m.updateHistory(ctx, kind.history(t)))
+		})
+	}
+	if err == nil && done {
+		return nil, nil
+	}
+	t.finish(err)
+	return t, errors.Join(err, updateHistoryFile(m.History, kind.history(t)))
+}
+
+// due reports whether the schedule has elapsed since the run before. It returns true if before is nil or is dated in
+// the future.
+func (m *Maker) due(ctx context.Context, schedule string, before *Turn) (bool, error) {
+	if before == nil || before.Ahead(time.Now()) {
+		return true, nil
+	}
+	return m.Due(ctx, schedule, before.Began)
+}
+
+func (t *Turn) finish(err error) {
+	t.Seconds = time.Since(t.Began).Seconds()
+	if err != nil {
+		t.Error = err.Error()
+	}
+	t.sanitize()
+}
+
+// yield waits for [Maker.LeaderDelay] if the local etcd member is the leader and has followers.
+func (m *Maker) yield(ctx context.Context) error {
+	status, err := m.Member.Status(ctx)
+	if err != nil {
+		return err
+	}
+	members, err := m.Member.KnownMembers(ctx)
+	if err != nil {
+		return err
+	}
+	if status.ID != status.Leader || len(members) < 2 {
+		return nil
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(cmp.Or(m.LeaderDelay, defaultLeaderDelay)):
+		return nil
+	}
+}
+
+// Time limits of a scheduled run.
+const (
+	// defaultLeaderDelay is the default of [Maker.LeaderDelay].
+	defaultLeaderDelay = 5 * time.Second
+	// TurnWithin limits one backup or verification, counted from when it gets the lock.
+	TurnWithin = 2 * time.Hour
+	// lockTimeout limits the wait for the lock. All timers fire at once, so it must outlast two runs that hang.
+	lockTimeout = 2*TurnWithin + time.Hour
+	grace       = 5 * time.Minute
+	// StartWithin limits the whole process: the wait for the lock, the run, and the cleanup.
+	StartWithin = lockTimeout + TurnWithin + 2*grace
+)

@@ -1,0 +1,231 @@
+// Package verify checks that a backup archive can be restored. It restores the snapshot into a temporary etcd, starts
+// an API server of the archive's version, and reads every object back.
+package verify
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/safefile"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/base/scratch"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// Options configures [Prove] and [Read].
+type Options struct {
+	Path       string             // the archive
+	Identities []archive.Identity // decrypt the archive's keys; optional
+	// Keys holds the contents of pki.LastingPaths on this machine. They decrypt Secrets if Identities is empty.
+	Keys map[string][]byte
+	// CAHash is the pki.Set.CAHash of the CA that must have signed the archive. If it is empty and Keys is used, the CA
+	// in Keys is expected. Otherwise the signer stays unverified.
+	CAHash string
+	// FindBundle opens the bundle that provides etcd and the API server for a Kubernetes version.
+	FindBundle func(kubernetes string) (*bundle.Bundle, error)
+	// Programs is a directory with installed programs, as on a control plane. If it is set, FindBundle is not called.
+	Programs string
+	Temp     string // parent of the temporary directory; "" for the system's
+	Quota    int64  // etcd's quota in bytes; a snapshot that exceeds it is not unpacked
+	Sink     event.Sink
+}
+
+// prefix starts the names of temporary directories. A run deletes those that killed runs have left.
+const prefix = "slipway-verify-"
+
+// run holds the state of one verification.
+type run struct {
+	Options
+	archive *archive.Archive
+	report  *Report
+	dir     *scratch.Dir
+	keys    map[string][]byte // nil without an identity and without Keys
+	cluster *config.Cluster
+	version string                            // of Kubernetes, whose programs run
+	sum     string                            // that the file must have; "" for any
+	use     func(context.Context, *api) error // takes the place of the census; nil in a proof
+}
+
+// Prove verifies the archive at o.Path by restoring it into a temporary etcd and API server and reading every object.
+// An error means that the archive is bad or that the verification could not run. Checks that had to be skipped are
+// listed in [Report.Open].
+func Prove(ctx context.Context, o Options) (*Report, error) { return (&run{Options: o}).prove(ctx) }
+
+func (r *run) prove(ctx context.Context) (_ *Report, err error) {
+	began := time.Now()
+	if r.Sink == nil {
+		r.Sink = event.Discard
+	}
+	r.report = &Report{Path: r.Path}
+	if r.archive, err = archive.Open(r.Path); err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, r.archive.Close()) }()
+	if r.sum != "" && r.sum != r.archive.Sum() {
+		return nil, fmt.Errorf("archive %s was replaced while it was read: find out who can write there", r.Path)
+	}
+	r.report.Manifest, r.report.Bytes = r.archive.Manifest(), r.archive.Size()
+	r.report.Age = began.Sub(r.report.Manifest.Taken).Truncate(time.Second).Seconds()
+	r.recordStep("read the file", "its sum is right", began)
+	if r.dir, err = scratch.New(r.temp(), prefix); err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, r.dir.Remove()) }()
+	for _, step := range []func(context.Context) error{r.openKeys, r.checkSigner, r.readSpec, r.restore} {
+		if err := errors.Join(step(ctx), ctx.Err()); err != nil {
+			return nil, err
+		}
+	}
+	r.report.Seconds = time.Since(began).Seconds()
+	r.report.Proven = len(r.report.Open) == 0
+	return r.report, nil
+}
+
+func (r *run) temp() string {
+	if r.Temp != "" {
+		return r.Temp
+	}
+	return os.TempDir()
+}
+
+// recordStep adds a successful step to the report.
+func (r *run) recordStep(what, found string, began time.Time) {
+	what, found = sanitize.Line(what), sanitize.Line(found)
+	r.report.Steps = append(r.report.Steps, Step{what, found, time.Since(began).Seconds()})
+	r.Sink.Emit(event.Event{Kind: event.Done, Subject: what, Message: found})
+}
+
+// recordUnverified adds a skipped check to the report.
+func (r *run) recordUnverified(format string, args ...any) {
+	r.report.Open = append(r.report.Open, sanitize.Line(fmt.Sprintf(format, args...)))
+}
+
+// readSpec reads the declaration as a restore would.
+func (r *run) readSpec(context.Context) error {
+	began := time.Now()
+	c, err := config.ReadStored("the declaration in archive "+r.Path, r.archive.Spec(), config.LoadOptions{Growing: true, StateDir: r.dir.Path("state")})
+	if err != nil {
+		return err
+	}
+	r.cluster = c
+	r.recordStep("read the declaration", fmt.Sprintf("cluster %s, %d nodes", c.Name, len(c.Nodes)), began)
+	return nil
+}
+
+// restore unpacks the snapshot and the programs, runs them, and reads everything back.
+func (r *run) restore(ctx context.Context) (err error) {
+	began := time.Now()
+	if err := r.room(); err != nil {
+		return err
+	}
+	if err := r.archive.ExtractSnapshot(r.dir.Path("snapshot.db"), etcd.LargestSnapshot(r.Quota)); err != nil {
+		return err
+	}
+	r.recordStep("unpack the snapshot", fmt.Sprintf("%d bytes with the sha256 of the manifest", r.report.Manifest.Snapshot.Size), began)
+	began = time.Now()
+	if r.Programs != "" {
+		why, err := r.link(ctx)
+		if err != nil {
+			return err
+		}
+		if why != nil {
+			return r.lacksPrograms(why)
+		}
+		r.recordStep("find the programs", r.Programs, began)
+		return r.serve(ctx)
+	}
+	b, why := r.programs()
+	if unsafe := new(safefile.Error); errors.As(why, &unsafe) {
+		return why
+	}
+	if untrusted := new(release.UntrustedError); errors.As(why, &untrusted) {
+		return why
+	}
+	if b == nil {
+		return r.lacksPrograms(why)
+	}
+	defer func() { err = errors.Join(err, b.Close()) }()
+	for name, program := range programs() {
+		if err := extract(b, name, r.dir.Path(program)); err != nil {
+			return err
+		}
+	}
+	r.recordStep("unpack the programs", b.Path(), began)
+	return r.serve(ctx)
+}
+
+// unpacked is the approximate size of the unpacked programs, in bytes.
+const unpacked = 250 << 20
+
+// room checks that there is space for three copies of the snapshot and for the programs. ExtractSnapshot reports a
+// snapshot that exceeds the quota.
+func (r *run) room() error {
+	size := r.report.Manifest.Snapshot.Size
+	if size > etcd.LargestSnapshot(r.Quota) {
+		return nil
+	}
+	need := 3 * size
+	if r.Programs == "" {
+		need += unpacked
+	}
+	return scratch.Room(r.temp(), "the proof", need, scratch.Free)
+}
+
+// programs are the executables that are run, by their names in a bundle and on a control plane.
+func programs() map[string]string { return map[string]string{"etcdutl": "etcd", "kube": "kube"} }
+
+// link links the installed programs into the temporary directory. why is set if they are missing or have the wrong
+// version.
+func (r *run) link(ctx context.Context) (why, err error) {
+	for name, program := range programs() {
+		path := filepath.Join(r.Programs, name)
+		if _, err := os.Stat(path); err != nil {
+			return err, nil
+		}
+		if err := os.Symlink(path, r.dir.Path(program)); err != nil {
+			return nil, err
+		}
+	}
+	said, err := r.command(ctx, "kube", "kube-apiserver", "--version").Output()
+	if err != nil {
+		return nil, fmt.Errorf("%s kube-apiserver --version: %w", filepath.Join(r.Programs, "kube"), err)
+	}
+	want := r.report.Manifest.Versions.Kubernetes
+	if r.version = strings.TrimSpace(strings.TrimPrefix(string(said), "Kubernetes v")); !r.fits(r.version) {
+		return fmt.Errorf("the programs in %s are of Kubernetes %s, and the archive of %s", r.Programs, r.version, want), nil
+	}
+	return nil, nil
+}
+
+// programs opens the bundle of the archive's version; nil where there is none that runs here.
+func (r *run) programs() (*bundle.Bundle, error) {
+	if runtime.GOOS != "linux" {
+		return nil, errors.New("the programs of a bundle run on Linux, and this machine is of another kind")
+	}
+	version := r.report.Manifest.Versions.Kubernetes
+	b, err := r.FindBundle(version)
+	if err != nil {
+		return nil, err
+	}
+	switch m := b.Manifest(); {
+	case !r.fits(m.Kubernetes):
+		err = fmt.Errorf("bundle %s is for Kubernetes %s, and the archive of %s", b.Path(), m.Kubernetes, version)
+	case m.Arch != runtime.GOARCH:
+		err = fmt.Errorf("bundle %s is for %s machines, and this is one of %s", b.Path(), m.Arch, runtime.GOARCH)
+	default:
+		r.version = m.Kubernetes
+		return b, nil
+	}
+	return nil, errors.Join(err, b.Close())
+}

@@ -1,0 +1,87 @@
+package traffic
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+)
+
+// Namespace is the namespace of all objects that a drill creates.
+const Namespace = "slipway-drill"
+
+// Access holds the address, credentials and dialer for connecting to the API server.
+type Access struct {
+	Server        string // https://10.0.0.100:6443
+	CA, Cert, Key []byte // PEM
+	Dial          func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// oneShotClient opens a new connection for each request, and never retries.
+type oneShotClient struct{ api *rest.RESTClient }
+
+func newOneShotClient(a Access) (*oneShotClient, error) {
+	pair, err := tls.X509KeyPair(a.Cert, a.Key)
+	if err != nil {
+		return nil, fmt.Errorf("client certificate: %w", err)
+	}
+	roots := x509.NewCertPool()
+	if !roots.AppendCertsFromPEM(a.CA) {
+		return nil, errors.New("the cluster's authority is no certificate in PEM form")
+	}
+	transport := &http.Transport{
+		DialContext: a.Dial, DisableKeepAlives: true,
+		TLSClientConfig: &tls.Config{Certificates: []tls.Certificate{pair}, RootCAs: roots, MinVersion: tls.VersionTLS12},
+	}
+	config := &rest.Config{
+		Host: a.Server, APIPath: "/api", QPS: -1, UserAgent: "slipway-drill", WarningHandler: rest.NoWarnings{},
+		ContentConfig: rest.ContentConfig{GroupVersion: &corev1.SchemeGroupVersion, NegotiatedSerializer: scheme.Codecs.WithoutConversion()},
+	}
+	api, err := rest.RESTClientForConfigAndClient(config, &http.Client{Transport: transport})
+	if err != nil {
+		return nil, fmt.Errorf("client of %s: %w", a.Server, err)
+	}
+	return &oneShotClient{api}, nil
+}
+
+func (f *oneShotClient) get(ctx context.Context, name string) (*corev1.ConfigMap, error) {
+	out := &corev1.ConfigMap{}
+	return out, f.api.Get().Namespace(Namespace).Resource("configmaps").Name(name).MaxRetries(0).Do(ctx).Into(out)
+}
+
+// put creates o, or changes what has its resource version.
+func (f *oneShotClient) put(ctx context.Context, o *corev1.ConfigMap) (*corev1.ConfigMap, error) {
+	request := f.api.Post()
+	if o.ResourceVersion != "" {
+		request = f.api.Put().Name(o.Name)
+	}
+	out := &corev1.ConfigMap{}
+	return out, request.Namespace(Namespace).Resource("configmaps").Body(o).MaxRetries(0).Do(ctx).Into(out)
+}
+
+// newPersistentClient returns an ordinary client, which keeps its connection open.
+func newPersistentClient(a Access) (kubernetes.Interface, error) {
+	config := &rest.Config{
+		Host: a.Server, TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key},
+		Dial: a.Dial, QPS: 50, Burst: 100, UserAgent: "slipway-drill", WarningHandler: rest.NoWarnings{},
+	}
+	client, err := kubernetes.NewForConfig(config)
+	if err != nil {
+		return nil, fmt.Errorf("client of %s: %w", a.Server, err)
+	}
+	return client, nil
+}
+
+// Dialer returns a dial function that connects directly from this machine, with a timeout of five seconds.
+func Dialer() func(ctx context.Context, network, address string) (net.Conn, error) {
+	return (&net.Dialer{Timeout: attemptTimeout, KeepAlive: 15 * time.Second}).DialContext
+}
