@@ -35,8 +35,9 @@ type Bundle struct {
 type section struct{ offset, size int64 }
 
 // Open opens a bundle without checking who built it: use [OpenTrusted] before running its programs. It reads the
-// manifest, the index and the CRDs, but no other blob. It returns an error if other users could have changed the file,
-// if the format is unsupported, or if blobs are missing. The caller must close the bundle.
+// manifest, the index and the CRDs, but no other blob. It returns [safefile.ErrUnsafe] if other users could have
+// changed the file, and another error if the format is unsupported or blobs are missing. The caller must close the
+// bundle.
 func Open(path string) (*Bundle, error) {
 	f, err := safefile.Open(path)
 	return opened(path, f, err)

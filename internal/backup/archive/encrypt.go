@@ -49,9 +49,9 @@ func seal(s sealed, recipients []Recipient) ([]byte, error) {
 }
 
 // Secrets decrypts the cluster's key files and returns them by their path on a control plane, as pki.Rebuild takes
-// them. It returns a [*WrongKeyError] if no identity matches a recipient.
+// them. It returns an input error if no identity matches a recipient.
 func (a *Archive) Secrets(identities ...Identity) (map[string][]byte, error) {
-	wrong := &WrongKeyError{Path: a.path, Recipients: a.manifest.Recipients, Tried: len(identities)}
+	wrong := wrongKeyError(a.path, a.manifest.Recipients, len(identities))
 	if len(identities) == 0 {
 		return nil, wrong
 	}

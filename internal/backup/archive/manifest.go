@@ -141,7 +141,7 @@ func decodeManifest(text []byte) (m Manifest, err error) {
 		return m, fmt.Errorf("%s: %w", manifestEntry, err)
 	}
 	if is.Format != FormatVersion && is.Format != unsignedFormat {
-		return m, &FormatError{Format: is.Format}
+		return m, formatError(is.Format)
 	}
 	in := json.NewDecoder(bytes.NewReader(text))
 	in.DisallowUnknownFields()

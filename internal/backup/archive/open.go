@@ -117,7 +117,7 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 		return m, err
 	}
 	if m, err = decodeManifest(text); err != nil {
-		if format := new(FormatError); errors.As(err, &format) {
+		if errors.Is(err, errFormat) {
 			return m, fmt.Errorf("archive %s: %w", a.path, err)
 		}
 		return m, a.damaged("%v", err)
@@ -209,10 +209,10 @@ func (c *counted) Read(p []byte) (int, error) {
 }
 
 // WriteSnapshot decompresses the etcd snapshot to w and verifies its checksum. If the snapshot is larger than most
-// bytes, WriteSnapshot writes nothing and returns a [*TooLargeError]. The output is valid only if the error is nil.
+// bytes, WriteSnapshot writes nothing and returns [ErrTooLarge]. The output is valid only if the error is nil.
 func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	if size := a.manifest.Snapshot.Size; size > most {
-		return &TooLargeError{Path: a.path, Size: size, Most: most}
+		return tooLargeError(a.path, size, most)
 	}
 	unpacked, err := blob.Decompress(io.NewSectionReader(a.snapshot, 0, a.snapshot.Size()))
 	if err != nil {
