@@ -268,7 +268,8 @@ func (b *builder) versions() (map[string]string, error) {
 			}
 		}
 		if versions[name] == "" {
-			return nil, fmt.Errorf("no list of Debian packages brings %s: lists are %v", name, slices.Sorted(slices.Values(b.lists())))
+			return nil, fmt.Errorf("no list of Debian packages brings %s: lists are %v",
+				name, slices.Sorted(slices.Values(b.lists())))
 		}
 	}
 	return versions, nil

@@ -103,7 +103,8 @@ func (m Manifest) holder(binary Binary) (Image, error) {
 	}
 	for _, role := range binary.Roles {
 		if !slices.Contains(m.Images[i].Roles, role) {
-			return Image{}, fmt.Errorf("binary %s is in image %s, which is not for %s machines as the binary is", binary.Name, binary.Image, role)
+			return Image{}, fmt.Errorf("binary %s is in image %s, which is not for %s machines as the binary is",
+				binary.Name, binary.Image, role)
 		}
 	}
 	return m.Images[i], nil

@@ -71,7 +71,8 @@ func List(specDir, exePath string) (map[string]string, error) {
 	bundles := map[string]string{}
 	for _, dir := range dirs {
 		entries, err := os.ReadDir(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ENOTDIR) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) &&
+			!errors.Is(err, syscall.ENOTDIR) {
 			return nil, fmt.Errorf("look for a bundle: %w", err)
 		}
 		for _, entry := range entries {

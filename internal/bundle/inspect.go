@@ -18,7 +18,8 @@ func (m Manifest) Print(w io.Writer) error {
 	var out strings.Builder
 	fmt.Fprintf(&out, "Kubernetes %s for %s, %s\n", m.Kubernetes, m.Arch, m.Digest)
 	if m.Needs != "" {
-		fmt.Fprintf(&out, "Compiled with %s. It needs a Slipway of %s or later that knows Kubernetes %s.\n", m.Go, m.Needs, kubeversion.MinorOf(m.Kubernetes))
+		fmt.Fprintf(&out, "Compiled with %s. It needs a Slipway of %s or later that knows Kubernetes %s.\n",
+			m.Go, m.Needs, kubeversion.MinorOf(m.Kubernetes))
 	}
 	out.WriteString("\n")
 
@@ -76,7 +77,8 @@ func (r Report) Print(w io.Writer) error {
 		}
 		parts.AppendRow(table.Row{p.Name, p.Version, megabytes(p.Size), seconds(p.Took.Seconds()), how})
 	}
-	_, err := fmt.Fprintf(w, "%s\n\n%s: %s, %s, %s\n", parts.Render(), r.Path, megabytes(r.Size), seconds(r.Took.Seconds()), r.Digest)
+	_, err := fmt.Fprintf(w, "%s\n\n%s: %s, %s, %s\n",
+		parts.Render(), r.Path, megabytes(r.Size), seconds(r.Took.Seconds()), r.Digest)
 	if err == nil && r.Like != "" {
 		_, err = fmt.Fprintln(w, r.Like)
 	}

@@ -44,7 +44,8 @@ func (r imageRecipe) assemble(version, arch string, layers []packed, blobs blobS
 	manifest := v1.Manifest{Versioned: specs.Versioned{SchemaVersion: 2}, MediaType: v1.MediaTypeImageManifest}
 	for _, l := range layers {
 		config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, l.Raw)
-		manifest.Layers = append(manifest.Layers, v1.Descriptor{MediaType: v1.MediaTypeImageLayerZstd, Digest: l.Digest, Size: l.Size})
+		manifest.Layers = append(manifest.Layers,
+			v1.Descriptor{MediaType: v1.MediaTypeImageLayerZstd, Digest: l.Digest, Size: l.Size})
 		blobs.addPacked(l)
 	}
 	configBytes, err := json.Marshal(config)

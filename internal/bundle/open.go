@@ -141,7 +141,8 @@ func (m *Manifest) decode(text []byte) error {
 		return fmt.Errorf("needs a Slipway of %.10q or later: it has format %d, and this slipway reads up to %d. Install a newer Slipway, or build the bundle with this one",
 			header.Needs, header.Format, FormatVersion)
 	case header.Format < oldestFormat:
-		return fmt.Errorf("has format %d, and this slipway reads %d to %d: build it again with this one", header.Format, oldestFormat, FormatVersion)
+		return fmt.Errorf("has format %d, and this slipway reads %d to %d: build it again with this one",
+			header.Format, oldestFormat, FormatVersion)
 	}
 	if err := json.Unmarshal(text, m); err != nil {
 		return fmt.Errorf("%s: %w", manifestEntry, err)

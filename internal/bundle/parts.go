@@ -42,7 +42,8 @@ func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, err
 	v["kube"] = cmp.Or(o.Relabel, o.Kubernetes)
 	etcd := compile.Part{Name: "etcd", Version: v["etcd"], Dir: "etcd", Package: ".", Output: "etcd", Links: []string{"etcdctl", "etcdutl"},
 		Mains: []string{"go.etcd.io/etcd/etcdutl/v3"}, Upstream: "./upstream"}
-	parts := slices.Concat([]compile.Part{kubePart(v, released), etcd}, containerdParts(v), []compile.Part{runcPart(v)}, cniParts(v), addonParts(v))
+	parts := slices.Concat([]compile.Part{kubePart(v, released), etcd}, containerdParts(v), []compile.Part{runcPart(v)},
+		cniParts(v), addonParts(v))
 	for i := range parts {
 		parts[i].Modfile = modules[parts[i].Dir].Modfile
 	}

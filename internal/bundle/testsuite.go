@@ -21,7 +21,8 @@ func BuildTestSuite(ctx context.Context, o Options, sink event.Sink) (Report, er
 	if err != nil {
 		return Report{}, err
 	}
-	agnhost, err := compile.Compiler{Distro: o.Distro, Arch: runtime.GOARCH}.FindPackage(ctx, all[0], "k8s.io/kubernetes/test/images/agnhost")
+	agnhost, err := compile.Compiler{Distro: o.Distro, Arch: runtime.GOARCH}.FindPackage(ctx, all[0],
+		"k8s.io/kubernetes/test/images/agnhost")
 	if err != nil {
 		return Report{}, fmt.Errorf("find the source of Kubernetes %s: %w", o.Kubernetes, err)
 	}

@@ -58,7 +58,8 @@ func (b *Bundle) imageContents(image Image) ([]digest.Digest, error) {
 		return nil, fmt.Errorf("config: %w", err)
 	}
 	if len(config.RootFS.DiffIDs) != len(m.Layers) {
-		return nil, fmt.Errorf("its config tells of %d layers, its manifest of %d", len(config.RootFS.DiffIDs), len(m.Layers))
+		return nil, fmt.Errorf("its config tells of %d layers, its manifest of %d",
+			len(config.RootFS.DiffIDs), len(m.Layers))
 	}
 	return config.RootFS.DiffIDs, nil
 }

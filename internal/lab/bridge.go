@@ -77,7 +77,8 @@ func (b bridge) ensure() error {
 			err = netlink.LinkSetAlias(link, b.owner)
 		}
 	} else if err == nil && link.Attrs().Alias != "" && link.Attrs().Alias != b.owner {
-		return fmt.Errorf("bridge %s belongs to the lab in %s: take that one down, or give this one another --name", b.name, link.Attrs().Alias)
+		return fmt.Errorf("bridge %s belongs to the lab in %s: take that one down, or give this one another --name",
+			b.name, link.Attrs().Alias)
 	}
 	if err != nil {
 		return fmt.Errorf("bridge %s: %w", b.name, err)
@@ -89,7 +90,8 @@ func (b bridge) ensure() error {
 	}
 	// Also on a host that forwards for others, the lab's traffic stays in the lab.
 	for _, family := range families() {
-		if err := os.WriteFile(filepath.Join("/proc/sys/net", family, "conf", b.name, "forwarding"), []byte("0"), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join("/proc/sys/net", family, "conf", b.name, "forwarding"), []byte("0"),
+			0o644); err != nil {
 			return err
 		}
 	}

@@ -31,7 +31,8 @@ func (c cgroup) ensure() error {
 			}
 		}
 		if c.cpus > 0 {
-			if err := errors.Join(limit(own, "cpu.cfs_period_us", cpuPeriod.Microseconds()), limit(own, "cpu.cfs_quota_us", c.cpuQuota().Microseconds())); err != nil {
+			if err := errors.Join(limit(own, "cpu.cfs_period_us", cpuPeriod.Microseconds()),
+				limit(own, "cpu.cfs_quota_us", c.cpuQuota().Microseconds())); err != nil {
 				return err
 			}
 		}

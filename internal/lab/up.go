@@ -90,7 +90,8 @@ func (l *Lab) add(machines []Machine) error {
 		case err != nil:
 			l.state.include(m)
 		case have.LoopDisk != m.LoopDisk:
-			return fmt.Errorf("machine %s exists with --loop-disks=%t: use the same, or take the lab down first", m.Name, have.LoopDisk)
+			return fmt.Errorf("machine %s exists with --loop-disks=%t: use the same, or take the lab down first",
+				m.Name, have.LoopDisk)
 		case have.Machine != m:
 			return fmt.Errorf("machine %s exists with %s, %d bytes of memory and %g processors (0 is no limit), not with %s, %d and %g: take the lab down first",
 				m.Name, have.Address, have.Memory, have.CPUs, m.Address, m.Memory, m.CPUs)

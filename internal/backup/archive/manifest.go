@@ -104,7 +104,8 @@ func (m Manifest) check() error {
 	}
 	for name, text := range words {
 		if text != "" && !word.MatchString(text) {
-			missing = append(missing, fmt.Errorf("%s: %s is no name: expected letters, digits and . _ + -", manifestEntry, name))
+			missing = append(missing,
+				fmt.Errorf("%s: %s is no name: expected letters, digits and . _ + -", manifestEntry, name))
 		}
 	}
 	return errors.Join(missing...)
@@ -123,7 +124,8 @@ func printable(text []byte) error {
 		}
 		s, ok := token.(string)
 		if ok && (len(s) > longestText || strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) })) {
-			return fmt.Errorf("%s: a text before byte %d is too long, or holds control characters", manifestEntry, in.InputOffset())
+			return fmt.Errorf("%s: a text before byte %d is too long, or holds control characters",
+				manifestEntry, in.InputOffset())
 		}
 	}
 }
@@ -152,7 +154,8 @@ func decodeManifest(text []byte) (m Manifest, err error) {
 		return m, fmt.Errorf("%s is of format %d, and says otherwise who signed what", manifestEntry, m.Format)
 	}
 	if m.Snapshot.Size < 1 || m.Snapshot.Size > maxSnapshot {
-		return m, fmt.Errorf("%s says that the snapshot has %d bytes, expected 1 to %d", manifestEntry, m.Snapshot.Size, int64(maxSnapshot))
+		return m, fmt.Errorf("%s says that the snapshot has %d bytes, expected 1 to %d",
+			manifestEntry, m.Snapshot.Size, int64(maxSnapshot))
 	}
 	return m, m.check()
 }

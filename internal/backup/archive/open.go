@@ -97,7 +97,8 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 		return nil, err
 	}
 	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); m.Signer != nil && is != m.Sums {
-		return nil, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it", specEntry, secretsEntry)
+		return nil, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it",
+			specEntry, secretsEntry)
 	}
 	h, err := a.next(files, snapshotEntry)
 	if err != nil {
@@ -229,7 +230,8 @@ func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 		return a.damaged("%s: %v", snapshotEntry, err)
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); n != a.manifest.Snapshot.Size || got != a.manifest.Snapshot.SHA256 {
-		return a.damaged("%s is not the snapshot that the manifest tells of: sha256 %s, expected %s", snapshotEntry, got, a.manifest.Snapshot.SHA256)
+		return a.damaged("%s is not the snapshot that the manifest tells of: sha256 %s, expected %s",
+			snapshotEntry, got, a.manifest.Snapshot.SHA256)
 	}
 	return nil
 }

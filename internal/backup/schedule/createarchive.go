@@ -72,7 +72,8 @@ func Take(ctx context.Context, from Source, path string) (m archive.Manifest, er
 		},
 	}
 	for _, e := range members {
-		m.Etcd.Members = append(m.Etcd.Members, archive.Member{ID: hex(e.ID), Name: e.Name, Peer: e.Peer, Client: e.Client, Learner: e.Learner})
+		m.Etcd.Members = append(m.Etcd.Members,
+			archive.Member{ID: hex(e.ID), Name: e.Name, Peer: e.Peer, Client: e.Client, Learner: e.Learner})
 	}
 	return archive.Create(path, archive.Contents{Manifest: m, Spec: from.Spec, Secrets: from.Files, Recipients: from.Recipients, Signer: signer, Snapshot: snapshot})
 }
@@ -84,7 +85,8 @@ func (from Source) check() (crypto.Signer, error) {
 		return nil, fmt.Errorf("the keys on %s: %w", from.Node, err)
 	}
 	if from.CAHash != "" && from.CAHash != set.CAHash() {
-		return nil, fmt.Errorf("the keys on %s are of another cluster than %s (%s)", from.Node, from.Cluster.Name, from.Cluster.ID)
+		return nil, fmt.Errorf("the keys on %s are of another cluster than %s (%s)",
+			from.Node, from.Cluster.Name, from.Cluster.ID)
 	}
 	return set.Signer()
 }

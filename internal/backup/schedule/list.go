@@ -79,7 +79,8 @@ func NewestFirst(a, b Listed) int {
 	if of := cmp.Compare(a.rank(), b.rank()); of != 0 || a.Manifest == nil {
 		return of
 	}
-	return cmp.Or(b.Manifest.Taken.Compare(a.Manifest.Taken), cmp.Compare(b.Manifest.Etcd.Revision, a.Manifest.Etcd.Revision))
+	return cmp.Or(b.Manifest.Taken.Compare(a.Manifest.Taken),
+		cmp.Compare(b.Manifest.Etcd.Revision, a.Manifest.Etcd.Revision))
 }
 
 // rank returns the archive's group in the sort order.

@@ -81,6 +81,8 @@ func (how Retention) sort(all []Listed) (own, old []Listed) {
 			own = append(own, a)
 		}
 	}
-	old = slices.DeleteFunc(slices.Clone(own[min(how.Keep, len(own)):]), func(a Listed) bool { return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified })
+	old = slices.DeleteFunc(slices.Clone(own[min(how.Keep, len(own)):]), func(a Listed) bool {
+		return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified
+	})
 	return own, old
 }

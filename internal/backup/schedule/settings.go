@@ -57,7 +57,8 @@ func ReadSettings(path string) (s Settings, err error) {
 		return s, fmt.Errorf("%s: %w", path, err)
 	}
 	if s.Version != SettingsVersion {
-		return s, fmt.Errorf("%s is of version %d, this program reads %d: apply the cluster's file again", path, s.Version, SettingsVersion)
+		return s, fmt.Errorf("%s is of version %d, this program reads %d: apply the cluster's file again",
+			path, s.Version, SettingsVersion)
 	}
 	return s, nil
 }

@@ -30,7 +30,9 @@ func (m *Maker) Check(ctx context.Context) (*Turn, error) {
 	if err == nil && (h.Made == nil || h.Made.Writer != owner.Writer || m.Settings.Bucket == nil && h.Made.Node != m.Settings.Node) {
 		return nil, nil
 	}
-	return m.runIfDue(ctx, Proving, m.Settings.Verify, func(ctx context.Context, t *Turn, h History) error { return m.check(ctx, t, h, owner) })
+	return m.runIfDue(ctx, Proving, m.Settings.Verify, func(ctx context.Context, t *Turn, h History) error {
+		return m.check(ctx, t, h, owner)
+	})
 }
 
 func (m *Maker) check(ctx context.Context, t *Turn, h History, owner Owner) (err error) {

@@ -74,7 +74,8 @@ func S3(b Bucket, path string) (Store, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
-	client, err := minio.New(b.Endpoint, &minio.Options{Creds: keys, Secure: !b.Insecure, Transport: transport, Region: b.Region, MaxRetries: 4})
+	client, err := minio.New(b.Endpoint,
+		&minio.Options{Creds: keys, Secure: !b.Insecure, Transport: transport, Region: b.Region, MaxRetries: 4})
 	if err != nil {
 		return nil, fmt.Errorf("object store %s: %w", b.Endpoint, err)
 	}
@@ -189,7 +190,8 @@ func (s s3) wrapError(name string, err error) error {
 		return nil
 	}
 	switch answer := minio.ToErrorResponse(err); {
-	case answer.Code == minio.NoSuchKey || name != "" && answer.Code != minio.NoSuchBucket && answer.StatusCode == http.StatusNotFound:
+	case answer.Code == minio.NoSuchKey ||
+		name != "" && answer.Code != minio.NoSuchBucket && answer.StatusCode == http.StatusNotFound:
 		return notThere(s, name)
 	case answer.Code == minio.PreconditionFailed || answer.StatusCode == http.StatusPreconditionFailed:
 		return isThere(s, name)

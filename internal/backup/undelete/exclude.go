@@ -27,9 +27,12 @@ func excluded(s *Set, o *Object) bool {
 	case "Pod":
 		return controller != nil || slices.Contains([]string{"Succeeded", "Failed"}, o.text("status", "phase"))
 	case "Job.batch": // one that has finished would run again
-		return controller != nil || slices.ContainsFunc(o.tables("status", "conditions"), func(c map[string]any) bool { return c["status"] == "True" && c["type"] != "Suspended" })
+		return controller != nil || slices.ContainsFunc(o.tables("status", "conditions"), func(c map[string]any) bool {
+			return c["status"] == "True" && c["type"] != "Suspended"
+		})
 	case "EndpointSlice.discovery.k8s.io":
-		return strings.HasSuffix(o.GetLabels()[discoveryv1.LabelManagedBy], "-controller.k8s.io") || o.GetName() == "kubernetes"
+		return strings.HasSuffix(o.GetLabels()[discoveryv1.LabelManagedBy], "-controller.k8s.io") ||
+			o.GetName() == "kubernetes"
 	case "Endpoints":
 		service := s.byKey[key{"Service", o.GetNamespace(), o.GetName()}]
 		return service == nil || len(service.table("spec", "selector")) > 0 || o.GetName() == "kubernetes"
@@ -48,8 +51,10 @@ func declared(o *Object) *Object {
 	o = o.copy()
 	notes := o.table("metadata", "annotations")
 	drop(o.Object, "status")
-	drop(o.table("metadata"), "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields", "ownerReferences", "finalizers")
-	drop(notes, unfinished, "deployment.kubernetes.io/revision", appsv1.DeprecatedTemplateGeneration, "pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
+	drop(o.table("metadata"), "uid", "resourceVersion", "generation", "creationTimestamp", "managedFields",
+		"ownerReferences", "finalizers")
+	drop(notes, unfinished, "deployment.kubernetes.io/revision",
+		appsv1.DeprecatedTemplateGeneration, "pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller")
 	switch o.kind() {
 	case volumeKind:
 		drop(o.table("spec", "claimRef"), "uid", "resourceVersion") // with the old UID it counts as released, and may be wiped

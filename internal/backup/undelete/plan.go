@@ -102,7 +102,8 @@ func (p *Plan) add(o *Object, overwrite bool) *step {
 		s.Action = plan.Finish
 	case o.kind() == namespaceKind && len(p.newRoleBindings(s)) > 0:
 		s.Action = plan.Keep
-		s.note("CHECK WHOSE IT IS: it was created anew, and these bindings will give access to all that comes back: %s", strings.Join(p.newRoleBindings(s), ", "))
+		s.note("CHECK WHOSE IT IS: it was created anew, and these bindings will give access to all that comes back: %s",
+			strings.Join(p.newRoleBindings(s), ", "))
 	case same(s.want, declared(s.is)), isToken(o):
 		return nil
 	case o.kind() == claimKind || o.kind() == volumeKind:
@@ -172,7 +173,8 @@ func (p *Plan) ownerStep(s *step, ref metav1.OwnerReference) *step {
 func (p *Plan) newRoleBindings(namespace *step) (names []string) {
 	for _, b := range p.live.byKind["RoleBinding.rbac.authorization.k8s.io"] {
 		was := p.past.byKey[b.key()]
-		if b.GetNamespace() == namespace.is.GetName() && namespace.is.GetUID() != namespace.was.GetUID() && (was == nil || !same(declared(was), declared(b))) {
+		if b.GetNamespace() == namespace.is.GetName() && namespace.is.GetUID() != namespace.was.GetUID() &&
+			(was == nil || !same(declared(was), declared(b))) {
 			names = append(names, b.GetName())
 		}
 	}

@@ -114,7 +114,8 @@ func (p *Plan) checkVolume(s *step) {
 			return v.text("spec", "csi", "driver") + handle
 		}
 		source := v.copy().table("spec")
-		drop(source, "claimRef", "capacity", "accessModes", "storageClassName", "persistentVolumeReclaimPolicy", "mountOptions")
+		drop(source, "claimRef", "capacity", "accessModes", "storageClassName", "persistentVolumeReclaimPolicy",
+			"mountOptions")
 		return fmt.Sprint(source)
 	}
 	for _, other := range p.live.byKind[volumeKind] {
@@ -127,7 +128,8 @@ func (p *Plan) checkVolume(s *step) {
 // replacedClaim says what to do if a claim was created again beside its old data; "" if it was not.
 func (p *Plan) replacedClaim(s *step) string {
 	name := s.was.text("spec", "volumeName")
-	if old := p.live.byKey[key{volumeKind, "", name}]; old == nil || holder(old) != s.was.key() || s.is.text("spec", "volumeName") == name {
+	if old := p.live.byKey[key{volumeKind, "", name}]; old == nil || holder(old) != s.was.key() ||
+		s.is.text("spec", "volumeName") == name {
 		return ""
 	}
 	return "it was created anew, and its old data is on the volume " + name + ". To get that back: stop its workload, save what the new claim holds, delete it, and run this again"
@@ -137,7 +139,8 @@ func (p *Plan) replacedClaim(s *step) string {
 func deletesClaims(s *step) string {
 	is, _ := s.is.get("spec", "replicas").(int64)
 	want, _ := s.want.get("spec", "replicas").(int64)
-	if s.want.text("spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete" && (want < is || s.is.get("spec", "ordinals", "start") != s.want.get("spec", "ordinals", "start")) {
+	if s.want.text("spec", "persistentVolumeClaimRetentionPolicy", "whenScaled") == "Delete" &&
+		(want < is || s.is.get("spec", "ordinals", "start") != s.want.get("spec", "ordinals", "start")) {
 		return "it would lose replicas, and its policy deletes their volumes. Scale it yourself first"
 	}
 	return ""

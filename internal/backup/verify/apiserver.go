@@ -73,7 +73,8 @@ func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 		return err
 	}
 	r.report.Restored = true
-	r.recordStep("read every object", fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
+	r.recordStep("read every object",
+		fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
 	return nil
 }
 

@@ -140,7 +140,8 @@ func (r *run) readSecrets(ctx context.Context, a *api) (int, error) {
 		return 0, fmt.Errorf("archive %s: its Secrets cannot be decrypted with %s: %w", r.Path, whose, err)
 	}
 	r.report.Secrets = &found
-	r.recordStep("decrypt every Secret", fmt.Sprintf("%d Secrets with %d values, %d bytes", found.Objects, found.Values, found.Bytes), began)
+	r.recordStep("decrypt every Secret",
+		fmt.Sprintf("%d Secrets with %d values, %d bytes", found.Objects, found.Values, found.Bytes), began)
 	return found.Objects, nil
 }
 

@@ -51,7 +51,8 @@ func (r *run) resources(ctx context.Context, a *api) (out []served, err error) {
 		return nil
 	}})
 	if len(elsewhere) > 0 {
-		r.report.Notes = append(r.report.Notes, sanitize.Line("what servers of their own keep is not in etcd: "+strings.Join(elsewhere, ", ")))
+		r.report.Notes = append(r.report.Notes,
+			sanitize.Line("what servers of their own keep is not in etcd: "+strings.Join(elsewhere, ", ")))
 	}
 	return out, err
 }
@@ -80,7 +81,8 @@ func (a *api) discover(elsewhere []string) ([]served, error) {
 		}
 		for _, x := range l.APIResources {
 			gr := schema.GroupResource{Group: gv.Group, Resource: x.Name}
-			if strings.Contains(x.Name, "/") || !slices.Contains(x.Verbs, "list") || gr == components || gr == newEvents || slices.Contains(elsewhere, l.GroupVersion) {
+			if strings.Contains(x.Name, "/") || !slices.Contains(x.Verbs, "list") || gr == components ||
+				gr == newEvents || slices.Contains(elsewhere, l.GroupVersion) {
 				continue
 			}
 			if preferred[l.GroupVersion] {

@@ -38,7 +38,8 @@ func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err
 		}
 		client, err := kube.ConnectBy(a.config)
 		if err == nil {
-			found, err = client.Contents(ctx, kube.Reading{Namespace: q.Namespace, Revision: fmt.Sprint(r.report.Manifest.Etcd.Revision)})
+			found, err = client.Contents(ctx,
+				kube.Reading{Namespace: q.Namespace, Revision: fmt.Sprint(r.report.Manifest.Etcd.Revision)})
 		}
 		return err
 	}

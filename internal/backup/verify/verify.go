@@ -114,7 +114,8 @@ func (r *run) recordUnverified(format string, args ...any) {
 // readSpec reads the declaration as a restore would.
 func (r *run) readSpec(context.Context) error {
 	began := time.Now()
-	c, err := config.ReadStored("the declaration in archive "+r.Path, r.archive.Spec(), config.LoadOptions{Growing: true, StateDir: r.dir.Path("state")})
+	c, err := config.ReadStored("the declaration in archive "+r.Path, r.archive.Spec(),
+		config.LoadOptions{Growing: true, StateDir: r.dir.Path("state")})
 	if err != nil {
 		return err
 	}
@@ -132,7 +133,8 @@ func (r *run) restore(ctx context.Context) (err error) {
 	if err := r.archive.ExtractSnapshot(r.dir.Path("snapshot.db"), etcd.LargestSnapshot(r.Quota)); err != nil {
 		return err
 	}
-	r.recordStep("unpack the snapshot", fmt.Sprintf("%d bytes with the sha256 of the manifest", r.report.Manifest.Snapshot.Size), began)
+	r.recordStep("unpack the snapshot",
+		fmt.Sprintf("%d bytes with the sha256 of the manifest", r.report.Manifest.Snapshot.Size), began)
 	began = time.Now()
 	if r.Programs != "" {
 		why, err := r.link(ctx)

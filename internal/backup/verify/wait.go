@@ -14,7 +14,8 @@ const startTimeout = 5 * time.Minute
 
 // await waits until test passes. It fails early if the program exits.
 func (r *run) await(ctx context.Context, p *program, what string, test func(context.Context) error) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("%s did not serve within %s", p.name, startTimeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout,
+		fmt.Errorf("%s did not serve within %s", p.name, startTimeout))
 	defer cancel()
 	go func() {
 		defer exit.OnPanic()

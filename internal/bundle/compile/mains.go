@@ -19,7 +19,8 @@ func (c Compiler) FindPackage(ctx context.Context, p Part, pattern string) (over
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w\n%s", pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
+		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w\n%s",
+			pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	var found overlay.Package
 	if err := json.Unmarshal(out, &found); err != nil {

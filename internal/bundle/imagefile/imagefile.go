@@ -132,7 +132,8 @@ func (f *File) add(manifest node.Blob, m ocispec.Manifest, config ocispec.Image,
 		return fmt.Errorf("%s is for %s/%s, and the machines are linux/%s", names[0], config.OS, config.Architecture, arch)
 	}
 	if len(config.RootFS.DiffIDs) != len(m.Layers) || len(m.Layers) == 0 {
-		return fmt.Errorf("%s has %d layers, and its configuration tells of %d: it is no image that can run", names[0], len(m.Layers), len(config.RootFS.DiffIDs))
+		return fmt.Errorf("%s has %d layers, and its configuration tells of %d: it is no image that can run",
+			names[0], len(m.Layers), len(config.RootFS.DiffIDs))
 	}
 	blobs := []node.Blob{blobOf(m.Config)}
 	for _, l := range m.Layers {

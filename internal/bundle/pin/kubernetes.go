@@ -71,7 +71,8 @@ func (m Module) startFromUpstream(ctx context.Context, version string, template 
 	for _, d := range upstream.Godebug {
 		text = fmt.Appendf(text, "godebug %s=%s\n", d.Key, d.Value)
 	}
-	text = fmt.Appendf(text, "\nrequire %s v%s // released %s\n\nrequire (\n", KubernetesModule, version, released.UTC().Format(time.RFC3339))
+	text = fmt.Appendf(text, "\nrequire %s v%s // released %s\n\nrequire (\n",
+		KubernetesModule, version, released.UTC().Format(time.RFC3339))
 	for _, r := range upstream.Require {
 		text = fmt.Appendf(text, "\t%s %s // indirect\n", r.Mod.Path, r.Mod.Version)
 	}
@@ -98,7 +99,8 @@ func (m Module) upstream(ctx context.Context, version string) (*modfile.File, ti
 	}
 	out, err := m.run(ctx, "list", "-m", "-json", KubernetesModule+"@v"+version)
 	if err != nil {
-		return nil, info.Time, fmt.Errorf("cannot fetch Kubernetes %s; go list -m -versions %s lists the releases: %w", version, KubernetesModule, err)
+		return nil, info.Time, fmt.Errorf("cannot fetch Kubernetes %s; go list -m -versions %s lists the releases: %w",
+			version, KubernetesModule, err)
 	}
 	if err := json.Unmarshal([]byte(out), &info); err != nil {
 		return nil, info.Time, fmt.Errorf("read what go list says of Kubernetes %s: %w", version, err)

@@ -32,14 +32,18 @@ type Versions map[string]string
 
 // run runs a subcommand of go, such as "mod tidy", with the modfile. It returns the standard output.
 func (m Module) run(ctx context.Context, subcommand string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "go", slices.Concat(strings.Fields(subcommand), []string{"-modfile=" + m.Modfile}, args)...)
+	cmd := exec.CommandContext(ctx, "go",
+		slices.Concat(strings.Fields(subcommand), []string{"-modfile=" + m.Modfile}, args)...)
 	cmd.Dir, cmd.Env = m.Dir, append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		lines := slices.DeleteFunc(slices.Collect(strings.Lines(stderr.String())), func(l string) bool { return strings.HasPrefix(l, "go: downloading ") })
-		return "", fmt.Errorf("go %s in %s: %w\n%s", subcommand, m.Dir, err, strings.TrimSpace(strings.Join(lines[:min(len(lines), 20)], "")))
+		lines := slices.DeleteFunc(slices.Collect(strings.Lines(stderr.String())), func(l string) bool {
+			return strings.HasPrefix(l, "go: downloading ")
+		})
+		return "", fmt.Errorf("go %s in %s: %w\n%s",
+			subcommand, m.Dir, err, strings.TrimSpace(strings.Join(lines[:min(len(lines), 20)], "")))
 	}
 	return string(out), nil
 }
@@ -133,7 +137,8 @@ func (m Module) Hold(ctx context.Context, held Versions) error {
 		before := len(excluded)
 		for node := range strings.FieldsSeq(graph) {
 			path, version, _ := strings.Cut(node, "@")
-			if v := (module.Version{Path: path, Version: version}); held[path] != "" && semver.Compare(version, held[path]) > 0 && !slices.Contains(excluded, v) {
+			if v := (module.Version{Path: path, Version: version}); held[path] != "" &&
+				semver.Compare(version, held[path]) > 0 && !slices.Contains(excluded, v) {
 				excluded = append(excluded, v)
 			}
 		}

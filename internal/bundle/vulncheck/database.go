@@ -45,14 +45,16 @@ func openDatabase(ctx context.Context, govulncheck, source string) (Database, er
 	}
 	messages, err := run(ctx, govulncheck, "-db", source, "-mode=query") // a query about no module
 	if err != nil {
-		return Database{}, fmt.Errorf("database %s cannot be read. To work offline, add VULNDB=%s: %w", source, DatabaseModule, err)
+		return Database{}, fmt.Errorf("database %s cannot be read. To work offline, add VULNDB=%s: %w",
+			source, DatabaseModule, err)
 	}
 	for _, m := range messages {
 		if m.Config != nil && !m.Config.Modified.IsZero() {
 			return Database{Name: source, Date: m.Config.Modified, url: source}, nil
 		}
 	}
-	return Database{}, fmt.Errorf("database %s is empty or has no date: use %s, a mirror of it, or %s", source, Online, DatabaseModule)
+	return Database{}, fmt.Errorf("database %s is empty or has no date: use %s, a mirror of it, or %s",
+		source, Online, DatabaseModule)
 }
 
 // downloadDatabase has Go fetch the module, or find it in its cache. The entries in the module have no dates, but

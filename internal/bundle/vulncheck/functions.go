@@ -78,7 +78,8 @@ func functionNames(table []byte) (string, error) {
 			header.Magic, header.PointerSize, uint32(sinceGo120))
 	}
 	if header.Start >= header.End || header.End > uint64(len(table)) {
-		return "", fmt.Errorf("gopclntab has %d bytes, but claims names from byte %d to %d", len(table), header.Start, header.End)
+		return "", fmt.Errorf("gopclntab has %d bytes, but claims names from byte %d to %d",
+			len(table), header.Start, header.End)
 	}
 	return string(table[header.Start:header.End]), nil
 }

@@ -79,7 +79,8 @@ func (c *Checker) scan(ctx context.Context, p Program) (found []Finding, err err
 	}
 	// govulncheck prints all entries about the program's modules, also those that are fixed.
 	if !slices.ContainsFunc(messages, isAboutStdlib) {
-		return nil, fmt.Errorf("database %s has no entry about Go's standard library: it is empty or incomplete", c.Database.Name)
+		return nil, fmt.Errorf("database %s has no entry about Go's standard library: it is empty or incomplete",
+			c.Database.Name)
 	}
 	return findings(p.Name, messages)
 }
@@ -119,7 +120,8 @@ func findings(program string, messages []message) ([]Finding, error) {
 		case at.Function != "":
 			f := owner(all, m.Finding.ID, at.Package)
 			if f == nil {
-				return nil, fmt.Errorf("govulncheck reports %s in package %s, but in none of the modules", m.Finding.ID, at.Package)
+				return nil, fmt.Errorf("govulncheck reports %s in package %s, but in none of the modules",
+					m.Finding.ID, at.Package)
 			}
 			function := at.Package + "." + strings.TrimPrefix(at.Receiver+"."+at.Function, ".")
 			if f.Function == "" || function < f.Function {

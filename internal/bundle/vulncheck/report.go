@@ -51,7 +51,8 @@ func (r Report) WithoutGo() Report {
 // Markdown formats the report as Markdown with level 3 headings, for a terminal or for release notes.
 func (r Report) Markdown() string {
 	var out strings.Builder
-	fmt.Fprintf(&out, "- Database: %s\n- Programs: %s\n- Compiled with: %s\n", r.Database, strings.Join(r.Programs, ", "), strings.Join(r.Go, ", "))
+	fmt.Fprintf(&out, "- Database: %s\n- Programs: %s\n- Compiled with: %s\n",
+		r.Database, strings.Join(r.Programs, ", "), strings.Join(r.Go, ", "))
 	var accepted, open, unused []string
 	for _, f := range r.Findings {
 		if f.Accepted == nil {

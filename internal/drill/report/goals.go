@@ -24,7 +24,8 @@ func (r *Report) judge() {
 		add(false, "Service: outages", "none over 1 s", "nothing was measured")
 	} else {
 		add(s.Outage <= longestOutage, "Service: outages", "none over 1 s", longest(s.Outage))
-		add(s.share() < failedShare, "Service: failed polls", "under 0.1 %", fmt.Sprintf("%d of %d, %.3f %%", s.Failed, s.Requests, 100*s.share()))
+		add(s.share() < failedShare, "Service: failed polls", "under 0.1 %",
+			fmt.Sprintf("%d of %d, %.3f %%", s.Failed, s.Requests, 100*s.share()))
 		add(s.FailedTwice == 0, "Service: failed with one retry", "none", count(s.FailedTwice))
 	}
 	w, c, o := r.Writes, r.Watch, r.Objects
@@ -94,7 +95,8 @@ func (r *Report) judgeAPI(b thresholds, add adding) {
 		add(r.API.Outage <= b.outage, "API: outages", b.wanted(), longest(r.API.Outage))
 	}
 	if b.each {
-		add(r.API.share() < failedShare, "API: failed requests", "under 0.1 %", fmt.Sprintf("%d of %d, %.3f %%", r.API.Failed, r.API.Requests, 100*r.API.share()))
+		add(r.API.share() < failedShare, "API: failed requests", "under 0.1 %",
+			fmt.Sprintf("%d of %d, %.3f %%", r.API.Failed, r.API.Requests, 100*r.API.share()))
 		add(r.API.FailedTwice == 0, "API: failed with one retry", "none", count(r.API.FailedTwice))
 	}
 }
@@ -110,12 +112,14 @@ func (r *Report) judgeRecovery(b thresholds, add adding) {
 		return
 	}
 	if b.outage > 0 {
-		add(!broken.Unending && broken.Writes <= b.outage, "writes again", fmt.Sprintf("within %g s", b.outage), broken.WritesAgain())
+		add(!broken.Unending && broken.Writes <= b.outage, "writes again",
+			fmt.Sprintf("within %g s", b.outage), broken.WritesAgain())
 	} else {
 		add(!broken.Unending, "writes again", "as soon as it is brought back", broken.WritesAgain())
 	}
 	if b.moves > 0 {
-		add(broken.Moved > 0 && broken.Moved <= b.moves, "pod runs elsewhere", fmt.Sprintf("within %g s", b.moves), after(broken.Moved))
+		add(broken.Moved > 0 && broken.Moved <= b.moves, "pod runs elsewhere",
+			fmt.Sprintf("within %g s", b.moves), after(broken.Moved))
 	}
 	add(broken.Whole > 0, "whole again", "by the end", broken.WholeAgain())
 	w := r.Writes

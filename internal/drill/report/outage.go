@@ -58,7 +58,8 @@ func outages(samples []Sample) []Outage {
 		out = append(out, outagesOf(key.kind, key.node, all)...)
 	}
 	slices.SortFunc(out, func(a, b Outage) int {
-		return cmp.Or(cmp.Compare(b.Seconds, a.Seconds), cmp.Compare(a.Start, b.Start), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Kind, b.Kind))
+		return cmp.Or(cmp.Compare(b.Seconds, a.Seconds), cmp.Compare(a.Start, b.Start), cmp.Compare(a.Node, b.Node),
+			cmp.Compare(a.Kind, b.Kind))
 	})
 	return out
 }

@@ -71,7 +71,8 @@ func (c *canvas) density(r *Report, y float64) float64 {
 	}
 	bottom := y + apiHeight
 	for _, b := range bins {
-		tell := fmt.Sprintf("+%.1f s: %d requests, %d failed, %d failed twice, %d slow", b.from, b.Requests, b.Failed, b.FailedTwice, b.Slow)
+		tell := fmt.Sprintf("+%.1f s: %d requests, %d failed, %d failed twice, %d slow",
+			b.from, b.Requests, b.Failed, b.FailedTwice, b.Slow)
 		height := func(n int) float64 { return roundCoordinate(float64(n) / float64(most) * apiHeight) }
 		at := bottom
 		for _, part := range []struct {
@@ -117,9 +118,11 @@ func tell(s Sample) string {
 	case s.Retry == nil:
 		return fmt.Sprintf("%s: failed after %.2f s: %s", what, s.Seconds, s.Error)
 	case s.Retry.Error == "":
-		return fmt.Sprintf("%s: failed after %.2f s (%s), served by a retry after %.2f s", what, s.Seconds, s.Error, s.Retry.Seconds)
+		return fmt.Sprintf("%s: failed after %.2f s (%s), served by a retry after %.2f s",
+			what, s.Seconds, s.Error, s.Retry.Seconds)
 	}
-	return fmt.Sprintf("%s: failed after %.2f s: %s; and again after %.2f s: %s", what, s.Seconds, s.Error, s.Retry.Seconds, s.Retry.Error)
+	return fmt.Sprintf("%s: failed after %.2f s: %s; and again after %.2f s: %s",
+		what, s.Seconds, s.Error, s.Retry.Seconds, s.Retry.Error)
 }
 
 // latencies draws the median and the slowest on a logarithmic scale from 1 ms to 10 s.

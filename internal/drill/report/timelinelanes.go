@@ -48,23 +48,27 @@ func (c *canvas) nodes(r *Report, y float64) float64 {
 			if s.is == r.To {
 				class = "version new"
 			}
-			c.span(s.from, s.to, y+5, ribbon-3, class, fmt.Sprintf("%s runs %s, +%.1f s to +%.1f s", n.Name, s.is, s.from, s.to))
+			c.span(s.from, s.to, y+5, ribbon-3, class,
+				fmt.Sprintf("%s runs %s, +%.1f s to +%.1f s", n.Name, s.is, s.from, s.to))
 			c.within(s.from, s.to, y+16, "on", s.is)
 		}
 		for _, s := range r.periods(NodeCordoned, n.Name) {
 			if s.is == "yes" {
-				c.span(s.from, s.to, y+5, ribbon-3, "cordoned", fmt.Sprintf("%s cordoned, +%.1f s to +%.1f s", n.Name, s.from, s.to))
+				c.span(s.from, s.to, y+5, ribbon-3, "cordoned",
+					fmt.Sprintf("%s cordoned, +%.1f s to +%.1f s", n.Name, s.from, s.to))
 			}
 		}
 		for _, s := range r.periods(NodeReady, n.Name) {
 			if s.is != "yes" {
-				c.span(s.from, s.to, y+5, ribbon-3, "notready", fmt.Sprintf("%s not Ready (%s), +%.1f s to +%.1f s", n.Name, s.is, s.from, s.to))
+				c.span(s.from, s.to, y+5, ribbon-3, "notready",
+					fmt.Sprintf("%s not Ready (%s), +%.1f s to +%.1f s", n.Name, s.is, s.from, s.to))
 			}
 		}
 		for _, st := range r.Stages {
 			for _, p := range st.Nodes {
 				if p.Node == n.Name {
-					c.span(p.Start, p.Start+p.Seconds, y, 4, workClass(p), fmt.Sprintf("%s on %s, +%.1f s to +%.1f s", st.Name, n.Name, p.Start, p.Start+p.Seconds))
+					c.span(p.Start, p.Start+p.Seconds, y, 4, workClass(p),
+						fmt.Sprintf("%s on %s, +%.1f s to +%.1f s", st.Name, n.Name, p.Start, p.Start+p.Seconds))
 				}
 			}
 		}

@@ -43,7 +43,8 @@ func named() metav1.ObjectMeta {
 }
 
 func (c Canary) config() *corev1.ConfigMap {
-	corefile := fmt.Sprintf(".:5353 {\n    health :%d {\n        lameduck 8s\n    }\n    ready :%d\n}\n", healthPort, readyPort)
+	corefile := fmt.Sprintf(".:5353 {\n    health :%d {\n        lameduck 8s\n    }\n    ready :%d\n}\n",
+		healthPort, readyPort)
 	return &corev1.ConfigMap{ObjectMeta: named(), Data: map[string]string{"Corefile": corefile}}
 }
 

@@ -84,7 +84,8 @@ func Take(ctx context.Context, client kubernetes.Interface, owned map[string]boo
 
 // maintainedByAPIServer reports whether API servers rewrite the object when they start.
 func maintainedByAPIServer(id string) bool {
-	return id == "ConfigMap kube-system/extension-apiserver-authentication" || id == "ConfigMap kube-system/kube-apiserver-legacy-service-account-token-tracking"
+	return id == "ConfigMap kube-system/extension-apiserver-authentication" ||
+		id == "ConfigMap kube-system/kube-apiserver-legacy-service-account-token-tracking"
 }
 
 // lastWriter is who wrote the object last, but for its status.

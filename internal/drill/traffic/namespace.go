@@ -33,12 +33,14 @@ func Clear(ctx context.Context, client kubernetes.Interface) error {
 		return ErrForeignNamespace
 	}
 	if ns.DeletionTimestamp == nil {
-		if err := client.CoreV1().Namespaces().Delete(ctx, Namespace, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+		if err := client.CoreV1().Namespaces().Delete(ctx, Namespace, metav1.DeleteOptions{}); err != nil &&
+			!apierrors.IsNotFound(err) {
 			return err
 		}
 		// Nobody asks the canary any more: it need not wait for those who might.
 		now := metav1.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))}
-		if err := client.CoreV1().Pods(Namespace).DeleteCollection(ctx, now, metav1.ListOptions{}); err != nil && !apierrors.IsNotFound(err) {
+		if err := client.CoreV1().Pods(Namespace).DeleteCollection(ctx, now, metav1.ListOptions{}); err != nil &&
+			!apierrors.IsNotFound(err) {
 			return err
 		}
 	}
@@ -62,7 +64,8 @@ func Settle(ctx context.Context, client kubernetes.Interface, c Canary) (string,
 	if _, err := client.AppsV1().Deployments(Namespace).Create(ctx, c.deployment(), metav1.CreateOptions{}); err != nil {
 		return "", fmt.Errorf("canary: %w", err)
 	}
-	if _, err := client.PolicyV1().PodDisruptionBudgets(Namespace).Create(ctx, c.budget(), metav1.CreateOptions{}); err != nil {
+	if _, err := client.PolicyV1().PodDisruptionBudgets(Namespace).Create(ctx, c.budget(),
+		metav1.CreateOptions{}); err != nil {
 		return "", fmt.Errorf("canary: %w", err)
 	}
 	service, err := client.CoreV1().Services(Namespace).Create(ctx, c.service(), metav1.CreateOptions{})
@@ -90,6 +93,7 @@ func Running(ctx context.Context, client kubernetes.Interface) error {
 // image.
 func UseImage(ctx context.Context, client kubernetes.Interface, image string) error {
 	patch := fmt.Appendf(nil, `{"spec":{"template":{"spec":{"containers":[{"name":%q,"image":%q}]}}}}`, canary, image)
-	_, err := client.AppsV1().Deployments(Namespace).Patch(ctx, canary, types.StrategicMergePatchType, patch, metav1.PatchOptions{})
+	_, err := client.AppsV1().Deployments(Namespace).Patch(ctx, canary, types.StrategicMergePatchType, patch,
+		metav1.PatchOptions{})
 	return err
 }

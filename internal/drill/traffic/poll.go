@@ -33,7 +33,9 @@ func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rat
 		all.Go(func() {
 			defer exit.OnPanic()
 			pace(ctx, rate, delay, rec, func(_ int, due time.Time) {
-				s := attempt(ctx, rec, report.Sample{Kind: report.Poll, Node: w.Node}, due, func(ctx context.Context, _ bool) error { return ask(ctx, client, url) })
+				s := attempt(ctx, rec, report.Sample{Kind: report.Poll, Node: w.Node}, due, func(ctx context.Context, _ bool) error {
+					return ask(ctx, client, url)
+				})
 				if s.Error != "" {
 					ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 					defer cancel()

@@ -96,7 +96,8 @@ func (w *watcher) list(ctx context.Context) (string, error) {
 // stream is one watch to its end. It gives the version to go on from, "" where the server does not know it any more,
 // and an error where the watch was refused or broke rather than ended.
 func (w *watcher) stream(ctx context.Context, version string) (string, error) {
-	stream, err := w.client.CoreV1().ConfigMaps(Namespace).Watch(ctx, metav1.ListOptions{ResourceVersion: version, AllowWatchBookmarks: true})
+	stream, err := w.client.CoreV1().ConfigMaps(Namespace).Watch(ctx,
+		metav1.ListOptions{ResourceVersion: version, AllowWatchBookmarks: true})
 	if err != nil {
 		return ifKnown(version, err), err
 	}

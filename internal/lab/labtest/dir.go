@@ -80,7 +80,8 @@ func (f folders) makeParent() error {
 		return err
 	}
 	if !info.IsDir() || info.Mode().Perm()&0o077 != 0 {
-		return fmt.Errorf("%s has the mode %s, expected a folder that is closed to other users: remove it", f.parent, info.Mode())
+		return fmt.Errorf("%s has the mode %s, expected a folder that is closed to other users: remove it",
+			f.parent, info.Mode())
 	}
 	return safefile.Owned(f.parent, info)
 }
