@@ -3,17 +3,20 @@ package config
 import (
 	"cmp"
 	"maps"
-	"net"
+	"net/netip"
 	"slices"
-	"strconv"
+	"time"
 
+	"github.com/hashicorp/hcl/v2/hclsyntax"
 	"github.com/hashicorp/hcl/v2/hclwrite"
+	"github.com/zclconf/go-cty/cty"
+
+	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Write renders c as HCL that Load reads back to an equal Cluster, without what only the operator's machine knows:
-// how machines are reached, and where the state directory and the bundle lie. It is how a cluster's declaration is
-// kept inside the cluster, and how one that was made by hand becomes a file. It holds no secret. A Cluster that
-// is not complete is written as far as it goes; Load fills in the rest.
+// Write returns c as HCL text, and writes no file. The text is the declaration that is stored in the cluster;
+// [ReadStored] reads it back. It holds no secrets, and omits what belongs to the operator's machine, such as SSH and
+// BMC settings and local paths. c may be incomplete: reading the text fills in the defaults.
 func Write(c *Cluster) []byte {
 	f := hclwrite.NewEmptyFile()
 	w := writer{f.Body()}
@@ -60,18 +63,8 @@ func Write(c *Cluster) []byte {
 	return hclwrite.Format(f.Bytes())
 }
 
-// EndpointText is the endpoint as ParseEndpoint reads it, "" where none is declared.
-func (c *Cluster) EndpointText() string {
-	switch {
-	case c.EndpointName != "":
-		return net.JoinHostPort(c.EndpointName, strconv.Itoa(int(c.Endpoint.Port())))
-	case c.Endpoint.IsValid():
-		return c.Endpoint.String()
-	}
-	return ""
-}
-
-// WriteSSH renders an ssh block, to go with what Write gives. Paths are relative to the file that it goes into.
+// WriteSSH returns the HCL text of an ssh block, to append to the output of [Write]. Relative paths are relative to the
+// file that gets the text.
 func WriteSSH(user, privateKey, knownHosts string) []byte {
 	f := hclwrite.NewEmptyFile()
 	b := writer{f.Body()}.block("ssh")
@@ -79,4 +72,89 @@ func WriteSSH(user, privateKey, knownHosts string) []byte {
 	b.text("private_key", privateKey)
 	b.text("known_hosts", knownHosts)
 	return hclwrite.Format(f.Bytes())
+}
+
+// writer adds blocks and attributes to one HCL body. It omits attributes that have their zero value.
+type writer struct{ body *hclwrite.Body }
+
+func (w writer) block(name string, labels ...string) writer {
+	b := hclwrite.NewBlock(name, labels)
+	w.append(b)
+	return writer{b.Body()}
+}
+
+// settings adds a block unless fill leaves it empty.
+func (w writer) settings(name string, fill func(b writer)) {
+	b := hclwrite.NewBlock(name, nil)
+	fill(writer{b.Body()})
+	if len(b.Body().Attributes())+len(b.Body().Blocks()) > 0 {
+		w.append(b)
+	}
+}
+
+func (w writer) append(b *hclwrite.Block) {
+	if len(w.body.Attributes())+len(w.body.Blocks()) > 0 {
+		w.body.AppendNewline()
+	}
+	w.body.AppendBlock(b)
+}
+
+func (w writer) text(name, value string) {
+	if value != "" {
+		w.body.SetAttributeValue(name, cty.StringVal(value))
+	}
+}
+
+func (w writer) prefix(name string, value netip.Prefix) {
+	if value.IsValid() {
+		w.text(name, value.String())
+	}
+}
+
+func (w writer) duration(name string, value time.Duration) {
+	if value != 0 {
+		w.text(name, hclfile.Span(value))
+	}
+}
+
+func (w writer) number(name string, value int) {
+	if value != 0 {
+		w.body.SetAttributeValue(name, cty.NumberIntVal(int64(value)))
+	}
+}
+
+func (w writer) boolean(name string, value bool) {
+	if value {
+		w.body.SetAttributeValue(name, cty.True)
+	}
+}
+
+func (w writer) texts(name string, values []string) {
+	if values == nil {
+		return
+	}
+	list := cty.ListValEmpty(cty.String)
+	if len(values) > 0 {
+		var items []cty.Value
+		for _, v := range values {
+			items = append(items, cty.StringVal(v))
+		}
+		list = cty.ListVal(items)
+	}
+	w.body.SetAttributeValue(name, list)
+}
+
+func (w writer) pairs(name string, values map[string]string) {
+	if len(values) == 0 {
+		return
+	}
+	var items []hclwrite.ObjectAttrTokens
+	for _, k := range slices.Sorted(maps.Keys(values)) {
+		key := hclwrite.TokensForIdentifier(k)
+		if !hclsyntax.ValidIdentifier(k) || k == "for" { // as the first word in a map it would begin a loop
+			key = hclwrite.TokensForValue(cty.StringVal(k))
+		}
+		items = append(items, hclwrite.ObjectAttrTokens{Name: key, Value: hclwrite.TokensForValue(cty.StringVal(values[k]))})
+	}
+	w.body.SetAttributeRaw(name, hclwrite.TokensForObject(items))
 }
