@@ -9,13 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// Start switches machines on and returns when all answer; one that is on is only waited for. Their
-// disks are as they were, their network interfaces are new, and their cables are plugged in.
+// Start powers on the named machines, if they are off, and waits until all have booted. A machine that was off keeps
+// its disk and gets new, connected network interfaces.
 func (l *Lab) Start(ctx context.Context, sink event.Sink, names ...string) error {
 	var machines []instance
 	for _, name := range names {
@@ -33,8 +32,8 @@ func (l *Lab) Start(ctx context.Context, sink event.Sink, names ...string) error
 	return awaitAll(ctx, machines, event.On(sink, "", "lab"))
 }
 
-// Restart switches a machine on that has ended in a reboot, unless it was killed meanwhile. It is for
-// Config.Restart to call.
+// Restart powers the named machine on again after it has exited to reboot, unless it was killed meanwhile. The command
+// in [Config.Restart] calls it.
 func (l *Lab) Restart(name string) error {
 	m, err := l.machine(name)
 	if err != nil {
@@ -48,87 +47,14 @@ func (l *Lab) Restart(name string) error {
 	})
 }
 
-// Kill is power loss: every process of the machine is gone at once, its disk stays. A machine with
-// [Machine.LoopDisk] also loses all that it has not synced. Idempotent.
+// Kill simulates a power loss: it kills all processes of the named machine and keeps its disk. A machine with
+// [Machine.LoopDisk] also loses unsynced data. It is idempotent.
 func (l *Lab) Kill(name string) error {
 	m, err := l.machine(name)
 	if err != nil {
 		return err
 	}
 	return l.locked(drive{m}.cutPower)
-}
-
-// Down ends the machines and removes all that the lab made, its folder included. The cached base
-// system stays. Idempotent: a Down that failed may be run again.
-func (l *Lab) Down() error { return l.locked(l.down) }
-
-func (l *Lab) down() error {
-	faults := []error{bmc{l}.stop()}
-	for _, m := range l.instances() {
-		if err := m.remove(); err != nil {
-			faults = append(faults, fmt.Errorf("remove %s: %w", m.Name, err))
-		}
-	}
-	faults = append(faults, l.bridge().remove(), l.state.Parents.remove())
-	if err := errors.Join(faults...); err != nil {
-		return fmt.Errorf("lab %s is not wholly down, run it again: %w", l.state.Name, err)
-	}
-	return l.removeDir()
-}
-
-// removeDir removes the lab's folder, and what says that it is a lab's last.
-func (l *Lab) removeDir() error {
-	entries, err := os.ReadDir(l.dir)
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if e.Name() != stateFile && e.Name() != lockFile {
-			if err := removeTree(filepath.Join(l.dir, e.Name())); err != nil {
-				return err
-			}
-		}
-	}
-	return errors.Join(os.Remove(filepath.Join(l.dir, stateFile)), os.RemoveAll(l.dir))
-}
-
-// Remove takes down the lab in dir, and is content when there is none; what an Up left there that was
-// killed before it made anything is removed too.
-func Remove(dir string) error {
-	l, err := Open(dir)
-	if err == nil {
-		return l.Down()
-	}
-	if !errors.Is(err, ErrNoLab) {
-		return err
-	}
-	entries, err := os.ReadDir(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	for _, e := range entries {
-		if e.Name() != lockFile && !strings.HasPrefix(e.Name(), "."+stateFile) { // the state file, half written
-			return fmt.Errorf("%s holds %s but no %s, so it is no lab's folder: not removed", dir, e.Name(), stateFile)
-		}
-	}
-	return os.RemoveAll(dir)
-}
-
-// remove takes the machine off the host.
-func (m instance) remove() error {
-	if err := m.powerOff(); err != nil {
-		return err
-	}
-	if err := m.cgroup().remove(); err != nil {
-		return err
-	}
-	if err := m.removeRuntime(); err != nil {
-		return err
-	}
-	return removeTree(m.dir())
 }
 
 func (l *Lab) locked(do func() error) error {
@@ -146,17 +72,17 @@ func (l *Lab) locked(do func() error) error {
 	return do()
 }
 
-// MachineStatus is a machine as it is now.
+// MachineStatus is the current power and network state of a lab machine.
 type MachineStatus struct {
 	Machine
 	On     bool   `json:"on"`
-	Cut    bool   `json:"cut,omitempty"`    // its network cable is pulled
-	PID    int    `json:"pid,omitempty"`    // its init, on the host
-	Bridge string `json:"bridge,omitempty"` // the bridge its cable leads to
-	Veth   string `json:"veth,omitempty"`   // the bridge's end of its cable
+	Cut    bool   `json:"cut,omitempty"`    // the network link is down
+	PID    int    `json:"pid,omitempty"`    // host process ID of the machine's init
+	Bridge string `json:"bridge,omitempty"` // name of the lab's bridge
+	Veth   string `json:"veth,omitempty"`   // name of the host's end of the veth pair
 }
 
-// List says how each machine is, in the order of declaration.
+// List returns the status of each machine, in the order of declaration.
 func (l *Lab) List() ([]MachineStatus, error) {
 	var all []MachineStatus
 	for _, m := range l.instances() {

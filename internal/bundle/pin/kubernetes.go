@@ -71,11 +71,13 @@ func (m Module) startFromUpstream(ctx context.Context, version string, template 
 	for _, d := range upstream.Godebug {
 		text = fmt.Appendf(text, "godebug %s=%s\n", d.Key, d.Value)
 	}
-	text = fmt.Appendf(text, "\nrequire %s v%s // released %s\n\nrequire (\n", KubernetesModule, version, released.UTC().Format(time.RFC3339))
+	text = fmt.Appendf(text, "\nrequire %s v%s // released %s\n\nrequire (\n",
+		KubernetesModule, version, released.UTC().Format(time.RFC3339))
 	for _, r := range upstream.Require {
 		text = fmt.Appendf(text, "\t%s %s // indirect\n", r.Mod.Path, r.Mod.Version)
 	}
-	// Upstream replaces each staging repository by a directory. That only works in its own tree, so the published module takes its place.
+	// Upstream replaces each staging repository by a directory. That only works in its own tree, so the published
+	// module takes its place.
 	text = append(text, ")\n\nreplace (\n"...)
 	for _, r := range upstream.Replace {
 		if strings.HasPrefix(r.New.Path, "./staging/") {
@@ -97,7 +99,8 @@ func (m Module) upstream(ctx context.Context, version string) (*modfile.File, ti
 	}
 	out, err := m.run(ctx, "list", "-m", "-json", KubernetesModule+"@v"+version)
 	if err != nil {
-		return nil, info.Time, fmt.Errorf("cannot fetch Kubernetes %s; go list -m -versions %s lists the releases: %w", version, KubernetesModule, err)
+		return nil, info.Time, fmt.Errorf("cannot fetch Kubernetes %s; go list -m -versions %s lists the releases: %w",
+			version, KubernetesModule, err)
 	}
 	if err := json.Unmarshal([]byte(out), &info); err != nil {
 		return nil, info.Time, fmt.Errorf("read what go list says of Kubernetes %s: %w", version, err)
@@ -128,7 +131,8 @@ func (m Module) raiseBuildList(ctx context.Context, minimums Minimums) (Versions
 	return versions, err
 }
 
-// Libraries returns the versions of Kubernetes' libraries in a modfile that Kubernetes wrote, and of all that they require.
+// Libraries returns the versions of the k8s.io libraries and of the dependencies of k8s.io/apiserver. The modfile must
+// come from [Module.Kubernetes].
 func (m Module) Libraries(ctx context.Context) (Versions, error) {
 	goMod, err := m.run(ctx, "list", "-m", "-f", "{{.GoMod}}", "k8s.io/apiserver")
 	if err != nil {
@@ -147,8 +151,9 @@ func (m Module) Libraries(ctx context.Context) (Versions, error) {
 
 var released = regexp.MustCompile(regexp.QuoteMeta(KubernetesModule) + ` v\S+ // (?:indirect; )?released (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)\n`)
 
-// Released returns the time of the release for which Kubernetes wrote the modfile, in RFC 3339 format.
-func (m Module) Released() (string, error) {
+// KubernetesReleaseTime returns the time of the pinned Kubernetes release in RFC 3339 format. [Module.Kubernetes]
+// records it in the modfile.
+func (m Module) KubernetesReleaseTime() (string, error) {
 	text, err := os.ReadFile(m.Path())
 	if err != nil {
 		return "", err
@@ -160,7 +165,7 @@ func (m Module) Released() (string, error) {
 	return string(match[1]), nil
 }
 
-// SumFile returns the name of the file of sums that belongs to a modfile.
+// SumFile returns the path of the checksum file that belongs to a modfile, such as go.sum for go.mod.
 func SumFile(modfile string) string {
 	return strings.TrimSuffix(modfile, filepath.Ext(modfile)) + ".sum"
 }

@@ -1,5 +1,5 @@
-// Package pin chooses the versions of the Go modules that a bundle's programs are compiled from, and writes their modfiles.
-// It runs the go command, which needs the module proxy or a module cache that has everything.
+// Package pin chooses the versions of the Go modules that a bundle's programs are compiled from, and writes their
+// modfiles. It runs the go command, which needs the module proxy or a module cache that has everything.
 package pin
 
 import (
@@ -20,7 +20,8 @@ import (
 	"golang.org/x/mod/semver"
 )
 
-// Module is a Go module and the modfile that it is compiled with. Its methods change that file and the file of sums beside it.
+// Module is a Go module and the modfile that it is compiled with. Its methods change that file and the file of sums
+// beside it.
 type Module struct {
 	Dir     string // directory of the sources
 	Modfile string // absolute, or relative to Dir; ends in .mod
@@ -31,14 +32,18 @@ type Versions map[string]string
 
 // run runs a subcommand of go, such as "mod tidy", with the modfile. It returns the standard output.
 func (m Module) run(ctx context.Context, subcommand string, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "go", slices.Concat(strings.Fields(subcommand), []string{"-modfile=" + m.Modfile}, args)...)
+	cmd := exec.CommandContext(ctx, "go",
+		slices.Concat(strings.Fields(subcommand), []string{"-modfile=" + m.Modfile}, args)...)
 	cmd.Dir, cmd.Env = m.Dir, append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off")
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		lines := slices.DeleteFunc(slices.Collect(strings.Lines(stderr.String())), func(l string) bool { return strings.HasPrefix(l, "go: downloading ") })
-		return "", fmt.Errorf("go %s in %s: %w\n%s", subcommand, m.Dir, err, strings.TrimSpace(strings.Join(lines[:min(len(lines), 20)], "")))
+		lines := slices.DeleteFunc(slices.Collect(strings.Lines(stderr.String())), func(l string) bool {
+			return strings.HasPrefix(l, "go: downloading ")
+		})
+		return "", fmt.Errorf("go %s in %s: %w\n%s",
+			subcommand, m.Dir, err, strings.TrimSpace(strings.Join(lines[:min(len(lines), 20)], "")))
 	}
 	return string(out), nil
 }
@@ -73,7 +78,8 @@ func (m Module) parse() (*modfile.File, error) {
 	return modfile.Parse(m.Path(), text, nil)
 }
 
-// Required returns what the modfile requires. A module that is replaced by another version of itself has that version.
+// Required returns the module versions that the modfile requires. If a replace directive selects another version of the
+// same module, that version is returned.
 func (m Module) Required() (Versions, error) {
 	f, err := m.parse()
 	if err != nil {
@@ -103,9 +109,9 @@ func (m Module) Require(versions Versions) error {
 	})
 }
 
-// Hold tidies the modfile, and keeps the modules that it uses at the given versions although others require newer ones.
-// It excludes the newer versions, in place of all earlier exclusions. A replacement would also work, but Go
-// compiles a replaced module again even if another program has the same version.
+// Hold runs go mod tidy, and keeps the modules in held at their given versions even if other modules require newer
+// ones. It does so with exclude directives, which replace all earlier ones. A replace directive would also work, but
+// would defeat Go's build cache.
 func (m Module) Hold(ctx context.Context, held Versions) error {
 	var excluded []module.Version
 	for {
@@ -131,7 +137,8 @@ func (m Module) Hold(ctx context.Context, held Versions) error {
 		before := len(excluded)
 		for node := range strings.FieldsSeq(graph) {
 			path, version, _ := strings.Cut(node, "@")
-			if v := (module.Version{Path: path, Version: version}); held[path] != "" && semver.Compare(version, held[path]) > 0 && !slices.Contains(excluded, v) {
+			if v := (module.Version{Path: path, Version: version}); held[path] != "" &&
+				semver.Compare(version, held[path]) > 0 && !slices.Contains(excluded, v) {
 				excluded = append(excluded, v)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// Online is the Go project's database.
+	// Online is the URL of the Go vulnerability database.
 	Online = "https://vuln.go.dev"
 	// DatabaseModule is the Go module that the online database is made from.
 	DatabaseModule = "golang.org/x/vulndb"
@@ -23,7 +23,7 @@ const (
 	maxAge = 14 * 24 * time.Hour
 )
 
-// Database is a database of known flaws.
+// Database identifies a Go vulnerability database and the date of its last change.
 type Database struct {
 	Name string    // its URL, or the module with its version
 	Date time.Time // of its last change
@@ -32,7 +32,7 @@ type Database struct {
 
 func (d Database) String() string { return d.Name + " of " + d.Date.UTC().Format(time.DateOnly) }
 
-// IsOld reports whether the database has not changed for so long that it probably lacks flaws.
+// IsOld reports whether the database last changed more than 14 days before now, and so is probably outdated.
 func (d Database) IsOld(now time.Time) bool { return now.Sub(d.Date) > maxAge }
 
 // openDatabase finds the database that source names, and its date. A database without a date is an error.
@@ -45,14 +45,16 @@ func openDatabase(ctx context.Context, govulncheck, source string) (Database, er
 	}
 	messages, err := run(ctx, govulncheck, "-db", source, "-mode=query") // a query about no module
 	if err != nil {
-		return Database{}, fmt.Errorf("database %s cannot be read. To work offline, add VULNDB=%s: %w", source, DatabaseModule, err)
+		return Database{}, fmt.Errorf("database %s cannot be read. To work offline, add VULNDB=%s: %w",
+			source, DatabaseModule, err)
 	}
 	for _, m := range messages {
 		if m.Config != nil && !m.Config.Modified.IsZero() {
 			return Database{Name: source, Date: m.Config.Modified, url: source}, nil
 		}
 	}
-	return Database{}, fmt.Errorf("database %s is empty or has no date: use %s, a mirror of it, or %s", source, Online, DatabaseModule)
+	return Database{}, fmt.Errorf("database %s is empty or has no date: use %s, a mirror of it, or %s",
+		source, Online, DatabaseModule)
 }
 
 // downloadDatabase has Go fetch the module, or find it in its cache. The entries in the module have no dates, but

@@ -16,8 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// thing is one object as far as it is compared. Of what a Secret holds there is only a hash.
-type thing struct {
+// fingerprint holds what is compared of one object. It has only a hash of the contents.
+type fingerprint struct {
 	uid     string
 	version string
 	content [sha256.Size]byte
@@ -26,11 +26,12 @@ type thing struct {
 	byName  bool      // only that it is there is compared
 }
 
-// Inventory is what a cluster holds of users' things, by "Kind namespace/name".
-type Inventory map[string]thing
+// Inventory is a snapshot of a cluster's ConfigMaps, Secrets and Deployments, keyed by "Kind namespace/name". It holds
+// hashes instead of contents.
+type Inventory map[string]fingerprint
 
-// Take lists all ConfigMaps, Secrets and Deployments but the drill's own. Of those that owned names, and of those that
-// Kubernetes itself keeps up to date, it will only be compared that they are there.
+// Take lists all ConfigMaps, Secrets and Deployments outside [Namespace]. For the objects in owned, and for those that
+// the API server maintains, [Inventory.Compare] checks only that they still exist.
 func Take(ctx context.Context, client kubernetes.Interface, owned map[string]bool) (Inventory, error) {
 	out := Inventory{}
 	add := func(kind string, m metav1.ObjectMeta, content any) error {
@@ -42,7 +43,7 @@ func Take(ctx context.Context, client kubernetes.Interface, owned map[string]boo
 			return err
 		}
 		id := kind + " " + m.Namespace + "/" + m.Name
-		t := thing{uid: string(m.UID), version: m.ResourceVersion, content: sha256.Sum256(text), byName: owned[id] || keptUp(id)}
+		t := fingerprint{uid: string(m.UID), version: m.ResourceVersion, content: sha256.Sum256(text), byName: owned[id] || maintainedByAPIServer(id)}
 		t.writer, t.written = lastWriter(m)
 		out[id] = t
 		return nil
@@ -81,9 +82,10 @@ func Take(ctx context.Context, client kubernetes.Interface, owned map[string]boo
 	return out, nil
 }
 
-// keptUp reports whether API servers write the object by themselves when they start.
-func keptUp(id string) bool {
-	return id == "ConfigMap kube-system/extension-apiserver-authentication" || id == "ConfigMap kube-system/kube-apiserver-legacy-service-account-token-tracking"
+// maintainedByAPIServer reports whether API servers rewrite the object when they start.
+func maintainedByAPIServer(id string) bool {
+	return id == "ConfigMap kube-system/extension-apiserver-authentication" ||
+		id == "ConfigMap kube-system/kube-apiserver-legacy-service-account-token-tracking"
 }
 
 // lastWriter is who wrote the object last, but for its status.
@@ -96,9 +98,9 @@ func lastWriter(m metav1.ObjectMeta) (who string, when time.Time) {
 	return who, when
 }
 
-// Compare tells what of before is no longer as it was.
-func (before Inventory) Compare(after Inventory) report.Objects {
-	var out report.Objects
+// Compare reports which objects of before are missing or changed in after. It ignores new objects.
+func (before Inventory) Compare(after Inventory) report.ObjectCheck {
+	var out report.ObjectCheck
 	for _, id := range slices.Sorted(maps.Keys(before)) {
 		was := before[id]
 		is, there := after[id]
