@@ -21,8 +21,9 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Kubectl prepares a run of kubectl as the cluster's administrator. It is the cluster's own kubectl if its bundle is at hand and has programs for
-// this machine, else the one in PATH.
+// Kubectl returns a command, not yet started, that runs kubectl with args as the cluster's administrator. It unpacks
+// kubectl from the cluster's bundle into the user's cache directory. Without a bundle for this machine, it uses the
+// kubectl in PATH.
 func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	if f.Here != "" { // a control plane has both
 		return command(layout.Programs+"/kubectl", layout.AdminConf, args), nil
@@ -95,13 +96,13 @@ func findKubectl(f *fleet.Fleet, dir string) (string, error) {
 // openBundle opens the cluster's bundle. The error is fs.ErrNotExist if there is none whose programs run on this machine, and says why.
 func openBundle(f *fleet.Fleet) error {
 	if runtime.GOOS != "linux" {
-		return &bundle.AbsentError{Why: "the programs in a bundle run on Linux only"}
+		return bundle.AbsentError("the programs in a bundle run on Linux only")
 	}
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
 	if arch := f.Bundle.Manifest().Arch; arch != runtime.GOARCH {
-		return &bundle.AbsentError{Why: fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s", f.Bundle.Path(), arch, runtime.GOARCH)}
+		return bundle.AbsentError(fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s", f.Bundle.Path(), arch, runtime.GOARCH))
 	}
 	return nil
 }

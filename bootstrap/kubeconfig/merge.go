@@ -20,14 +20,14 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Merged is what Merge did.
+// Merged describes the context that [Merge] wrote.
 type Merged struct {
 	File    string `json:"file"`
 	Context string `json:"context"`
-	Current bool   `json:"current"` // kubectl uses the context unless it is told another
+	Current bool   `json:"current"` // the context is kubectl's current context
 }
 
-// UsersFiles are the kubeconfigs that kubectl reads. It writes new entries into the first.
+// UsersFiles returns the kubeconfig files that kubectl reads: those in $KUBECONFIG, or else ~/.kube/config.
 func UsersFiles() []string {
 	files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
 	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
@@ -37,10 +37,12 @@ func UsersFiles() []string {
 	return files
 }
 
-// Merge adds the only cluster and user of a kubeconfig to the first of the files, as a context of that name. It replaces what an earlier Merge
-// added, and keeps everything else. The context becomes the current one if none of the files has one. On error nothing has changed.
+// Merge adds the cluster and user of kubeconfig to files[0], under the given context name. It replaces the entries of
+// an earlier Merge and keeps all others. The context becomes the current one if none of the files sets one. After an
+// error, nothing has changed.
 //
-// clientcmd.ModifyConfig would write the file several times, in place: who reads it meanwhile, or after a crash, has half of it.
+// Merge does not use clientcmd.ModifyConfig, which rewrites the file in place: a concurrent reader or a crash could see
+// half a file.
 func Merge(files []string, kubeconfig []byte, context string) (*Merged, error) {
 	added, err := clientcmd.Load(kubeconfig)
 	if err != nil {
@@ -91,33 +93,27 @@ func add(config, added *api.Config, context string) error {
 	} else if bytes.Equal(have.CertificateAuthorityData, cluster.CertificateAuthorityData) {
 		have.Server = cluster.Server // a proxy that the user has set stays
 	} else {
-		return &takenError{"cluster", name}
+		return takenError("cluster", name)
 	}
 	if have := config.Contexts[context]; have == nil {
 		config.Contexts[context] = &api.Context{Cluster: name, AuthInfo: context}
 	} else if have.Cluster != name || have.AuthInfo != context { // else it stays, with the namespace that the user has set
-		return &takenError{"context", context}
+		return takenError("context", context)
 	}
 	for other, uses := range config.Contexts {
 		if other != context && uses.AuthInfo == context {
-			return &takenError{"user", context}
+			return takenError("user", context)
 		}
 	}
 	config.AuthInfos[context] = added.AuthInfos[from.AuthInfo]
 	return nil
 }
 
-// takenError is another entry of the name that a new one needs.
-type takenError struct{ kind, name string }
-
-func (e *takenError) Error() string { return fmt.Sprintf("another %s of the name %q", e.kind, e.name) }
-
-// ExitCode is for exit.Code.
-func (*takenError) ExitCode() int { return exit.Input }
-
-// Remedy says what to do.
-func (e *takenError) Remedy() string {
-	return fmt.Sprintf("if it is of a cluster that is gone, delete it: kubectl config delete-%s %s; else use another file: --out FILE", e.kind, e.name)
+// takenError returns the error about an existing entry that has the name which a new entry needs.
+func takenError(kind, name string) error {
+	return exit.Errorf(exit.Input, "another %s of the name %q", kind, name).WithRemedy(fmt.Sprintf(
+		"if it is of a cluster that is gone, delete it: kubectl config delete-%s %s; else use another file: --out FILE",
+		kind, name))
 }
 
 // lock keeps kubectl and others from writing the file, in kubectl's way.

@@ -11,13 +11,14 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Loss is what Lost has done.
+// Loss is the result of [Lost]: the node and the pods that were deleted from it.
 type Loss struct {
 	Node    string   `json:"node"`
 	Deleted []string `json:"deleted"` // pods, as "namespace/name"
 }
 
-// Lost takes a node out of service on the operator's word, which agree asks for. It refuses at any sign of life. Idempotent.
+// Lost marks a dead node as out of service and deletes its pods, so that they start elsewhere. It refuses if the node
+// shows any sign of life. Otherwise it first calls agree, which asks the operator to confirm. It is idempotent.
 func Lost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) (*Loss, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
@@ -31,14 +32,14 @@ func Lost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) 
 	if err := fleet.ProveDead(ctx, client, m); apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("%w; slipway status lists the nodes", err)
 	} else if err != nil {
-		return nil, &fleet.NodeError{Name: name, Err: err}
+		return nil, fleet.NodeError(name, err)
 	}
 	if err := agree(); err != nil {
 		return nil, err
 	}
 	loss := &Loss{Node: name}
 	if loss.Deleted, err = fleet.DeclareDead(ctx, client, m); err != nil {
-		return loss, &fleet.NodeError{Name: name, Err: err}
+		return loss, fleet.NodeError(name, err)
 	}
 	return loss, nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -35,13 +36,13 @@ func statusControlPlane(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s
 			c.APIServer = component(statusAPI(ctx, f, m))
 		}
 		if m.Node.Role == config.ControlPlane && !m.Elsewhere() {
-			c.ControllerManager = component(listening(ctx, m, "127.0.0.1:10257"))
-			c.Scheduler = component(listening(ctx, m, "127.0.0.1:10259"))
-			c.ControllerManager.Leader = o.Leader("kube-controller-manager") == m.Node.Name
-			c.Scheduler.Leader = o.Leader("kube-scheduler") == m.Node.Name
+			c.ControllerManager = component(listening(ctx, m, layout.Loopback(layout.ControllerManagerPort)))
+			c.Scheduler = component(listening(ctx, m, layout.Loopback(layout.SchedulerPort)))
+			c.ControllerManager.Leader = o.Leader(layout.ControllerManager) == m.Node.Name
+			c.Scheduler.Leader = o.Leader(layout.Scheduler) == m.Node.Name
 		}
 		if slices.ContainsFunc(balancers, func(n config.Node) bool { return n.Name == m.Node.Name }) && !m.Elsewhere() {
-			c.HAProxy = component(listening(ctx, m, "127.0.0.1:8405"))
+			c.HAProxy = component(listening(ctx, m, layout.Loopback(layout.HAProxyHealthPort)))
 			c.Keepalived = component(alive(m, keepalived))
 			_, c.Keepalived.Leader = m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]
 		}
@@ -60,7 +61,7 @@ func componentProblems(f *fleet.Fleet, c status.ControlPlane) []check.Problem {
 		pod string
 		is  *status.Component
 	}{
-		{"kube-apiserver", c.APIServer}, {"kube-controller-manager", c.ControllerManager}, {"kube-scheduler", c.Scheduler},
+		{layout.APIServer, c.APIServer}, {layout.ControllerManager, c.ControllerManager}, {layout.Scheduler, c.Scheduler},
 		{"haproxy", c.HAProxy}, {keepalived, c.Keepalived},
 	} {
 		if part.is == nil || part.is.Healthy {

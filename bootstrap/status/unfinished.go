@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
 )
@@ -21,7 +22,7 @@ func statusOperation(ctx context.Context, f *fleet.Fleet, s *status.Status) erro
 	o, err := lock.Others(f)
 	if err == nil && o != nil {
 		half := lock.HalfWayBy(*o)
-		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.What, half.Hint)}, s.Problems...)
+		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.Error(), exit.Remedy(half))}, s.Problems...)
 	}
 	return err
 }
@@ -39,8 +40,8 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 // statusRecovery reports an unfinished recovery.
 func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 	err := journal.GuardRecovery(f)
-	if half := new(journal.RecoveryError); errors.As(err, &half) {
-		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.What, half.Hint)}, s.Problems...)
+	if errors.Is(err, journal.ErrRecovery) {
+		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, err.Error(), exit.Remedy(err))}, s.Problems...)
 		return nil
 	}
 	return err

@@ -53,8 +53,9 @@ func seal(m Manifest) (_ []byte, err error) {
 	return append(b, '\n'), err
 }
 
-// writeArchive writes a bundle; signature is empty for one that nobody has signed. Its bytes depend on the arguments alone. Each blob is
-// checked on its way: one that is not what its digest says, such as from a damaged cache, is an error.
+// writeArchive writes a bundle; signature is empty for one that nobody has signed. Its bytes depend on the arguments
+// alone. Each blob is checked on its way: one that is not what its digest says, such as from a damaged cache, is an
+// error.
 func writeArchive(w io.Writer, m Manifest, signature []byte, blobs blobSet) error {
 	manifest, err := seal(m)
 	if err != nil {
@@ -107,7 +108,7 @@ func (s blobSource) writeEntry(out *tar.Writer, d string) error {
 	case got != d && s.file != "":
 		return fmt.Errorf("its bytes in the cache are %s: remove %s and build again", got, s.file)
 	case got != d:
-		return &blob.CorruptError{Digest: d, Got: got}
+		return blob.CorruptError(d, got)
 	}
 	return nil
 }

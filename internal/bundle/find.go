@@ -12,14 +12,15 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// usualArch is that of a cluster's machines, whichever the operator's computer has. Releases have no other bundles.
+// usualArch is the architecture of released bundles, whatever the operator's computer has.
 const usualArch = "amd64"
 
-// FileName is the usual name of a bundle.
+// FileName returns the conventional file name of the bundle for a Kubernetes version and an architecture.
 func FileName(kubernetes, arch string) string {
 	return "slipway-" + kubernetes + "-" + arch + ".bundle"
 }
@@ -34,7 +35,7 @@ func ReadVersion(path string) (string, error) {
 }
 
 // Find returns the path of the bundle of a Kubernetes version, as List finds it. If there is none, the error is
-// an *AbsentError that names the places, the other versions there, and how to get the bundle.
+// an [AbsentError] that names the places, the other versions there, and how to get the bundle.
 func Find(specDir, exePath, version string) (string, error) {
 	bundles, err := List(specDir, exePath)
 	if err != nil || bundles[version] != "" {
@@ -52,14 +53,14 @@ func Find(specDir, exePath, version string) (string, error) {
 	if minor, _ := kubeversion.Known().Find(version); minor.EndOfLife {
 		name += " (end of life: only for a cluster that runs it already)"
 	}
-	return "", &AbsentError{fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
-		name, FileName(version, usualArch), strings.Join(dirs, ", "), others, version)}
+	return "", AbsentError(fmt.Sprintf("no bundle for Kubernetes %s: looked for %s in %s%s; copy it there from a release, or build it in Slipway's source tree: slipway bundle build --kubernetes %s",
+		name, FileName(version, usualArch), strings.Join(dirs, ", "), others, version))
 }
 
 var fileName = regexp.MustCompile(`^slipway-([0-9.]+)-(.+)\.bundle$`)
 
-// List returns the paths of bundles by their Kubernetes version, which it takes from the files' names. It looks beside the
-// cluster file, in the working directory, in ./build, beside the executable, and in the source tree that holds the
+// List returns the paths of bundles by their Kubernetes version, which it takes from the files' names. It looks beside
+// the cluster file, in the working directory, in ./build, beside the executable, and in the source tree that holds the
 // executable. The first place wins, and in it the usual architecture. List does not pass over a file that other users
 // may have put there: Open refuses it.
 func List(specDir, exePath string) (map[string]string, error) {
@@ -70,7 +71,8 @@ func List(specDir, exePath string) (map[string]string, error) {
 	bundles := map[string]string{}
 	for _, dir := range dirs {
 		entries, err := os.ReadDir(dir)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.ENOTDIR) {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) &&
+			!errors.Is(err, syscall.ENOTDIR) {
 			return nil, fmt.Errorf("look for a bundle: %w", err)
 		}
 		for _, entry := range entries {
@@ -106,8 +108,5 @@ func places(specDir, exePath string) ([]string, error) {
 	return unique, nil
 }
 
-// AbsentError says why there is no bundle that can be used here. It is fs.ErrNotExist.
-type AbsentError struct{ Why string }
-
-func (e *AbsentError) Error() string      { return e.Why }
-func (*AbsentError) Is(target error) bool { return target == fs.ErrNotExist }
+// AbsentError returns an error that says why no bundle can be used here. It matches [fs.ErrNotExist].
+func AbsentError(why string) error { return exit.New(exit.Failed, why, "").WithKind(fs.ErrNotExist) }

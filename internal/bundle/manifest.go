@@ -1,17 +1,18 @@
 // Package bundle reads and builds the one file that holds everything a cluster of one Kubernetes
 // version needs on its machines: binaries and OCI images, content-addressed.
 //
-// A bundle is an uncompressed tar archive: "manifest.json" first, "manifest.json.sig" if the bundle is signed, then one entry
-// "blobs/sha256/HEX" per blob, in order of digest. Blobs are compressed one by one (zstd), so that any
-// one can be sent to a machine as it lies here.
+// A bundle is an uncompressed tar archive: "manifest.json" first, "manifest.json.sig" if the bundle is signed, then one
+// entry "blobs/sha256/HEX" per blob, in order of digest. Blobs are compressed one by one (zstd), so that any one can be
+// sent to a machine as it lies here.
 package bundle
 
 import "github.com/slipway/slipway/internal/node"
 
 const (
-	// FormatVersion is the format of new bundles. A Slipway uses every bundle of a format and a minor version of Kubernetes
-	// that it knows, also one that was made later. Raise the format, and set formatSince, if an older Slipway could not
-	// use the new bundles: if the manifest gets a field, or if a program needs other flags, files or permissions.
+	// FormatVersion is the format of new bundles. A Slipway uses every bundle of a format and a minor version of
+	// Kubernetes that it knows, also one that was made later. Raise the format, and set formatSince, if an older
+	// Slipway could not use the new bundles: if the manifest gets a field, or if a program needs other flags, files or
+	// permissions.
 	FormatVersion = 4
 	// HardenedFormat is the first format whose flannel checks what other nodes announce, and whose approver records
 	// the names that it grants.
@@ -22,7 +23,7 @@ const (
 	oldestFormat = 2
 )
 
-// Manifest says what a bundle holds.
+// Manifest lists the versions, binaries and images in a bundle.
 type Manifest struct {
 	// Digest is "sha256:…" of this manifest's compact JSON with an empty Digest: it stands for the
 	// whole bundle, whose blobs the manifest names by digest.
@@ -40,8 +41,8 @@ type Manifest struct {
 	Images   []Image   `json:"images"`
 }
 
-// Binary is one executable for the machine itself: a blob of its own, or a file in one of the bundle's images, so that
-// it is sent and stored once. Roles "control-plane", "worker" and "load-balancer" say who receives it.
+// Binary is an executable that is installed on machines with one of the given roles. The bundle stores it as a blob of
+// its own, or as a file in one of its images, so that it is sent only once.
 type Binary struct {
 	Name   string    `json:"name"` // kube, containerd, containerd-shim-runc-v2, ctr, crictl, runc, bridge, host-local, loopback, portmap, etcdctl, etcdutl
 	Roles  []string  `json:"roles"`

@@ -34,16 +34,16 @@ type Bundle struct {
 // section is where a blob lies in the file.
 type section struct{ offset, size int64 }
 
-// Open opens a bundle, and does not ask who built it: use [OpenTrusted] if its programs are to be run. One that other users may have
-// made or changed is a *safefile.Error. Open reads the manifest, the index and the CRDs, but no other blob.
-// A file that is no bundle, is of another format version, or lacks blobs
-// that its manifest names is an error that says so.
+// Open opens a bundle without checking who built it: use [OpenTrusted] before running its programs. It reads the
+// manifest, the index and the CRDs, but no other blob. It returns [safefile.ErrUnsafe] if other users could have
+// changed the file, and another error if the format is unsupported or blobs are missing. The caller must close the
+// bundle.
 func Open(path string) (*Bundle, error) {
 	f, err := safefile.Open(path)
 	return opened(path, f, err)
 }
 
-// OpenUntrusted is Open for looking into a bundle and no more: it does not matter whose it is.
+// OpenUntrusted is like [Open], but does not check the file's owner and permissions. Use it only to inspect a bundle.
 func OpenUntrusted(path string) (*Bundle, error) {
 	f, err := os.Open(path)
 	return opened(path, f, err)
@@ -60,17 +60,17 @@ func opened(path string, f *os.File, err error) (*Bundle, error) {
 	return b, nil
 }
 
-// Close closes the file; readers of blobs end with it.
+// Close closes the file. Readers from [Bundle.Blob] stop working.
 func (b *Bundle) Close() error { return b.file.Close() }
 
-// Path is the file's path as it was given to Open.
+// Path returns the path that the bundle was opened with.
 func (b *Bundle) Path() string { return b.path }
 
-// Manifest says what the bundle holds. Its slices are shared: do not change them.
+// Manifest returns the bundle's manifest. The caller must not modify its slices or maps.
 func (b *Bundle) Manifest() Manifest { return b.manifest }
 
-// Blob returns the blob as it is stored, with its Size. Bytes are not checked here: Verify does it
-// beforehand and the machine that receives them does it again.
+// Blob returns a reader for the stored, still compressed bytes of a blob. It does not verify the digest:
+// [Bundle.Verify] and the receiving machine do.
 func (b *Bundle) Blob(digest string) (*io.SectionReader, error) {
 	s, ok := b.index[digest]
 	if !ok {
@@ -141,7 +141,8 @@ func (m *Manifest) decode(text []byte) error {
 		return fmt.Errorf("needs a Slipway of %.10q or later: it has format %d, and this slipway reads up to %d. Install a newer Slipway, or build the bundle with this one",
 			header.Needs, header.Format, FormatVersion)
 	case header.Format < oldestFormat:
-		return fmt.Errorf("has format %d, and this slipway reads %d to %d: build it again with this one", header.Format, oldestFormat, FormatVersion)
+		return fmt.Errorf("has format %d, and this slipway reads %d to %d: build it again with this one",
+			header.Format, oldestFormat, FormatVersion)
 	}
 	if err := json.Unmarshal(text, m); err != nil {
 		return fmt.Errorf("%s: %w", manifestEntry, err)

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"fmt"
 	"net/netip"
 	"sort"
+	"strings"
 
 	"github.com/hashicorp/hcl/v2"
 	"github.com/zclconf/go-cty/cty"
@@ -11,21 +13,31 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Node is one declared machine.
+// Role is the role of a node in the cluster.
+type Role string
+
+// The values of role in a node block.
+const (
+	ControlPlane Role = "control-plane" // runs etcd, the API server, the scheduler and the controller manager
+	Worker       Role = "worker"        // runs workloads
+	LoadBalancer Role = "load-balancer" // runs HAProxy and keepalived, and does not join Kubernetes
+)
+
+// Node is one machine of the cluster, as a node block declares it.
 type Node struct {
 	Name       string
 	Role       Role
 	Address    netip.Addr // the address that all of the cluster's own traffic uses
 	SSHAddress string     // where SSH answers, when not Address
-	SSH        SSH        // complete, the cluster's with the node's overrides
+	SSH        SSH        // the cluster's SSH settings with the node's overrides
 	Labels     map[string]string
-	Taints     []Taint   // nil: not said, so that a control plane beside workers has its usual one; empty: none
+	Taints     []Taint   // nil for the role's default taints; empty for none
 	Volumes    string    // directory for volumes; "" for the cluster's
 	BMC        *BMC      // nil: none
 	Range      hcl.Range // where it was declared
 }
 
-// place is where the parts of one node stand.
+// place holds the source positions of one node.
 type place struct{ head, name, address hcl.Range }
 
 // instance is one node that a node block declares: the block itself, or one turn of its for_each.
@@ -60,7 +72,7 @@ func (d *draft) instances(b *hclfile.Block) []instance {
 	t := v.Type()
 	if !t.IsMapType() && !t.IsObjectType() && (!t.IsSetType() || t.ElementType() != cty.String) {
 		d.Errorf(s.At("for_each"), "for_each over the wrong thing",
-			"for_each takes a map, or a set of texts, and this is %s. A list becomes a set with toset(…), a number n the map { for i in range(n) : i => … }.", hclfile.KindOf(t))
+			"for_each takes a map, or a set of texts, and this is %s. A list becomes a set with toset(…), a number n the map { for i in range(n) : i => … }.", hclfile.DescribeType(t))
 		d.partial = true
 		return nil
 	}
@@ -124,6 +136,54 @@ func namedBy(in instance) string {
 // validNodeName: Kubernetes takes a DNS subdomain, and puts it into a label, which is at most 63 long.
 func validNodeName(name string) bool {
 	return len(name) <= 63 && len(validation.IsDNS1123Subdomain(name)) == 0
+}
+
+// readRole reads a node's role, and returns "" for an invalid one. It suggests the right word for the terms of other
+// tools.
+func readRole(s hclfile.Section) Role {
+	text, ok := s.Text("role")
+	if !ok {
+		return ""
+	}
+	roles := []string{string(ControlPlane), string(Worker), string(LoadBalancer)}
+	elsewhere := map[string]Role{"master": ControlPlane, "controller": ControlPlane, "server": ControlPlane, "agent": Worker, "node": Worker, "lb": LoadBalancer}
+	if meant := elsewhere[text]; meant != "" {
+		s.ErrorAbout(s.At("role"), "Unknown role", text, "role must be %s. Write %q.", hclfile.AnyOf(roles), meant)
+		return ""
+	}
+	return Role(s.Choice("role", "", roles...))
+}
+
+// nodeAddress reads the address; the zero Addr when there is none to go on with.
+func nodeAddress(s hclfile.Section) netip.Addr {
+	text, ok := s.Text("address")
+	if !ok {
+		return netip.Addr{}
+	}
+	a, err := netip.ParseAddr(text)
+	if err != nil {
+		s.Errorf(s.At("address"), "Bad address", "%q is not an IP address, such as 10.0.0.11. %s", text, addressRemedy(text))
+		return netip.Addr{}
+	}
+	if wrong := unusable(a); wrong != "" {
+		s.Errorf(s.At("address"), "Bad address", "%s Use the address that the other nodes reach the machine at.", wrong)
+		return netip.Addr{}
+	}
+	return a
+}
+
+// addressRemedy says what to do with more, or something else, than an address.
+func addressRemedy(text string) string {
+	if p, err := netip.ParsePrefix(text); err == nil {
+		return fmt.Sprintf("Leave out the mask: %q.", p.Addr())
+	}
+	if a, err := netip.ParseAddrPort(text); err == nil {
+		return fmt.Sprintf("Write %q. SSH's port, if it is not 22, goes into a block: ssh { port = … }", a.Addr())
+	}
+	if user, host, ok := strings.Cut(text, "@"); ok {
+		return fmt.Sprintf("Write %q. The user goes into a block: ssh { user = %q }", host, user)
+	}
+	return "Certificates and etcd need the address itself; a name to reach the machine by goes into ssh_address."
 }
 
 func (w writer) node(n Node) {

@@ -16,16 +16,16 @@ func hasKubeVIP(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return strings.Contains(c.Image, "kube-vip") })
 }
 
-// usual are the flags that kubeadm sets by itself: Slipway says the same, or its own.
-func usual(component string) []string {
+// defaultFlags returns the flags that kubeadm sets by default on component. Slipway sets its own values for them.
+func defaultFlags(component string) []string {
 	shared := []string{"kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig", "bind-address", "leader-elect", "client-ca-file", "requestheader-client-ca-file", "profiling"}
 	switch component {
-	case "kube-apiserver":
+	case layout.APIServer:
 		return append(shared, "advertise-address", "allow-privileged", "enable-bootstrap-token-auth", "etcd-cafile", "etcd-certfile", "etcd-keyfile",
 			"kubelet-client-certificate", "kubelet-client-key", "kubelet-preferred-address-types", "proxy-client-cert-file", "proxy-client-key-file",
 			"requestheader-allowed-names", "requestheader-extra-headers-prefix", "requestheader-group-headers", "requestheader-username-headers",
 			"tls-cert-file", "tls-private-key-file", "service-cluster-ip-range", "kubelet-certificate-authority")
-	case "kube-controller-manager":
+	case layout.ControllerManager:
 		return append(shared, "allocate-node-cidrs", "cluster-cidr", "cluster-name", "cluster-signing-cert-file", "cluster-signing-key-file",
 			"root-ca-file", "service-account-private-key-file", "service-cluster-ip-range", "use-service-account-credentials")
 	case "etcd":
@@ -37,22 +37,22 @@ func usual(component string) []string {
 	return shared
 }
 
-// weighty are flags without which the cluster would not be the same: objects could not be read, or people and pods would be
-// let in or kept out otherwise than before. A trailing * stands for any rest.
-func weighty() []string {
+// essentialFlags returns the flags that a takeover must keep, because they affect stored data or access control. A
+// trailing * matches any suffix.
+func essentialFlags() []string {
 	return []string{"encryption-provider-config*", "etcd-prefix", "storage-backend", "feature-gates", "runtime-config", "authentication-*", "authorization-*", "token-auth-file",
 		"admission-control-config-file", "disable-admission-plugins", "service-account-*", "cloud-*", "cluster-signing-*", "config", "tracing-config-file", "egress-selector-config-file", "peer-*", "auth-token", "auto-tls"}
 }
 
-// flags looks at the control planes' pods as they run: what was set in kubeadm's configuration and what somebody wrote into a
-// manifest by hand is all there.
+// flags looks at the control planes' pods as they run: what was set in kubeadm's configuration and what somebody wrote
+// into a manifest by hand is all there.
 func (r *reading) flags() {
 	if r.config.Etcd.External != nil {
 		r.refuse("Slipway's etcd runs on the control planes: move it there first", "its etcd is external, at %s", strings.Join(r.config.Etcd.External.Endpoints, ", "))
 	}
 	for _, p := range r.system {
 		component := p.Labels["component"]
-		if p.Labels["tier"] != "control-plane" || !slices.Contains([]string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"}, component) {
+		if p.Labels["tier"] != "control-plane" || !slices.Contains([]string{"etcd", layout.APIServer, layout.ControllerManager, layout.Scheduler}, component) {
 			continue
 		}
 		login := loginFlags{}
@@ -62,7 +62,7 @@ func (r *reading) flags() {
 					if !ok {
 						value = "true"
 					}
-					if option, ok := strings.CutPrefix(name, "oidc-"); ok && component == "kube-apiserver" {
+					if option, ok := strings.CutPrefix(name, "oidc-"); ok && component == layout.APIServer {
 						login[option] = append(login[option], value)
 						continue
 					}
@@ -73,7 +73,7 @@ func (r *reading) flags() {
 				r.tell("%s: the variable %s of the environment is not set by Slipway", component, e.Name)
 			}
 		}
-		if component == "kube-apiserver" {
+		if component == layout.APIServer {
 			r.login(p.Spec.NodeName, login)
 		}
 	}
@@ -88,9 +88,9 @@ func (r *reading) flag(component, node, name, value string) {
 	}
 	switch component + " " + name {
 	case "kube-apiserver secure-port":
-		expect(strconv.Itoa(apiPort))
+		expect(strconv.Itoa(layout.APIServerPort))
 	case "kube-apiserver etcd-servers":
-		expect("https://127.0.0.1:2379")
+		expect("https://" + layout.Loopback(layout.EtcdClientPort))
 	case "kube-apiserver authorization-mode":
 		expect("Node,RBAC")
 	case "kube-apiserver enable-admission-plugins":
@@ -135,8 +135,8 @@ func (r *reading) otherFlag(component, name, value string) {
 		return name == pattern || open && strings.HasPrefix(name, rest)
 	}
 	switch {
-	case slices.Contains(usual(component), name):
-	case slices.ContainsFunc(weighty(), matches):
+	case slices.Contains(defaultFlags(component), name):
+	case slices.ContainsFunc(essentialFlags(), matches):
 		r.keep(component, name, value)
 	default:
 		r.tell("%s: --%s=%s is not set by Slipway", component, name, value)

@@ -1,5 +1,5 @@
-// Package kubeadm reads clusters that kubeadm made, and says them as Slipway's file says a cluster: as far as that can be,
-// with what cannot be followed told by name.
+// Package kubeadm reads the configuration of a cluster that kubeadm made, and converts it to a Slipway cluster. It
+// reports each setting that a takeover would change or cannot support.
 package kubeadm
 
 import (
@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	// ConfigName is the ConfigMap in kube-system by which kubeadm knows its cluster.
+	// ConfigName is the name of the ConfigMap in kube-system that holds kubeadm's ClusterConfiguration.
 	ConfigName = "kubeadm-config"
 
 	kubeletConfigName = "kubelet-config"
@@ -25,8 +25,8 @@ const (
 	dnsName           = "coredns"
 )
 
-// Found is a cluster of kubeadm's as its API tells of it.
-type Found struct {
+// Observed is the configuration, nodes and system workloads of a kubeadm cluster, as [Read] got them from its API.
+type Observed struct {
 	config      configuration
 	kubelet     map[string]any
 	proxy       map[string]any
@@ -62,9 +62,10 @@ type configuration struct {
 	} `json:"etcd"`
 }
 
-// Read asks the cluster's API. It is nil where the cluster was not made by kubeadm.
-func Read(ctx context.Context, client *kube.Client) (*Found, error) {
-	f := &Found{kubelet: map[string]any{}, proxy: map[string]any{}}
+// Read fetches the configuration, nodes and system workloads of a kubeadm cluster from its API. It returns nil and no
+// error if the cluster has no kubeadm configuration.
+func Read(ctx context.Context, client *kube.Client) (*Observed, error) {
+	f := &Observed{kubelet: map[string]any{}, proxy: map[string]any{}}
 	text, err := configMap(ctx, client, metav1.NamespaceSystem, ConfigName, "ClusterConfiguration")
 	if err != nil || text == "" {
 		return nil, err
@@ -93,7 +94,7 @@ func Read(ctx context.Context, client *kube.Client) (*Found, error) {
 	return f, f.list(ctx, client)
 }
 
-func (f *Found) list(ctx context.Context, client *kube.Client) error {
+func (f *Observed) list(ctx context.Context, client *kube.Client) error {
 	nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list nodes: %w", err)
@@ -111,7 +112,7 @@ func (f *Found) list(ctx context.Context, client *kube.Client) error {
 		return fmt.Errorf("list Deployments: %w", err)
 	}
 	f.nodes, f.system, f.daemons, f.deployments = nodes.Items, pods.Items, daemons.Items, deployments.Items
-	if d := Flannel(f.daemons); d != nil {
+	if d := FlannelDaemonSet(f.daemons); d != nil {
 		f.flannelConf, err = configMap(ctx, client, d.Namespace, "kube-flannel-cfg", "net-conf.json")
 	}
 	return err
@@ -129,8 +130,8 @@ func configMap(ctx context.Context, client *kube.Client, namespace, name, key st
 	return m.Data[key], nil
 }
 
-// Flannel is the DaemonSet of upstream's flannel, nil where there is none.
-func Flannel(daemons []appsv1.DaemonSet) *appsv1.DaemonSet {
+// FlannelDaemonSet returns the DaemonSet of upstream flannel among daemons, or nil if there is none.
+func FlannelDaemonSet(daemons []appsv1.DaemonSet) *appsv1.DaemonSet {
 	i := slices.IndexFunc(daemons, func(d appsv1.DaemonSet) bool { return d.Name == "kube-flannel-ds" || d.Name == "kube-flannel" })
 	if i < 0 {
 		return nil

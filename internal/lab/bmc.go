@@ -24,7 +24,8 @@ import (
 	"github.com/slipway/slipway/distro/kube/bmc/emulator"
 )
 
-// bmc is the lab's one management controller: a process that serves Redfish on the bridge's address. Each machine is a system of it.
+// bmc is the lab's one management controller: a process that serves Redfish on the bridge's address. Each machine is a
+// system of it.
 type bmc struct{ lab *Lab }
 
 const bmcPort = 8623
@@ -104,7 +105,8 @@ func (b bmc) stop() error {
 	return err
 }
 
-// ServeBMC serves Redfish on the socket that is this process's standard input, until ctx ends. It is for Config.BMC to call.
+// ServeBMC serves the lab's emulated Redfish BMC on the listening socket that is this process's standard input, until
+// ctx ends. The command in [Config.BMC] calls it.
 func ServeBMC(ctx context.Context, l *Lab) error {
 	b := bmc{l}
 	password, err := ensurePassword(b.password())

@@ -15,9 +15,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Up makes the lab that c describes and returns when every machine answers. On a lab that exists it
-// starts what is off and adds the machines that are new; it never changes or removes a machine.
-// When it fails or is cancelled, what it made stays for the next Up, or for Down.
+// Up creates the lab that c describes, and waits until every machine has booted. In an existing lab, it starts stopped
+// machines and adds new ones, but never changes or removes a machine. After a failure, a later Up continues, or
+// [Lab.Down] cleans up. It needs root.
 func Up(ctx context.Context, c Config, sink event.Sink) (*Lab, error) {
 	begin := time.Now()
 	c, err := c.complete()
@@ -90,7 +90,8 @@ func (l *Lab) add(machines []Machine) error {
 		case err != nil:
 			l.state.include(m)
 		case have.LoopDisk != m.LoopDisk:
-			return fmt.Errorf("machine %s exists with --loop-disks=%t: use the same, or take the lab down first", m.Name, have.LoopDisk)
+			return fmt.Errorf("machine %s exists with --loop-disks=%t: use the same, or take the lab down first",
+				m.Name, have.LoopDisk)
 		case have.Machine != m:
 			return fmt.Errorf("machine %s exists with %s, %d bytes of memory and %g processors (0 is no limit), not with %s, %d and %g: take the lab down first",
 				m.Name, have.Address, have.Memory, have.CPUs, m.Address, m.Memory, m.CPUs)
@@ -129,10 +130,10 @@ func awaitAll(ctx context.Context, machines []instance, sink event.Sink) error {
 }
 
 func (l *Lab) makeLocked(ctx context.Context) error {
-	if _, err := ensureKey(l.PrivateKey(), "slipway lab "+l.state.Name); err != nil {
+	if _, err := ensureKey(l.PrivateKeyPath(), "slipway lab "+l.state.Name); err != nil {
 		return err
 	}
-	if _, err := ensurePassword(l.SudoPassword()); err != nil {
+	if _, err := ensurePassword(l.SudoPasswordPath()); err != nil {
 		return err
 	}
 	if err := l.writeClientFiles(); err != nil {

@@ -10,12 +10,12 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Drill answers with a drill's report as tables, or as JSON.
+// Drill prints a drill's report as tables, or as JSON.
 func (o *Output) Drill(r *report.Report) error {
 	if o.format == JSON {
 		return o.document(r)
 	}
-	_, err := io.WriteString(look.Tame(o.out.W), drillText{o.out.Look}.report(r))
+	_, err := io.WriteString(look.NewSafeWriter(o.out.W), drillText{o.out.Look}.report(r))
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
@@ -23,7 +24,6 @@ type Failure struct {
 
 // Errors may tell more of themselves, found with errors.As.
 type (
-	located  interface{ Node() string }
 	remedied interface{ Remedy() string }
 	// diagnosed is an error that shows the lines of the user's file that it is about.
 	diagnosed interface {
@@ -53,10 +53,10 @@ func (o *Output) Error(err error) {
 	var d diagnosed
 	if errors.As(err, &d) && len(Failures(err)) == 1 {
 		width, _ := o.err.Size()
-		_ = d.Format(look.Tame(o.err.W), width, o.err.Color)
+		_ = d.Format(look.NewSafeWriter(o.err.W), width, o.err.Color)
 		return
 	}
-	_, _ = io.WriteString(look.Tame(o.err.W), failureText(o.err, Failures(err)))
+	_, _ = io.WriteString(look.NewSafeWriter(o.err.W), failureText(o.err, Failures(err)))
 }
 
 // Failures lists the errors joined in err, without repetitions, sorted by node and text.
@@ -103,14 +103,7 @@ func leaves(err error, prefix string) []Failure {
 		}
 		return out
 	}
-	f := Failure{Error: prefix + err.Error()}
-	if l := located(nil); errors.As(err, &l) {
-		f.Node = l.Node()
-	}
-	if r := remedied(nil); errors.As(err, &r) {
-		f.Remedy = r.Remedy()
-	}
-	return []Failure{f}
+	return []Failure{{Error: prefix + err.Error(), Node: exit.Node(err), Remedy: exit.Remedy(err)}}
 }
 
 func failureText(s look.Stream, failures []Failure) string {

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
@@ -48,7 +47,7 @@ func (r *Upgrade) refresh(ctx context.Context) (heard bool, err error) {
 	for _, n := range hereFirst(r.Fleet, r.Cluster.ControlPlanes()) {
 		client, err := r.APIAt(ctx, n.Address)
 		if err != nil {
-			reasons = append(reasons, &fleet.NodeError{Name: n.Name, Err: err})
+			reasons = append(reasons, fleet.NodeError(n.Name, err))
 			continue
 		}
 		if err := r.readDeclaration(ctx, client.Typed); err != nil {
@@ -148,7 +147,7 @@ func examine(ctx context.Context, f *fleet.Fleet) (warnings []string, err error)
 // spareImages keeps old images on m: until the whole cluster is upgraded, its pods run from them, and could not start again on m after a reboot.
 func spareImages(m *fleet.Machine) {
 	m.Changes = slices.DeleteFunc(m.Changes, func(c node.Change) bool {
-		old := c.Action == node.Delete && strings.HasPrefix(c.ID, "image ")
+		old := c.Action == node.Delete && c.ID.Kind() == node.KindImage
 		if old {
 			m.State.Spared = append(m.State.Spared, c.ID)
 		}

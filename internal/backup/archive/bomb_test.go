@@ -45,15 +45,14 @@ func TestBomb(t *testing.T) {
 		t.Fatalf("this is no bomb: it has %d bytes", a.Size())
 	}
 	dir := t.TempDir()
-	var large *TooLargeError
-	if err := a.ExtractSnapshot(filepath.Join(dir, "etcd.db"), 100<<20); !errors.As(err, &large) || large.Size != 300<<20+sha256.Size {
+	if err := a.ExtractSnapshot(filepath.Join(dir, "etcd.db"), 100<<20); !errors.Is(err, ErrTooLarge) || !strings.Contains(err.Error(), "unpacks to 300 MiB") {
 		t.Errorf("got %v", err)
 	}
 	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
 		t.Errorf("%v is left, %v", left, err)
 	}
 	var out counter
-	if err := a.WriteSnapshot(&out, 100<<20); !errors.As(err, &large) || out > 0 {
+	if err := a.WriteSnapshot(&out, 100<<20); !errors.Is(err, ErrTooLarge) || out > 0 {
 		t.Errorf("%d bytes were written, %v", out, err)
 	}
 	if err := a.WriteSnapshot(&out, 300<<20+sha256.Size); err != nil || out != 300<<20+sha256.Size {
@@ -62,7 +61,7 @@ func TestBomb(t *testing.T) {
 
 	// One that says to be small ends where it said it would.
 	body := bytesOf(t, path)
-	b := resum(t, resigned(body[:len(body)-TailSize], `"size": 314572832`, `"size": 100000032`))
+	b := resum(t, resigned(body[:len(body)-TrailerSize], `"size": 314572832`, `"size": 100000032`))
 	liar, err := read("a", bytes.NewReader(b), int64(len(b)))
 	if err != nil {
 		t.Fatal(err)
@@ -84,7 +83,7 @@ func (c *counter) Write(p []byte) (int, error) {
 func TestSizesThatCannotBe(t *testing.T) {
 	_, recipient := identity(t)
 	whole := bytesOf(t, write(t, contents(t, recipient)))
-	body := whole[:len(whole)-TailSize]
+	body := whole[:len(whole)-TrailerSize]
 	for size, want := range map[string]string{"4611686018427387904": "expected 1 to", "-1": "expected 1 to", "0": "expected 1 to"} {
 		text := bytes.Replace(body, []byte(`"size": 12320`), []byte(`"size": `+size), 1)
 		manifest := text[block : block+bytes.IndexByte(text[block:], 0)]

@@ -15,16 +15,15 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// How large the entries that are held in memory may be. They are some KiB. And how large a snapshot may say that it is: databases of
-// etcd's are of some GiB at most.
+// Size limits in bytes, for the entries that are held in memory and for the size that a snapshot may claim.
 const (
-	mostManifest = 1 << 20
-	mostSpec     = 4 << 20
-	mostSecrets  = 16 << 20
-	mostSnapshot = 1 << 40
+	maxManifest = 1 << 20
+	maxSpec     = 4 << 20
+	maxSecrets  = 16 << 20
+	maxSnapshot = 1 << 40
 )
 
-// Archive is an archive that is whole. Safe for concurrent use.
+// Archive is an open archive whose checksum has been verified. It is safe for concurrent use.
 type Archive struct {
 	path        string
 	file        io.ReaderAt
@@ -38,8 +37,8 @@ type Archive struct {
 	snapshot    *io.SectionReader // compressed
 }
 
-// Open reads all of the file and compares its sum before it returns: one byte that is not as it was written, or is missing, is a
-// *DamagedError. Close it when done.
+// Open opens the archive at path, and reads the whole file to verify its checksum. It returns a [*DamagedError] if the
+// file was changed or truncated. The caller must close the archive.
 func Open(path string) (*Archive, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -63,16 +62,16 @@ func Open(path string) (*Archive, error) {
 // Close releases the file.
 func (a *Archive) Close() error { return a.close() }
 
-// Manifest says what the archive is.
+// Manifest returns the archive's manifest.
 func (a *Archive) Manifest() Manifest { return a.manifest }
 
-// Spec is the cluster's declaration, in HCL.
+// Spec returns a copy of the cluster file in the archive, in HCL.
 func (a *Archive) Spec() []byte { return bytes.Clone(a.spec) }
 
-// Sum is that of all bytes of the file but its tail, which follows from it, sha256 in hex.
+// Sum returns the SHA-256 checksum of the file without its trailer, in hex.
 func (a *Archive) Sum() string { return a.sum }
 
-// Size of the file in bytes.
+// Size returns the size of the file in bytes.
 func (a *Archive) Size() int64 { return a.size }
 
 func (a *Archive) damaged(format string, args ...any) error {
@@ -84,41 +83,42 @@ func read(path string, file io.ReaderAt, size int64) (*Archive, error) {
 	if err := a.checkSum(); err != nil {
 		return nil, err
 	}
-	body := &counted{r: io.NewSectionReader(file, 0, size-TailSize)}
+	body := &counted{r: io.NewSectionReader(file, 0, size-TrailerSize)}
 	files := tar.NewReader(body)
 	m, err := a.head(files)
 	if err != nil {
 		return nil, err
 	}
 	a.manifest = m
-	if a.spec, err = a.entry(files, specEntry, mostSpec); err != nil {
+	if a.spec, err = a.entry(files, specEntry, maxSpec); err != nil {
 		return nil, err
 	}
-	if a.sealed, err = a.entry(files, secretsEntry, mostSecrets); err != nil {
+	if a.sealed, err = a.entry(files, secretsEntry, maxSecrets); err != nil {
 		return nil, err
 	}
 	if is := (Sums{Spec: hexSum(a.spec), Secrets: hexSum(a.sealed)}); m.Signer != nil && is != m.Sums {
-		return nil, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it", specEntry, secretsEntry)
+		return nil, a.damaged("%s or %s is not the one that its manifest tells of: somebody exchanged it",
+			specEntry, secretsEntry)
 	}
 	h, err := a.next(files, snapshotEntry)
 	if err != nil {
 		return nil, err
 	}
-	if end := body.n + h.Size + filled(h.Size); end != size-TailSize {
+	if end := body.n + h.Size + padding(h.Size); end != size-TrailerSize {
 		return nil, a.damaged("%s does not end where the sum begins", snapshotEntry)
 	}
 	a.snapshot = io.NewSectionReader(file, body.n, h.Size)
 	return a, nil
 }
 
-// head reads the manifest, and holds the signature behind it to the key that it names.
+// head reads the manifest and verifies its signature against the key that the manifest names.
 func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
-	text, err := a.entry(files, manifestEntry, mostManifest)
+	text, err := a.entry(files, manifestEntry, maxManifest)
 	if err != nil {
 		return m, err
 	}
 	if m, err = decodeManifest(text); err != nil {
-		if format := new(FormatError); errors.As(err, &format) {
+		if errors.Is(err, errFormat) {
 			return m, fmt.Errorf("archive %s: %w", a.path, err)
 		}
 		return m, a.damaged("%v", err)
@@ -127,7 +127,7 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 	if err := a.checkSize(m); err != nil || m.Signer == nil {
 		return m, err
 	}
-	signature, err := a.entry(files, signatureEntry, mostSignature)
+	signature, err := a.entry(files, signatureEntry, maxSignature)
 	if err != nil {
 		return m, err
 	}
@@ -139,19 +139,19 @@ func (a *Archive) head(files *tar.Reader) (m Manifest, err error) {
 
 // checkSum compares the file's last bytes with what they must be.
 func (a *Archive) checkSum() error {
-	if a.size < TailSize || a.size%block != 0 {
+	if a.size < TrailerSize || a.size%block != 0 {
 		return a.damaged("it is cut off, or no archive: %d bytes are no whole blocks", a.size)
 	}
-	sum, err := sumOf(a.file, a.size-TailSize)
+	sum, err := sumOf(a.file, a.size-TrailerSize)
 	if err != nil {
 		return err
 	}
-	have := make([]byte, TailSize)
-	if _, err := a.file.ReadAt(have, a.size-TailSize); err != nil {
+	have := make([]byte, TrailerSize)
+	if _, err := a.file.ReadAt(have, a.size-TrailerSize); err != nil {
 		return err
 	}
 	switch {
-	case bytes.Equal(have, tail(sum)):
+	case bytes.Equal(have, trailer(sum)):
 		a.sum = hex.EncodeToString(sum)
 		return nil
 	case !bytes.HasPrefix(have, header(sumEntry, int64(hex.EncodedLen(sha256.Size)+1))):
@@ -160,10 +160,10 @@ func (a *Archive) checkSum() error {
 	return a.damaged("it is damaged: its bytes have the sum %x, and at its end stands another", sum)
 }
 
-// checkSize refuses a file that is larger than what it says to hold can make it: who fetches it would fetch anything.
+// checkSize rejects a file that is larger than its manifest allows, which limits the size of downloads.
 func (a *Archive) checkSize(m Manifest) error {
 	packed := m.Snapshot.Size + m.Snapshot.Size/100 // what cannot be compressed grows by less
-	if most := packed + mostManifest + mostSpec + mostSecrets; a.size > most {
+	if most := packed + maxManifest + maxSpec + maxSecrets; a.size > most {
 		return a.damaged("it has %d bytes, and by %s it can have %d at most", a.size, manifestEntry, most)
 	}
 	return nil
@@ -197,7 +197,7 @@ func (a *Archive) entry(files *tar.Reader, name string, most int64) ([]byte, err
 	return content, nil
 }
 
-// counted knows how far it was read. It cannot seek, so that tar reads headers and no further.
+// counted counts the bytes read. It hides Seek, so that the count is the tar reader's position.
 type counted struct {
 	r io.Reader
 	n int64
@@ -209,12 +209,11 @@ func (c *counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteSnapshot writes etcd's snapshot, with the sum behind it as etcd sent it, to w. One that says that it has more than most bytes is
-// a *TooLargeError, before anything is written: some KiB can unpack to any size, and what the archive says of itself is no limit. An
-// error after the last byte is possible: what was written counts only when it returns nil.
+// WriteSnapshot decompresses the etcd snapshot to w and verifies its checksum. If the snapshot is larger than most
+// bytes, WriteSnapshot writes nothing and returns [ErrTooLarge]. The output is valid only if the error is nil.
 func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 	if size := a.manifest.Snapshot.Size; size > most {
-		return &TooLargeError{Path: a.path, Size: size, Most: most}
+		return tooLargeError(a.path, size, most)
 	}
 	unpacked, err := blob.Decompress(io.NewSectionReader(a.snapshot, 0, a.snapshot.Size()))
 	if err != nil {
@@ -231,12 +230,13 @@ func (a *Archive) WriteSnapshot(w io.Writer, most int64) error {
 		return a.damaged("%s: %v", snapshotEntry, err)
 	}
 	if got := hex.EncodeToString(h.Sum(nil)); n != a.manifest.Snapshot.Size || got != a.manifest.Snapshot.SHA256 {
-		return a.damaged("%s is not the snapshot that the manifest tells of: sha256 %s, expected %s", snapshotEntry, got, a.manifest.Snapshot.SHA256)
+		return a.damaged("%s is not the snapshot that the manifest tells of: sha256 %s, expected %s",
+			snapshotEntry, got, a.manifest.Snapshot.SHA256)
 	}
 	return nil
 }
 
-// failing tells what the disk says apart from what the archive does.
+// failing records the writer's error, to distinguish it from damage to the archive.
 type failing struct {
 	w   io.Writer
 	err error
@@ -247,7 +247,7 @@ func (f *failing) Write(p []byte) (n int, err error) {
 	return n, f.err
 }
 
-// ExtractSnapshot is WriteSnapshot to a file at path, mode 0600, which is whole or not there.
+// ExtractSnapshot is like [Archive.WriteSnapshot], but atomically writes a file at path, with mode 0600.
 func (a *Archive) ExtractSnapshot(path string, most int64) (err error) {
 	out, err := durable.Create(path, 0o600)
 	if err != nil {

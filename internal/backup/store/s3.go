@@ -18,17 +18,17 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
-// Bucket is where in an object store archives go, and how it is reached. Nothing in it is secret.
+// Bucket is the location of archives in an object store, with the connection settings. It holds no secrets.
 type Bucket struct {
 	Endpoint string `json:"endpoint"` // host, or host:port
 	Name     string `json:"bucket"`
-	Prefix   string `json:"prefix,omitempty"` // without slashes at its ends
+	Prefix   string `json:"prefix,omitempty"` // no leading or trailing slash
 	Region   string `json:"region"`
 	Insecure bool   `json:"insecure,omitempty"` // plain HTTP
 	CA       []byte `json:"ca,omitempty"`       // PEM; nil for the system's authorities
 }
 
-// ParseBucket reads s3://BUCKET or s3://BUCKET/PREFIX; ok is false for anything that does not begin so.
+// ParseBucket parses s3://BUCKET or s3://BUCKET/PREFIX. ok is false if text does not begin with s3://.
 func ParseBucket(text string) (b Bucket, ok bool, err error) {
 	rest, ok := strings.CutPrefix(text, "s3://")
 	if !ok {
@@ -42,20 +42,19 @@ func ParseBucket(text string) (b Bucket, ok bool, err error) {
 	return b, true, nil
 }
 
-// largestPut is the most that S3 takes in one request. What is sent so is there at once or not at all, and nothing is left of a
-// request that was cut off; what is larger goes in parts.
+// largestPut is S3's size limit for a single upload, which is atomic. Larger files use a multipart upload.
 const largestPut = 5 << 30
 
-// mostObjects is how many objects under a prefix are listed. A test lowers it.
-var mostObjects = 100_000
+// maxObjects limits how many objects under a prefix are listed. A test lowers it.
+var maxObjects = 100_000
 
 type s3 struct {
 	Bucket
 	client *minio.Client
 }
 
-// S3 prepares a store in a bucket, with the credentials in the file at path, in the form of AWS's shared credentials. It asks
-// nothing of the server yet.
+// S3 returns a [Store] for the bucket. path names a file in the format of AWS's shared credentials. S3 does not contact
+// the server.
 func S3(b Bucket, path string) (Store, error) {
 	if _, err := os.Stat(path); err != nil {
 		return nil, fmt.Errorf("credentials of %s: %w", s3{Bucket: b}.Path(""), err)
@@ -75,7 +74,8 @@ func S3(b Bucket, path string) (Store, error) {
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
-	client, err := minio.New(b.Endpoint, &minio.Options{Creds: keys, Secure: !b.Insecure, Transport: transport, Region: b.Region, MaxRetries: 4})
+	client, err := minio.New(b.Endpoint,
+		&minio.Options{Creds: keys, Secure: !b.Insecure, Transport: transport, Region: b.Region, MaxRetries: 4})
 	if err != nil {
 		return nil, fmt.Errorf("object store %s: %w", b.Endpoint, err)
 	}
@@ -97,7 +97,7 @@ func (s s3) Put(ctx context.Context, name, path string) error {
 	}
 	if _, err := s.client.StatObject(ctx, s.Name, s.key(name), minio.StatObjectOptions{}); err == nil {
 		return isThere(s, name)
-	} else if err = s.told(name, err); !errors.Is(err, fs.ErrNotExist) {
+	} else if err = s.wrapError(name, err); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	f, err := os.Open(path)
@@ -113,7 +113,7 @@ func (s s3) Put(ctx context.Context, name, path string) error {
 	how.SetMatchETagExcept("*") // servers that know it refuse what somebody else has put there meanwhile
 	put, err := s.client.PutObject(ctx, s.Name, s.key(name), f, info.Size(), how)
 	if err != nil {
-		return s.told(name, err)
+		return s.wrapError(name, err)
 	}
 	if put.Size != info.Size() {
 		return fmt.Errorf("write %s: %d of %d bytes", s.Path(name), put.Size, info.Size())
@@ -129,12 +129,12 @@ func (s s3) List(ctx context.Context) ([]Entry, error) {
 	seen := 0
 	for o := range s.client.ListObjects(ctx, s.Name, minio.ListObjectsOptions{Prefix: prefix}) {
 		if o.Err != nil {
-			return nil, s.told("", o.Err)
+			return nil, s.wrapError("", o.Err)
 		}
-		if seen++; seen > mostObjects {
-			return nil, fmt.Errorf("object store %s: %s holds more than %d objects: give archives a prefix of their own", s.Endpoint, s.Path(""), mostObjects)
+		if seen++; seen > maxObjects {
+			return nil, fmt.Errorf("object store %s: %s holds more than %d objects: give archives a prefix of their own", s.Endpoint, s.Path(""), maxObjects)
 		}
-		if name := strings.TrimPrefix(o.Key, prefix); plain(name) {
+		if name := strings.TrimPrefix(o.Key, prefix); validName(name) {
 			out = append(out, Entry{name, o.Size, o.LastModified})
 		}
 	}
@@ -162,7 +162,7 @@ func (s s3) Read(ctx context.Context, name string, offset, length int64) (io.Rea
 	// Unlike GetObject, one request and its answer: GetObject makes its own when it is read.
 	body, _, _, err := minio.Core{Client: s.client}.GetObject(ctx, s.Name, s.key(name), how)
 	if err != nil {
-		return nil, s.told(name, err)
+		return nil, s.wrapError(name, err)
 	}
 	if length < 0 {
 		return body, nil
@@ -179,18 +179,19 @@ func (s s3) Delete(ctx context.Context, name string) error {
 	}
 	// S3 deletes what is not there without a word.
 	if _, err := s.client.StatObject(ctx, s.Name, s.key(name), minio.StatObjectOptions{}); err != nil {
-		return s.told(name, err)
+		return s.wrapError(name, err)
 	}
-	return s.told(name, s.client.RemoveObject(ctx, s.Name, s.key(name), minio.RemoveObjectOptions{}))
+	return s.wrapError(name, s.client.RemoveObject(ctx, s.Name, s.key(name), minio.RemoveObjectOptions{}))
 }
 
-// told is err as the errors of a Store are, with what it is about.
-func (s s3) told(name string, err error) error {
+// wrapError converts an S3 error into the errors that [Store] documents.
+func (s s3) wrapError(name string, err error) error {
 	if err == nil {
 		return nil
 	}
 	switch answer := minio.ToErrorResponse(err); {
-	case answer.Code == minio.NoSuchKey || name != "" && answer.Code != minio.NoSuchBucket && answer.StatusCode == http.StatusNotFound:
+	case answer.Code == minio.NoSuchKey ||
+		name != "" && answer.Code != minio.NoSuchBucket && answer.StatusCode == http.StatusNotFound:
 		return notThere(s, name)
 	case answer.Code == minio.PreconditionFailed || answer.StatusCode == http.StatusPreconditionFailed:
 		return isThere(s, name)

@@ -11,33 +11,26 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Selection is what the command line names. The zero Selection is everything.
+// Selection selects objects by namespace, kind and name, as kubectl's arguments do. The zero value selects everything.
 type Selection struct {
 	Namespace string
-	Names     []string // KIND/NAME, or KIND for all of it
+	Names     []string // KIND/NAME, or KIND for all objects of a kind
 }
 
-// NotFoundError is something that was named, and is not in the archive.
-type NotFoundError struct{ What string }
-
-func (e *NotFoundError) Error() string { return "the archive has no " + e.What }
-
-// Remedy names the two usual reasons.
-func (*NotFoundError) Remedy() string {
-	return "check the name and -n; if the backup was taken after the deletion, use an older one: slipway etcd backups lists them"
+// notFoundError returns the error about something that was named and is not in the archive.
+func notFoundError(what string) error {
+	return exit.New(exit.Input, "the archive has no "+what, "check the name and -n; "+
+		"if the backup was taken after the deletion, use an older one: slipway etcd backups lists them")
 }
 
-// ExitCode is for exit.Code.
-func (*NotFoundError) ExitCode() int { return exit.Input }
-
-// Of lists the selected objects. Each name must match some.
+// Of returns the objects in s that sel selects. It returns an error if the namespace or a name matches nothing.
 func (sel Selection) Of(s *Set) ([]*Object, error) {
 	if sel.Namespace != "" && s.byKey[key{namespaceKind, "", sel.Namespace}] == nil {
-		return nil, &NotFoundError{"namespace " + sel.Namespace}
+		return nil, notFoundError("namespace " + sel.Namespace)
 	}
 	for _, name := range sel.Names {
-		if !slices.ContainsFunc(s.all, func(o *Object) bool { return sel.calls(name, o) }) {
-			return nil, &NotFoundError{name}
+		if !slices.ContainsFunc(s.all, func(o *Object) bool { return sel.matches(name, o) }) {
+			return nil, notFoundError(name)
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(s.all), func(o *Object) bool { return !sel.has(o) }), nil
@@ -45,31 +38,32 @@ func (sel Selection) Of(s *Set) ([]*Object, error) {
 
 func (sel Selection) has(o *Object) bool {
 	if len(sel.Names) > 0 {
-		return slices.ContainsFunc(sel.Names, func(name string) bool { return sel.calls(name, o) })
+		return slices.ContainsFunc(sel.Names, func(name string) bool { return sel.matches(name, o) })
 	}
 	return sel.Namespace == "" || o.GetNamespace() == sel.Namespace || o.key() == key{namespaceKind, "", sel.Namespace}
 }
 
-// calls goes by kubectl's rules: a kind has several names, and without -n the namespace is "default".
-func (sel Selection) calls(typed string, o *Object) bool {
+// matches reports whether the argument typed names o. As in kubectl, a kind has several names, and the namespace defaults
+// to "default".
+func (sel Selection) matches(typed string, o *Object) bool {
 	kind, name, one := strings.Cut(typed, "/")
 	kind, group, grouped := strings.Cut(strings.ToLower(kind), ".")
 	return slices.Contains(o.of.Names, kind) && (!grouped || group == o.of.Resource.Group) && (!one || name == o.GetName()) &&
 		(o.GetNamespace() == "" || o.GetNamespace() == cmp.Or(sel.Namespace, metav1.NamespaceDefault))
 }
 
-// containers are the objects whose deletion takes o along: its namespace and its definition.
+// containers returns the keys of o's namespace and CustomResourceDefinition. Deleting either deletes o.
 func containers(o *Object) []key {
 	return []key{{namespaceKind, "", o.GetNamespace()}, {definitionKind, "", o.of.Resource.GroupResource().String()}}
 }
 
-// ownerIn is nil if s does not have the owner.
+// ownerIn returns o's owner in s, or nil.
 func ownerIn(s *Set, o *Object, owner metav1.OwnerReference) *Object {
 	kind := schema.FromAPIVersionAndKind(owner.APIVersion, owner.Kind).GroupKind().String()
 	return cmp.Or(s.byKey[key{kind, o.GetNamespace(), owner.Name}], s.byKey[key{kind, "", owner.Name}])
 }
 
-// withDependents adds to chosen what was deleted along with them.
+// withDependents returns chosen, and the objects that would have been deleted along with them.
 func withDependents(past *Set, chosen []*Object) []*Object {
 	dependents, has := map[key][]*Object{}, map[*Object]bool{}
 	for _, o := range past.all {

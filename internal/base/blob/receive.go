@@ -15,13 +15,12 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// staleAfter is the age at which what a killed Receive left behind is swept away: longer than any
-// one blob takes over a link on which an apply still makes sense.
+// staleAfter is the age at which the temporary file of an interrupted transfer is deleted.
 const staleAfter = time.Hour
 
 // Receive stores the blobs of a tar stream whose entries are named by EntryName, to the stream's end.
-// Each is checked while it is written and appears only once it is whole: a changed byte is a
-// *CorruptError, and blobs before it stay. A blob that is there already is replaced.
+// Each is checked while it is written and appears only once it is whole: a changed byte is
+// [ErrCorrupt], and blobs before it stay. A blob that is there already is replaced.
 //
 // A blob is on the disk before it gets its name, so a power cut leaves no partial one. A stream cut
 // off between two entries is no error here; ask Missing for what did not come.
@@ -51,7 +50,7 @@ func (s Store) Receive(r io.Reader) error {
 	}
 }
 
-// Put stores one blob as Receive does.
+// Put stores the content of r as the blob with digest d, atomically. It fails if the content does not match d.
 func (s Store) Put(d string, r io.Reader) error {
 	if err := s.prepare(); err != nil {
 		return err
@@ -88,7 +87,7 @@ func (s Store) store(d string, r io.Reader) (err error) {
 		return fmt.Errorf("blob %s: %w", d, err)
 	}
 	if got := hash.Digest().String(); got != d {
-		return &CorruptError{Digest: d, Got: got}
+		return CorruptError(d, got)
 	}
 	if err := durable.Rename(tmp.Name(), path); err != nil {
 		return fmt.Errorf("blob %s: %w", d, err)

@@ -10,15 +10,17 @@ import (
 	"github.com/slipway/slipway/internal/bundle/overlay"
 )
 
-// List finds a package as p is compiled with it. Go downloads its module if needed, and checks the module's sum.
-func (c Compiler) List(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
+// FindPackage runs go list with p's modfile and build tags, and returns the package that pattern names. Go downloads the
+// module if needed.
+func (c Compiler) FindPackage(ctx context.Context, p Part, pattern string) (overlay.Package, error) {
 	args := slices.Concat([]string{"list", "-find", "-json"}, p.buildFlags(), []string{pattern})
 	cmd := c.command(ctx, p, args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w\n%s", pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
+		return overlay.Package{}, fmt.Errorf("go list %s in %s: %w\n%s",
+			pattern, cmd.Dir, err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	var found overlay.Package
 	if err := json.Unmarshal(out, &found); err != nil {
@@ -31,7 +33,7 @@ func (c Compiler) List(ctx context.Context, p Part, pattern string) (overlay.Pac
 func (c Compiler) writeOverlay(ctx context.Context, p Part, dir string) (string, error) {
 	var packages []overlay.Package
 	for _, path := range append([]string{p.Upstream}, p.Mains...) {
-		found, err := c.List(ctx, p, path)
+		found, err := c.FindPackage(ctx, p, path)
 		if err != nil {
 			return "", err
 		}

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// key is the public half of the key that signs releases, in base64. Only cmd/release sets it, through the linker: a program that was built
-// in another way is as local as its bundles.
+// key is the public half of the key that signs releases, in base64. Only cmd/release sets it, through the linker: a
+// program that was built in another way is as local as its bundles.
 var key string
 
-// Key is the fingerprint of the key that this program's release was signed with; "" if it was built locally.
+// Key returns the fingerprint of the release key that is linked into this program, or "" for a local build.
 func Key() (string, error) {
 	if key == "" {
 		return "", nil
@@ -30,8 +30,9 @@ func Key() (string, error) {
 	return ssh.FingerprintSHA256(public), nil
 }
 
-// SignedBy is the fingerprint of the key that signed the message. Whether that key is to be trusted is another question.
-func SignedBy(namespace string, message, signature []byte) (string, error) {
+// VerifySignature verifies an armored SSH signature of message in the given namespace, and returns the fingerprint of the
+// signing key. The caller must decide whether to trust that key.
+func VerifySignature(namespace string, message, signature []byte) (string, error) {
 	s, err := sshsig.Unarmor(signature)
 	if err != nil {
 		return "", fmt.Errorf("unreadable signature: %w", err)

@@ -21,19 +21,6 @@ func (o Object) String() string {
 	return o.Kind + " " + strings.TrimPrefix(o.Namespace+"/"+o.Name, "/")
 }
 
-// NotFoundError is an object that the cluster does not have.
-type NotFoundError struct{ Object }
-
-func (e *NotFoundError) Error() string { return "there is no " + e.String() }
-
-// Remedy lists those that there are.
-func (e *NotFoundError) Remedy() string {
-	return "kubectl get " + e.Kind + " -A lists them; -n names the namespace"
-}
-
-// ExitCode is for exit.Code.
-func (*NotFoundError) ExitCode() int { return exit.Input }
-
 // Explain returns why o does not work. It checks the object's steps up to the first that fails, and finds the root
 // cause of that failure. Unlike [Cluster], it also reports a failure that has only just begun.
 // For the zero Object, or if the API could not be read, it returns the findings of the whole cluster. It returns an
@@ -52,7 +39,8 @@ func Explain(e *Evidence, o Object) (*status.Diagnosis, error) {
 		}
 		return d, nil
 	} else if steps == nil {
-		return nil, &NotFoundError{o}
+		return nil, exit.New(exit.Input, "there is no "+o.String(),
+			"kubectl get "+o.Kind+" -A lists them; -n names the namespace")
 	}
 	path, chain := follow(steps)
 	if len(chain) > 0 {

@@ -98,8 +98,8 @@ func (p part) needs() []part {
 // programKind returns the kind of the named service or static pod, or symptom if the name is unknown.
 func programKind(name string) kind {
 	if k, ok := map[string]kind{
-		"containerd": containerRuntime, "kubelet": kubelet, "etcd": etcdProcess, "kube-apiserver": apiServer,
-		"kube-controller-manager": controllerManager, "kube-scheduler": scheduler, "haproxy": haproxy, "keepalived": keepalived,
+		"containerd": containerRuntime, "kubelet": kubelet, "etcd": etcdProcess, layout.APIServer: apiServer,
+		layout.ControllerManager: controllerManager, layout.Scheduler: scheduler, "haproxy": haproxy, "keepalived": keepalived,
 	}[name]; ok {
 		return k
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/hcl/v2/hclsyntax"
 )
 
-// Block is one block of the file whose names have been checked against its type.
-// Its attributes are not evaluated yet: a node's depend on for_each.
+// Block is a block of the file whose names have been checked against its [BlockType]. Its attributes are not evaluated
+// yet: a [Section] evaluates them.
 type Block struct {
 	typ        *BlockType
 	Label      string // "" without one
@@ -77,7 +77,7 @@ func (r *Reader) readLabel(child *hclsyntax.Block, t *BlockType, b *Block) {
 	}
 }
 
-// Unlabelled reports whether b lacks the label that it should have, which has been reported.
+// Unlabelled reports whether b has no label. If its type needs one, that error has been reported already.
 func (b *Block) Unlabelled() bool { return b.Label == "" && b.LabelRange == hcl.Range{} }
 
 func (r *Reader) unknownAttribute(a *hclsyntax.Attribute, t *BlockType) {
@@ -107,7 +107,7 @@ func (r *Reader) unknownAttribute(a *hclsyntax.Attribute, t *BlockType) {
 		return
 	}
 	r.ErrorAbout(a.NameRange, "Unknown attribute", a.Name, "There is no such attribute in %s.%s%s",
-		t.Name, hint, Takes("attributes", t.AttributeNames()))
+		t.Name, hint, ListValid("attributes", t.AttributeNames()))
 }
 
 // holding shows the blocks in t that have an attribute of that name; "" if there is none.
@@ -142,11 +142,12 @@ func (r *Reader) unknownBlock(child *hclsyntax.Block, t *BlockType) {
 		}
 	}
 	r.ErrorAbout(child.TypeRange, "Unknown block", child.Type, "There is no such block in %s.%s%s",
-		t.Name, Suggest(child.Type, t.blockNames()), Takes("blocks", t.blockNames()))
+		t.Name, Suggest(child.Type, t.blockNames()), ListValid("blocks", t.blockNames()))
 }
 
-// Takes lists what would have been right.
-func Takes(what string, names []string) string {
+// ListValid returns a sentence for an error message, with a leading space: " It takes the attributes a, b." what is the
+// plural noun, and names are the valid names.
+func ListValid(what string, names []string) string {
 	if len(names) == 0 {
 		return " It takes no " + what + "."
 	}
@@ -165,7 +166,7 @@ func inOrder(attrs hclsyntax.Attributes) []*hclsyntax.Attribute {
 	return out
 }
 
-// All lists the blocks of one type in b; Only gives the one, or nil.
+// All returns the child blocks of type name, in the file's order.
 func (b *Block) All(name string) []*Block {
 	var out []*Block
 	for _, c := range b.blocks {
@@ -176,6 +177,7 @@ func (b *Block) All(name string) []*Block {
 	return out
 }
 
+// Only returns the first child block of type name, or nil if there is none.
 func (b *Block) Only(name string) *Block {
 	if all := b.All(name); len(all) > 0 {
 		return all[0]

@@ -11,8 +11,8 @@ import (
 	"github.com/zclconf/go-cty/cty"
 )
 
-// literals reports whether every value in body is written out, and says where one is not. What passes can be evaluated without
-// functions and names: it is what it says.
+// literals reports whether every value in body is written out, and says where one is not. What passes can be evaluated
+// without functions and names: it is what it says.
 func (r *Reader) literals(body *hclsyntax.Body, t *BlockType) bool {
 	good := true
 	for _, a := range inOrder(body.Attributes) {
@@ -27,8 +27,8 @@ func (r *Reader) literals(body *hclsyntax.Body, t *BlockType) bool {
 	return good
 }
 
-// literal reports whether expr is a value that is written out. It names what is allowed: kinds of expressions that HCL learns
-// later are refused.
+// literal reports whether expr is a value that is written out. It names what is allowed: kinds of expressions that HCL
+// learns later are refused.
 func literal(expr hclsyntax.Expression) bool {
 	switch e := expr.(type) {
 	case *hclsyntax.LiteralValueExpr:
@@ -48,13 +48,13 @@ func literal(expr hclsyntax.Expression) bool {
 	return false
 }
 
-// takesLines reports whether a setting may be a text of several lines. Whoever reads it takes nothing else.
+// takesLines reports whether the attribute name may be a text of several lines.
 func (t *BlockType) takesLines(name string) bool {
 	if t == nil { // a block that there is not, which is reported later
 		return false
 	}
 	a, _ := t.Attribute(name)
-	return a.Lines
+	return a.Multiline
 }
 
 // ofLines is literal for a text of several lines.
@@ -72,11 +72,11 @@ func literalKey(expr hclsyntax.Expression) bool {
 	return ok && !key.ForceNonLiteral && (hcl.ExprAsKeyword(key.Wrapped) != "" || literal(key.Wrapped))
 }
 
-// Printable reports whether text is one line that shows as what it is: no control characters, such as those that command a terminal,
-// and nothing invisible.
+// Printable reports whether text is valid UTF-8 with only printable characters: no line breaks, control characters or
+// invisible characters.
 func Printable(text string) bool {
 	return utf8.ValidString(text) && !slices.ContainsFunc([]rune(text), func(r rune) bool { return !unicode.IsPrint(r) })
 }
 
-// PrintableLines is Printable for a text of several lines.
+// PrintableLines is like [Printable], but allows newlines.
 func PrintableLines(text string) bool { return Printable(strings.ReplaceAll(text, "\n", "")) }

@@ -11,6 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 const (
@@ -19,18 +21,17 @@ const (
 	healthPort = 8080
 	readyPort  = 8181
 
-	// CanaryReplicas run on as many nodes.
+	// CanaryReplicas is the number of replicas of the canary.
 	CanaryReplicas = 2
 )
 
-// Canary is a workload as people run theirs: two replicas on two nodes, a budget that keeps one of them, a readiness probe, and
-// an end that waits until nobody asks any more. Its program is CoreDNS, which every cluster of Slipway has: of it, only the
-// answers about its health are used.
+// Canary configures the test workload of a drill: a Deployment with a Service, a disruption budget, a readiness probe
+// and a graceful shutdown. It runs CoreDNS, whose image every node has, and uses only its health endpoints.
 type Canary struct {
 	Image    string
 	Replicas int32
-	Anywhere bool     // control planes, too: there are no two workers
-	Not      []string // nodes where it must not run
+	Anywhere bool     // tolerate control planes, for clusters with fewer than two workers
+	Not      []string // nodes where the canary must not run
 }
 
 func marks() map[string]string {
@@ -44,7 +45,8 @@ func named() metav1.ObjectMeta {
 }
 
 func (c Canary) config() *corev1.ConfigMap {
-	corefile := fmt.Sprintf(".:5353 {\n    health :%d {\n        lameduck 8s\n    }\n    ready :%d\n}\n", healthPort, readyPort)
+	corefile := fmt.Sprintf(".:5353 {\n    health :%d {\n        lameduck 8s\n    }\n    ready :%d\n}\n",
+		healthPort, readyPort)
 	return &corev1.ConfigMap{ObjectMeta: named(), Data: map[string]string{"Corefile": corefile}}
 }
 
@@ -90,7 +92,7 @@ func (c Canary) deployment() *appsv1.Deployment {
 		}},
 	}
 	if c.Anywhere {
-		pod.Tolerations = []corev1.Toleration{{Key: "node-role.kubernetes.io/control-plane", Operator: corev1.TolerationOpExists}}
+		pod.Tolerations = []corev1.Toleration{{Key: layout.ControlPlaneRole, Operator: corev1.TolerationOpExists}}
 	}
 	if len(c.Not) > 0 {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{

@@ -1,0 +1,131 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/backup/archive"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/backup/verify"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/bundle/release"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// Reader reads the Kubernetes objects in an archive, after checking who signed the archive.
+type Reader struct {
+	verify.Options
+	Namespace string            // limits what is read, as in kube.Reading
+	Listed    *archive.Manifest // by which the archive was chosen; nil if the user named the file
+	Trust     bool              // the archive needs no known signature
+	Fleet     *fleet.Fleet      // gives the keys, and a control plane to read on; nil for none
+}
+
+// Past holds the Kubernetes objects that were read from an archive.
+type Past struct {
+	Archive  string // file name
+	Taken    time.Time
+	Contents []kube.Collection
+}
+
+// Read returns the Kubernetes objects in the archive at file. It starts a temporary etcd and API server on this machine
+// if it runs Linux and has a suitable bundle, and otherwise on a control plane.
+func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
+	query := verify.Query{Namespace: r.Namespace}
+	if r.Fleet != nil {
+		if err := loadKeys(ctx, r.Fleet); err != nil {
+			return nil, err
+		}
+		r.CAHash = cmp.Or(r.CAHash, r.Fleet.Certs.CAHash())
+		if query.Encryption, err = (&components.Input{Certs: r.Fleet.Certs}).EncryptionFile(); err != nil {
+			return nil, err
+		}
+	}
+	a, err := archive.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	m := a.Manifest()
+	query.Sum = a.Sum()
+	if err := errors.Join(r.trusted(m, filepath.Base(file)), a.Close()); err != nil {
+		return nil, err
+	}
+	past := &Past{Archive: filepath.Base(file), Taken: m.Taken}
+	r.Path, r.Quota = file, config.MaxEtcdQuota
+	past.Contents, err = verify.Read(ctx, r.Options, query)
+	switch {
+	case errors.Is(err, release.ErrUntrusted) && r.Fleet != nil && verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+		// A control plane reads the archive with the programs that it runs already.
+	case !errors.Is(err, verify.ErrNoPrograms):
+		return past, err
+	case r.Fleet == nil || !verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+		return nil, exit.New(exit.Input, err.Error(), "on a Linux machine, name a bundle of Kubernetes "+m.Versions.Kubernetes+" or of the next minor version with --bundle")
+	}
+	if err := Reach(ctx, r.Fleet); err != nil {
+		return nil, err
+	}
+	return past, r.Fleet.EachStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
+		return on.Agent.ReadArchive(ctx, query, file, &past.Contents)
+	})
+}
+
+// trusted refuses what the cluster's authority has not signed: whoever can write to the store could bring his own RoleBindings.
+func (r Reader) trusted(m archive.Manifest, name string) error {
+	called, dated := schedule.TimeOf(name)
+	switch by := m.SignedBy(); {
+	case by != "" && r.CAHash != "" && by != r.CAHash:
+		return exit.New(exit.Input, name+" is of another cluster, or forged: this cluster's authority has not signed it",
+			"use another archive")
+	case r.Listed != nil && (r.Listed.Snapshot != m.Snapshot || r.Listed.Etcd.Cluster != m.Etcd.Cluster):
+		return exit.New(exit.Input, name+" is not the archive that its store has listed",
+			"find out who can write there")
+	case r.Trust:
+	case by == "" || r.CAHash == "":
+		return exit.New(exit.Input, "nothing proves who made "+name,
+			"use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive")
+	case dated && m.Taken.Sub(called).Abs() > schedule.TurnWithin:
+		return exit.New(exit.Input, name+" was taken at another time than its name says: "+m.Taken.Local().Format(time.DateTime),
+			"if it is the one that you want: --trust-archive")
+	}
+	return nil
+}
+
+// Reach connects to the control planes, loads the cluster's keys, and keeps the machines that answer in f. It fails if
+// none answers or they hold no cluster. It does nothing if f already has machines.
+func Reach(ctx context.Context, f *fleet.Fleet) error {
+	if len(f.Machines) > 0 {
+		return nil
+	}
+	err := fleet.ReachControlPlanes(ctx, f)
+	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	unreached := fleet.Unreached(f)
+	if f.Machines = slices.DeleteFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) == 0 {
+		return unreached
+	}
+	if err != nil {
+		return exit.New(exit.Input, "there is no cluster on these machines", "slipway restore makes one from an archive")
+	}
+	return nil
+}
+
+// loadKeys reads the cluster's keys from the state directory, or else from the control planes. It saves nothing.
+func loadKeys(ctx context.Context, f *fleet.Fleet) error {
+	if f.Certs != nil {
+		return nil
+	}
+	if err := f.LoadCerts(); !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	return Reach(ctx, f)
+}

@@ -1,0 +1,57 @@
+package components
+
+import (
+	"strconv"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
+)
+
+// controllerManager runs Kubernetes' controllers against this node's own API server; one of all leads.
+func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
+	if n.Role != config.ControlPlane {
+		return nil, nil
+	}
+	kubeconfig, err := in.kubeconfig(n, pki.ControllerManager)
+	if err != nil {
+		return nil, err
+	}
+	c, path := in.Cluster, kubeconfig.File.Path
+	pod := staticPod{
+		name: layout.ControllerManager, node: n.Name, image: in.Payload.Images["kube"], cpu: "200m",
+		mounts: []mount{{path: layout.PKI}, {path: path, file: true}},
+		inputs: append(in.certFiles(n), kubeconfig),
+		command: in.flagged([]string{
+			layout.ControllerManager,
+			"--kubeconfig=" + path,
+			"--authentication-kubeconfig=" + path,
+			"--authorization-kubeconfig=" + path,
+			"--bind-address=127.0.0.1",
+			"--client-ca-file=" + layout.PKI + "/ca.crt",
+			"--requestheader-client-ca-file=" + layout.PKI + "/front-proxy-ca.crt",
+			"--root-ca-file=" + layout.PKI + "/ca.crt",
+			"--service-account-private-key-file=" + layout.PKI + "/sa.key",
+			"--cluster-signing-cert-file=" + layout.PKI + "/ca.crt",
+			"--cluster-signing-key-file=" + layout.PKI + "/ca.key",
+			"--cluster-name=" + c.Name,
+			"--cluster-cidr=" + c.Network.PodRange(),
+			"--service-cluster-ip-range=" + c.Network.Services.String(),
+			"--allocate-node-cidrs=" + strconv.FormatBool(c.Network.Pods.IsValid()),
+			"--controllers=*,bootstrapsigner,tokencleaner",
+			"--use-service-account-credentials=true",
+			"--leader-elect=true",
+			// A token for each of the forty controllers is asked for one after the other before any of them starts:
+			// with the default of 20 requests per second, that alone takes seconds whenever another one leads.
+			"--kube-api-qps=100",
+			"--kube-api-burst=200",
+			"--profiling=false",
+		}),
+		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
+	}
+	manifest, err := pod.resource()
+	return []node.Resource{kubeconfig, manifest}, err
+}

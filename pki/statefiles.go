@@ -1,0 +1,113 @@
+package pki
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/layout"
+)
+
+// The operator keeps authorities as pki/ca.crt, pki/etcd/ca.crt and so on, as kubeadm does, and the leaves
+// of a node as nodes/NAME/apiserver.crt, nodes/NAME/etcd/server.crt.
+const (
+	sharedDir      = "pki"
+	nodesDir       = "nodes"
+	encryptionFile = sharedDir + "/encryption.key"
+)
+
+// Files returns the certificates and keys of the Set as the files of a state directory, unencrypted and keyed by
+// relative, slash-separated path. The caller must keep them secret. [FromFiles] reads them back.
+func (s *Set) Files() map[string][]byte {
+	out := map[string][]byte{}
+	pair := func(at, public string, kp KeyPair) {
+		out[at+public], out[at+".key"] = kp.Cert, kp.Key
+	}
+	for _, a := range Authorities() {
+		if kp, ok := s.authorities[a.Name]; ok {
+			pair(authorityFile(a), ".crt", kp)
+		}
+	}
+	pair(sharedDir+"/sa", ".pub", s.ServiceAccount)
+	out[encryptionFile] = []byte(base64.StdEncoding.EncodeToString(s.EncryptionKey) + "\n")
+	for node, leaves := range s.leaves {
+		for name, kp := range leaves {
+			pair(leafFile(node, name), ".crt", kp)
+		}
+	}
+	return out
+}
+
+// FromFiles returns the Set that [Set.Files] wrote. It returns an error if a CA, the service account key or the
+// encryption key is missing or invalid. It skips a leaf whose certificate and key do not match, so that [Set.Ensure]
+// issues it again.
+func FromFiles(files map[string][]byte) (*Set, error) {
+	s := newSet()
+	for _, a := range Authorities() {
+		at := authorityFile(a)
+		s.authorities[a.Name] = KeyPair{Cert: files[at+".crt"], Key: files[at+".key"]}
+	}
+	s.ServiceAccount = KeyPair{Cert: files[sharedDir+"/sa.pub"], Key: files[sharedDir+"/sa.key"]}
+	var err error
+	if s.EncryptionKey, err = decodeKey(files[encryptionFile]); err != nil {
+		return nil, fmt.Errorf("%s: %w", encryptionFile, err)
+	}
+	if err := s.check(); err != nil {
+		return nil, err
+	}
+	s.putLeaves(files)
+	return s, nil
+}
+
+// putLeaves takes the leaves among files, whose paths are those of Files. It leaves out pairs that do not match.
+func (s *Set) putLeaves(files map[string][]byte) {
+	for file, cert := range files {
+		at, ok := strings.CutSuffix(file, ".crt")
+		if !ok {
+			continue
+		}
+		node, name, ok := leafOf(at)
+		kp := KeyPair{Cert: cert, Key: files[at+".key"]}
+		if _, err := kp.parse(); ok && err == nil {
+			s.put(node, name, kp)
+		}
+	}
+}
+
+// authorityFile is the authority's path on a node, moved below the operator's directory.
+func authorityFile(a Authority) string {
+	return path.Join(sharedDir, strings.TrimPrefix(a.Path, layout.PKI+"/"))
+}
+
+func leafFile(node, name string) string {
+	if node == "" {
+		return path.Join(sharedDir, name)
+	}
+	return path.Join(nodesDir, node, name)
+}
+
+// leafOf is the inverse of leafFile; it knows the table's leaves and nothing else.
+func leafOf(file string) (node, name string, ok bool) {
+	dir, rest, _ := strings.Cut(file, "/")
+	name = rest
+	if dir == nodesDir {
+		node, name, _ = strings.Cut(rest, "/")
+	}
+	for _, l := range Table() {
+		if l.Name == name && l.Shared == (node == "") && leafFile(node, name) == file {
+			return node, name, true
+		}
+	}
+	return "", "", false
+}
+
+// decodeKey never quotes its input.
+func decodeKey(text []byte) (Secret, error) {
+	key, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(text)))
+	if err != nil {
+		return nil, errors.New("not valid base64")
+	}
+	return key, nil
+}

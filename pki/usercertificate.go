@@ -1,0 +1,81 @@
+package pki
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/slipway/slipway/internal/config"
+)
+
+// The lifetimes of a user's client certificate. Kubernetes cannot revoke a certificate, so it grants access until it
+// expires.
+const (
+	PersonLifetime    = 30 * 24 * time.Hour // the default
+	MinPersonLifetime = 10 * time.Minute    // the minimum of the CertificateSigningRequest API too
+	MaxPersonLifetime = 365 * 24 * time.Hour
+)
+
+// longestName is how many characters X.509 allows in a common name and an organization. Some TLS libraries refuse more.
+const longestName = 64
+
+// Person is a human user of the Kubernetes API, as a client certificate identifies it. RBAC roles are bound to its name
+// or its groups.
+type Person struct {
+	Name   string
+	Groups []string
+}
+
+// Check returns an error if the name or a group is empty, is longer than 64 characters, has unprintable characters or
+// surrounding spaces, or begins with a reserved prefix such as "system:".
+func (p Person) Check() error {
+	errs := []error{checkName("user", p.Name)}
+	for _, group := range p.Groups {
+		errs = append(errs, checkName("group", group))
+	}
+	return errors.Join(errs...)
+}
+
+func checkName(kind, name string) error {
+	hidden := func(r rune) bool { return !unicode.IsPrint(r) }
+	length := utf8.RuneCountInString(name)
+	switch {
+	case name == "":
+		return fmt.Errorf("the name of a %s is empty", kind)
+	case length > longestName:
+		return fmt.Errorf("%s %.20q… has %d characters: a certificate takes names of at most %d", kind, name, length, longestName)
+	case strings.TrimSpace(name) != name || strings.ContainsFunc(name, hidden) || !utf8.ValidString(name):
+		return fmt.Errorf("%s %q begins or ends with a space, or has characters that cannot be seen", kind, name)
+	}
+	for _, own := range config.ReservedNames() {
+		if strings.HasPrefix(name, own) {
+			return fmt.Errorf("%s %q is refused: names that begin with %q belong to the cluster itself, and some have all rights. Choose another name, and bind a role to it", kind, name, own)
+		}
+	}
+	return nil
+}
+
+// IssuePerson issues a client certificate for p, and returns it with its expiry time. The certificate is valid from
+// five minutes before now until lifetime after now, or until the cluster's CA expires if that is earlier. The Set does
+// not store it.
+func (s *Set) IssuePerson(p Person, algorithm string, lifetime time.Duration, now time.Time) (KeyPair, time.Time, error) {
+	if err := p.Check(); err != nil {
+		return KeyPair{}, time.Time{}, err
+	}
+	signers, err := s.signers(now)
+	if err != nil {
+		return KeyPair{}, time.Time{}, err
+	}
+	kp, err := signers[Kubernetes].issue(order{cn: p.Name, groups: p.Groups, usages: leafUsages(Client), algorithm: algorithm}, lifetime, now)
+	if err != nil {
+		return KeyPair{}, time.Time{}, fmt.Errorf("issue the certificate of %s: %w", p.Name, err)
+	}
+	cert, err := kp.parse()
+	if err != nil {
+		return KeyPair{}, time.Time{}, fmt.Errorf("issue the certificate of %s: %w", p.Name, err)
+	}
+	return kp, cert.NotAfter, nil
+}
