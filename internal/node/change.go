@@ -8,6 +8,7 @@ import (
 // Action is what a Change does to its resource.
 type Action string
 
+// The actions of a [Change]. Start and Restart apply to systemd units only.
 const (
 	Create  Action = "create"
 	Update  Action = "update"
@@ -25,19 +26,19 @@ type Change struct {
 	Before string `json:"before,omitempty"`
 	After  string `json:"after,omitempty"`
 	Reason string `json:"reason,omitempty"` // such as "inputs changed: file /etc/containerd/config.toml"
-	Blobs  []Blob `json:"blobs,omitempty"`  // what must be in the machine's blob store first
+	Blobs  []Blob `json:"blobs,omitempty"`  // must be in the machine's blob store before the change is made
 }
 
-// Unfinished is the ID of the change that Diff tells beside others where the machine was converged in parts and never as a whole: it
-// may be all that it should be, and would still go back to what it was before. Converging it as a whole ends that.
+// Unfinished is the [Change.ID] of a pseudo-change. It says that partial states were applied to the machine and no
+// complete one followed, so a revert would still undo them. Converging a complete state clears it.
 const Unfinished = "unfinished change"
 
-// IsUnfinished reports whether changes say so.
+// IsUnfinished reports whether changes contains the [Unfinished] change.
 func IsUnfinished(changes []Change) bool {
 	return slices.ContainsFunc(changes, func(c Change) bool { return c.ID == Unfinished })
 }
 
-// OwnRegistry is the host in the names of Slipway's own images. No image of a user has it.
+// OwnRegistry is the registry host in the names of Slipway's own images. No user's image has it.
 const OwnRegistry = "slipway.local"
 
 // UserImage returns the name of the image with that resource ID, if it is one that a user has added to the bundle.

@@ -1,13 +1,13 @@
 package node
 
-// EtcdData is what a control plane has of its etcd member's data.
+// EtcdData says whether a control plane still has the data of its etcd member.
 type EtcdData string
 
-// What there can be of it.
+// The values of [EtcdData].
 const (
-	NoEtcdData      EtcdData = ""        // it never had any
-	EtcdDataHere    EtcdData = "here"    //
+	NoEtcdData      EtcdData = ""        // the machine never had any
+	EtcdDataHere    EtcdData = "here"    // // the data is in its place
 	EtcdDataAside   EtcdData = "aside"   // Slipway has moved it aside
-	EtcdDataMissing EtcdData = "missing" // it is gone, or its log is; the disk may not be mounted
-	EtcdDataOther   EtcdData = "other"   // what is there belongs to another member, or to a restore that was not finished
+	EtcdDataMissing EtcdData = "missing" // the data or its log is gone; the disk may not be mounted
+	EtcdDataOther   EtcdData = "other"   // the data is another member's, or from an unfinished restore
 )

@@ -6,21 +6,22 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// EtcdCheck is what a machine's etcd data is good for, as a copy of it has shown that was started.
+// EtcdCheck is the result of starting etcd from a copy of a machine's data: whether that works, and how recent the data
+// is.
 type EtcdCheck struct {
-	Data     bool       `json:"data"`              // there is some
-	Broken   string     `json:"broken,omitempty"`  // why etcd does not start from it
-	Untried  string     `json:"untried,omitempty"` // why that could not be found out
-	Last     etcd.Entry `json:"last"`              // of its log
-	Revision int64      `json:"revision"`          // also of broken data, where it can be read; else 0
-	Written  time.Time  `json:"written,omitzero"`  // when it was last written to, to some seconds; zero where nothing in it tells
+	Data     bool       `json:"data"`              // the machine has etcd data
+	Broken   string     `json:"broken,omitempty"`  // why etcd cannot start from the data; "" if it can
+	Untried  string     `json:"untried,omitempty"` // why the check itself failed; "" if it ran
+	Last     etcd.Entry `json:"last"`              // the last entry of the raft log
+	Revision int64      `json:"revision"`          // 0 if it cannot be read; may be set for broken data
+	Written  time.Time  `json:"written,omitzero"`  // approximate time of the last write; zero if unknown
 }
 
-// EtcdRecovery says how a member's data becomes that of a cluster of its own.
+// EtcdRecovery asks a machine to make its etcd member the only one of the cluster, after quorum was lost.
 type EtcdRecovery struct {
-	ID       string `json:"id"`       // of the recovery: data that bears it is never made again by the same one
+	ID       string `json:"id"`       // of the recovery; repeating a request with the same ID changes nothing
 	Member   string `json:"member"`   // the member's name
-	Revision int64  `json:"revision"` // to begin with, later than any that a client can have seen
+	Revision int64  `json:"revision"` // the new revision, above any that a client can have seen
 	// Abandon only deletes the copies that unfinished recoveries have left. The other fields are not used.
 	Abandon bool `json:"abandon,omitempty"`
 }

@@ -1,24 +1,26 @@
 package node
 
-// EtcdRestore says what etcd on a machine is to begin with: the data of a snapshot, in a membership that is new.
+// EtcdRestore asks a machine to replace its etcd data with a snapshot, as a member of a new etcd cluster. The snapshot
+// follows the request on the same stream.
 type EtcdRestore struct {
-	ID       string `json:"id"`       // of the restore: data that bears it is never replaced by the same restore again
-	SHA256   string `json:"sha256"`   // of the snapshot that follows, in hex
+	ID       string `json:"id"`       // of the restore; repeating a request with the same ID changes nothing
+	SHA256   string `json:"sha256"`   // of the snapshot, in hex
 	Size     int64  `json:"size"`     // of the snapshot, in bytes
 	Member   string `json:"member"`   // the member's name
-	Peer     string `json:"peer"`     // URL where it answers the others
+	Peer     string `json:"peer"`     // the member's peer URL
 	Initial  string `json:"initial"`  // NAME=URL,… of all members
-	Token    string `json:"token"`    // of the new membership: members of the one before are strangers to it
-	Revision int64  `json:"revision"` // added to the snapshot's, so that no client has seen a later one
-	Mark     *File  `json:"mark"`     // without which etcd does not start from the data
+	Token    string `json:"token"`    // initial cluster token, which keeps the former members out
+	Revision int64  `json:"revision"` // added to the snapshot's revision, to exceed any that clients saw
+	Mark     *File  `json:"mark"`     // the marker file that etcd needs in its data to start
 }
 
-// Room is how many bytes that takes of the disk, for a while: the snapshot lies beside the data that is made of it.
+// Room returns the free disk space that the restore needs, in bytes: room for the snapshot and for the data made from
+// it.
 func (s EtcdRestore) Room() int64 { return 2*s.Size + 64<<20 }
 
-// EtcdOrigin is what is known of the data that a machine's etcd has.
+// EtcdOrigin says whether a machine has etcd data, which restore or recovery made it, and whether etcd runs.
 type EtcdOrigin struct {
-	ID      string `json:"id,omitempty"`      // of the restore that it came from
-	Member  bool   `json:"member"`            // there is data
-	Running bool   `json:"running,omitempty"` // etcd is at work on it
+	ID      string `json:"id,omitempty"`      // of the restore or recovery; "" for none
+	Member  bool   `json:"member"`            // the member's data directory exists
+	Running bool   `json:"running,omitempty"` // an etcd process runs
 }

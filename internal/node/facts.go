@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Facts is what a machine says of itself. Gathered in one call, it holds no secrets.
+// Facts describes a machine: its operating system, hardware, network and cluster membership. It holds no secrets. Some
+// fields are filled only if the [Ask] requests them.
 type Facts struct {
 	Time         time.Time         `json:"time"`
 	Hostname     string            `json:"hostname"`
@@ -23,29 +24,31 @@ type Facts struct {
 	MemoryBytes  int64             `json:"memoryBytes"`
 	DiskFree     map[string]int64  `json:"diskFree"` // bytes free by path: /, /var/lib/containerd, /var/lib/etcd, /var/lib/kubelet
 	DiskTotal    map[string]int64  `json:"diskTotal"`
-	FileSystem   map[string]uint64 `json:"fileSystem"`            // device number by path: equal where one file system holds both
-	SyncTime     time.Duration     `json:"syncTime,omitempty"`    // of a small write where etcd's data goes, 99 of 100; 0 where it was not asked for, or a cluster's node runs
-	Swap         []string          `json:"swap"`                  // active swap devices and files
-	Addresses    map[string]string `json:"addresses"`             // address → interface
-	MTU          map[string]int    `json:"mtu"`                   // interface → MTU
-	Resolvers    []string          `json:"resolvers"`             // nameservers of ResolvConf that are not loopback
-	ResolvConf   string            `json:"resolvConf"`            // file for the kubelet: /run/systemd/resolve/resolv.conf under systemd-resolved
-	Roots        string            `json:"roots"`                 // file of the authorities that its programs trust; "" where there is none
-	Missing      []string          `json:"missing"`               // kernel features or programs looked for and absent: "overlay", "br_netfilter", …
-	Modular      bool              `json:"modular"`               // kernel with loadable modules
-	Ports        map[int]string    `json:"ports"`                 // listening TCP ports of those asked for → process name
-	Leftovers    []string          `json:"leftovers"`             // paths of another tool's cluster: /etc/kubernetes/…, /var/lib/etcd/member
-	Cluster      string            `json:"cluster"`               // State.Cluster last converged here; "" on a bare machine
-	ClusterName  string            `json:"clusterName,omitempty"` // State.ClusterName last converged here
-	Node         string            `json:"node"`                  // State.Node last converged here
-	Unreachable  map[string]string `json:"unreachable"`           // asked-for addresses without a route → error
-	Running      []string          `json:"running"`               // asked-for programs of which a process lives
-	Connected    []netip.AddrPort  `json:"connected"`             // asked-for servers to which a TCP connection is open
-	EtcdData     EtcdData          `json:"etcdData,omitempty"`    // on a control plane
-	EtcdUser     Account           `json:"etcdUser"`              // whom etcd runs as, there already or yet to be made
-	Copy         bool              `json:"copy,omitempty"`        // its cluster was restored, and the original may still run
+	FileSystem   map[string]uint64 `json:"fileSystem"` // device number by path: equal where one file system holds both
+	// SyncTime is the 99th percentile of the fsync latency on etcd's disk. It is 0 unless [Ask.Sync] was set and the
+	// machine is in no cluster.
+	SyncTime    time.Duration     `json:"syncTime,omitempty"`
+	Swap        []string          `json:"swap"`                  // active swap devices and files
+	Addresses   map[string]string `json:"addresses"`             // address → interface
+	MTU         map[string]int    `json:"mtu"`                   // interface → MTU
+	Resolvers   []string          `json:"resolvers"`             // nameservers of ResolvConf that are not loopback
+	ResolvConf  string            `json:"resolvConf"`            // file for the kubelet: /run/systemd/resolve/resolv.conf under systemd-resolved
+	Roots       string            `json:"roots"`                 // path of the system's CA certificates; "" if there are none
+	Missing     []string          `json:"missing"`               // kernel features or programs looked for and absent: "overlay", "br_netfilter", …
+	Modular     bool              `json:"modular"`               // kernel with loadable modules
+	Ports       map[int]string    `json:"ports"`                 // listening TCP ports of those asked for → process name
+	Leftovers   []string          `json:"leftovers"`             // paths of another tool's cluster: /etc/kubernetes/…, /var/lib/etcd/member
+	Cluster     string            `json:"cluster"`               // State.Cluster last converged here; "" on a bare machine
+	ClusterName string            `json:"clusterName,omitempty"` // State.ClusterName last converged here
+	Node        string            `json:"node"`                  // State.Node last converged here
+	Unreachable map[string]string `json:"unreachable"`           // asked-for addresses without a route → error
+	Running     []string          `json:"running"`               // asked-for programs of which a process lives
+	Connected   []netip.AddrPort  `json:"connected"`             // asked-for servers to which a TCP connection is open
+	EtcdData    EtcdData          `json:"etcdData,omitempty"`    // on a control plane
+	EtcdUser    Account           `json:"etcdUser"`              // the user that etcd runs as; it may not exist yet
+	Copy        bool              `json:"copy,omitempty"`        // the cluster is a restored copy, and the original may still run
 
-	Operation *Operation `json:"operation,omitempty"` // that has the machine for itself
+	Operation *Operation `json:"operation,omitempty"` // the operation that has claimed the machine; nil for none
 
 	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left out.
 	Certificates map[string][]byte `json:"certificates,omitempty"`
@@ -54,10 +57,10 @@ type Facts struct {
 	// Routers are the next hops of those asked-for addresses that are not on a link of the machine.
 	Routers map[string]string `json:"routers,omitempty"`
 
-	// Schedules are those asked for that systemd does not take, with what it says.
+	// Schedules has systemd's error for each of [Ask.Schedules] that it rejects.
 	Schedules map[string]string `json:"schedules,omitempty"`
 
-	// Overrides are drop-ins that make a unit run something else than its file says, by unit: the names of those files.
+	// Overrides has the file names of the systemd drop-ins that replace a unit's ExecStart, by unit.
 	Overrides map[string][]string `json:"overrides,omitempty"`
 }
 
@@ -66,21 +69,22 @@ func (f Facts) Owner() Owner {
 	return Owner{Cluster: f.Cluster, ClusterName: f.ClusterName, Node: f.Node}
 }
 
-// Ask is what the operator wants looked into beyond the fixed list.
+// Ask lists the additional checks to make while gathering [Facts].
 type Ask struct {
-	Ports    []int    `json:"ports"`
+	Ports    []int    `json:"ports"`             // TCP ports to check for listeners
 	Routes   []string `json:"routes"`            // addresses that must have a route from here
-	Programs []string `json:"programs"`          // names of processes, at most 15 bytes each, as the kernel keeps them
+	Programs []string `json:"programs"`          // names of processes to look for, at most 15 bytes each
 	Disks    []string `json:"disks,omitempty"`   // more paths to measure as DiskFree
 	Volumes  string   `json:"volumes,omitempty"` // directory of local volumes, whose disk must be mounted
-	// Servers have IPv4 addresses, and something here should be connected to them.
+	// Servers are IPv4 addresses and ports to check for an established TCP connection from the machine.
 	Servers []netip.AddrPort `json:"servers,omitempty"`
 	// Certificates are paths of PEM files and of kubeconfigs, whose names end in .conf.
 	Certificates []string `json:"certificates,omitempty"`
-	// Schedules are calendar events that timers are to go by.
+	// Schedules are systemd calendar expressions to validate.
 	Schedules []string `json:"schedules,omitempty"`
-	Sync      bool     `json:"sync,omitempty"` // measure the disk, for up to a second, unless the machine is a node already
+	Sync      bool     `json:"sync,omitempty"` // measure Facts.SyncTime, which takes up to a second
 }
 
-// NoOverride is the drop-in that takes the place of one that would make a unit run something else than its file says.
+// NoOverride is the content of a systemd drop-in that masks another of the same name, which would replace a unit's
+// ExecStart.
 const NoOverride = "# Written by slipway: it hides the drop-in of this name, which would run another program.\n"

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 )
 
-// Fingerprint changes when what r puts on the machine does. A binary or image that is merely
-// packed differently is the same.
+// Fingerprint returns a digest of what r puts on a machine. It stays the same if a binary or an image is only packed
+// differently.
 func (r Resource) Fingerprint() string {
 	switch {
 	case r.Binary != nil:
@@ -24,7 +24,8 @@ func (r Resource) Fingerprint() string {
 	return Hash(b)
 }
 
-// Hash returns the plain digest of b. Never show it for content that may hold a password.
+// Hash returns "sha256:" and the hex digest of b. The digest is not keyed, so never show it for content that may hold a
+// password.
 func Hash(b []byte) string {
 	sum := sha256.Sum256(b)
 	return "sha256:" + hex.EncodeToString(sum[:])

@@ -1,6 +1,6 @@
 package node
 
-// HeldImage is an image that a machine holds.
+// HeldImage describes an image in a machine's containerd.
 type HeldImage struct {
 	Ref    string `json:"ref"`
 	Digest string `json:"digest"` // of its manifest

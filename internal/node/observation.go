@@ -2,14 +2,15 @@ package node
 
 import "encoding/json"
 
-// Observation is what a machine says at the beginning of a plan.
+// Observation is what a machine reports before a plan is made: its facts, and whether it has drifted.
 type Observation struct {
 	Facts Facts `json:"facts"`
-	// Settled is the Digest of the State that was last applied, if the machine does not differ from that. The same State then needs no Diff.
+	// Settled is the [State.Digest] of the last applied state if the machine still matches that, and "" otherwise. A
+	// state with this digest needs no diff.
 	Settled string `json:"settled,omitempty"`
 }
 
-// Digest changes when anything in s does.
+// Digest returns the SHA-256 digest of s as JSON. It changes when anything in s does.
 func (s State) Digest() (string, error) {
 	text, err := json.Marshal(s)
 	return Hash(text), err

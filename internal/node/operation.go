@@ -8,31 +8,31 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// OperationFile is where a control plane keeps the Operation that has it for itself.
+// OperationFile is the path at which a control plane stores the [Operation] that has claimed it.
 const OperationFile = layout.Home + "/operation.json"
 
-// OperationVariable is where a verb that changes a machine finds the Operation that it is part of.
+// OperationVariable is the environment variable in which a request names the [Operation] that it belongs to, as JSON.
 const OperationVariable = "SLIPWAY_OPERATION"
 
-// Operation is a verb that changes a cluster. Control planes keep it where the API cannot tell others of it: while the API does not serve,
-// or is about to be stopped. As long as one is kept, nobody but its operator changes the machine.
+// Operation describes a running command that changes the cluster. Control planes store it as a lock that also works
+// while the API is down. As long as a machine stores one, only its operator can change that machine.
 type Operation struct {
-	Verb     string    `json:"verb"`
-	Operator string    `json:"operator"` // who, where, and by which state directory
+	Verb     string    `json:"verb"`     // such as "apply"
+	Operator string    `json:"operator"` // identifies the user, the computer and the state directory
 	Begun    time.Time `json:"begun"`
 	Step     string    `json:"step,omitempty"`
-	Cluster  string    `json:"cluster"`        // its id
-	Kept     bool      `json:"kept,omitempty"` // the machine keeps it, or is to do nothing
+	Cluster  string    `json:"cluster"`        // the cluster's ID
+	Kept     bool      `json:"kept,omitempty"` // the machine must have it stored, or refuse the request
 }
 
-// ApplyVerb is the Verb of apply and rollback.
+// ApplyVerb is the [Operation.Verb] of apply and rollback.
 const ApplyVerb = "apply"
 
 // ApplyTimeout is how long the OperationFile of an apply stays valid after it was last touched. Then any operator may finish the apply.
 // Other operations never time out.
 const ApplyTimeout = time.Minute
 
-// ReadOperation is what OperationFile holds.
+// ReadOperation decodes the content of [OperationFile].
 func ReadOperation(text []byte) (*Operation, error) {
 	o := new(Operation)
 	if err := json.Unmarshal(text, o); err != nil {
@@ -41,6 +41,7 @@ func ReadOperation(text []byte) (*Operation, error) {
 	return o, nil
 }
 
+// String describes the command, its operator, its start and its step, for messages.
 func (o Operation) String() string {
 	text := fmt.Sprintf("slipway %s by %s, begun %s", o.Verb, o.Operator, o.Begun.UTC().Format("2006-01-02 15:04:05 MST"))
 	if o.Step != "" {
@@ -49,14 +50,14 @@ func (o Operation) String() string {
 	return text
 }
 
-// Claim asks a machine to keep an Operation.
+// Claim asks a machine to store an [Operation], which locks other operators out.
 type Claim struct {
 	Operation Operation `json:"operation"`
-	Break     bool      `json:"break,omitempty"` // also in the place of another operator's
+	Break     bool      `json:"break,omitempty"` // replace another operator's operation
 }
 
-// Claimed is what became of a Claim. A machine of another cluster keeps nothing, and has no Other.
+// Claimed is the response to a [Claim]. It is zero if the machine belongs to another cluster.
 type Claimed struct {
-	Kept  bool       `json:"kept"`
-	Other *Operation `json:"other,omitempty"` // that the machine keeps instead
+	Kept  bool       `json:"kept"`            // the machine has stored the operation
+	Other *Operation `json:"other,omitempty"` // another operator's operation, which prevented that
 }

@@ -12,10 +12,11 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// InventoryFile is where a machine keeps its inventory. The file has the fields of an [Owner].
+// InventoryFile is the path of the file in which a machine lists the resources that Slipway manages. The file also has
+// the fields of an [Owner].
 const InventoryFile = layout.Home + "/inventory.json"
 
-// RecordFile is where a control plane keeps the record of what was applied.
+// RecordFile is the path of a control plane's copy of the record of what was applied to the cluster.
 const RecordFile = layout.Home + "/record.json"
 
 // OwnerVariable is the environment variable in which a request names the [Owner] that it expects, as JSON.
@@ -38,7 +39,8 @@ func (o Owner) Admit(request Owner) error {
 	return ForeignError(o, request)
 }
 
-// String is safe to print, although the fields come from a machine.
+// String describes the node and its cluster for messages. It removes control characters, because the fields come from a
+// machine.
 func (o Owner) String() string {
 	cluster := "a cluster"
 	if o.ClusterName != "" {

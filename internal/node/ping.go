@@ -2,14 +2,15 @@ package node
 
 import "net/netip"
 
-// Ping asks a machine whether packets of a size reach an IPv4 address without being fragmented.
+// Ping asks a machine whether packets of a given size reach an IPv4 address without fragmentation.
 type Ping struct {
 	To   netip.Addr `json:"to"`
 	Size int        `json:"size"` // bytes, with the IP header
 }
 
-// Pong is the answer to a Ping.
+// Pong is the response to a [Ping].
 type Pong struct {
-	// Largest is the largest size that was answered, at most that of the Ping. It is 0 if too little was answered to tell.
+	// Largest is the largest packet size that was answered, in bytes, and at most [Ping.Size]. It is 0 if even small
+	// packets got no answer.
 	Largest int `json:"largest"`
 }

@@ -2,18 +2,18 @@ package node
 
 import "net/netip"
 
-// Probe asks a machine to try what its pods need of the network.
+// Probe asks a machine to test the connections to a Service, to DNS and to other pods.
 type Probe struct {
-	Pod     netip.Addr     `json:"pod,omitzero"` // the pod in whose network namespace it tries; zero for the machine's own
-	Service netip.AddrPort `json:"service"`      // must take a connection
-	DNS     netip.AddrPort `json:"dns,omitzero"` // must resolve Name to Service's address; zero to leave that out
+	Pod     netip.Addr     `json:"pod,omitzero"` // test from the pod with this address; zero for the machine itself
+	Service netip.AddrPort `json:"service"`      // must accept a TCP connection
+	DNS     netip.AddrPort `json:"dns,omitzero"` // must resolve Name to Service's address; zero to skip
 	Name    string         `json:"name"`
 	Peers   []netip.Addr   `json:"peers"` // must answer pings
 }
 
-// Probed is the answer to a Probe. It is zero if all works.
+// Probed is the response to a [Probe]. It is zero if everything works.
 type Probed struct {
-	Service string       `json:"service,omitempty"` // why it failed
-	DNS     string       `json:"dns,omitempty"`
-	Silent  []netip.Addr `json:"silent,omitempty"` // of Peers
+	Service string       `json:"service,omitempty"` // why the connection failed
+	DNS     string       `json:"dns,omitempty"`     // why the lookup failed
+	Silent  []netip.Addr `json:"silent,omitempty"`  // the peers that did not answer
 }

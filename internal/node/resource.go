@@ -1,6 +1,6 @@
 package node
 
-// Resource is exactly one of its fields.
+// Resource is one thing that Slipway manages on a machine, such as a file or a systemd unit. Exactly one field is set.
 type Resource struct {
 	Dir    *Dir    `json:"dir,omitempty"`
 	File   *File   `json:"file,omitempty"`
@@ -25,53 +25,54 @@ type Dir struct {
 	Volumes bool `json:"volumes,omitempty"`
 }
 
-// File is a file with exactly this content, or a link. Content of a Secret shows as a keyed digest everywhere.
+// File is a resource for a file with exactly this content, mode and owner, or for a symbolic link.
 type File struct {
 	Path    string `json:"path"`
 	Mode    uint32 `json:"mode"`
 	User    int    `json:"user,omitempty"` // numeric, as is Group
 	Group   int    `json:"group,omitempty"`
 	Content []byte `json:"content"`
-	Secret  bool   `json:"secret,omitempty"`
-	Link    string `json:"link,omitempty"` // what it is a symbolic link to, "" for a file; a link has nothing else but its Path
-	// Once is set for the mark in etcd's data, and says what is wrong when it is gone. It is made once. After that Converge fails with this
-	// text and makes nothing.
+	Secret  bool   `json:"secret,omitempty"` // show only a keyed digest of the content
+	Link    string `json:"link,omitempty"`   // target of the symbolic link; only Path applies to a link
+	// Once marks a file that is created only once: the marker in etcd's data. If the file and the data disappear later,
+	// converging fails with this text as its error.
 	Once string `json:"once,omitempty"`
-	// Data is set for a static pod's manifest, and is what the pod works on.
+	// Data is the data directory of the static pod whose manifest this file is, or nil.
 	Data *Data `json:"data,omitempty"`
 }
 
-// Data is a directory in which everything must belong to one user before the static pod starts that works on it. While that is mended, the
-// pod is stopped.
+// Data is the data directory of a static pod, with the user and the group that must own everything in it. Converging
+// stops the pod while it corrects the ownership.
 type Data struct {
 	Path  string `json:"path"`
 	User  int    `json:"user"`
 	Group int    `json:"group"`
 }
 
-// Account is a system user that programs run as, and a group of the same name. Nobody can log in as it.
+// Account is a resource for a system user without login, and a group of the same name.
 type Account struct {
 	Name  string `json:"name"`
 	User  int    `json:"user"`
 	Group int    `json:"group"`
 }
 
-// Blob is one content-addressed part of a bundle.
+// Blob identifies one file of a bundle by its digest and size.
 type Blob struct {
 	Digest    string `json:"digest"` // "sha256:…" of the bytes as stored and sent
 	Size      int64  `json:"size"`   // bytes as stored and sent
 	MediaType string `json:"mediaType,omitempty"`
 }
 
-// Binary is an executable, sent as a zstd-compressed blob, or found in an image that is a resource before it.
+// Binary is a resource for an executable. Its content comes from a zstd-compressed blob, or from an [Image] that is
+// earlier in the state.
 type Binary struct {
 	Path   string     `json:"path"`
-	Mode   uint32     `json:"mode"`   // found in an image, the file's mode there: they may be one file
+	Mode   uint32     `json:"mode"`   // with In, it must be the mode in the image: both may be one file
 	SHA256 string     `json:"sha256"` // hex, of the executable itself
 	Size   int64      `json:"size"`   // bytes of the executable itself
 	Blob   Blob       `json:"blob,omitzero"`
 	In     *ImageFile `json:"in,omitempty"` // nil where there is a Blob
-	// Shared says that others may install their own at Path, before or after. Theirs is never replaced.
+	// Shared means that other tools may install their own file at Path. Slipway never replaces such a file.
 	Shared bool `json:"shared,omitempty"`
 }
 
@@ -88,8 +89,8 @@ type Image struct {
 	Blobs    []Blob `json:"blobs"` // config and layers
 }
 
-// Unit is a systemd unit whose file is a File resource before it. It is restarted once when a
-// resource named in RestartOn (by ID) differs from what it was last started with.
+// Unit is a resource for a systemd unit that must be enabled and running. Its unit file is a [File] earlier in the
+// state. It is restarted once if a resource in RestartOn has changed since its last start.
 type Unit struct {
 	Name      string   `json:"name"`
 	RestartOn []string `json:"restartOn,omitempty"`
@@ -103,12 +104,12 @@ type Sysctl struct {
 	Optional bool   `json:"optional,omitempty"`
 }
 
-// Module is a kernel module, loaded now and on boot. Built-in counts as loaded.
+// Module is a resource for a kernel module that must be loaded now and on boot. A built-in module counts as loaded.
 type Module struct {
 	Name string `json:"name"`
 }
 
-// Swap off: swapped off now and commented out of /etc/fstab.
+// Swap is a resource that turns all swap off, and comments it out in /etc/fstab.
 type Swap struct{}
 
 // ID names the resource in changes and events: "file /etc/hosts", "unit kubelet.service".
@@ -136,7 +137,7 @@ func (r Resource) ID() string {
 	return "empty"
 }
 
-// Blobs lists what must be sent to the machine to make r.
+// Blobs returns the blobs that a machine needs to create r. Only binaries and images have any.
 func (r Resource) Blobs() []Blob {
 	switch {
 	case r.Binary != nil && r.Binary.In == nil:

@@ -6,7 +6,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// KeptDir is where a machine keeps the files of the tool that made the cluster with that id, after it was taken over.
+// KeptDir returns the directory that holds a copy of kubeadm's files after the cluster with that ID was taken over.
 func KeptDir(cluster string) string {
 	return filepath.Join(layout.Removed, "kubeadm-"+cluster[:min(12, len(cluster))])
 }

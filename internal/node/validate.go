@@ -7,7 +7,8 @@ import (
 	"reflect"
 )
 
-// Validate refuses a State that could not be converged, with all that is wrong with it.
+// Validate returns an error that lists everything wrong with s: an unknown version, duplicate or malformed resources,
+// unclean paths, and references to missing resources.
 func (s State) Validate() error {
 	if s.Version != StateVersion {
 		return fmt.Errorf("state has version %d, this slipway knows %d: use the slipway that wrote it", s.Version, StateVersion)

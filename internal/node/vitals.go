@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Vitals is how a machine is doing, as it sees itself. To find out needs neither the API nor the operator's keys.
+// Vitals is a machine's report on its own health. Collecting it needs neither the API nor the operator's keys.
 type Vitals struct {
 	Time         time.Time            `json:"time"`
 	Name         string               `json:"name"` // of its node
@@ -13,15 +13,15 @@ type Vitals struct {
 	StaticPods   []Program            `json:"staticPods"`
 	Gauges       []Gauge              `json:"gauges"`
 	Kernel       []string             `json:"kernel,omitempty"` // alarming messages of the last hour
-	Certificates map[string]time.Time `json:"certificates"`     // when each ends, by path
-	Drift        []Change             `json:"drift,omitempty"`  // from what was last applied
+	Certificates map[string]time.Time `json:"certificates"`     // expiry time, by path
+	Drift        []Change             `json:"drift,omitempty"`  // differences from the last applied state
 	Network      NetworkVitals        `json:"network"`
-	Fsync        time.Duration        `json:"fsync,omitempty"`     // of its etcd member's log, 99 of 100
-	Hung         []string             `json:"hung,omitempty"`      // checks that did not end
-	Unchecked    []string             `json:"unchecked,omitempty"` // what could not be found out, and why
+	Fsync        time.Duration        `json:"fsync,omitempty"`     // 99th percentile for the log of its etcd member
+	Hung         []string             `json:"hung,omitempty"`      // checks that timed out
+	Unchecked    []string             `json:"unchecked,omitempty"` // checks that failed, with the reason
 }
 
-// Program is a systemd service or a static pod.
+// Program is the health of one systemd service or static pod.
 type Program struct {
 	Name     string `json:"name"`
 	Trouble  string `json:"trouble,omitempty"` // continues a sentence that begins with Name; "" if it works
@@ -33,7 +33,7 @@ type Program struct {
 // TwoManifests is the [Program.Trouble] of a static pod that two files declare.
 const TwoManifests = "has two manifests"
 
-// Gauge is how much is used of something that can run out.
+// Gauge is the usage of one resource that can run out, such as disk space or memory.
 type Gauge struct {
 	Kind     GaugeKind `json:"kind"`
 	Path     string    `json:"path,omitempty"`
@@ -42,9 +42,10 @@ type Gauge struct {
 	ReadOnly bool      `json:"readOnly,omitempty"`
 }
 
-// GaugeKind is what runs out, in words for people.
+// GaugeKind names the resource that a [Gauge] measures. Its values appear in messages.
 type GaugeKind string
 
+// The kinds of [Gauge]. DiskSpace, Memory and EtcdQuota are measured in bytes, and the others are counts.
 const (
 	DiskSpace GaugeKind = "disk space"
 	Inodes    GaugeKind = "inodes"
@@ -54,7 +55,7 @@ const (
 	EtcdQuota GaugeKind = "etcd quota"
 )
 
-// NetworkVitals is a machine's network. Each string says why something does not work, and is empty if it does.
+// NetworkVitals is the health of a machine's network. Each string says why something fails, and is empty if it works.
 type NetworkVitals struct {
 	CNI          string   `json:"cni,omitempty"`
 	API          string   `json:"api,omitempty"` // asked as the kubelet asks it
@@ -67,10 +68,10 @@ type NetworkVitals struct {
 	Firewall     []string `json:"firewall,omitempty"` // rules of others that drop packets
 }
 
-// Resolver is what is wrong with the machine's nameservers.
+// Resolver describes problems with the machine's nameservers. It is zero if there are none.
 type Resolver struct {
-	Unfit  string `json:"unfit,omitempty"` // the cluster's DNS cannot start with them
-	Silent string `json:"silent,omitempty"`
+	Unfit  string `json:"unfit,omitempty"`  // why the cluster's DNS cannot start with them
+	Silent string `json:"silent,omitempty"` // set if none of them answers
 }
 
 // Link is a network interface.

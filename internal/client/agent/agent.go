@@ -1,5 +1,6 @@
-// Package agent puts the slipway binary on a machine and talks to it there: states and blobs go in,
-// changes and events come out. It knows no local from remote; a host.Host does.
+// Package agent installs the slipway binary on a machine and sends it requests, such as to gather facts or to converge.
+// Each request runs a hidden `slipway node` command as root. It works through a [host.Host], so the machine may be
+// local or remote.
 package agent
 
 import (
@@ -19,33 +20,35 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Dir is where the binary lies on a machine, named by its digest.
+// Dir is the directory on a machine that holds the installed slipway binaries. Each is named after its digest.
 const Dir = layout.Home + "/bin"
 
-// Agent is the slipway binary on one machine. Safe for concurrent use.
+// Agent sends requests to the slipway binary on one machine. The first request installs the binary if it is missing. An
+// Agent is safe for concurrent use.
 type Agent struct {
 	Host host.Host
 
-	// Owner returns the cluster and the node that requests name. A machine that is in a cluster refuses changes without them.
+	// Owner returns the cluster and the node that each request names. A machine that is in a cluster refuses changes
+	// without them.
 	Owner func() node.Owner
-	// Operation is that as part of which the machine is changed; nil for none.
+	// Operation returns the operation that requests belong to. It is nil if there is none.
 	Operation func() node.Operation
 
 	Peer Peer
-	// Patience is how long a call may show no progress; 0 for ever.
+	// Patience is how long a request may neither read nor write before it fails. 0 means no limit.
 	Patience time.Duration
 
 	binary Binary
 	push   sync.Mutex
-	pushed string // where the binary lies on the machine; "" until it is known to be there
+	pushed string // "" until the binary is known to be on the machine
 }
 
-// New is the agent that b will be on h. Nothing is sent before the first call needs it.
+// New returns an agent that runs the binary b on h. It does not contact the machine.
 func New(h host.Host, b Binary) *Agent {
 	return &Agent{Host: h, binary: b, Peer: Peer{Peers: NewPeers(), Sink: event.Discard}}
 }
 
-// call runs one hidden verb on the machine. The binary is sent first if the machine lacks it.
+// call runs one `slipway node` command on the machine. It installs the binary first if that is missing.
 func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, verb ...string) error {
 	program, err := a.ensure(ctx)
 	if err != nil {
@@ -72,7 +75,7 @@ func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, ver
 	return a.run(ctx, host.Command{Args: args, Stdin: stdin, Stdout: stdout, Root: true})
 }
 
-// ask runs a verb whose input and output are one JSON document each.
+// ask runs a command that reads one JSON document and prints one, and decodes the response into out.
 func (a *Agent) ask(ctx context.Context, in, out any, verb ...string) error {
 	text, err := json.Marshal(in)
 	if err != nil {
@@ -88,5 +91,5 @@ func (a *Agent) ask(ctx context.Context, in, out any, verb ...string) error {
 	return nil
 }
 
-// Path is where the binary lies on the machine, once a call has sent it.
+// Path returns the path of the slipway binary on the machine. The file exists only after the first request.
 func (a *Agent) Path() (string, error) { return a.binary.Installed() }

@@ -10,10 +10,11 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// mostObjects is how many bytes of JSON a control plane may answer with.
+// mostObjects is the largest response to [Agent.ReadArchive], in bytes of JSON.
 const mostObjects = 2 << 30
 
-// ReadArchive sends an archive to a control plane, for verify.ReadSent. The objects go into what out points to.
+// ReadArchive streams a backup archive from the local file to the control plane, which reads the Kubernetes objects
+// that query selects. It decodes the JSON response into out.
 func (a *Agent) ReadArchive(ctx context.Context, query any, file string, out any) error {
 	text, err := json.Marshal(query)
 	if err != nil {
@@ -29,4 +30,9 @@ func (a *Agent) ReadArchive(ctx context.Context, query any, file string, out any
 		return err
 	}
 	return json.Unmarshal(answer.Bytes(), out)
+}
+
+// Archives lists the backup archives in a directory of the machine, and decodes the JSON list into out.
+func (a *Agent) Archives(ctx context.Context, folder string, out any) error {
+	return a.ask(ctx, folder, out, "archives")
 }

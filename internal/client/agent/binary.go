@@ -23,13 +23,14 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Carried is the file, below internal/client/agent, from which a slipway for another system takes the machines' program. It is compressed with zstd.
+// Carried is the path, relative to this package, of the zstd-compressed linux/amd64 binary that is embedded in builds
+// of slipway for other platforms.
 const Carried = "program/slipway-linux-amd64.zst"
 
 //go:embed program
 var carried embed.FS
 
-// Binary is the slipway executable for the machines.
+// Binary is the linux/amd64 slipway executable that is installed on machines.
 type Binary struct {
 	Path string // of the running executable, beside which bundles are looked for
 
@@ -43,20 +44,21 @@ type identity struct {
 	size   int64
 }
 
-// Open reads the executable.
+// Open returns a reader of the executable. The caller must close it.
 func (b Binary) Open() (io.ReadCloser, error) { return b.open() }
 
-// SHA256 is the executable's digest in hex.
+// SHA256 returns the digest of the executable in hex. The first call reads the whole file.
 func (b Binary) SHA256() (string, error) {
 	is, err := b.identity()
 	return is.digest, err
 }
 
-// Packed reads the executable as gzip compresses it, which unpacks it on every machine. A third of the bytes pass through the machines' sshd, which
-// takes longer than gzip does.
+// Packed returns a reader of the gzip-compressed executable. The caller must close it. Compression saves two thirds of
+// the bytes, and sshd is slower than gzip.
 func (b Binary) Packed() (io.ReadCloser, error) { return b.packed() }
 
-// Known is an executable of which only the digest is here: it serves machines that have it.
+// Known returns a Binary that has a SHA-256 digest and no content. It works with machines that have the binary already.
+// Installing it fails.
 func Known(digest string) Binary {
 	missing := fmt.Errorf("no program with the digest %s is here", digest)
 	return Binary{
@@ -66,7 +68,8 @@ func Known(digest string) Binary {
 	}
 }
 
-// Self is the machines' executable: the running one if it is of their kind, or else the one that it carries.
+// Self returns the executable to install on machines: the running one on linux/amd64, and the embedded one on other
+// platforms. It fails if the build embeds none.
 func Self() (Binary, error) {
 	exe, err := os.Executable()
 	if err != nil {
@@ -78,12 +81,12 @@ func Self() (Binary, error) {
 	return carriedIn(carried, exe)
 }
 
-// File is the executable at path.
+// File returns the executable at path as a Binary. It fails if the file cannot be opened.
 func File(path string) (Binary, error) {
 	return opened(path, func() (io.ReadCloser, error) { return os.Open(path) })
 }
 
-// carriedIn is the executable that the one at exe carries in files.
+// carriedIn returns the executable at [Carried] in files. exe is the path of the running executable.
 func carriedIn(files fs.FS, exe string) (Binary, error) {
 	b, err := opened(exe, func() (io.ReadCloser, error) {
 		packed, err := files.Open(Carried)
@@ -103,7 +106,7 @@ func carriedIn(files fs.FS, exe string) (Binary, error) {
 	return b, err
 }
 
-// opened is what open reads, once that is seen to work.
+// opened returns the Binary whose content open reads. It fails if open does.
 func opened(path string, open func() (io.ReadCloser, error)) (Binary, error) {
 	f, err := open()
 	if err != nil {
@@ -116,8 +119,8 @@ func opened(path string, open func() (io.ReadCloser, error)) (Binary, error) {
 	}, f.Close()
 }
 
-// packer compresses for the first machine while that one unpacks. Usually the others get the program from there. If they do not, it is compressed
-// once more, and kept for all of them.
+// packer returns the function behind [Binary.Packed]. The first call compresses while the machine unpacks. The other
+// machines usually get the binary from that one. If they do not, it is compressed once more and cached.
 func packer(path string, open func() (io.ReadCloser, error)) func() (io.ReadCloser, error) {
 	var asked atomic.Bool
 	kept := sync.OnceValues(func() ([]byte, error) {
@@ -168,7 +171,7 @@ func identify(path string, open func() (io.ReadCloser, error)) (identity, error)
 	return identity{hex.EncodeToString(h.Sum(nil)), size}, nil
 }
 
-// Installed is where the executable lies on a machine that it was sent to.
+// Installed returns the path at which the executable is installed on a machine: in [Dir], named after its digest.
 func (b Binary) Installed() (string, error) {
 	digest, err := b.SHA256()
 	if err != nil {

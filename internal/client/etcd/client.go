@@ -1,4 +1,5 @@
-// Package etcd looks at and cares for the members of a cluster's etcd.
+// Package etcd is a client for single etcd members: status, membership, snapshots, maintenance and a lock. It also
+// reads and edits the database files and logs of members that do not run.
 package etcd
 
 import (
@@ -16,14 +17,15 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Access is how to reach one member.
+// Access holds the endpoint and the client credentials of one member.
 type Access struct {
 	Endpoint      string // https://10.0.0.11:2379
 	CA, Cert, Key []byte // PEM
-	Dial          func(ctx context.Context, network, address string) (net.Conn, error)
+	// Dial opens the connections. If it is nil, they are made directly from this machine.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// tls is how connections to the member are secured.
+// tls returns the TLS configuration for connections to the member.
 func (a Access) tls() (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(a.Cert, a.Key)
 	if err != nil {
@@ -44,8 +46,7 @@ func (a Access) dialer() func(ctx context.Context, network, address string) (net
 	return (&net.Dialer{Timeout: connectWithin}).DialContext
 }
 
-// How long one request may take. A member that is down takes no connections; one on a slow or busy machine does, and
-// answers late.
+// The timeouts of one request. A member that is down fails to connect. A slow or busy one connects, and answers late.
 const (
 	connectWithin = 3 * time.Second
 	answerWithin  = 10 * time.Second
@@ -58,7 +59,8 @@ type Client struct {
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Connect prepares a client for one member. It does not wait for an answer. Tests intercept requests with options.
+// Connect returns a client for one member. It does not wait for the connection. Tests pass options to intercept
+// requests.
 func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
 	config, err := a.tls()
 	if err != nil {
@@ -80,7 +82,7 @@ func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
 	return &Client{api: api, endpoint: a.Endpoint, dial: a.Dial}, nil
 }
 
-// host is the host and port of a URL, or what it is given where that is none.
+// host returns the host and port of a URL, or endpoint itself if that is not a URL.
 func host(endpoint string) string {
 	if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
 		return u.Host
@@ -88,7 +90,7 @@ func host(endpoint string) string {
 	return endpoint
 }
 
-// listening is nil when the member takes connections. The client below would go on trying until its time is up.
+// listening returns an error at once if the member refuses connections. The etcd client would retry until its timeout.
 func (c *Client) listening(ctx context.Context) error {
 	conn, err := c.dial(ctx, "tcp", host(c.endpoint))
 	if err != nil {
@@ -99,3 +101,16 @@ func (c *Client) listening(ctx context.Context) error {
 
 // Close ends the connection.
 func (c *Client) Close() error { return c.api.Close() }
+
+// ConnectSocket returns a client for a member that listens on the Unix socket at path, without TLS. It does not wait
+// for the connection.
+func ConnectSocket(path string) (*Client, error) {
+	endpoint := "unix://" + path
+	api, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop(), BackoffWaitBetween: 100 * time.Millisecond})
+	if err != nil {
+		return nil, fmt.Errorf("etcd client of %s: %w", endpoint, err)
+	}
+	return &Client{api: api, endpoint: endpoint, dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return (&net.Dialer{Timeout: connectWithin}).DialContext(ctx, "unix", path)
+	}}, nil
+}

@@ -9,27 +9,28 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// Hash is over the data of a member up to a revision. Two that are of the same revision and compacted at the same one are
-// equal, or one of the members holds other data than it should.
+// Hash is a checksum of a member's keys and values up to a revision. If two hashes are [Hash.Comparable] and their sums
+// differ, one of the members is corrupt.
 // https://etcd.io/docs/v3.6/op-guide/data_corruption/
 type Hash struct {
 	Sum       uint32
-	Revision  int64 // up to which
-	Compacted int64 // what was before it may be gone
+	Revision  int64 // the last revision that is hashed
+	Compacted int64 // the revision of the last compaction
 }
 
-// Comparable reports whether two hashes ought to be equal.
+// Comparable reports whether both hashes cover the same range of revisions, so that their sums must be equal.
 func (h Hash) Comparable(other Hash) bool {
 	return h.Revision == other.Revision && h.Compacted == other.Compacted
 }
 
-// ErrCompacted is a revision of which a member does not hold everything any more.
+// ErrCompacted means that the requested revision is older than the member's last compaction.
 var ErrCompacted = errors.New("it is compacted")
 
-// hashWithin is longer than other answers: the member reads its whole database.
+// hashWithin is longer than other timeouts, because the member reads its whole database.
 const hashWithin = 2 * time.Minute
 
-// HashKV is the hash of what the member holds up to the revision, or, with 0, up to its newest. It answers also without quorum.
+// HashKV returns the hash of the member's data up to revision, or up to the newest one if revision is 0. It needs no
+// quorum. The error wraps [ErrCompacted] if the revision is compacted.
 func (c *Client) HashKV(ctx context.Context, revision int64) (Hash, error) {
 	ctx, cancel := context.WithTimeout(ctx, hashWithin)
 	defer cancel()

@@ -13,8 +13,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// HashFile is the hash of the data in a database file, which may have a sum behind it, as a member gives it of its own.
-// etcd's code writes to what it opens, so that it is given a copy, in the file's folder, which is deleted afterwards.
+// HashFile returns the hash of the data in a database or snapshot file, as [Client.HashKV] computes it. etcd's code
+// writes to the file that it opens, so HashFile works on a temporary copy in the same directory.
 func HashFile(path string) (h Hash, err error) {
 	in, err := os.Open(path)
 	if err != nil {
@@ -33,9 +33,9 @@ func HashFile(path string) (h Hash, err error) {
 	return hashDatabase(out.Name())
 }
 
-// hashDatabase is etcd's own way: https://github.com/etcd-io/etcd/blob/v3.6.0/etcdutl/etcdutl/hashkv_command.go
-// It panics at a database that it cannot make sense of, and at keys with a lease, such as those of Events, without somebody to
-// tell of them: who that is is no matter for the hash.
+// hashDatabase hashes as etcdutl does. etcd's code panics on a damaged database, and on keys with a lease unless it has
+// a lessor, so it gets a fake one.
+// https://github.com/etcd-io/etcd/blob/v3.6.0/etcdutl/etcdutl/hashkv_command.go
 func hashDatabase(path string) (h Hash, err error) {
 	defer func() {
 		if why := recover(); why != nil {

@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// MoveLeader makes another voter the leader, if this member is it. Where there is no other, it stays.
+// MoveLeader transfers the leadership to another voting member. It does nothing if this member is not the leader, or is
+// the only voter.
 func (c *Client) MoveLeader(ctx context.Context) error {
 	s, err := c.Status(ctx)
 	if err != nil || s.Leader != s.ID {

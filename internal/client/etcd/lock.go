@@ -6,26 +6,25 @@ import (
 	"fmt"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// turnTTL is how long a holder that died keeps the others waiting.
+// turnTTL is how long the lock stays taken after its holder has died.
 const turnTTL = 30 * time.Second
 
-// errLostTurn ends the work of who could not tell etcd any more that it lives.
+// errLostTurn cancels the work of a holder that could not renew its lease.
 var errLostTurn = errors.New("etcd took the turn back: it was not heard from in time")
 
-// errTooLong ends the work of who was given a turn and does not come to an end.
+// errTooLong cancels work that has exceeded [Patience.Work].
 var errTooLong = errors.New("it took longer than a turn may")
 
-// Patience is how long a turn is waited for, from when it is asked for, and how long the work may take, from when it is given. Work that
-// goes on all the same, such as a disk that does not answer, loses the turn to the next after some grace.
+// Patience holds the time limits of [Client.Turn]. Wait limits the wait for the lock. Work limits the work under the
+// lock: then its context is canceled. If the work still runs Grace later, the lock is released anyway.
 type Patience struct{ Wait, Work, Grace time.Duration }
 
-// Turn does the work while nobody else does theirs under the same key, on whatever machine: it waits for its turn, in the order of
-// asking. Who dies loses the turn to the next within half a minute. It needs a quorum. The work's context ends when the turn is lost, and
-// when its time is up.
+// Turn calls work while it holds the distributed lock named key. Waiters get the lock in order of arrival, and a holder
+// that dies loses it within 30 seconds. The context of work is canceled when the lock is lost or p.Work is over. It
+// needs quorum.
 func (c *Client) Turn(ctx context.Context, key string, p Patience, work func(context.Context) error) (err error) {
 	if err := c.Voting(ctx); err != nil {
 		return err
@@ -64,7 +63,7 @@ func (c *Client) Turn(ctx context.Context, key string, p Patience, work func(con
 	return nil
 }
 
-// queue waits for the turn.
+// queue waits for the lock, for at most wait.
 func (c *Client) queue(ctx context.Context, turn *concurrency.Mutex, wait time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("who had it before did not end within %s", wait))
 	defer cancel()
@@ -76,35 +75,4 @@ func (c *Client) queue(ctx context.Context, turn *concurrency.Mutex, wait time.D
 		return fmt.Errorf("etcd %s: wait for a turn: %w", c.endpoint, err)
 	}
 	return nil
-}
-
-// Remember keeps a value at the key, outside of what is Kubernetes'.
-func (c *Client) Remember(ctx context.Context, key string, value []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
-	defer cancel()
-	if _, err := c.api.Put(ctx, key, string(value)); err != nil {
-		return fmt.Errorf("etcd %s: write %s: %w", c.endpoint, key, err)
-	}
-	return nil
-}
-
-// Recall is what Remember kept there last, nil where that is nothing. With any it may be a little behind, and needs no quorum.
-func (c *Client) Recall(ctx context.Context, key string, any bool) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
-	defer cancel()
-	if err := c.listening(ctx); err != nil {
-		return nil, err
-	}
-	var how []clientv3.OpOption
-	if any {
-		how = append(how, clientv3.WithSerializable())
-	}
-	got, err := c.api.Get(ctx, key, how...)
-	if err != nil {
-		return nil, fmt.Errorf("etcd %s: read %s: %w", c.endpoint, key, err)
-	}
-	if len(got.Kvs) == 0 {
-		return nil, nil
-	}
-	return got.Kvs[0].Value, nil
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Metrics are a member's size, and the times of its writes: 99 of 100 took no longer, since it started.
+// Metrics holds a member's database size, and the 99th percentiles of its disk latency since it started.
 // https://etcd.io/docs/v3.6/metrics/#disk
 type Metrics struct {
-	Fsync       time.Duration // of the log, before a write is acknowledged
-	Commit      time.Duration // of the database
+	Fsync       time.Duration // syncing the write-ahead log
+	Commit      time.Duration // committing to the database
 	Size, Quota int64         // of the database, in bytes
 }
 
@@ -29,7 +29,7 @@ const (
 	mostMetrics  = 8 << 20 // bytes
 )
 
-// FetchMetrics reads a member's metrics at an address that dial reaches, 127.0.0.1:2381 on its own machine.
+// FetchMetrics reads a member's Prometheus metrics over plain HTTP. It connects to address, a host and port, with dial.
 func FetchMetrics(ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (Metrics, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()

@@ -11,9 +11,11 @@ import (
 	"go.uber.org/zap"
 )
 
-// Advance raises the revision of a database that no member uses, and has all before it compacted when one starts from it. Whoever follows
-// the store and has seen more of it than is left learns by that that he must read everything anew, instead of taking the next changes for
-// ones that he knows. etcdutl snapshot restore does the same with --bump-revision --mark-compacted:
+// Advance raises the revision of the database file at path to the revision to, and schedules a compaction there. No
+// member may use the file. It fails unless to is above the current revision.
+//
+// Watchers that have seen later revisions than the file has must then list everything again. etcdutl snapshot restore
+// does the same with --bump-revision --mark-compacted.
 // https://github.com/etcd-io/etcd/blob/v3.6.16/etcdutl/snapshot/v3_snapshot.go
 func Advance(path string, to int64) (err error) {
 	defer func() {
@@ -40,7 +42,8 @@ func Advance(path string, to int64) (err error) {
 	return nil
 }
 
-// RevisionOf is the last revision in a database that no member uses, and that may be damaged.
+// RevisionOf returns the last revision in the database file at path. No member may use the file. A damaged file causes
+// an error, not a crash.
 func RevisionOf(path string) (last int64, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
 	defer func() {

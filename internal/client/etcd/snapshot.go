@@ -12,30 +12,32 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Snapshot writes the member's database to path, mode 0600, whole or not at all, and returns its size in bytes. etcd sends
-// the database with its SHA-256 behind it, which is checked on the way and stays in the file: etcdutl checks it again.
+// Snapshot saves a snapshot of the member's database to path, atomically and with mode 0600, and returns its size in
+// bytes. It verifies the SHA-256 checksum that etcd appends. The checksum stays in the file for etcdutl.
 // https://github.com/etcd-io/etcd/blob/v3.6.0/server/etcdserver/api/v3rpc/maintenance.go
 func (c *Client) Snapshot(ctx context.Context, path string) (size int64, err error) {
 	return c.SnapshotChecked(ctx, path, nil, nil)
 }
 
-// SnapshotChecked is Snapshot that tells how many bytes have come, and that lets check, unless it is nil, look at the file
-// before it gets its name: where that fails there is none.
-func (c *Client) SnapshotChecked(ctx context.Context, path string, came func(bytes int64), check func(draft string) error) (size int64, err error) {
+// SnapshotChecked is like [Client.Snapshot] with two hooks, which may be nil. progress gets the number of bytes
+// received so far. check gets the path of the temporary file; if check fails, nothing is saved.
+func (c *Client) SnapshotChecked(ctx context.Context, path string, progress func(bytes int64), check func(draft string) error) (size int64, err error) {
 	stream, err := c.api.Snapshot(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 	}
 	defer stream.Close()
 	return Keep(path, func(to io.Writer) error {
-		if _, err := io.Copy(to, &counted{Reader: stream, came: came}); err != nil {
+		if _, err := io.Copy(to, &counted{Reader: stream, came: progress}); err != nil {
 			return fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 		}
 		return nil
 	}, check)
 }
 
-// Keep writes what write gives, a database with its sum, to path as Snapshot does, and lets check look at the file as SnapshotChecked does.
+// Keep saves the snapshot that write produces to path, atomically and with mode 0600, and returns its size in bytes. It
+// verifies the checksum first, and then calls check, unless that is nil, with the temporary file. If either fails,
+// nothing is saved.
 func Keep(path string, write func(io.Writer) error, check func(draft string) error) (size int64, err error) {
 	out, err := durable.Create(path, 0o600)
 	if err != nil {
@@ -56,7 +58,7 @@ func Keep(path string, write func(io.Writer) error, check func(draft string) err
 	return size, out.Commit()
 }
 
-// counted tells how much was read.
+// counted reports how many bytes were read so far.
 type counted struct {
 	io.Reader
 	read int64
@@ -72,8 +74,7 @@ func (c *counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// CheckSnapshot compares a snapshot with the sum at its end, and returns its size in bytes, sum included. Databases are whole
-// pages, the sum is shorter than the least of them.
+// CheckSnapshot verifies the SHA-256 checksum at the end of a snapshot file, and returns the size of the file in bytes.
 func CheckSnapshot(f *os.File) (size int64, err error) {
 	info, err := f.Stat()
 	if err != nil {

@@ -3,26 +3,26 @@ package etcd
 import (
 	"context"
 	"fmt"
+	"time"
 
-	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Status is one member as it sees itself.
+// Status is what one member reports about itself.
 type Status struct {
 	ID, ClusterID, Leader uint64
 	Learner               bool
 	Version               string
-	Storage               string // version that the database is of, 3.6
+	Storage               string // storage version of the database, such as 3.6
 	RaftIndex, RaftTerm   uint64 // committed
-	Applied               uint64 // raft index
-	Revision              int64  // of the data
+	Applied               uint64 // the last raft index that was applied
+	Revision              int64  // of the key-value store
 	DBSize, DBSizeInUse   int64  // bytes
-	Quota                 int64  // bytes at which it takes no more writes
+	Quota                 int64  // database size in bytes at which writes are refused
 	Alarms                []string
 }
 
-// Status asks the member. It answers also without quorum.
+// Status returns the member's status. It needs no quorum.
 func (c *Client) Status(ctx context.Context) (Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -40,7 +40,7 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	}, nil
 }
 
-// Voting is nil when the member follows a leader, votes, and commits: a linearized read went through it.
+// Voting returns nil if the member has a leader, is not a learner, and serves a linearizable read.
 func (c *Client) Voting(ctx context.Context) error {
 	s, err := c.Status(ctx)
 	if err != nil {
@@ -60,47 +60,32 @@ func (c *Client) Voting(ctx context.Context) error {
 	return nil
 }
 
-// Member is one entry of the membership list.
-type Member struct {
-	ID      uint64
-	Name    string
-	Learner bool
-	Peer    string // URL of its peer port
-	Client  string // URL of its client port; "" until it has started
-}
-
-// Members lists the membership; it needs quorum.
-func (c *Client) Members(ctx context.Context) ([]Member, error) { return c.list(ctx) }
-
-// KnownMembers lists the membership as this member knows it, also without quorum: it may be behind the others.
-func (c *Client) KnownMembers(ctx context.Context) ([]Member, error) {
-	return c.list(ctx, clientv3.WithSerializable())
-}
-
-func (c *Client) list(ctx context.Context, how ...clientv3.OpOption) ([]Member, error) {
+// Extent returns the current revision of the store and the number of its keys. It needs quorum.
+func (c *Client) Extent(ctx context.Context) (revision, keys int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
 	if err := c.listening(ctx); err != nil {
-		return nil, err
+		return 0, 0, err
 	}
-	list, err := c.api.MemberList(ctx, how...)
+	got, err := c.api.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly())
 	if err != nil {
-		return nil, fmt.Errorf("etcd %s: list members: %w", c.endpoint, err)
+		return 0, 0, fmt.Errorf("etcd %s: count keys: %w", c.endpoint, err)
 	}
-	var out []Member
-	for _, m := range list.Members {
-		out = append(out, member(m))
-	}
-	return out, nil
+	return got.Header.Revision, got.Count, nil
 }
 
-func member(m *etcdserverpb.Member) Member {
-	out := Member{ID: m.ID, Name: m.Name, Learner: m.IsLearner}
-	if len(m.PeerURLs) > 0 {
-		out.Peer = m.PeerURLs[0]
+// tryKey is the key that [Client.TryWrite] writes and deletes. Kubernetes does not read it.
+const tryKey = "slipway.dev/write-check"
+
+// TryWrite writes a test key and deletes it again. It returns nil if a quorum has committed both.
+func (c *Client) TryWrite(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	if _, err := c.api.Put(ctx, tryKey, time.Now().UTC().Format(time.RFC3339)); err != nil {
+		return fmt.Errorf("etcd %s: write: %w", c.endpoint, err)
 	}
-	if len(m.ClientURLs) > 0 {
-		out.Client = m.ClientURLs[0]
+	if _, err := c.api.Delete(ctx, tryKey); err != nil {
+		return fmt.Errorf("etcd %s: delete: %w", c.endpoint, err)
 	}
-	return out
+	return nil
 }

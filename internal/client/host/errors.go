@@ -9,10 +9,10 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Phase is a step on the way to a usable connection.
+// Phase is the stage of an SSH connection in which a machine became unreachable.
 type Phase string
 
-// Phases in their order; PhaseLost is any time after them.
+// The phases, in order. PhaseLost can happen at any time after the login.
 const (
 	PhaseConnect   Phase = "TCP connect"
 	PhaseHandshake Phase = "SSH handshake"
@@ -63,7 +63,7 @@ func authError(host, user string, tried []string, err error) error {
 	return exit.Errorf(exit.Machine, "%s: log in as %s: %w%s", host, user, err, advice)
 }
 
-// name is how messages call a machine: "cp-1 (10.0.0.11:22)", or its address alone.
+// name returns the name of a machine in messages: "cp-1 (10.0.0.11:22)", or the address alone.
 func name(node, address string, port int) string {
 	addr := net.JoinHostPort(address, strconv.Itoa(port))
 	if node == "" {

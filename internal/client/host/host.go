@@ -1,5 +1,5 @@
-// Package host is the connection to one machine: run a command there, dial from there.
-// Nothing above this package knows whether a machine is local or behind SSH.
+// Package host runs commands on one machine and opens network connections from it, over SSH or locally. Callers use the
+// [Host] interface and need not know which.
 package host
 
 import (
@@ -16,12 +16,12 @@ type Command struct {
 	Args   []string
 	Stdin  io.Reader // nil: empty
 	Stdout io.Writer // nil: discarded
-	Stderr io.Writer // nil: only its end is kept, for RunError
-	Root   bool      // run as root, by sudo where the user is another
+	Stderr io.Writer // nil: only the last lines are kept, for RunError
+	Root   bool      // run as root, through sudo if the user is not root
 }
 
-// Host is one machine. Implementations are safe for concurrent use; Run may be called in parallel
-// on one Host and shares its connection.
+// Host runs commands on one machine and dials from it. Implementations are safe for concurrent use, and parallel calls
+// share one connection.
 type Host interface {
 	// Run runs c to its end. A non-zero exit is a *RunError; anything else that goes wrong
 	// names the host. Cancelling ctx ends the remote command.
@@ -30,6 +30,7 @@ type Host interface {
 	Dial(ctx context.Context, network, addr string) (net.Conn, error)
 	// String names the host for messages: "cp-1 (10.0.0.11:22)".
 	String() string
+	// Close ends the connection to the machine.
 	Close() error
 }
 

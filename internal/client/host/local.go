@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Local is the machine that this process runs on. A command has this process's environment and
-// working directory, and a process group of its own.
+// Local is the [Host] for the machine that this process runs on. A command inherits the environment and the working
+// directory of this process, and gets its own process group.
 type Local struct {
 	sudo *sudo // nil: already root
 }

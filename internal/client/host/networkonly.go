@@ -6,16 +6,16 @@ import (
 	"net"
 )
 
-// Beside is another machine, named so, to which there is no way but what it offers to the network: it is dialled from here, and no command
-// ever runs.
+// Beside is a [Host] for another machine on which no command can be run. Its value is the machine's name. Dial connects
+// directly from this machine, and Run always fails.
 type Beside string
 
-// Run implements Host. It fails.
+// Run implements [Host]. It always returns an error.
 func (b Beside) Run(_ context.Context, c Command) error {
 	return fmt.Errorf("%s: there is no way from this machine to run %s there", b, c.Args[0])
 }
 
-// Dial implements Host.
+// Dial implements [Host]. It connects directly from this machine.
 func (b Beside) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
 	if err != nil {

@@ -6,16 +6,17 @@ import (
 	"fmt"
 )
 
-// mostAnswer is more than any answer has that is held in memory.
+// mostAnswer is the default of [Answer.Most], in bytes.
 const mostAnswer = 64 << 20
 
-// Answer holds what a command prints, and ends one that prints too much: a machine that somebody has broken into could fill the
-// operator's memory.
+// Answer is a writer that collects the output of a command in memory, up to a limit. The limit keeps a compromised
+// machine from exhausting the operator's memory. The zero value is ready to use.
 type Answer struct {
-	Most int // bytes; 0 for the usual limit
+	Most int // bytes; 0 means 64 MiB
 	text bytes.Buffer
 }
 
+// Write appends p. It returns an error, and appends nothing, if that would exceed the limit.
 func (a *Answer) Write(p []byte) (int, error) {
 	if most := cmp.Or(a.Most, mostAnswer); a.text.Len()+len(p) > most {
 		return 0, fmt.Errorf("the answer is larger than %d MiB", most>>20)
@@ -23,5 +24,5 @@ func (a *Answer) Write(p []byte) (int, error) {
 	return a.text.Write(p)
 }
 
-// Bytes are what was printed.
+// Bytes returns everything that was written.
 func (a *Answer) Bytes() []byte { return a.text.Bytes() }

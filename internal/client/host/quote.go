@@ -11,7 +11,7 @@ import (
 // line is one argument of the remote user's shell.
 const maxLine = 128 << 10
 
-// check refuses what no machine could run.
+// check returns an error if c has no program, or an argument with a NUL byte.
 func (c Command) check() error {
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return errors.New("run: no program named")

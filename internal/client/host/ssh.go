@@ -9,24 +9,28 @@ import (
 	"time"
 )
 
-// Options say how to reach one machine. Zero durations and ports mean the defaults.
+// Options holds the address, the credentials and the bastions for an SSH connection to one machine. Zero durations and
+// ports select the defaults.
 type Options struct {
 	Name         string  // declared node name, for messages; "" for the address alone
 	Address      string  // IPv4, IPv6 (without brackets) or DNS name
 	Port         int     // 22 by default
-	User         string  // whose login shell must be a POSIX one; any but root becomes root by sudo
-	PrivateKey   string  // path; "" for the agent only
+	User         string  // needs a POSIX login shell, and sudo unless it is root
+	PrivateKey   string  // path; "" to use only the keys of the SSH agent
 	KnownHosts   string  // path, for the machine and its bastions alike
-	SudoPassword []byte  // nil where sudo asks for none; a line end after it is ignored
-	Bastions     []Hop   // on the way, first to last
+	SudoPassword []byte  // nil if sudo needs none; a trailing newline is ignored
+	Bastions     []Hop   // jump hosts, first to last
 	AgentSocket  string  // of an SSH agent; "" for $SSH_AUTH_SOCK
-	Shared       *Shared // nil to share nothing
+	Shared       *Shared // nil to share nothing with other connections
 
-	Timeout   time.Duration // for one hop to connect and log in, 10 s by default
-	KeepAlive time.Duration // of silence before the machine is asked for a sign of life, 5 s by default; it is given up after some three of them
+	// Timeout limits connecting and logging in to each hop. The default is 10 seconds.
+	Timeout time.Duration
+	// KeepAlive is the interval of keep-alive requests on an idle connection. The default is 5 seconds. The connection
+	// is closed after about three unanswered ones.
+	KeepAlive time.Duration
 }
 
-// Hop is one machine on the way to another.
+// Hop holds the address and the login of one bastion (jump host). Its fields mean the same as in [Options].
 type Hop struct {
 	Address    string
 	Port       int
@@ -37,8 +41,8 @@ type Hop struct {
 // maxSessions leaves two of sshd's default MaxSessions (10) for ending commands.
 const maxSessions = 8
 
-// SSH is a machine behind SSH: one connection, shared by all commands. It does not reconnect:
-// once the connection is lost, every call returns the same *UnreachableError.
+// SSH is the [Host] for a remote machine. All commands share one SSH connection. It does not reconnect: once the
+// connection is lost, every call returns the same [*UnreachableError].
 type SSH struct {
 	name     string
 	user     string
@@ -148,8 +152,7 @@ func (s *SSH) Dial(ctx context.Context, network, addr string) (net.Conn, error) 
 	return conn, nil
 }
 
-// Lost tells why the connection ended, or nil while it is up. The first hop that broke is the
-// cause of what later ones saw.
+// Lost returns why the connection ended, or nil while it is up. If several hops are down, it reports the first.
 func (s *SSH) Lost() error {
 	for _, l := range s.links {
 		if err := l.lost(); err != nil {

@@ -89,7 +89,7 @@ func (d *dialer) connect(ctx context.Context, name string, via *link, hop Hop, t
 	}
 }
 
-// backoff spreads those that were turned away together.
+// backoff returns a random delay, so that clients that were refused together do not retry together.
 func backoff(try int) time.Duration {
 	step := 200 * time.Millisecond << try
 	return step/2 + rand.N(step)
@@ -155,7 +155,7 @@ func (d *dialer) login(ctx, limit context.Context, name string, conn net.Conn, a
 	}
 }
 
-// broken tells a transport that failed from a server that said no.
+// broken reports whether err is a failure of the transport, as opposed to a refusal by the server.
 func broken(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe)

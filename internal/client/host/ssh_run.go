@@ -12,9 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Run implements Host. At most eight commands run at once; others wait their turn.
-// A program that does not exist is a *RunError of status 127; a login or sudo that fails is not
-// a RunError; its exit code is [exit.Machine].
+// Run implements [Host]. At most eight commands run at once, and further ones wait. A missing program is a [*RunError]
+// with status 127. A failure of sudo or of the connection is never a RunError.
 func (s *SSH) Run(ctx context.Context, c Command) error {
 	if err := c.check(); err != nil {
 		return fmt.Errorf("%s: %w", s, err)

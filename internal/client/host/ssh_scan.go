@@ -9,23 +9,24 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// HostKey is the key by which a machine is known.
+// HostKey is the SSH host key of a machine or a bastion, as [Scan] found it.
 type HostKey struct {
 	Name        string `json:"name,omitempty"`    // of the node; "" for a bastion
 	Address     string `json:"address"`           // as known_hosts spells it: "10.0.0.11" or "[10.0.0.11]:2222"
 	Type        string `json:"type"`              // ssh-ed25519
 	Fingerprint string `json:"fingerprint"`       // "SHA256:…"
 	File        string `json:"knownHosts"`        // path of the known_hosts file
-	Known       bool   `json:"known"`             // File vouches for it
-	Bastion     bool   `json:"bastion,omitempty"` // on the way to a node
+	Known       bool   `json:"known"`             // File has this key already
+	Bastion     bool   `json:"bastion,omitempty"` // the key is a bastion's
 
 	host string // as in HostKeyError
 	addr string // "10.0.0.11:22"
 	key  ssh.PublicKey
 }
 
-// Scan asks the machine that o describes for its host key, and the bastions on the way for theirs. It logs in to bastions only, and only if
-// their keys are known. So if a bastion's key is not, the result ends with it. A key that known_hosts refuses is a *HostKeyError.
+// Scan returns the host keys of the bastions in o and of the machine, in that order. It logs in to bastions only. The
+// result ends early at a bastion whose key is not in known_hosts. A key that conflicts with known_hosts is a
+// [*HostKeyError].
 func Scan(ctx context.Context, o Options) ([]HostKey, error) {
 	o.setDefaults()
 	d, err := newDialer(o)

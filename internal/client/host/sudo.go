@@ -11,15 +11,14 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// mark is the environment variable that a command and all it starts carry on a machine, so that
-// they can be found and ended: sudo may put them in a session of their own, out of reach of a
-// signal to the process group, and sshd forwards no signals for root.
+// mark is the environment variable that identifies a command and its children, so that they can be found and killed.
+// sudo may move them out of the process group, and sshd forwards no signals for root.
 const mark = "SLIPWAY_RUN"
 
-// token makes a mark's value.
+// token returns a random value for [mark].
 func token() string { return rand.Text() }
 
-// reap is the argument vector that sends signal to every process marked with token.
+// reap returns the command that sends signal to every process whose [mark] has the value token.
 func reap(signal, token string) []string {
 	const script = `for f in $(grep -lsF "$2=$3" /proc/[0-9]*/environ); do
 	p=${f#/proc/}; kill -s "$1" "${p%/environ}" 2>/dev/null

@@ -15,16 +15,17 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Change is one object that the API holds otherwise than it should.
+// Change describes how one API object would be created, updated or deleted.
 type Change struct {
 	ID            string // "DaemonSet kube-system/kube-proxy"
 	Create        bool
 	Delete        bool
-	Before, After string   // YAML
-	HandedOver    []string // other tools that declare an object of the user's by now, and want it otherwise
+	Before, After string // YAML, with the values of Secrets hidden
+	// HandedOver names the other tools that also apply this object of a user's manifest, with different values.
+	HandedOver []string
 }
 
-// ID names an object for people.
+// ID returns the kind, namespace and name of o for messages, such as "DaemonSet kube-system/kube-proxy".
 func ID(o *unstructured.Unstructured) string {
 	if o.GetNamespace() == "" {
 		return o.GetKind() + " " + o.GetName()
@@ -32,7 +33,8 @@ func ID(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
 }
 
-// Diff asks the server, by a dry run, what applying objects would change. Nothing is changed.
+// Diff returns the changes that [Client.Apply] would make for objects. It uses server-side dry runs and changes
+// nothing.
 func (c *Client) Diff(ctx context.Context, objects []*unstructured.Unstructured) ([]Change, error) {
 	found := make([]*Change, len(objects))
 	g, ctx := errgroup.WithContext(ctx)
@@ -104,7 +106,8 @@ func creation(o *unstructured.Unstructured) (*Change, error) {
 	return &Change{ID: ID(o), Create: true, After: after}, err
 }
 
-// wouldBe is what live becomes. One that others made is claimed first, which no dry run can show together with applying.
+// wouldBe returns what live would become if o were applied. An object that others created is claimed first, and no dry
+// run can show both steps, so an update stands in for them.
 func (c *Client) wouldBe(ctx context.Context, live, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	if c.kinds != nil || !foreign(live) {
 		return c.apply(ctx, o, metav1.DryRunAll)
@@ -116,7 +119,7 @@ func (c *Client) wouldBe(ctx context.Context, live, o *unstructured.Unstructured
 	return would, nil
 }
 
-// strip removes what the server keeps for itself and every write changes.
+// strip removes the status, and the metadata that changes with every write.
 func strip(o *unstructured.Unstructured) {
 	unstructured.RemoveNestedField(o.Object, "metadata", "managedFields")
 	unstructured.RemoveNestedField(o.Object, "metadata", "resourceVersion")
@@ -124,8 +127,8 @@ func strip(o *unstructured.Unstructured) {
 	unstructured.RemoveNestedField(o.Object, "status")
 }
 
-// Apply makes the API hold objects, in parallel. Idempotent. The server retries nothing, so a caller
-// that must outlast a server coming up calls again.
+// Apply creates or updates objects with forced server-side apply: Namespaces first, then the rest in parallel. It is
+// idempotent and does not retry.
 func (c *Client) Apply(ctx context.Context, objects []*unstructured.Unstructured) error {
 	var rest []*unstructured.Unstructured
 	for _, o := range objects {
@@ -159,18 +162,19 @@ func (c *Client) apply(ctx context.Context, o *unstructured.Unstructured, dryRun
 	return got, nil
 }
 
-// Put makes the API hold o, and returns what it holds then.
+// Put applies o with forced server-side apply, and returns the resulting object.
 func (c *Client) Put(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	return c.apply(ctx, o)
 }
 
-// Try is nil if the API would take o as it is. Nothing is changed.
+// Try applies o as a server-side dry run, and returns the error if the API server rejects it.
 func (c *Client) Try(ctx context.Context, o *unstructured.Unstructured) error {
 	_, err := c.apply(ctx, o, metav1.DryRunAll)
 	return err
 }
 
-// resource finds the endpoint of o's kind. Those that we wrote have regular plurals.
+// resource returns the dynamic client for the kind and namespace of o. Slipway's own kinds have regular plurals, so
+// they need no discovery.
 func (c *Client) resource(o *unstructured.Unstructured) dynamic.ResourceInterface {
 	kind := o.GroupVersionKind()
 	plural, _ := meta.UnsafeGuessKindToResource(kind)

@@ -1,5 +1,8 @@
-// Package kube speaks to a cluster's API server on the operator's behalf: server-side apply of the
-// cluster's own objects, readiness, and the care of nodes.
+// Package kube is Slipway's client for the Kubernetes API. It applies and diffs objects, checks readiness, drains and
+// labels nodes, manages bootstrap tokens, and holds the cluster lock.
+//
+// The methods that check a condition look once and do not wait. Their error says what is still missing, and callers
+// poll them.
 package kube
 
 import (
@@ -13,19 +16,20 @@ import (
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
 )
 
-// FieldManager owns the fields that Slipway applies. People's own fields are left alone.
+// FieldManager is the server-side apply field manager for Slipway's own objects.
 const FieldManager = "slipway"
 
-// How long one request about health may take. A machine that is off does not take connections; one that is slow
-// or busy does, and answers late, which is no reason to call it dead.
+// The timeouts of one health request. A machine that is off fails to connect. A slow or busy one connects and answers
+// late, and must not count as dead.
 const (
 	connectWithin = 3 * time.Second
 	answerWithin  = 10 * time.Second
 )
 
-// Access is how to reach one API server, and as whom.
+// Access holds the URL of one API server and the client credentials for it.
 type Access struct {
 	Server string                                                               // https://10.0.0.11:6443
 	CA     []byte                                                               // PEM
@@ -36,13 +40,14 @@ type Access struct {
 
 // Client talks to one API server. Safe for concurrent use.
 type Client struct {
+	// Typed is the client-go clientset, for requests that have no method here.
 	Typed   kubernetes.Interface
 	dynamic dynamic.Interface
 	server  string
 	kinds   meta.ResettableRESTMapper // of the API, for objects of users; nil for Slipway's own
 }
 
-// Connect prepares a client; it does not connect yet.
+// Connect returns a client for the API server in a. It makes no request.
 func Connect(a Access) (*Client, error) {
 	if a.Dial == nil {
 		a.Dial = (&net.Dialer{Timeout: connectWithin}).DialContext
@@ -56,7 +61,7 @@ func Connect(a Access) (*Client, error) {
 	})
 }
 
-// ConnectBy prepares a client by any configuration.
+// ConnectBy returns a client for a client-go configuration. It makes no request.
 func ConnectBy(config *rest.Config) (*Client, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent, config.WarningHandler = FieldManager, rest.NoWarnings{} // or else client-go writes them to stderr
@@ -71,7 +76,7 @@ func ConnectBy(config *rest.Config) (*Client, error) {
 	return &Client{Typed: typed, dynamic: dyn, server: config.Host}, nil
 }
 
-// Ready is nil when the API server says of itself that it can serve.
+// Ready returns nil if the API server's /readyz succeeds. Otherwise the error names the failing checks.
 func (c *Client) Ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()
@@ -94,4 +99,18 @@ func failingChecks(said string) (names []string) {
 		}
 	}
 	return names
+}
+
+// ConnectAs returns a client for the kubeconfig file at path. It makes no request.
+func ConnectAs(path string) (*Client, error) {
+	config, err := clientcmd.BuildConfigFromFlags("", path)
+	if err != nil {
+		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
+	}
+	config.Timeout, config.QPS, config.Burst = 30*time.Second, 200, 400
+	client, err := ConnectBy(config)
+	if err != nil {
+		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
+	}
+	return client, nil
 }

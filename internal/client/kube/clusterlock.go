@@ -14,34 +14,41 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// A lock expires this long after its holder has died. A holder loses it if no API server takes a renewal within lockRenew.
+// The lock expires lockExpires after its last renewal. A holder loses it if no API server accepts a renewal within
+// lockRenew.
 const (
 	lockExpires = time.Minute
 	lockRenew   = 45 * time.Second
 	lockRetry   = 2 * time.Second
 )
 
-// Lock is the right to change the cluster: a Lease in kube-system. It has one holder at a time. A holder that died gets its own lease back at
-// once. Others get it after nobody has renewed it for lockExpires, although an API server answers.
+// Lock is the cluster-wide lock that a command holds while it changes the cluster. It is a Lease in kube-system. The
+// same Holder can take it again at once after a crash. Others can take it after a minute in which an API server
+// answered and the Lease was not renewed.
 type Lock struct {
-	Lease   string
-	Holder  string
-	Servers []*Client               // any of which will do
-	Note    func() string           // what the holder does; it is kept with the lease, for the others. Or nil
-	Full    func()                  // told when etcd is full, so that nobody can get the lock. Or nil
-	Taken   func(other Taken) error // told of another that has it, and again once that is known to live, or ends. An error gives up
+	Lease   string    // name of the Lease
+	Holder  string    // identity of this holder
+	Servers []*Client // tried in turn until one answers
+	// Note returns what the holder is doing. The text is stored in the Lease for others to see. It may be nil.
+	Note func() string
+	// Full is called when the Lease cannot be written because etcd is out of space. It may be nil.
+	Full func()
+	// Taken is called when another holder is first seen, when it first renews the lock, and when it releases it. If the
+	// call returns an error, the wait ends with that error.
+	Taken func(other Taken) error
 }
 
-// Taken is a lock that somebody holds.
+// Taken describes the holder of a [Lock].
 type Taken struct {
 	Holder string
-	Since  time.Time
-	Note   string
-	Lives  bool // it was renewed since it was first seen
-	Ended  bool // it was given back since
+	Since  time.Time // when the holder acquired the lock
+	Note   string    // what the holder is doing
+	Lives  bool      // the holder has renewed the lock since it was first seen
+	Ended  bool      // the holder has released the lock since it was first seen
 }
 
-// Take runs do while Holder, and nobody else, holds the lock, and then releases it. The ctx of do ends when the lock is lost.
+// Take waits for the lock, calls do while it holds it, and then releases it. The context of do is canceled if the lock
+// is lost.
 func (t Lock) Take(ctx context.Context, do func(context.Context) error) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -93,12 +100,13 @@ func (t Lock) Take(ctx context.Context, do func(context.Context) error) error {
 
 var errLockLost = errors.New("the turn to change the cluster was lost, since no API server took its renewal")
 
-// Keep holds the lock until ctx ends, also after times in which no API server answered, as when the only one is changed. It calls had
-// each time that it gets it. An error is that of Taken: somebody else has it.
-func (t Lock) Keep(ctx context.Context, had func()) error {
+// Keep holds the lock until ctx is canceled, and then returns nil. It takes the lock again whenever it is lost, such as
+// while the only API server restarts, and calls acquired each time. It returns the error of [Lock.Taken] if that ends
+// the wait.
+func (t Lock) Keep(ctx context.Context, acquired func()) error {
 	for {
 		err := t.Take(ctx, func(ctx context.Context) error {
-			had()
+			acquired()
 			<-ctx.Done()
 			return nil
 		})

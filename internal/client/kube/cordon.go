@@ -12,10 +12,11 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-// cordonedAnnotation marks nodes that Slipway cordoned, so that a run after one that was cut off takes just those back.
+// cordonedAnnotation marks the nodes that Slipway cordoned, so that a later run uncordons only those.
 const cordonedAnnotation = "slipway.dev/cordoned"
 
-// Cordon lets nothing new be scheduled to the node. One that somebody else cordoned stays theirs.
+// Cordon marks the node unschedulable, and records that Slipway did so. It leaves a node alone that is cordoned
+// already.
 func (c *Client) Cordon(ctx context.Context, name string) error {
 	n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -27,7 +28,8 @@ func (c *Client) Cordon(ctx context.Context, name string) error {
 	return c.patchCordon(ctx, name, true, "yes")
 }
 
-// Uncordon takes Cordon back on every node where Slipway did it, or on the named ones alone: a kubelet may read no other.
+// Uncordon makes the named nodes schedulable again if Slipway cordoned them. Without names it looks at all nodes, which
+// a kubelet's credentials do not allow.
 func (c *Client) Uncordon(ctx context.Context, names ...string) error {
 	nodes, err := c.nodes(ctx, names...)
 	if err != nil {
@@ -68,33 +70,6 @@ func (c *Client) patchCordon(ctx context.Context, name string, unschedulable boo
 	_, err = c.Typed.CoreV1().Nodes().Patch(ctx, name, types.MergePatchType, text, metav1.PatchOptions{FieldManager: FieldManager})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("cordon or uncordon %s: %w", name, err)
-	}
-	return nil
-}
-
-// NodeReady is nil when the node is Ready. A kubelet may ask that of its own.
-func (c *Client) NodeReady(ctx context.Context, name string) error {
-	n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-	if err != nil {
-		return err
-	}
-	if why := NotReady(n); why != "" {
-		return fmt.Errorf("it is not Ready: %s", why)
-	}
-	return nil
-}
-
-// NodeRuns is nil when the node is Ready with a kubelet of that version.
-func (c *Client) NodeRuns(ctx context.Context, name, version string) error {
-	n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-	if err != nil {
-		return err
-	}
-	if got := n.Status.NodeInfo.KubeletVersion; got != "v"+version {
-		return fmt.Errorf("its kubelet is of %s, not v%s", got, version)
-	}
-	if why := NotReady(n); why != "" {
-		return fmt.Errorf("it is not Ready: %s", why)
 	}
 	return nil
 }

@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ReplaceDaemonPod deletes the pod that a DaemonSet of kube-system has on the node, if it is outdated. It is nil once the node has a current pod that
-// is Ready: call it until then.
+// ReplaceDaemonPod deletes the node's pod of the named DaemonSet in kube-system if the pod is outdated. It returns an
+// error until the node has a current pod that is Ready, so call it until it returns nil.
 func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error {
 	d, err := c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// retired lists those of objects that the API still holds, unless they are being deleted already. Their kinds and names matter, and the provisioner and
-// labels that they have.
+// retired returns the live versions of those objects that exist and are not being deleted. A live object must have the
+// same provisioner and at least the same labels to match.
 func (c *Client) retired(ctx context.Context, objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
 	live, err := c.existing(ctx, objects)
 	return slices.DeleteFunc(live, func(l *unstructured.Unstructured) bool {
@@ -22,7 +22,7 @@ func (c *Client) retired(ctx context.Context, objects []*unstructured.Unstructur
 	}), err
 }
 
-// DiffRetired tells which of objects the API still holds.
+// DiffRetired returns the deletions that [Client.Retire] would make. It changes nothing.
 func (c *Client) DiffRetired(ctx context.Context, objects []*unstructured.Unstructured) ([]Change, error) {
 	live, err := c.retired(ctx, objects)
 	if err != nil {
@@ -39,7 +39,8 @@ func (c *Client) DiffRetired(ctx context.Context, objects []*unstructured.Unstru
 	return out, nil
 }
 
-// others lists what Slipway has made of o's kind in its namespace, except for the names that o excepts.
+// others returns the objects of o's kind and namespace that Slipway has applied, apart from the names in o's field
+// "except".
 func (c *Client) others(ctx context.Context, o *unstructured.Unstructured) (out []*unstructured.Unstructured, err error) {
 	except, _, err := unstructured.NestedStringSlice(o.Object, "except")
 	if err != nil {
@@ -60,7 +61,8 @@ func (c *Client) others(ctx context.Context, o *unstructured.Unstructured) (out 
 	return out, nil
 }
 
-// Retire deletes objects, with what they own. Those that are not there are no error.
+// Retire deletes objects that Slipway no longer installs, with their dependents. It skips those that do not exist, or
+// that lack the given labels or provisioner.
 func (c *Client) Retire(ctx context.Context, objects []*unstructured.Unstructured) error {
 	live, err := c.retired(ctx, objects)
 	if err != nil {
@@ -74,4 +76,27 @@ func (c *Client) Retire(ctx context.Context, objects []*unstructured.Unstructure
 		}
 	}
 	return nil
+}
+
+// DeleteDaemonSet starts a foreground deletion of the DaemonSet. It returns an error until the DaemonSet and its pods
+// are gone, so call it until it returns nil.
+func (c *Client) DeleteDaemonSet(ctx context.Context, namespace, name string) error {
+	policy := metav1.DeletePropagationForeground
+	err := c.Typed.AppsV1().DaemonSets(namespace).Delete(ctx, name, metav1.DeleteOptions{PropagationPolicy: &policy})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("DaemonSet %s/%s still has pods", namespace, name)
+}
+
+// DeleteConfigMap deletes the ConfigMap. A missing one is not an error.
+func (c *Client) DeleteConfigMap(ctx context.Context, namespace, name string) error {
+	err := c.Typed.CoreV1().ConfigMaps(namespace).Delete(ctx, name, metav1.DeleteOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
 }

@@ -28,11 +28,11 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Discovery is a cluster as a machine finds it that knows an address, a token, and a hash of the authority.
+// Discovery is the result of [Discover]: what a joining machine learns about the cluster.
 type Discovery struct {
-	Server string        // URL by which the cluster calls itself
-	CA     []byte        // PEM, checked
-	Skew   time.Duration // of the server's clock, less this machine's
+	Server string        // URL of the API server, from cluster-info
+	CA     []byte        // the verified CA certificates, as PEM
+	Skew   time.Duration // the server's clock minus this machine's
 }
 
 // ErrNoAnswer matches the error of [Discover] if no API server answers at the endpoint.
@@ -40,10 +40,10 @@ var ErrNoAnswer = errors.New("the endpoint does not answer")
 
 const newToken = "on a control plane, slipway join-command prints a command that is good for a day"
 
-// Discover finds a cluster's authority and checks it twice: that cluster-info is signed with the token, and that the
-// authority in it has one of the hashes ("sha256:" and hex of its public key info), as kubeadm join does:
+// Discover reads the cluster-info ConfigMap from the API server at endpoint, and verifies it as kubeadm join does. It
+// must be signed with the bootstrap token, and its CA must match one of hashes (see [PublicKeyHash]). Errors that the
+// user can fix carry a remedy.
 // https://kubernetes.io/docs/reference/setup-tools/kubeadm/kubeadm-join/#token-based-discovery-with-ca-pinning
-// Only then is it trusted. Failures that the user can mend have a remedy.
 func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Discovery, error) {
 	if !bootstraputil.IsValidBootstrapToken(token) {
 		return nil, exit.New(exit.Input, "this is no token: one has six characters, a dot and sixteen, lower-case letters and digits",
@@ -92,7 +92,7 @@ func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.Conf
 	return info, nil
 }
 
-// dated notes by how much the server's clock differs.
+// dated measures the server's clock skew from the Date header.
 type dated struct {
 	http.RoundTripper
 	into *Discovery
@@ -132,8 +132,8 @@ func (d *Discovery) read(text string) error {
 	return nil
 }
 
-// pin keeps of the authority's certificates those that have one of the hashes. The token alone vouches for nothing else: whoever has it can sign
-// a cluster-info with an authority of his own behind the right one.
+// pin keeps only the CA certificates that match one of hashes. The token is not enough: anyone who has it can sign a
+// cluster-info with a second CA after the real one.
 func (d *Discovery) pin(endpoint string, hashes []string) error {
 	certs, err := cert.ParseCertsPEM(d.CA)
 	if err != nil {
@@ -152,7 +152,7 @@ func (d *Discovery) pin(endpoint string, hashes []string) error {
 		"the hash was mistyped, or another answers in the cluster's place; compare with slipway join-command on a control plane")
 }
 
-// PublicKeyHash is how an authority is pinned: "sha256:" and hex of its public key info.
+// PublicKeyHash returns the hash that pins a CA certificate: "sha256:" and the hex digest of its SubjectPublicKeyInfo.
 func PublicKeyHash(c *x509.Certificate) string {
 	sum := sha256.Sum256(c.RawSubjectPublicKeyInfo)
 	return "sha256:" + hex.EncodeToString(sum[:])

@@ -7,13 +7,14 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/kubectl/pkg/drain"
 )
 
-// Drain cordons the node and evicts its pods, respecting disruption budgets, within timeout.
-// A node that the API does not know is already drained.
+// Drain cordons the node and evicts its pods within timeout. It respects PodDisruptionBudgets, skips DaemonSet pods,
+// and also evicts pods without a controller or with emptyDir data. A missing node is not an error.
 func (c *Client) Drain(ctx context.Context, name string, timeout time.Duration) error {
 	n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
@@ -37,7 +38,7 @@ func (c *Client) Drain(ctx context.Context, name string, timeout time.Duration) 
 	return nil
 }
 
-// DeleteNode removes the node's object. One that is gone already is fine.
+// DeleteNode deletes the Node object. A missing one is not an error.
 func (c *Client) DeleteNode(ctx context.Context, name string) error {
 	err := c.Typed.CoreV1().Nodes().Delete(ctx, name, metav1.DeleteOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
@@ -49,4 +50,27 @@ func (c *Client) DeleteNode(ctx context.Context, name string) error {
 func lastLine(s string) string {
 	lines := strings.Split(strings.TrimSpace(s), "\n")
 	return lines[len(lines)-1]
+}
+
+// BarePods returns the running or pending pods on the given nodes that no controller would recreate, each as
+// "namespace/name on node". It omits static pods.
+func (c *Client) BarePods(ctx context.Context, nodes map[string]bool) (bare []string, err error) {
+	var which metav1.ListOptions
+	for name := range nodes {
+		if len(nodes) == 1 { // of which its own kubelet may ask, too
+			which.FieldSelector = "spec.nodeName=" + name
+		}
+	}
+	pods, err := c.Typed.CoreV1().Pods(metav1.NamespaceAll).List(ctx, which)
+	if err != nil {
+		return nil, fmt.Errorf("list pods: %w", err)
+	}
+	for _, p := range pods.Items {
+		ended := p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed || p.DeletionTimestamp != nil
+		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+		if nodes[p.Spec.NodeName] && !ended && !static && metav1.GetControllerOf(&p) == nil {
+			bare = append(bare, p.Namespace+"/"+p.Name+" on "+p.Spec.NodeName)
+		}
+	}
+	return bare, nil
 }

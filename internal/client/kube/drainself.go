@@ -15,14 +15,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// evictAgain is how long an eviction that a disruption budget forbids waits for its next try, as kubectl drain does.
+// evictAgain is the wait before a refused eviction is tried again, as in kubectl drain.
 const evictAgain = 5 * time.Second
 
-// DrainSelf is Drain with no more rights than the node's own kubelet has: it may evict the pods that are bound to it, and list
-// those, but not read DaemonSets, nor a pod that is gone already. Pods of DaemonSets and static pods stay. told hears, at each
-// look, which pods are still there. The node must be cordoned.
+// DrainSelf is like [Client.Drain], but needs only the permissions of the node's own kubelet. The node must be cordoned
+// already. DaemonSet pods and static pods stay. Every second it calls progress with the pods that are left.
 // https://kubernetes.io/docs/reference/access-authn-authz/node/
-func (c *Client) DrainSelf(ctx context.Context, name string, timeout time.Duration, told func(left []string)) error {
+func (c *Client) DrainSelf(ctx context.Context, name string, timeout time.Duration, progress func(left []string)) error {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	var left []string
@@ -46,7 +45,7 @@ func (c *Client) DrainSelf(ctx context.Context, name string, timeout time.Durati
 			left = append(left, what)
 		}
 		if len(left) > 0 {
-			told(slices.Clone(left))
+			progress(slices.Clone(left))
 		}
 		return len(left) == 0, nil
 	})
@@ -61,7 +60,7 @@ func (c *Client) DrainSelf(ctx context.Context, name string, timeout time.Durati
 	return fmt.Errorf("drain %s: %w", name, err)
 }
 
-// drained are the pods of the node that a drain takes away.
+// drained returns the pods on the node that a drain removes.
 func (c *Client) drained(ctx context.Context, name string) ([]corev1.Pod, error) {
 	pods, err := c.podsOn(ctx, metav1.NamespaceAll, name)
 	if err != nil {

@@ -20,6 +20,7 @@ type ExternalIP struct {
 	OfNode  bool     // a Node reports this address as its own
 }
 
+// String returns the Service, the address and the ports, for messages.
 func (e ExternalIP) String() string {
 	return fmt.Sprintf("%s at %s (%s)", e.Service, e.Address, strings.Join(e.Ports, ", "))
 }

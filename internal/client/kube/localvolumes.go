@@ -10,10 +10,10 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
-// TiedPod can run on one node only, because the volume of a claim is there.
+// TiedPod is a pod that can run on only one node, because the volume of its claim is there.
 type TiedPod struct{ Namespace, Name, Claim, Node string }
 
-// TiedPods lists such pods that have not ended, once for each claim.
+// TiedPods returns the pods that a volume binds to one node, once for each such claim. It omits terminated pods.
 func (c *Client) TiedPods(ctx context.Context) (tied []TiedPod, err error) {
 	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {

@@ -14,16 +14,17 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-// NodeNetwork is a node's part of the pod network, as flannel has announced it. What it has not, or what makes no sense, is zero.
+// NodeNetwork is a node's part of the pod network, as flannel announces it. Missing or invalid values are zero.
 type NodeNetwork struct {
 	Name    string
-	Address netip.Addr
-	Pods    netip.Prefix
-	Tunnel  bool // its backend is VXLAN
-	MTU     int  // of its pods
+	Address netip.Addr   // where other nodes send its pods' traffic
+	Pods    netip.Prefix // its pod CIDR
+	Tunnel  bool         // its backend is VXLAN
+	MTU     int          // of its pods
 }
 
-// NodeNetworks lists the nodes that are Ready, by name. It leaves out those whose leases flannel ignores.
+// NodeNetworks returns the pod networks of the Ready nodes, sorted by name. It omits nodes whose subnet leases flannel
+// ignores.
 func (c *Client) NodeNetworks(ctx context.Context) ([]NodeNetwork, error) {
 	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {

@@ -11,29 +11,33 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// HostMount is where a one-shot pod sees the machine's root.
+// HostMount is the path at which a [OneShot] pod mounts the root file system of its machine.
 const HostMount = "/host"
 
-// OneShot is a command that runs once on one node, as root of the machine.
+// OneShot describes a privileged pod in kube-system that runs one command once, as root on one node.
 type OneShot struct {
 	Name    string // of its pod
 	Node    string
-	Image   string // that the node has; nothing of it is used
+	Image   string // must be on the node already; it is never pulled
 	Command []string
-	Env     map[string]string // no secrets: whoever may read pods reads it
+	Env     map[string]string // no secrets: anyone who can read pods sees it
 }
 
-// What has become of a one-shot command that has not succeeded.
+// The errors of [Client.OneShotSaid].
 var (
-	ErrRunning    = errors.New("it has not ended")
-	ErrFailed     = errors.New("failed")
-	ErrNotStarted = fmt.Errorf("%w to start", ErrFailed) // its program is missing, for one
+	// ErrRunning means that the one-shot command has not ended yet.
+	ErrRunning = errors.New("it has not ended")
+	// ErrFailed means that the one-shot command has failed.
+	ErrFailed = errors.New("failed")
+	// ErrNotStarted means that the program could not be started, such as because it is missing. It wraps [ErrFailed].
+	ErrNotStarted = fmt.Errorf("%w to start", ErrFailed)
 )
 
 // startError is the reason that containerd gives for a container whose program it could not start.
 const startError = "StartError"
 
-// StartOneShot starts it anew, in the place of one that was left behind.
+// StartOneShot creates the pod for o, after deleting an older pod of that name. It does not wait: poll
+// [Client.OneShotSaid].
 func (c *Client) StartOneShot(ctx context.Context, o OneShot) error {
 	pods := c.Typed.CoreV1().Pods(metav1.NamespaceSystem)
 	if err := c.DropOneShot(ctx, o.Name); err != nil {
@@ -45,7 +49,7 @@ func (c *Client) StartOneShot(ctx context.Context, o OneShot) error {
 	return nil
 }
 
-// DropOneShot deletes its pod, if there is one.
+// DropOneShot deletes the named one-shot pod without a grace period. A missing pod is not an error.
 func (c *Client) DropOneShot(ctx context.Context, name string) error {
 	err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))})
 	if err != nil && !apierrors.IsNotFound(err) {
@@ -54,8 +58,8 @@ func (c *Client) DropOneShot(ctx context.Context, name string) error {
 	return nil
 }
 
-// OneShotSaid returns the last output of a command that has succeeded. The error is ErrRunning until it has ended. If it failed, the error
-// is ErrFailed with that output.
+// OneShotSaid returns the termination message of the named one-shot pod once it has succeeded. The error wraps
+// [ErrRunning] until the command has ended, and [ErrFailed] if it failed.
 func (c *Client) OneShotSaid(ctx context.Context, name string) (said string, err error) {
 	p, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -100,21 +104,4 @@ func (o OneShot) pod() *corev1.Pod {
 			Volumes:     []corev1.Volume{{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}}}},
 		},
 	}
-}
-
-// Mirrored is nil when the static pod of the node runs as its manifest with that annotation says, and is ready.
-func (c *Client) Mirrored(ctx context.Context, name, node, annotation, value string) error {
-	p, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, name+"-"+node, metav1.GetOptions{})
-	if err != nil {
-		return fmt.Errorf("static pod %s: %w", name, err)
-	}
-	if p.Annotations[annotation] != value {
-		return fmt.Errorf("static pod %s on %s is not restarted yet", name, node)
-	}
-	for _, cond := range p.Status.Conditions {
-		if cond.Type == corev1.PodReady && cond.Status == corev1.ConditionTrue {
-			return nil
-		}
-	}
-	return fmt.Errorf("static pod %s on %s is not ready", name, node)
 }

@@ -12,10 +12,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// LacksNetwork reports whether why, which says why a node is not Ready, is its kubelet's word that it has no CNI configuration.
-func LacksNetwork(why string) bool { return strings.Contains(why, "NetworkPluginNotReady") }
+// LacksNetwork reports whether reason, a result of [NotReady], says that the kubelet has no CNI configuration.
+func LacksNetwork(reason string) bool { return strings.Contains(reason, "NetworkPluginNotReady") }
 
-// NoNodeHasNetwork reports whether no node is Ready, and some say that they lack a pod network.
+// NoNodeHasNetwork reports whether no node is Ready and at least one lacks a CNI configuration.
 func (c *Client) NoNodeHasNetwork(ctx context.Context) (bool, error) {
 	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -25,8 +25,8 @@ func (c *Client) NoNodeHasNetwork(ctx context.Context) (bool, error) {
 		!slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return NotReady(&n) == "" }), nil
 }
 
-// NetworkMissing reports whether no node has a pod network, and no workload of the user's could bring one. Until there is one, only pods on the
-// host's network start: so a network's agent, its operator or its installer must be such a pod.
+// NetworkMissing reports whether the cluster has no pod network and nothing that could install one. That is so if
+// [Client.NoNodeHasNetwork] is true, and the user has no DaemonSet, Deployment or Job on the host network.
 func (c *Client) NetworkMissing(ctx context.Context) (bool, error) {
 	if none, err := c.NoNodeHasNetwork(ctx); err != nil || !none {
 		return false, err

@@ -15,18 +15,19 @@ import (
 	"k8s.io/kubectl/pkg/util/podutils"
 )
 
-// settling is how long pods have to be Ready. A kubelet that starts takes some back from those that are only seconds old, until it has
-// probed them, and needs a moment to find that it cannot have all of them.
+// settling is how long pods must stay Ready. A restarted kubelet marks young pods as not ready until it has probed
+// them, and needs a moment to reject those that no longer fit.
 const settling = 5 * time.Second
 
-// PodsReady are the pods on a node that were Ready, apart from those of Jobs, which end.
+// PodsReady records which pods on a node were Ready before a change, so that [PodsReady.Again] can check that they
+// recover. It omits the pods of Jobs.
 type PodsReady struct {
 	node  string
 	pods  map[types.UID]bool
-	since time.Time // they are again, for now
+	since time.Time // since when all are Ready again; zero if they are not
 }
 
-// PodsReady finds out which pods on the node are Ready.
+// PodsReady records which pods on the node are Ready now.
 func (c *Client) PodsReady(ctx context.Context, node string) (*PodsReady, error) {
 	pods, err := c.podsOn(ctx, metav1.NamespaceAll, node)
 	if err != nil {
@@ -40,8 +41,8 @@ func (c *Client) PodsReady(ctx context.Context, node string) (*PodsReady, error)
 	return out, nil
 }
 
-// Again is nil when they have been Ready for a while. Those that were deleted are not waited for, nor those that were to end. A pod that a
-// kubelet has no room for any more ends, too, and looks as if it had done its work.
+// Again returns nil once the recorded pods have been Ready for five seconds of repeated calls. It ignores pods that
+// were deleted, or that completed and are not meant to restart.
 func (r *PodsReady) Again(ctx context.Context, c *Client) error {
 	pods, err := c.podsOn(ctx, metav1.NamespaceAll, r.node)
 	if err != nil {

@@ -23,7 +23,8 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Snapshot is what the API holds at about one moment, as far as that tells of trouble. It has no Secrets and no ConfigMaps.
+// Snapshot holds the API objects from which problems are diagnosed, read at about the same time. It has no Secrets and
+// no ConfigMaps, and is unrelated to an etcd snapshot.
 type Snapshot struct {
 	Nodes      corev1.NodeList
 	Namespaces corev1.NamespaceList
@@ -36,10 +37,10 @@ type Snapshot struct {
 	Traffic
 	Extensions
 
-	IgnoredLeases []subnetlease.Rejection // of Nodes, by flannel
+	IgnoredLeases []subnetlease.Rejection // subnet leases of nodes that flannel ignores
 }
 
-// Workloads are pods, and what makes and keeps them.
+// Workloads is the part of a [Snapshot] with pods, their controllers and their disruption budgets.
 type Workloads struct {
 	Pods         corev1.PodList
 	Deployments  appsv1.DeploymentList
@@ -48,21 +49,21 @@ type Workloads struct {
 	Budgets      policyv1.PodDisruptionBudgetList
 }
 
-// Traffic is what leads requests to pods.
+// Traffic is the part of a [Snapshot] with Services, EndpointSlices and NetworkPolicies.
 type Traffic struct {
 	Services corev1.ServiceList
 	Slices   discoveryv1.EndpointSliceList
 	Policies networkingv1.NetworkPolicyList
 }
 
-// Extensions are the servers that the API server depends on.
+// Extensions is the part of a [Snapshot] with admission webhooks and aggregated APIs.
 type Extensions struct {
 	Validating  admissionv1.ValidatingWebhookConfigurationList
 	Mutating    admissionv1.MutatingWebhookConfigurationList
 	APIServices struct{ Items []APIService }
 }
 
-// APIService is a group of the API, which another server may answer for.
+// APIService holds the fields of an apiregistration.k8s.io APIService that show whether it is available.
 type APIService struct {
 	Metadata struct{ Name string }
 	Spec     struct {
@@ -71,7 +72,8 @@ type APIService struct {
 	Status struct{ Conditions []metav1.Condition }
 }
 
-// Snapshot reads all lists at once, from the server's cache. It is whole or nil: a missing list would look like missing objects.
+// Snapshot reads all lists of a [Snapshot] in parallel, mostly from the API server's cache. If one list fails, it
+// returns nil and the error, because a missing list would look like missing objects.
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	const admission = "apis/admissionregistration.k8s.io/v1/"
 	s := new(Snapshot)
@@ -110,7 +112,7 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	return s, nil
 }
 
-// PodPort is the number of a pod's port; 0 for a name that it does not have.
+// PodPort resolves a port number or the name of a container port of p to a number. It returns 0 for an unknown name.
 func PodPort(p *corev1.Pod, port intstr.IntOrString) int32 {
 	for _, c := range slices.Concat(p.Spec.Containers, p.Spec.InitContainers) {
 		for _, declared := range c.Ports {

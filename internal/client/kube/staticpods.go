@@ -7,10 +7,11 @@ import (
 	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// KnowsStaticPods is nil once the node's kubelet has looked after each of its static pods since it started. It asks the kubelet, since the API also
-// has what was reported before.
+// KnowsStaticPods returns nil if the node's kubelet lists static pods and all of them are Running. It asks the kubelet
+// through the API server's proxy, because mirror pods may show the state before a restart.
 func (c *Client) KnowsStaticPods(ctx context.Context, node string) error {
 	text, err := c.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(node).SubResource("proxy").Suffix("pods").DoRaw(ctx)
 	if err != nil {
@@ -38,4 +39,22 @@ func knowsStaticPods(pods []corev1.Pod) error {
 		return errors.New("its kubelet has not read the static pods yet")
 	}
 	return nil
+}
+
+// Mirrored returns nil if the mirror pod of the node's static pod is Ready and has the annotation with that value,
+// which shows that it runs the wanted manifest.
+func (c *Client) Mirrored(ctx context.Context, name, node, annotation, value string) error {
+	p, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, name+"-"+node, metav1.GetOptions{})
+	if err != nil {
+		return fmt.Errorf("static pod %s: %w", name, err)
+	}
+	if p.Annotations[annotation] != value {
+		return fmt.Errorf("static pod %s on %s is not restarted yet", name, node)
+	}
+	for _, cond := range p.Status.Conditions {
+		if cond.Type == corev1.PodReady && cond.Status == corev1.ConditionTrue {
+			return nil
+		}
+	}
+	return fmt.Errorf("static pod %s on %s is not ready", name, node)
 }

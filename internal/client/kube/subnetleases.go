@@ -13,7 +13,8 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-// IgnoredLeases returns the nodes whose leases flannel ignores, sorted by name. It returns none if the cluster has another pod network.
+// IgnoredLeases returns the nodes whose pod subnet leases flannel ignores, sorted by name. It returns none if the
+// cluster has another pod network.
 func (c *Client) IgnoredLeases(ctx context.Context) ([]subnetlease.Rejection, error) {
 	nodes, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {

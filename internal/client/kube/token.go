@@ -15,7 +15,7 @@ import (
 	bootstraputil "k8s.io/cluster-bootstrap/token/util"
 )
 
-// Token is a bootstrap token, without what makes it one. Kubernetes deletes it when it has expired.
+// Token describes a bootstrap token, without its secret part. Kubernetes deletes a token when it expires.
 // https://kubernetes.io/docs/reference/access-authn-authz/bootstrap-tokens/
 type Token struct {
 	ID          string    `json:"id"`
@@ -24,7 +24,8 @@ type Token struct {
 	Groups      []string  `json:"groups"`
 }
 
-// CreateToken makes a token that lets machines join as members of group, and returns it whole. It is said this once.
+// CreateToken creates a bootstrap token that authenticates machines as members of group, and returns it as "id.secret".
+// A zero expires means that it never expires.
 func (c *Client) CreateToken(ctx context.Context, group, description string, expires time.Time) (string, error) {
 	token, err := bootstraputil.GenerateBootstrapToken()
 	if err != nil {
@@ -52,8 +53,8 @@ func (c *Client) CreateToken(ctx context.Context, group, description string, exp
 	return token, nil
 }
 
-// Signed waits for nothing: it reports whether cluster-info is signed with the token already, which is when machines
-// can join with it.
+// Signed returns nil if the cluster-info ConfigMap has a signature for the token. Machines can join with the token only
+// after that.
 func (c *Client) Signed(ctx context.Context, token string) error {
 	id, _, _ := strings.Cut(token, ".")
 	info, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo, metav1.GetOptions{})
@@ -66,7 +67,7 @@ func (c *Client) Signed(ctx context.Context, token string) error {
 	return nil
 }
 
-// Tokens lists the tokens there are, by id, expired ones too until Kubernetes has deleted them.
+// Tokens returns the bootstrap tokens, sorted by ID. It includes expired ones that Kubernetes has not deleted yet.
 func (c *Client) Tokens(ctx context.Context) ([]Token, error) {
 	secrets, err := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{FieldSelector: "type=" + string(corev1.SecretTypeBootstrapToken)})
 	if err != nil {
@@ -92,7 +93,7 @@ func (c *Client) Tokens(ctx context.Context) ([]Token, error) {
 	return out, nil
 }
 
-// DeleteToken deletes a token by its id, or by the whole of it.
+// DeleteToken deletes a bootstrap token, given as its ID or as "id.secret". A missing token is an error.
 func (c *Client) DeleteToken(ctx context.Context, token string) error {
 	id, _, _ := strings.Cut(token, ".")
 	if !bootstraputil.IsValidBootstrapTokenID(id) {

@@ -9,7 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 )
 
-// Version is the API server's own version, without "v". Everybody who is anybody may ask for it.
+// Version returns the API server's version, without "v". Any authenticated user may read it.
 func (c *Client) Version(ctx context.Context) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerWithin)
 	defer cancel()

@@ -13,13 +13,14 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// IsWorkload reports whether Available waits for o.
+// IsWorkload reports whether o is a Deployment, a DaemonSet or a StatefulSet.
 func IsWorkload(o *unstructured.Unstructured) bool {
 	kind := o.GroupVersionKind()
 	return kind.Group == appsv1.GroupName && (kind.Kind == "Deployment" || kind.Kind == "DaemonSet" || kind.Kind == "StatefulSet")
 }
 
-// Available is nil when the workload o has as many available pods of its current version as it wants. The error says what is wrong with its pods.
+// Available returns nil if the workload o has all its replicas updated and available. Otherwise the error says what is
+// wrong with its pods. See [IsWorkload] for the kinds.
 func (c *Client) Available(ctx context.Context, o *unstructured.Unstructured) error {
 	apps, namespace, name := c.Typed.AppsV1(), o.GetNamespace(), o.GetName()
 	var selector *metav1.LabelSelector

@@ -1,4 +1,4 @@
-// Package clean takes a cluster off a machine, and leaves it as it was found.
+// Package clean removes a cluster from a machine, and restores the machine to how Slipway found it.
 package clean
 
 import (
@@ -21,11 +21,12 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Clean leaves the machine as Converge found it: pods and units stopped, mounts, interfaces, packet
-// filter rules, cgroups and files gone, what was overwritten or set put back. Modules stay loaded.
-// etcd's data is moved aside unless c.Purge. It goes on past failures and joins them; what Slipway
-// knows of the machine is kept until all has gone well, so that it can be run again.
-// A machine that is in no cluster loses only what Slipway put into its home.
+// Clean removes the cluster from the machine. It stops pods and units, deletes mounts, interfaces, firewall rules,
+// cgroups and files, and restores what Slipway overwrote. Kernel modules stay loaded. etcd's data is moved aside unless
+// c.Purge is set.
+//
+// It locks the machine. The inventory is deleted only after everything else has succeeded, so a failed call can be
+// repeated. A machine that is in no cluster loses only the content of Slipway's home.
 func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	release, err := lock.Take(ctx, m)
 	if err != nil {
@@ -66,7 +67,7 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	return nil
 }
 
-// takeApart goes from what runs to what it ran from.
+// takeApart stops everything that runs, and then deletes the files that it ran from.
 func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.Cleaning) error {
 	p := resource.NewPass(m, inv, node.State{})
 	// Pods come back while the units run, and files are in use while pods do.
@@ -107,7 +108,7 @@ func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory,
 	)
 }
 
-// step tells what is done, and names it in errors.
+// step runs do, and emits an event if it succeeds. An error has the step's name.
 func step(p *resource.Pass, name string, do func() error) error {
 	if err := do(); err != nil {
 		return fmt.Errorf("clean %s: %w", name, err)

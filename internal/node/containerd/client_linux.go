@@ -1,4 +1,5 @@
-// Package containerd talks to the machine's containerd: which images it holds, how they get into it, and where their files lie.
+// Package containerd is a client for the machine's containerd. It lists, imports, verifies and removes images, and
+// locates their layers.
 package containerd
 
 import (
@@ -15,8 +16,10 @@ import (
 )
 
 const (
-	Socket    = "/run/containerd/containerd.sock"
-	Namespace = "k8s.io" // the kubelet's
+	// Socket is the path of containerd's API socket.
+	Socket = "/run/containerd/containerd.sock"
+	// Namespace is the containerd namespace that the kubelet uses.
+	Namespace = "k8s.io"
 	// pinned keeps the kubelet's garbage collection away from images that cannot be pulled again.
 	// https://github.com/containerd/containerd/blob/v2.4.2/internal/cri/labels/labels.go
 	pinnedLabel, pinnedValue = "io.cri-containerd.pinned", "pinned"
@@ -26,10 +29,11 @@ const (
 	snapshotter   = "overlayfs" // CRI's, as in the configuration that we write
 )
 
-// Client is the machine's containerd over its own API.
+// Client is a connection to the machine's containerd.
 type Client struct{ conn *grpc.ClientConn }
 
-// Dial does not connect yet: the first call does, and is Unavailable if nobody answers.
+// Dial returns a client for the machine's containerd. It does not connect: if containerd is down, the first call fails
+// with the gRPC code Unavailable.
 func Dial(m machine.Machine) (Client, error) {
 	conn, err := grpc.NewClient("unix://"+m.Path(Socket), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	if err != nil {
@@ -41,7 +45,7 @@ func Dial(m machine.Machine) (Client, error) {
 // Close ends the connection.
 func (c Client) Close() { _ = c.conn.Close() }
 
-// Pods is the interface by which the kubelet has pods run.
+// Pods returns the CRI runtime service, through which the kubelet runs pods.
 func (c Client) Pods() runtimeapi.RuntimeServiceClient {
 	return runtimeapi.NewRuntimeServiceClient(c.conn)
 }

@@ -26,12 +26,12 @@ import (
 // contentDir is containerd's content store.
 const contentDir = layout.Containerd + "/io.containerd.content.v1.content"
 
-// ContentPath is where containerd keeps the blob.
+// ContentPath returns the path of the blob with that digest in containerd's content store.
 func ContentPath(m machine.Machine, digest string) string {
 	return m.Path(contentDir, "blobs/sha256", strings.TrimPrefix(digest, "sha256:"))
 }
 
-// Stored reports whether containerd's own store, looked at from outside, holds the blob.
+// Stored reports whether containerd's content store has a file for the blob. containerd need not run.
 func Stored(m machine.Machine, digest string) bool {
 	_, err := os.Stat(ContentPath(m, digest))
 	return err == nil

@@ -15,13 +15,14 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Image is what containerd knows of one image.
+// Image is the manifest digest of an image in containerd, and whether it is pinned against the kubelet's garbage
+// collection.
 type Image struct {
 	Digest string
 	Pinned bool
 }
 
-// Images lists all images by reference. down means that containerd does not run.
+// Images returns all images by reference. If containerd does not run, down is true and the error is nil.
 func (c Client) Images(ctx context.Context) (list map[string]Image, down bool, err error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
@@ -39,8 +40,8 @@ func (c Client) Images(ctx context.Context) (list map[string]Image, down bool, e
 	return list, false, nil
 }
 
-// Unpacked reports whether the layers of the image with this configuration lie ready to run, and whether they are known
-// to be on the disk. [Verify] makes sure of the latter.
+// Unpacked reports whether the image with that config digest is unpacked, and whether its files are known to be synced
+// to disk. [Verify] ensures the latter.
 func (c Client) Unpacked(ctx context.Context, config string) (unpacked, synced bool, err error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
@@ -64,7 +65,8 @@ func (c Client) Unpacked(ctx context.Context, config string) (unpacked, synced b
 	return false, false, nil
 }
 
-// Remove forgets an image; what nothing else uses of it goes too.
+// Remove deletes the image reference ref. containerd then collects the content that nothing else uses. A missing image
+// is not an error.
 func (c Client) Remove(ctx context.Context, ref string) error {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
@@ -75,7 +77,8 @@ func (c Client) Remove(ctx context.Context, ref string) error {
 	return err
 }
 
-// Forget is Remove for an image that the kubelet may have used: with its last name it loses those that containerd gave it for the kubelet, too.
+// Forget deletes the image reference ref. If last is set, it also deletes all other references to the manifest digest,
+// such as those that containerd added for the kubelet.
 func (c Client) Forget(ctx context.Context, ref, manifest string, last bool) error {
 	if err := c.Remove(ctx, ref); err != nil || !last {
 		return err
@@ -93,7 +96,8 @@ func (c Client) Forget(ctx context.Context, ref, manifest string, last bool) err
 	return errors.Join(errs...)
 }
 
-// Images are the digests of the manifests of the images that the machine's containerd holds, by reference.
+// Images returns the manifest digests of the images in the machine's containerd, by reference. It fails if containerd
+// does not run.
 func Images(ctx context.Context, m machine.Machine) (map[string]string, error) {
 	client, err := Dial(m)
 	if err != nil {

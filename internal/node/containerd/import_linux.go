@@ -27,8 +27,8 @@ type batch struct {
 	unpacks map[digest.Digest]func() error
 }
 
-// Import makes containerd hold and unpack the images. It does what `ctr images import` does, but no blob is copied on the way. Images
-// appear one by one, each once it is whole.
+// Import adds images to containerd from the machine's blob store, and unpacks and pins them. Unlike `ctr images
+// import`, it hard-links blobs where it can. Each image appears only once it is complete.
 func Import(ctx context.Context, m machine.Machine, images []*node.Image) error {
 	client, err := Dial(m)
 	if err != nil {

@@ -17,13 +17,13 @@ import (
 // https://github.com/containerd/containerd/blob/v2.4.2/plugins/snapshots/overlay/overlay.go
 const upperLabel = "containerd.io/snapshot/overlay.upperdir"
 
-// Layer is a layer of an image that containerd holds.
+// Layer identifies one layer of an image in containerd.
 type Layer struct {
 	Digest string // of its blob
-	Chain  string // names its snapshot
+	Chain  string // chain ID, the name of its snapshot
 }
 
-// Layers lists the layers of an image that containerd holds, the topmost first.
+// Layers returns the layers of an image, topmost first. It reads them from containerd's content store.
 func Layers(m machine.Machine, i *node.Image) ([]Layer, error) {
 	image, err := readContents(i, func(d string, v any) error { return decodeContent(m, d, v) })
 	if err != nil {
@@ -36,7 +36,7 @@ func Layers(m machine.Machine, i *node.Image) ([]Layer, error) {
 	return out, nil
 }
 
-// LayerDir is where the files of the layer with that chain id lie.
+// LayerDir returns the directory with the unpacked files of the layer that has that chain ID.
 func (c Client) LayerDir(ctx context.Context, chain string) (string, error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()

@@ -1,4 +1,4 @@
-// Package converge makes a machine what a State says: Diff tells what differs, Converge mends it.
+// Package converge makes a machine match a [node.State]. [Diff] returns the differences, and [Converge] removes them.
 package converge
 
 import (
@@ -16,10 +16,11 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Converge makes the machine what s says: what is ours and no longer wanted goes, then the
-// resources are made in order, then everything is compared once more, and anything left is an
-// error. It locks the machine. It may be killed at any point: run again, it finishes.
-// A machine of another cluster gives [node.ErrForeign], and nothing is touched.
+// Converge changes the machine until it matches s. It deletes Slipway's resources that s no longer has, applies the
+// resources of s in order, and fails if a second diff still finds differences.
+//
+// It locks the machine. It can be killed at any point, and a second call finishes the work. It refuses a machine of
+// another cluster or node before changing anything.
 func Converge(ctx context.Context, m machine.Machine, s node.State) error {
 	if s.Part {
 		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)
@@ -29,7 +30,8 @@ func Converge(ctx context.Context, m machine.Machine, s node.State) error {
 
 func nothing() error { return nil }
 
-// converge is Converge with what is remembered before the machine is touched, and when it is as s says.
+// converge is [Converge] with two hooks. before runs before the first change, and after runs once the machine matches
+// s.
 func converge(ctx context.Context, m machine.Machine, s node.State, before, after func() error) error {
 	if err := s.Validate(); err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Diff tells what differs between the machine and s: that it is Unfinished, orphans to delete, last made first,
-// then the resources of s in order. It changes nothing and takes no lock.
-// A machine of another cluster gives [node.ErrForeign].
+// Diff returns the changes that [Converge] would make for s: the [node.Unfinished] change if there is one, then
+// deletions, newest first, then the resources of s in order. It changes nothing and takes no lock. It refuses a machine
+// of another cluster or node.
 func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err

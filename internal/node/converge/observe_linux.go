@@ -8,7 +8,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Observe gathers facts, and compares the machine with its last State. It changes nothing.
+// Observe gathers the machine's facts, and checks whether it still matches its last complete state. It changes nothing.
 func Observe(ctx context.Context, m machine.Machine, ask node.Ask) (seen node.Observation, err error) {
 	if seen.Facts, err = facts.Gather(ctx, m, ask); err != nil {
 		return seen, err

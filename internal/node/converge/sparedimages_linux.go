@@ -15,8 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// DeleteSparedImages deletes the images that the State which the machine last was as a whole has spared. It touches nothing else, and may be
-// called again. A machine that spared none, or was never whole, has nothing to settle.
+// DeleteSparedImages deletes the images in [node.State.Spared] of the last complete state, except those that the user
+// added. It locks the machine, and is idempotent.
 func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
 	release, err := lock.Take(ctx, m)
 	if err != nil {

@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// asOwner does what works on a copy of etcd's data as the user whom the data belongs to. That user may write where the copy lies: by a link
-// in there root would change any file of the machine. And etcd, which runs as that user, must be able to read what is made.
+// asOwner calls do as the user who owns etcd's data. That user can plant links in the copy, through which root could
+// overwrite any file. etcd also runs as that user, and must be able to read the result.
 func asOwner(m machine.Machine, do func() error) error {
 	info, err := os.Lstat(m.Path(layout.EtcdMember))
 	if err != nil {
@@ -21,7 +21,8 @@ func asOwner(m machine.Machine, do func() error) error {
 	return as(user, group, do)
 }
 
-// as has the whole process be another user for the kernel while do runs. It stays root's, and so can come back.
+// as calls do with the effective user and group of the whole process changed. The real user stays root, so it can
+// switch back.
 func as(user, group int, do func() error) (err error) {
 	was, wasGroup := os.Geteuid(), os.Getegid()
 	if user == was {

@@ -18,7 +18,8 @@ import (
 // killed left.
 const trialPrefix = "copy-"
 
-// Check finds out whether etcd can start from the data on this machine, and what is in it. The data itself is not touched.
+// Check starts a temporary etcd from a copy of the machine's data, and reports whether that works and how recent the
+// data is. The data itself is not changed. The error is only that of ctx: other failures are in the result.
 func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error) {
 	if !HasLog(m) {
 		return s, nil
@@ -42,7 +43,8 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 	return s, ctx.Err()
 }
 
-// Snapshot writes a snapshot of all that the member on this machine has, also where it serves nobody without the others or does not run.
+// Snapshot writes a snapshot of the member's data into to. It starts a temporary etcd from a copy of the data, so it
+// needs neither quorum nor a running member.
 func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
 	return onCopy(ctx, m, 3, func(t *trial) error {
 		path := filepath.Join(t.dir, "snapshot.db")
@@ -58,8 +60,8 @@ func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
 	}, nil)
 }
 
-// onCopy lets use work with an etcd that has started from a copy of the data. Where none does, broken, unless it is nil, gets the copy of
-// the database.
+// onCopy starts etcd from a copy of the data and calls use. If etcd does not start, it calls broken, unless that is
+// nil, with the path of the copied database. The disk must have room times the size of the data free.
 func onCopy(ctx context.Context, m machine.Machine, room int64, use func(*trial) error, broken func(database string)) error {
 	return asOwner(m, func() error {
 		dir, err := scratch.New(m.Path(layout.Etcd), trialPrefix)

@@ -12,7 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Disk tells what etcd's data is on.
+// Disk returns the size and the free space of the file system that holds etcd's data.
 func Disk(m machine.Machine) (node.Disk, error) {
 	place := m.Path(layout.Etcd)
 	var own, above unix.Stat_t

@@ -13,12 +13,12 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// mark is what seedMark says.
+// mark is the content of the file [seedMark].
 type mark struct {
 	ID string `json:"id"`
 }
 
-// Origin tells which data etcd has on this machine.
+// Origin reports whether the machine has etcd data, whether etcd runs, and which restore or recovery made the data.
 func Origin(m machine.Machine) (node.EtcdOrigin, error) {
 	var out node.EtcdOrigin
 	running, err := pods.ProcessesRunning(m, []string{"etcd"})
@@ -34,7 +34,7 @@ func Origin(m machine.Machine) (node.EtcdOrigin, error) {
 	return out, err
 }
 
-// markIn is what the data in a directory came from; "" where it grew by itself, or there is none.
+// markIn returns the ID of the restore or recovery that made the data in member, or "" if there is none.
 func markIn(member string) (id string, err error) {
 	text, err := os.ReadFile(filepath.Join(member, seedMark))
 	if err != nil {

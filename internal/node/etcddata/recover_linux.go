@@ -21,10 +21,11 @@ import (
 // recoveryPrefix begins the name of the directory in which a recovery works on its copy.
 const recoveryPrefix = "recover-"
 
-// Recover makes the member on this machine the only one of its cluster, with all that it has. Cluster and member stay who they are, and the
-// data says that the others were removed. It is made of a copy beside the data, which is then moved aside, never deleted, and changes
-// places with it. Data that came from the same recovery already is left as it is, since it may have served. etcd must not run. It may be
-// killed at any point: run again, it finishes.
+// Recover rewrites the machine's etcd data so that its member is the only one of the cluster. Cluster ID and member ID
+// stay the same. It works on a copy, and moves the old data aside. etcd must be stopped.
+//
+// It locks the machine. Data that the same recovery has made already is kept, because it may have served requests.
+// After an interruption, call it again.
 func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error {
 	if v.Abandon {
 		return deleteRecoveryCopies(ctx, m)
@@ -56,7 +57,7 @@ func deleteRecoveryCopies(ctx context.Context, m machine.Machine) error {
 	return err
 }
 
-// makeAlone makes the data in a directory beside, with the mark in it.
+// makeAlone builds the recovered data in the directory beside, and marks it with the recovery's ID.
 func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, beside string) error {
 	if err := errors.Join(rmtree.RemoveAll(beside), os.MkdirAll(beside, 0o700)); err != nil { // of a run that was cut off
 		return err
@@ -78,7 +79,7 @@ func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, besi
 	return seal(t.member(), v.ID)
 }
 
-// seal makes the data last over a power loss, and then says in it where it came from.
+// seal syncs the data to disk, and then records in it the ID of the operation that made it.
 func seal(member, id string) error {
 	if err := durable.SyncFS(member); err != nil {
 		return fmt.Errorf("write %s to its disk: %w", member, err)

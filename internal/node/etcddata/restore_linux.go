@@ -20,13 +20,15 @@ import (
 
 const (
 	etcdutl = layout.Programs + "/etcdutl"
-	// seedMark lies in the data itself, and so is there exactly when the data is. etcd looks at what it knows beside it only.
+	// seedMark names the file inside the data that says which restore or recovery made it. etcd ignores the file.
 	seedMark = "slipway-restore.json"
 )
 
-// Restore makes etcd's data on this machine out of a snapshot that is read from r. It is made beside the data that is there, which is
-// then moved aside, never deleted, and changes places with it. Data that came from the same restore already is left as it is,
-// since it may have served. etcd must not run. It may be killed at any point: run again, it finishes.
+// Restore replaces the machine's etcd data with the snapshot that it reads from r. It builds the new data first, and
+// then moves the old data aside. etcd must be stopped.
+//
+// It locks the machine. Data that the same restore has made already is kept, because it may have served requests. After
+// an interruption, call it again.
 func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Reader) error {
 	if !operationID.MatchString(s.ID) {
 		return fmt.Errorf("etcd-restore: %q is no name of a restore", s.ID)

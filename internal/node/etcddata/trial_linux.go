@@ -42,8 +42,8 @@ type brokenError struct{ why string }
 
 func (e *brokenError) Error() string { return e.why }
 
-// try copies the data into dir and starts etcd from it, with everything that its log holds, also what the member does not know to be
-// decided. The error is a *brokenError where the data is no good. It is called as the data's owner, whom etcd runs as, too.
+// try copies the data into dir and starts etcd from it, with all entries of its log committed. The error is a
+// *brokenError if the data is at fault. Call it as the data's owner.
 func try(ctx context.Context, m machine.Machine, dir, name string, room int64) (*trial, error) {
 	t := &trial{dir: dir, ended: make(chan struct{})}
 	if err := copyData(ctx, m, t.member(), room); err != nil {
@@ -87,7 +87,7 @@ func (t *trial) member() string { return filepath.Join(t.dir, "data", "member") 
 
 func (t *trial) database() string { return filepath.Join(t.member(), "snap", "db") }
 
-// serve waits until it serves.
+// serve waits until etcd serves.
 func (t *trial) serve(ctx context.Context) (err error) {
 	if t.client, err = etcd.ConnectSocket(filepath.Join(t.dir, trialClient)); err != nil {
 		return err
@@ -110,7 +110,7 @@ func (t *trial) serve(ctx context.Context) (err error) {
 	}
 }
 
-// lastWords is why it ended by itself.
+// lastWords returns why etcd exited by itself.
 func (t *trial) lastWords() error {
 	log, err := os.ReadFile(filepath.Join(t.dir, "log"))
 	if err != nil {

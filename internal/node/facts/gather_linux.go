@@ -1,4 +1,4 @@
-// Package facts finds out what a machine is. It changes nothing.
+// Package facts gathers the [node.Facts] of the machine. It changes nothing.
 package facts
 
 import (
@@ -21,8 +21,8 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Gather finds out what the machine is. It changes nothing and takes no lock; a machine that lacks
-// something still has Facts, an error means that it could not be looked at.
+// Gather returns the machine's operating system, hardware, network and cluster membership, with the additional checks
+// in ask. It changes nothing and takes no lock. A missing feature is a fact, not an error.
 func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, error) {
 	inv, err := inventory.Read(m)
 	if err != nil {

@@ -93,7 +93,7 @@ func resolver(m machine.Machine, f *node.Facts) {
 	}
 }
 
-// Nameservers are those that a resolv.conf names; ok is false if it cannot be read.
+// Nameservers returns the nameservers in the resolv.conf file at path. ok is false if the file cannot be opened.
 func Nameservers(m machine.Machine, path string) (servers []string, ok bool) {
 	r, err := os.Open(m.Path(path))
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package fault does to a machine what drills ask for, and ends it again.
+// Package fault injects the faults of drills into the machine, and removes them: killed processes, network isolation
+// and a full disk.
 package fault
 
 import (
@@ -13,7 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// Kill ends programs of pods at once. That none of them runs is an error.
+// Kill sends SIGKILL to the processes in pods that run one of k.Programs, and returns how many there were. It fails if
+// there are none.
 func Kill(m machine.Machine, k node.Kill) (node.Killed, error) {
 	pids, err := pods.ProcessesRunning(m, k.Programs)
 	if err != nil {

@@ -9,16 +9,18 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Attributes is mode and owner as a reader sees them, and as the inventory keeps them.
+// Attributes returns a mode and an owner as "mode 0644 owner 0:0". Changes show this form, and the inventory stores it.
 func Attributes(mode fs.FileMode, user, group int) string {
 	return fmt.Sprintf("mode %04o owner %d:%d", mode.Perm(), user, group)
 }
 
+// AttributesOf returns the mode and the owner of a file in the form of [Attributes].
 func AttributesOf(info fs.FileInfo) string {
 	user, group := Owner(info)
 	return Attributes(info.Mode(), user, group)
 }
 
+// ParseAttributes parses a result of [Attributes].
 func ParseAttributes(s string) (mode uint32, user, group int, err error) {
 	if _, err = fmt.Sscanf(s, "mode %o owner %d:%d", &mode, &user, &group); err != nil {
 		err = fmt.Errorf("%q in the inventory is no mode and owner: %w", s, err)
@@ -26,7 +28,8 @@ func ParseAttributes(s string) (mode uint32, user, group int, err error) {
 	return mode, user, group, err
 }
 
-// SetAttributes leaves alone what is right, so that it works without privilege where it can. It syncs the file.
+// SetAttributes sets the mode and the owner of the file at path, and syncs it. It skips what is right already, so it
+// often needs no privilege.
 func SetAttributes(path string, mode uint32, user, group int) error {
 	info, err := os.Stat(path)
 	if err != nil {
@@ -46,7 +49,7 @@ func SetAttributes(path string, mode uint32, user, group int) error {
 	return durable.Sync(path)
 }
 
-// Owner is the numeric owner of a file and its group.
+// Owner returns the numeric user and group that own a file.
 func Owner(info fs.FileInfo) (user, group int) {
 	st := info.Sys().(*syscall.Stat_t)
 	return int(st.Uid), int(st.Gid)

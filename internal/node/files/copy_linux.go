@@ -10,7 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Copy puts a copy of from, with its mode and owner, at to in one step. A link stays a link.
+// Copy atomically replaces the file to with a copy of from, with the same mode, owner and modification time. A symbolic
+// link is copied as a link.
 func Copy(from, to string) error {
 	info, err := os.Lstat(from)
 	if err != nil {

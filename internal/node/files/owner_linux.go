@@ -11,7 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// WrongOwner tells of the first thing in the data that belongs to another, "" if all is well or nothing is there.
+// WrongOwner describes the first file in the directory d that does not belong to d's user and group. It returns "" if
+// there is none, or if the directory is missing.
 func WrongOwner(m machine.Machine, d *node.Data) (reason string, err error) {
 	err = walkOthers(m, d, func(_ *os.Root, name string, user, group int) error {
 		reason = fmt.Sprintf("%s belongs to %d:%d, want %d:%d", filepath.Join(filepath.Dir(d.Path), name), user, group, d.User, d.Group)
@@ -43,7 +44,8 @@ func walkOthers(m machine.Machine, d *node.Data, do func(root *os.Root, name str
 	})
 }
 
-// SetOwner makes everything the user's, on disk. Links are given, not what they lead to.
+// SetOwner makes d's user and group the owner of everything in the directory d, and syncs the file system. It does not
+// follow symbolic links.
 func SetOwner(m machine.Machine, d *node.Data) error {
 	if err := walkOthers(m, d, func(root *os.Root, name string, _, _ int) error { return root.Lchown(name, d.User, d.Group) }); err != nil {
 		return err

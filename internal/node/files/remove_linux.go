@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// RemoveEmptyDir removes the directory at path, unless it is full: something is in it. A mount point or a link at path
-// is the owner's and stays. Neither these nor a missing directory is an error.
+// RemoveEmptyDir removes the directory at path if it is empty, and otherwise returns full. It leaves a mount point or a
+// symbolic link in place. Neither these nor a missing directory is an error.
 func RemoveEmptyDir(path string) (full bool, err error) {
 	switch err := unix.Rmdir(path); {
 	case errors.Is(err, unix.ENOTEMPTY) || errors.Is(err, unix.EEXIST):

@@ -1,4 +1,4 @@
-// Package files writes files of a machine whole or not at all, and knows whose they are.
+// Package files replaces files on the machine atomically, and reads and sets their modes and owners.
 package files
 
 import (
@@ -12,12 +12,13 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Replace is ReplaceIn the file's own directory, for a user whose group has the same number, as root's has.
+// Replace atomically replaces the file at path with what write produces. user is both the user ID and the group ID of
+// the new file. See [ReplaceIn].
 func Replace(path string, mode uint32, user int, write func(io.Writer) error) error {
 	return ReplaceIn(filepath.Dir(path), filepath.Base(path), mode, user, user, write)
 }
 
-// ReplaceOwn is Replace with a content that only this user may read.
+// ReplaceOwn atomically replaces the file at path with content. The file has mode 0600 and belongs to the current user.
 func ReplaceOwn(path string, content []byte) error {
 	return Replace(path, 0o600, os.Getuid(), func(w io.Writer) error {
 		_, err := w.Write(content)
@@ -25,8 +26,8 @@ func ReplaceOwn(path string, content []byte) error {
 	})
 }
 
-// ReplaceIn puts what write produces at name below place in one step: on disk and complete, or as before. Missing parents are made.
-// Below place no link leads out of it, and nothing but the new file gets mode and owner: others may have the right to rename there.
+// ReplaceIn atomically replaces the file name in the directory place with what write produces, and syncs it. It creates
+// missing parents. It follows no link out of place, because other users may be able to rename files there.
 func ReplaceIn(place, name string, mode uint32, user, group int, write func(io.Writer) error) (err error) {
 	if err := durable.MkdirAll(filepath.Dir(filepath.Join(place, name)), 0o755); err != nil {
 		return err
@@ -88,8 +89,8 @@ func ReplaceLink(path, target string) error {
 	return nil
 }
 
-// TempPath is where a new file waits until it is complete: hidden, so that the kubelet overlooks it in its manifest
-// directory; of one name, so that a crash leaves at most one.
+// TempPath returns the path of the temporary file that is renamed to path. The name is hidden, so that the kubelet
+// ignores it among its manifests. It is always the same, so that crashes leave at most one.
 func TempPath(path string) string {
 	return filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".slipway")
 }

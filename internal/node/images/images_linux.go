@@ -1,4 +1,5 @@
-// Package images lets people load images into a machine, list them and remove them. What the cluster's bundle brings is not theirs to change.
+// Package images loads, lists and removes container images on the machine for the user. It does not remove images of
+// the cluster's bundle.
 package images
 
 import (
@@ -17,7 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Load makes the machine hold images whose blobs it was sent. They are pinned, so that the kubelet does not delete them.
+// Load imports images into containerd from the machine's blob store, and deletes their blobs from the store. It pins
+// the images, so that the kubelet does not delete them. It locks the machine.
 func Load(ctx context.Context, m machine.Machine, list []*node.Image) error {
 	release, err := lock.Take(ctx, m)
 	if err != nil {
@@ -37,7 +39,8 @@ func Load(ctx context.Context, m machine.Machine, list []*node.Image) error {
 	return errors.Join(errs...)
 }
 
-// List gives the images that the machine holds, by name.
+// List returns the images in containerd, sorted by name. It omits references by digest, and fails if containerd does
+// not run.
 func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.HeldImage, error) {
 	inv, err := inventory.Read(m)
 	if err != nil {
@@ -65,7 +68,8 @@ func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.HeldImage,
 	return out, nil
 }
 
-// Remove makes the machine forget images. One that it does not hold is no error. One of the bundle's is: the next apply would bring it back.
+// Remove deletes the named images from containerd, and ignores missing ones. If one belongs to the cluster's bundle, it
+// fails and deletes none. It locks the machine.
 func Remove(ctx context.Context, m machine.Machine, refs []string) error {
 	release, err := lock.Take(ctx, m)
 	if err != nil {

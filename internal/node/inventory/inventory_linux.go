@@ -1,4 +1,4 @@
-// Package inventory is what a machine remembers between runs: which resources are Slipway's, and how the machine was before.
+// Package inventory stores, on the machine, which resources Slipway manages and how the machine was before.
 package inventory
 
 import (
@@ -21,9 +21,8 @@ import (
 // record of what was applied, which an older program would ignore.
 const inventoryVersion = 3
 
-// Inventory is what the machine remembers between runs: which resources are ours, how they were
-// before, and what it would be slow to find out again. A resource is entered before it is first
-// touched, so that a crash leaves nothing behind that nobody knows of.
+// Inventory is the machine's list of the resources that Slipway manages, with their former state and cached digests. A
+// resource is entered before its first change, so a crash leaves nothing untracked.
 type Inventory struct {
 	Version     int      `json:"version"`
 	Cluster     string   `json:"cluster"`
@@ -33,15 +32,15 @@ type Inventory struct {
 	Found       *Found   `json:"found,omitempty"` // the machine before its first converge
 }
 
-// Entry is one resource of ours.
+// Entry records one resource that Slipway manages, and what is needed to undo it.
 type Entry struct {
 	ID      string            `json:"id"`                // Resource.ID
-	Created bool              `json:"created,omitempty"` // was not there before
-	Saved   bool              `json:"saved,omitempty"`   // what was there before lies in before, in its home
+	Created bool              `json:"created,omitempty"` // it did not exist before
+	Saved   bool              `json:"saved,omitempty"`   // a copy of the former file is in Slipway's home
 	Implied bool              `json:"implied,omitempty"` // a parent directory that no resource names
 	Secret  bool              `json:"secret,omitempty"`
 	Before  string            `json:"before,omitempty"`  // sysctl: the value; unit: "enabled", "active"; swap: the devices
-	Made    bool              `json:"made,omitempty"`    // file with Once: it has been there
+	Made    bool              `json:"made,omitempty"`    // file with Once: it was created at some time
 	Mount   string            `json:"mount,omitempty"`   // directory of volumes: the mount point of the disk that has its mark
 	Refused string            `json:"refused,omitempty"` // optional sysctl: the value that the kernel would not take
 	SHA256  string            `json:"sha256,omitempty"`  // binary: hex digest of the file with this Stamp
@@ -51,7 +50,8 @@ type Entry struct {
 
 func inventoryPath(m machine.Machine) string { return m.Path(node.InventoryFile) }
 
-// Read returns an empty inventory where there is none.
+// Read returns the machine's inventory, or an empty one if there is no file. It fails if the file is damaged or has a
+// newer format.
 func Read(m machine.Machine) (*Inventory, error) {
 	path := inventoryPath(m)
 	b, err := os.ReadFile(path)
@@ -71,7 +71,7 @@ func Read(m machine.Machine) (*Inventory, error) {
 	return inv, nil
 }
 
-// Write replaces the inventory in one step, on disk before it returns.
+// Write atomically replaces the machine's inventory file, and syncs it.
 func Write(m machine.Machine, inv *Inventory) error {
 	inv.Version = inventoryVersion
 	b, err := json.MarshalIndent(inv, "", " ")
@@ -98,12 +98,13 @@ func (inv *Inventory) Entry(id string) *Entry {
 	return nil
 }
 
-// Drop forgets id.
+// Drop removes the entry of id from inv, in memory only.
 func (inv *Inventory) Drop(id string) {
 	inv.Entries = slices.DeleteFunc(inv.Entries, func(e *Entry) bool { return e.ID == id })
 }
 
-// Orphans lists what is ours and not in s any more, last converged first.
+// Orphans returns the entries to delete because s no longer has them, newest first. It omits spared images and implied
+// parent directories, and returns nil for a partial state.
 func (inv *Inventory) Orphans(s node.State) []*Entry {
 	if s.Part {
 		return nil
@@ -121,7 +122,7 @@ func (inv *Inventory) Orphans(s node.State) []*Entry {
 	return out
 }
 
-// NoteMade remembers of a file with Once that it has been there, if it is there.
+// NoteMade sets [Entry.Made] if r is a file with [node.File.Once] that exists now. It does not write the inventory.
 func (inv *Inventory) NoteMade(m machine.Machine, r node.Resource) {
 	if r.File == nil || r.File.Once == "" {
 		return

@@ -18,8 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// belongings are what a cluster's own tool has made on a machine: what a cluster that is taken off leaves nothing of.
-// The kubelet's data is there only with what cannot be made again.
+// belongings are the files that kubeadm has made on a machine. Of the kubelet's data they have only what cannot be made
+// again.
 var belongings = [...]string{
 	"/etc/kubernetes",
 	"/etc/cni/net.d",
@@ -38,13 +38,14 @@ var inherited = [...]string{
 	"/var/log/pods", "/var/log/containers", "/run/flannel", "/var/lib/containerd", "/run/containerd",
 }
 
-// TakenOver reports whether this machine was taken over with the cluster of that id.
+// TakenOver reports whether the machine was taken over from kubeadm into the cluster with that ID.
 func TakenOver(m machine.Machine, cluster string) bool {
 	_, err := os.Stat(m.Path(node.KeptDir(cluster)))
 	return err == nil
 }
 
-// KeepBelongings copies the belongings aside before the first of them is replaced, once: whole, or not at all.
+// KeepBelongings copies kubeadm's configuration and certificates to [node.KeptDir], atomically. It does nothing if the
+// copy exists.
 func KeepBelongings(m machine.Machine, cluster string) error {
 	to := node.KeptDir(cluster)
 	if TakenOver(m, cluster) {
@@ -89,7 +90,8 @@ func keepTree(m machine.Machine, place, to string) error {
 	})
 }
 
-// Inherit notes the machine as it was before the cluster that is taken over came.
+// Inherit edits f for a takeover, so that the directories and interfaces of kubeadm's cluster count as Slipway's and
+// are removed with the cluster. containerd's directories are exempt if Docker runs.
 func Inherit(m machine.Machine, f *Found) {
 	for _, place := range inherited {
 		shared := strings.HasSuffix(place, "/containerd") && dockerRuns(m)
@@ -105,10 +107,12 @@ func dockerRuns(m machine.Machine) bool {
 	return err == nil
 }
 
-// IsInherited reports whether path is one of the places that the cluster which is taken over has filled.
+// IsInherited reports whether path is exactly one of the directories that kubeadm's cluster has filled, such as
+// /var/lib/kubelet.
 func IsInherited(path string) bool { return slices.Contains(inherited[:], path) }
 
-// Belongs reports whether path is one of the belongings, or below one, or what the kubelet wrote.
+// Belongs reports whether path is, or is below, one of the files and directories that kubeadm and its cluster have
+// made.
 func Belongs(path string) bool {
 	return slices.ContainsFunc(append(belongings[:], inherited[:]...), func(place string) bool {
 		return path == place || strings.HasPrefix(path, place+"/")

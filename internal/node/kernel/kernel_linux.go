@@ -1,4 +1,4 @@
-// Package kernel knows the running kernel: its modules, what works without any, and its parameters.
+// Package kernel detects the modules and features of the running kernel, and reads and writes its parameters (sysctls).
 package kernel
 
 import (
@@ -14,13 +14,14 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Kernel is the running kernel and its modules.
+// Kernel describes the running kernel. Its methods look up modules and features.
 type Kernel struct {
 	m       machine.Machine
-	Release string
-	Modular bool
+	Release string // as uname -r prints it
+	Modular bool   // it supports loadable modules
 }
 
+// Running returns the kernel that the machine runs.
 func Running(m machine.Machine) (Kernel, error) {
 	var name unix.Utsname
 	if err := unix.Uname(&name); err != nil {
@@ -33,8 +34,8 @@ func Running(m machine.Machine) (Kernel, error) {
 	return Kernel{m: m, Release: unix.ByteSliceToString(name.Release[:]), Modular: err == nil}, nil
 }
 
-// Has reports whether what the module gives is there now: loaded, or built in. Without loadable
-// modules only using the thing tells; nothing could be done about it either way.
+// Has reports whether the module is loaded or built in. On a kernel without loadable modules it tries the feature, and
+// assumes true if it has no test for it.
 func (k Kernel) Has(module string) bool {
 	name := strings.ReplaceAll(module, "-", "_")
 	if _, err := os.Stat(k.m.Path("/sys/module", name)); err == nil {

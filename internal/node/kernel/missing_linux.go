@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// Missing lists the kernel features that are neither there nor loadable.
+// Missing returns the modules, build options and cgroup controllers that a node may need and this kernel cannot
+// provide.
 func (k Kernel) Missing() []string {
 	var out []string
 	for _, name := range features {

@@ -1,4 +1,5 @@
-// Package lock sees to it that one process at a time changes a machine, and no other operator's while an operation has it.
+// Package lock lets only one process change the machine at a time, and keeps other operators out while an operation has
+// claimed it.
 package lock
 
 import (
@@ -21,18 +22,18 @@ import (
 // symbolic link in its place, which root would then write through.
 const lockPath = "/run/slipway/lock"
 
-// patience is how long a run waits for another: a run whose operator was killed ends by itself
-// when it next writes an event.
+// patience is how long a process waits for the lock. A holder whose operator was killed exits when it next writes an
+// event.
 const patience = time.Minute
 
-// Take takes the machine for this process, unless another operator has it. While another process holds it, Take waits up to a minute. The
-// caller calls release when done.
+// Take locks the machine for this process, and waits up to a minute for another process to unlock it. It fails if
+// another operator's operation has claimed the machine. The caller must call release.
 func Take(ctx context.Context, m machine.Machine) (release func(), err error) {
 	return take(ctx, m, patience)
 }
 
-func take(ctx context.Context, m machine.Machine, patience time.Duration) (release func(), err error) {
-	if release, err = seize(ctx, m, patience); err != nil {
+func take(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
+	if release, err = seize(ctx, m, timeout); err != nil {
 		return nil, err
 	}
 	if err := heed(m); err != nil {
@@ -42,11 +43,11 @@ func take(ctx context.Context, m machine.Machine, patience time.Duration) (relea
 	return release, nil
 }
 
-// seize takes the machine for this process, whatever operation it keeps. While another process holds it, seize says so and waits, then
-// gives up with an error that names the other's pid.
-func seize(ctx context.Context, m machine.Machine, patience time.Duration) (release func(), err error) {
+// seize locks the machine for this process, whatever operation has claimed it. While another process holds the lock, it
+// emits an event and waits. After the timeout the error names that process.
+func seize(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
 	path := m.Path(lockPath)
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for told := false; ; {
 		f, err := tryLock(path)
 		switch {

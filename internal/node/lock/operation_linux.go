@@ -16,7 +16,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Claim keeps an operation on this machine until Release, unless another operator's is kept, or the machine is another cluster's.
+// Claim stores an operation on the machine until [Release], which locks other operators out. It stores nothing on a
+// machine of another cluster. If another operator's operation is stored, it returns that one, unless that has timed out
+// or c.Break is set.
 func Claim(ctx context.Context, m machine.Machine, c node.Claim) (out node.Claimed, err error) {
 	release, err := seize(ctx, m, patience)
 	if err != nil {
@@ -46,7 +48,7 @@ func timedOut(m machine.Machine, o *node.Operation) bool {
 	return o.Verb == node.ApplyVerb && err == nil && time.Since(info.ModTime()).Abs() > node.ApplyTimeout
 }
 
-// Release forgets the operation, unless another operator has taken its place.
+// Release deletes the stored operation if it belongs to the operator of o.
 func Release(ctx context.Context, m machine.Machine, o node.Operation) error {
 	release, err := seize(ctx, m, patience)
 	if err != nil {
@@ -60,7 +62,7 @@ func Release(ctx context.Context, m machine.Machine, o node.Operation) error {
 	return durable.Remove(m.Path(node.OperationFile))
 }
 
-// Operation is the one that is kept here, nil for none.
+// Operation returns the operation that has claimed the machine, or nil if there is none.
 func Operation(m machine.Machine) (*node.Operation, error) {
 	text, err := os.ReadFile(m.Path(node.OperationFile))
 	if err != nil {
@@ -78,7 +80,8 @@ func keep(m machine.Machine, o node.Operation) error {
 	return files.ReplaceOwn(m.Path(node.OperationFile), text)
 }
 
-// heed refuses to change a machine that another operator has for himself, or that has been taken from this one. It keeps how far he is.
+// heed returns an error if another operator has claimed the machine, or if this operator's claim is gone. Otherwise it
+// updates the step of the stored operation.
 func heed(m machine.Machine) error {
 	var o node.Operation
 	if m.Operation != "" {

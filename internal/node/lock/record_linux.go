@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// KeepRecord replaces the machine's copy of the cluster's record. It locks the machine.
-// A machine that is in no cluster keeps nothing.
+// KeepRecord replaces the machine's copy of the record of what was applied to the cluster. It locks the machine, and
+// does nothing on one that is in no cluster.
 func KeepRecord(ctx context.Context, m machine.Machine, record json.RawMessage) error {
 	release, err := Take(ctx, m)
 	if err != nil {

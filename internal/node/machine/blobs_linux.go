@@ -11,11 +11,12 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// BlobsBeside is the blob store's name below layout.Containerd, where it lies there.
+// BlobsBeside is the name of the blob store's directory inside [layout.Containerd]. The store is there if containerd
+// has a mount of its own.
 const BlobsBeside = "slipway-blobs"
 
-// Blobs is the machine's blob store. It lies where its files can be linked into containerd's content store: in Slipway's home, or
-// where containerd's files have a mount of their own, on that.
+// Blobs returns the machine's blob store. It is on the same mount as containerd's content store, so that blobs can be
+// hard-linked there.
 func (m Machine) Blobs() blob.Store {
 	if home, err := mountOf(m.Path(layout.Home)); err == nil {
 		if runtime, err := mountOf(m.Path(layout.Containerd)); err == nil && runtime != home {

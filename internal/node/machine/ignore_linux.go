@@ -2,7 +2,7 @@ package machine
 
 import "errors"
 
-// Ignore is err, or nil where err is that one.
+// Ignore returns nil if err matches expected by errors.Is, and err otherwise.
 func Ignore(expected, err error) error {
 	if errors.Is(err, expected) {
 		return nil

@@ -1,4 +1,4 @@
-// Package machine is the machine that this process runs on: where its files lie, what they say in a line, and how its programs are run.
+// Package machine gives access to the machine that this process runs on: its paths, small files, mounts and programs.
 package machine
 
 import (
@@ -7,21 +7,21 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// Machine is the machine that this process runs on. The zero Machine is the real one.
-// Its methods may be called by several processes at once: those that change anything lock it.
+// Machine is the machine that this process runs on, with the root of its file system and the sink for its events. The
+// zero value is the real machine.
 type Machine struct {
 	Root string     // put before every path; "" on a real machine, a temporary directory in tests
 	Sink event.Sink // progress; nil drops it
 
-	Operation string // as part of which the machine is changed, as JSON; "" for a change that is made on it by hand
+	Operation string // the caller's node.Operation as JSON; "" for a command run by hand
 }
 
-// Path is where an absolute path of the machine lies for this process.
+// Path joins elem to an absolute path, and prefixes it with [Machine.Root].
 func (m Machine) Path(elem ...string) string {
 	return filepath.Join(append([]string{m.Root, "/"}, elem...)...)
 }
 
-// Emit tells of progress.
+// Emit sends e to [Machine.Sink], unless that is nil.
 func (m Machine) Emit(e event.Event) {
 	if m.Sink != nil {
 		m.Sink.Emit(e)

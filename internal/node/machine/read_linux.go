@@ -5,20 +5,21 @@ import (
 	"strings"
 )
 
-// Exists reports whether something is at path, if only a link that leads nowhere.
+// Exists reports whether anything is at path. A dangling symbolic link counts.
 func (m Machine) Exists(path string) bool {
 	_, err := os.Lstat(m.Path(path))
 	return err == nil
 }
 
-// Line is the first line of a file, "" where it cannot be read.
+// Line returns the trimmed first line of the file at path, or "" if the file cannot be read.
 func (m Machine) Line(path string) string {
 	b, _ := os.ReadFile(m.Path(path))
 	line, _, _ := strings.Cut(string(b), "\n")
 	return strings.TrimSpace(line)
 }
 
-// Field is what follows "name" in a file of lines such as "MemTotal:  1 kB" or "NAME=x".
+// Field returns the trimmed rest of the first line that starts with name, such as "MemTotal:", in the file at path. It
+// returns "" if there is none.
 func (m Machine) Field(path, name string) string {
 	b, _ := os.ReadFile(m.Path(path))
 	for _, line := range strings.Split(string(b), "\n") {

@@ -32,7 +32,8 @@ const (
 
 var errSilent = errors.New("small packets are not answered")
 
-// Ping finds out whether packets of a size get through, and if not, which do. On a sound path that takes one round trip.
+// Ping measures the path MTU to ask.To with ICMP echoes: the largest packet up to ask.Size that is answered without
+// fragmentation. On a healthy path it takes one round trip.
 func Ping(ctx context.Context, _ machine.Machine, ask node.Ping) (node.Pong, error) {
 	if !ask.To.Is4() || ask.Size <= smallEcho || ask.Size > math.MaxUint16 {
 		return node.Pong{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes", ask.To, ask.Size, smallEcho+1, math.MaxUint16)

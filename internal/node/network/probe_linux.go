@@ -18,7 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Probe tries a Service, DNS and other pods, all at once. It only opens sockets: nothing runs in the pod, and nothing changes.
+// Probe tests in parallel whether a Service, DNS and other pods can be reached from the machine, or from the network
+// namespace of ask.Pod. Failed tests are in the result. It only opens sockets, and changes nothing.
 func Probe(ctx context.Context, m machine.Machine, ask node.Probe) (found node.Probed, err error) {
 	var from namespace
 	if ask.Pod.IsValid() {

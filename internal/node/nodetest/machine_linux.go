@@ -1,4 +1,4 @@
-// Package nodetest makes machines of directories, for tests.
+// Package nodetest provides fake machines for tests. Each is a temporary directory.
 package nodetest
 
 import (
@@ -14,7 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// OwnNetwork gives the test a network namespace of its own, for what it does to the network is real.
+// OwnNetwork moves the test's goroutine into a new network namespace, so that it can change the network safely. It
+// needs root.
 func OwnNetwork(t *testing.T) {
 	t.Helper()
 	needtest.Root(t, "make a network namespace")
@@ -24,7 +25,7 @@ func OwnNetwork(t *testing.T) {
 	}
 }
 
-// Tree lists all that is on the machine but /proc, with modes and where links lead.
+// Tree returns a sorted listing of all files on the machine except /proc, with their modes and link targets.
 func Tree(t *testing.T, m machine.Machine) string {
 	t.Helper()
 	out, err := machine.Output(context.Background(), nil, "sh", "-c", `cd "$0" && find . -mindepth 1 -not -path './proc*' -printf '%p %m %l\n' | sort`, m.Root)
@@ -34,7 +35,7 @@ func Tree(t *testing.T, m machine.Machine) string {
 	return out
 }
 
-// BelongsTo checks whose the file is.
+// BelongsTo fails the test unless the file at path belongs to the user ID want.
 func BelongsTo(t *testing.T, m machine.Machine, path string, want int) {
 	t.Helper()
 	var is unix.Stat_t
@@ -46,13 +47,13 @@ func BelongsTo(t *testing.T, m machine.Machine, path string, want int) {
 	}
 }
 
-// New is an empty machine in a directory.
+// New returns an empty machine in a temporary directory.
 func New(t *testing.T) machine.Machine {
 	t.Helper()
 	return machine.Machine{Root: t.TempDir()}
 }
 
-// Write makes a file of the machine, with its parents.
+// Write creates a file on the machine, with its parent directories.
 func Write(t *testing.T, m machine.Machine, path, content string) {
 	t.Helper()
 	path = m.Path(path)
@@ -64,7 +65,7 @@ func Write(t *testing.T, m machine.Machine, path, content string) {
 	}
 }
 
-// Read is what a file of the machine holds.
+// Read returns the content of a file on the machine. It fails the test on an error.
 func Read(t *testing.T, m machine.Machine, path string) string {
 	t.Helper()
 	b, err := os.ReadFile(m.Path(path))
@@ -74,7 +75,7 @@ func Read(t *testing.T, m machine.Machine, path string) string {
 	return string(b)
 }
 
-// Has reports whether something is at path.
+// Has reports whether anything is at path on the machine.
 func Has(m machine.Machine, path string) bool {
 	_, err := os.Lstat(m.Path(path))
 	return err == nil

@@ -12,7 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Pod runs a process of that name in a cgroup of a pod, as this machine sees it. It is ended by what is returned, or by the machine.
+// Pod starts a process that looks to the machine like program running in a pod. Calling end kills it, as does the end
+// of the test.
 func Pod(t *testing.T, m machine.Machine, program string) (end func()) {
 	t.Helper()
 	cmd := exec.Command("sleep", "600")
@@ -45,7 +46,8 @@ func Pod(t *testing.T, m machine.Machine, program string) (end func()) {
 	return end
 }
 
-// Systemd stands in for systemd-run and systemctl, and tells what they were told.
+// Systemd puts fake systemd-run and systemctl programs first in PATH. The returned function gives their command lines
+// so far.
 func Systemd(t *testing.T) (said func() string) {
 	dir := t.TempDir()
 	log := filepath.Join(dir, "said")

@@ -16,27 +16,28 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// State is a whole State of node cp-1 in cluster one.
+// State returns a complete state with the resources rs, for the node cp-1 of the cluster "one".
 func State(rs ...node.Resource) node.State {
 	return node.State{Version: node.StateVersion, Cluster: "one", Node: "cp-1", Resources: rs}
 }
 
-// File is a file that belongs to whoever runs the test, as does a Dir.
+// File returns a file resource with mode 0644 that belongs to the current user.
 func File(path, content string) node.Resource {
 	return node.Resource{File: &node.File{Path: path, Mode: 0o644, User: os.Getuid(), Group: os.Getgid(), Content: []byte(content)}}
 }
 
-// Dir is a directory.
+// Dir returns a directory resource with mode 0750 that belongs to the current user.
 func Dir(path string) node.Resource {
 	return node.Resource{Dir: &node.Dir{Path: path, Mode: 0o750, User: os.Getuid(), Group: os.Getgid()}}
 }
 
-// Sysctl is a kernel parameter.
+// Sysctl returns a resource for a kernel parameter.
 func Sysctl(key, value string) node.Resource {
 	return node.Resource{Sysctl: &node.Sysctl{Key: key, Value: value}}
 }
 
-// Send puts an executable into the blob store as a bundle would carry it.
+// Send puts content into the machine's blob store, compressed as in a bundle, and returns the resource that installs it
+// at path.
 func Send(t *testing.T, m machine.Machine, path, content string) node.Resource {
 	t.Helper()
 	enc, err := zstd.NewWriter(nil)

@@ -15,8 +15,8 @@ import (
 // logTail is how much of a log's end is looked at for its last line.
 const logTail = 8 << 10
 
-// lastWords says how a container that ended did so, and what it said last. Programs of the control plane say there why
-// they do not start; they do not log secrets.
+// lastWords returns how a container exited, and the last line of its log. Control plane programs say there why they
+// cannot start, and log no secrets.
 func lastWords(ctx context.Context, cri runtimeapi.RuntimeServiceClient, id string, times int) string {
 	answer, err := cri.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
 	if err != nil {
@@ -34,7 +34,7 @@ func lastLine(path string) (string, error) {
 	return machine.Tail(text[strings.LastIndex(text, "\n")+1:], 500), err
 }
 
-// LogTail is the end of a container's log, without what the runtime puts before each line: time, stream and a tag.
+// LogTail returns the last 8 KiB of the container log at path, without the time, stream and tag before each line.
 // https://github.com/kubernetes/design-proposals-archive/blob/main/node/kubelet-cri-logging.md
 func LogTail(path string) (string, error) {
 	f, err := os.Open(path)

@@ -1,4 +1,4 @@
-// Package pods stops static pods, waits for them, and finds their processes.
+// Package pods stops static pods on the machine, waits for them, and finds their processes and logs.
 package pods
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Cgroups are the roots of the cgroups of pods, for both cgroup versions and both drivers.
+// Cgroups returns the root directories of the pods' cgroups, for both cgroup versions and both drivers.
 func Cgroups(m machine.Machine) []string {
 	var out []string
 	for _, pattern := range []string{"/sys/fs/cgroup/kubepods*", "/sys/fs/cgroup/*/kubepods*"} {
@@ -26,7 +26,8 @@ func Cgroups(m machine.Machine) []string {
 	return out
 }
 
-// CgroupProcesses lists the processes in pods' cgroups whose path holds part, without the dead that nobody has waited for yet.
+// CgroupProcesses returns the sorted PIDs in those pod cgroups whose path contains part. "" matches all. It omits
+// zombies.
 func CgroupProcesses(m machine.Machine, part string) ([]int, error) {
 	var pids []int
 	for _, root := range Cgroups(m) {
@@ -68,8 +69,8 @@ func alive(m machine.Machine, pid int) bool {
 // pauses are where a pod's pause container has its program: Slipway's, and upstream's.
 var pauses = []string{"/usr/local/bin/pause", "/pause"}
 
-// ProcessesOf are the processes of static pods: those that run a pod's program, and whatever else is in the pod, since a process can call itself
-// what it likes. The kubelet names a pod's cgroup and its logs after its UID. The pause container does nothing, and may stay.
+// ProcessesOf returns the PIDs of the named static pods: those that run a program of that name, and all others in the
+// pods' cgroups except the pause container.
 func ProcessesOf(m machine.Machine, pods []string) ([]int, error) {
 	out, err := ProcessesRunning(m, pods)
 	if err != nil {
@@ -96,7 +97,7 @@ func ProcessesOf(m machine.Machine, pods []string) ([]int, error) {
 	return out, nil
 }
 
-// ProcessesRunning are the processes of pods that run one of the programs.
+// ProcessesRunning returns the PIDs of the processes in any pod whose program has one of the names.
 func ProcessesRunning(m machine.Machine, names []string) (out []int, err error) {
 	pids, err := CgroupProcesses(m, "")
 	if err != nil {

@@ -14,14 +14,15 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Order tells a machine what to fetch.
+// Order asks a machine to download blobs from another machine's relay server.
 type Order struct {
 	Keys  Keys           `json:"keys"`
 	From  netip.AddrPort `json:"from"`
 	Blobs []node.Blob    `json:"blobs"`
 }
 
-// Fetch stores the blobs, each only if it has its digest.
+// Fetch downloads the blobs in o over TLS and stores them in into. It fails if a blob has the wrong digest, or the
+// transfer stalls.
 func Fetch(ctx context.Context, o Order, into blob.Store) error {
 	config, err := o.Keys.config()
 	if err != nil {
@@ -65,8 +66,9 @@ func (p *paced) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// ProgramScript is for bash on a machine that has nothing else. It reads the token, and prints at most size bytes of what from serves.
-// bash cannot limit the time of a connect, so a child tries first.
+// ProgramScript returns a bash script that downloads the slipway binary from the server at from, for a machine that has
+// no slipway yet. The script reads [Keys.Token] from stdin and prints at most size bytes. bash has no connect timeout,
+// so a child process tries first.
 func ProgramScript(from netip.AddrPort, size int64) string {
 	return fmt.Sprintf(`at=/dev/tcp/%s/%d; timeout %[3]d bash -c ": <$at" || { echo "no connection to %[1]s port %[2]d" >&2; exit 1; }
 exec 3<>$at; cat >&3

@@ -1,5 +1,5 @@
-// Package relay moves files from one machine of a cluster to another, so that the operator has to upload them only once.
-// The receiver trusts nothing but the digests that the operator has told it.
+// Package relay transfers files between the machines of a cluster, so that the operator uploads them only once. A
+// receiver checks each file against the digest that it got from the operator.
 package relay
 
 import (
@@ -11,23 +11,25 @@ import (
 )
 
 const (
-	// Port is where a machine serves, unless that is taken.
+	// Port is the TCP port of a relay server. If it is taken, the server uses a random one.
 	Port = 10270
-	// A sender that needs longer than silence for one chunk is given up.
+	// silence is how long a sender may take for one chunk.
 	silence = 3 * time.Second
 	chunk   = 1 << 20
 )
 
-// Keys are made for one run. Both ends of a connection prove that they have them.
+// Keys holds the credentials with which both ends of a relay connection authenticate. They are generated for one
+// command.
 type Keys struct {
 	Cert  []byte             `json:"cert"` // DER
 	Key   ed25519.PrivateKey `json:"key"`
-	Token string             `json:"token"` // for a machine that has no program yet to speak TLS
+	Token string             `json:"token"` // for a machine that has no slipway binary to speak TLS with
 }
 
 const serverName = "slipway-relay"
 
-// NewKeys makes some. Their dates are wide, since nobody has checked the machines' clocks yet.
+// NewKeys generates a self-signed certificate, its key and a token. The certificate is valid from a day ago for eight
+// days, because the machines' clocks are not checked yet.
 func NewKeys() (Keys, error) {
 	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {

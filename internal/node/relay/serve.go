@@ -18,16 +18,17 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Offer tells a machine what to serve.
+// Offer asks a machine to run a relay server for its blobs or its slipway binary.
 type Offer struct {
 	Keys    Keys       `json:"keys"`
-	Address netip.Addr `json:"address"`
-	Program bool       `json:"program"` // its own executable, without TLS; or else its blobs
+	Address netip.Addr `json:"address"` // to listen on
+	Program bool       `json:"program"` // serve the slipway binary, without TLS, instead of blobs
 	// Peers are the addresses of the cluster's machines. Other hosts cannot use up their connections.
 	Peers []netip.Addr `json:"peers"`
 }
 
-// Serve reads an Offer from in, and writes to out where it listens. It serves until in ends, so it never outlives the operator's connection.
+// Serve reads an [Offer] from in, starts a relay server, and prints its port to out. It serves until in ends, so it
+// never outlives the operator's connection.
 func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 	var o Offer
 	if err := json.NewDecoder(in).Decode(&o); err != nil {

@@ -8,12 +8,13 @@ import (
 
 const (
 	fanOut      = 2  // receivers of one machine at a time
-	mostUploads = 64 // of the operator at a time
-	mostInVain  = 4  // failures, with no success, after which machines are taken to have firewalls
+	mostUploads = 64 // parallel uploads from the operator
+	mostInVain  = 4  // transfers that may fail, without any success, before a firewall is assumed
 )
 
-// Tree decides who gets files from whom, among the machines that want some at the same time. What nobody has, one machine gets from the
-// operator. Each machine that has files then passes them on to two others at a time.
+// Tree schedules the distribution of files to the machines that need them at the same time. One machine gets each file
+// from the operator. Every machine that has a file then passes it on to two others at a time. A Tree is safe for
+// concurrent use.
 type Tree struct {
 	changed            *sync.Cond
 	members            []*Member
@@ -23,26 +24,27 @@ type Tree struct {
 	undecided, seeding int // members that may still need a source; those of them that are seeds
 }
 
-// NewTree has no members.
+// NewTree returns a Tree without members.
 func NewTree() *Tree {
 	return &Tree{changed: sync.NewCond(new(sync.Mutex)), uploading: map[string]int{}}
 }
 
-// Member is one machine's part in a Tree. Its functions take digests.
+// Member is one machine in a [Tree], with the callbacks that transfer its files. Files are named by digest.
 type Member struct {
 	Name   string
-	Seed   bool // it is first in line for uploads
-	Lacks  func() ([]string, error)
-	Upload func([]string) error
-	Serve  func() (netip.AddrPort, error) // called by each of its receivers
-	Fetch  func(netip.AddrPort, []string) error
-	Failed func(from string, err error) // is told why it falls back to the operator
+	Seed   bool                                 // it is preferred for uploads
+	Lacks  func() ([]string, error)             // returns the files that it needs
+	Upload func([]string) error                 // sends it files from the operator
+	Serve  func() (netip.AddrPort, error)       // starts its server; called for each receiver
+	Fetch  func(netip.AddrPort, []string) error // downloads files from another member
+	Failed func(from string, err error)         // called before it falls back to an upload
 
 	holds            []string
 	serving, strikes int
 }
 
-// Get brings a machine what it lacks. It returns when no other machine needs it as a source any more.
+// Get transfers to m the files that it lacks, from other members or from the operator. It returns when no other member
+// can still need m as a source.
 func (t *Tree) Get(m *Member) (err error) {
 	t.changed.L.Lock()
 	defer t.changed.L.Unlock()

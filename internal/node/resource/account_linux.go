@@ -48,7 +48,8 @@ func usersAndGroups(m machine.Machine) (users, groups map[string]int, err error)
 	return users, groups, err
 }
 
-// FindAccount is the one of that name as it is, or as it can be made here.
+// FindAccount returns the user ID and the group ID of the named account. For a user or a group that does not exist, it
+// returns a free ID. It changes nothing.
 func FindAccount(m machine.Machine, name string) (node.Account, error) {
 	users, groups, err := usersAndGroups(m)
 	if err != nil {

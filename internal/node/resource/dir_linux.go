@@ -57,7 +57,7 @@ func (d dir) apply(_ context.Context, p *Pass) error {
 	return files.SetAttributes(path, d.Mode, d.User, d.Group)
 }
 
-// IsEmpty reports whether the directory exists, and holds nothing except the mark of volumes.
+// IsEmpty reports whether the directory exists and holds nothing but [layout.VolumesMark].
 func (p *Pass) IsEmpty(name string) bool {
 	list, err := os.ReadDir(p.Path(name))
 	return err == nil && (len(list) == 0 || len(list) == 1 && list[0].Name() == layout.VolumesMark)

@@ -37,7 +37,7 @@ func (p *Pass) imageList(ctx context.Context) (*imageList, error) {
 	return p.images, nil
 }
 
-// ForgetImages makes the pass ask again.
+// ForgetImages drops the cached list of images, and closes the connection to containerd.
 func (p *Pass) ForgetImages() {
 	if p.images != nil {
 		p.images.client.Close()
@@ -103,8 +103,8 @@ func (i image) apply(ctx context.Context, p *Pass) error {
 	return p.ImportImages(ctx, []node.Change{{ID: i.id(), Blobs: node.Resource{Image: i.Image}.Blobs()}})
 }
 
-// ImportImages makes containerd hold the images named by changes, and remembers that they are there. A change
-// without blobs names an image that containerd holds: its files are verified.
+// ImportImages imports the images of changes into containerd, and records them in the inventory. For a change without
+// blobs, it verifies the files of the existing image instead.
 func (p *Pass) ImportImages(ctx context.Context, changes []node.Change) error {
 	var images []*node.Image
 	for _, c := range changes {

@@ -1,4 +1,4 @@
-// Package resource compares, makes and takes away each kind of resource that a State can hold. A file per kind.
+// Package resource diffs, applies and removes each kind of [node.Resource] on the machine. Each kind has its own file.
 package resource
 
 import (
@@ -48,8 +48,8 @@ func kindOf(r node.Resource) kind {
 	return swap{r.Swap}
 }
 
-// Pass is one walk over a State on a machine: what it has read of the machine so far.
-// It is not safe for concurrent use.
+// Pass is the context of one diff or converge: the machine, its inventory, the desired resources, and cached answers of
+// systemd and containerd. It is not safe for concurrent use, except to apply binaries.
 type Pass struct {
 	machine.Machine
 	Inventory *inventory.Inventory
@@ -65,7 +65,7 @@ type Pass struct {
 	imageRepair sync.Mutex // binaries are applied at once, and several may be the same file of an image
 }
 
-// NewPass begins a walk over s on m, of which inv is what is remembered.
+// NewPass returns a Pass for the state s on the machine m, whose inventory is inv.
 func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 	p := &Pass{Machine: m, Inventory: inv, resources: map[string]node.Resource{}, differs: map[string]bool{}, taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster))}
 	p.digestKey = s.DigestKey
@@ -78,7 +78,8 @@ func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 	return p
 }
 
-// Claim notes in e, which is new, what release needs to put the machine back. It is called before r is first applied.
+// Claim records in the new entry e how the machine was before r, and copies a file that r will replace, so that
+// [Pass.Release] can restore it. Call it before r is first applied.
 func (p *Pass) Claim(ctx context.Context, r node.Resource, e *inventory.Entry) error {
 	if err := kindOf(r).claim(ctx, p, e); err != nil {
 		return fmt.Errorf("%s: %w", r.ID(), err)
@@ -86,7 +87,7 @@ func (p *Pass) Claim(ctx context.Context, r node.Resource, e *inventory.Entry) e
 	return nil
 }
 
-// Apply makes the machine as the resource with that ID says, which differs.
+// Apply creates or updates the resource with that ID. Call it only for one that [Pass.Diff] has reported.
 func (p *Pass) Apply(ctx context.Context, id string) error {
 	if err := kindOf(p.resources[id]).apply(ctx, p); err != nil {
 		return fmt.Errorf("%s: %w", id, err)
@@ -94,7 +95,7 @@ func (p *Pass) Apply(ctx context.Context, id string) error {
 	return nil
 }
 
-// Diff compares every resource in order.
+// Diff returns a change for each resource of s that differs from the machine, in order. It does not change the machine.
 func (p *Pass) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 	var changes []node.Change
 	for _, r := range s.Resources {

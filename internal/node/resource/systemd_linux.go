@@ -98,14 +98,14 @@ func (p *Pass) status(ctx context.Context, name string) (unitStatus, error) {
 	return p.units[name], nil
 }
 
-// ReloadUnits makes systemd read unit files again.
+// ReloadUnits runs systemctl daemon-reload, and drops the cached status of units.
 func (p *Pass) ReloadUnits(ctx context.Context) error {
 	p.units = nil
 	_, err := machine.Output(ctx, nil, "systemctl", "daemon-reload")
 	return err
 }
 
-// unitPatience is how long a unit may take from its start until it is active.
+// unitPatience is how long a unit may take to become active.
 const unitPatience = 90 * time.Second
 
 // awaitActive waits until the unit is active. A unit that has failed, or that systemd has had to

@@ -63,9 +63,11 @@ func (v volumesDir) apply(ctx context.Context, p *Pass) error {
 	return inventory.Write(p.Machine, p.Inventory)
 }
 
-// MissingDisk returns the mount point where the disk of the volumes in dir is missing, or "" if nothing is missing.
-// A directory with the mark lacks nothing. One without it lacks a disk that /etc/fstab names and that is not mounted,
-// or else the disk that had the mark, unless that was the system disk or another one is now mounted further down.
+// MissingDisk returns the mount point of the disk that should hold the local volumes in dir and is not mounted, or ""
+// if none is missing.
+//
+// A directory with [layout.VolumesMark] lacks nothing. Otherwise the missing disk is one that /etc/fstab names, or else
+// the one that had the mark, unless that was the system disk or another is now mounted further down.
 func MissingDisk(m machine.Machine, inv *inventory.Inventory, dir string) (string, error) {
 	if m.Exists(dir + "/" + layout.VolumesMark) {
 		return "", nil

@@ -28,7 +28,7 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// lately is for how long a restart is worth telling.
+// lately is how long after a restart it is still reported.
 const lately = 5 * time.Minute
 
 // staticPods checks the pod of every file that the kubelet reads, whatever its name ends in.

@@ -1,4 +1,5 @@
-// Package vitals finds out how a machine is doing. It changes nothing, and works on machines of kubeadm, too.
+// Package vitals collects the machine's report on its own health. It changes nothing, and also works on machines that
+// kubeadm made.
 package vitals
 
 import (
@@ -20,7 +21,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// A program that takes longer than answerWithin counts as hung. A check that takes longer than checkWithin is given up.
+// A program counts as hung after answerWithin. A check is abandoned after checkWithin.
 const (
 	answerWithin = 5 * time.Second
 	checkWithin  = 12 * time.Second
@@ -28,8 +29,8 @@ const (
 
 var errHung = errors.New("no result")
 
-// Take runs all checks at once. One that fails or hangs, as on a dead disk, does not keep the others from their results.
-// volumes is the directory of local volumes; "" if it is not known.
+// Take runs all health checks of the machine in parallel, for at most 12 seconds. A check that fails or hangs is noted
+// in the result and does not affect the others. volumes is the directory of local volumes, or "".
 func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 	ctx, cancel := context.WithTimeout(ctx, checkWithin)
 	defer cancel()

@@ -20,7 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// Setup is what a test may ask of its server.
+// Setup configures the server that [Serve] starts. The zero value selects the defaults.
 type Setup struct {
 	Listen   string   // address, 127.0.0.1 by default
 	KeyTypes []string // of its host keys: ed25519 (the default), ecdsa, rsa
@@ -143,7 +143,8 @@ func (s *Server) logLine(line string) {
 	s.log.WriteString(line + "\n")
 }
 
-// Log is what the server has logged so far, at VERBOSE (at DEBUG it would write to commands' stderr).
+// Log returns what the server has logged so far. sshd logs at the level VERBOSE, because at DEBUG it would write to the
+// stderr of commands.
 func (s *Server) Log() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +167,7 @@ func KnownHosts(t testing.TB, servers ...*Server) string {
 	return path
 }
 
-// Options log in to the server, whose key is known.
+// Options returns the options for logging in to the server as the node name, with a known_hosts file that has its keys.
 func (s *Server) Options(t testing.TB, name string) host.Options {
 	t.Helper()
 	return host.Options{
@@ -174,7 +175,7 @@ func (s *Server) Options(t testing.TB, name string) host.Options {
 	}
 }
 
-// Hop is the server as a bastion.
+// Hop returns the login for using the server as a bastion.
 func (s *Server) Hop() host.Hop {
 	return host.Hop{Address: s.Address, Port: s.Port, User: s.User, PrivateKey: s.Key}
 }
@@ -190,7 +191,7 @@ func (s *Server) write(t testing.TB, name, content string) string {
 	return path
 }
 
-// PublicDir is a temporary directory that other users may read, which t.TempDir's parent forbids.
+// PublicDir returns a temporary directory that other users can read, unlike one from t.TempDir.
 func PublicDir(t testing.TB) string {
 	t.Helper()
 	dir := t.TempDir()

@@ -12,7 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Converge must succeed and leave nothing to do.
+// Converge converges m to s, and returns the events as "kind subject message". It fails the test on an error, or if a
+// diff afterwards is not empty.
 func Converge(t *testing.T, m machine.Machine, s node.State) (events []string) {
 	t.Helper()
 	m.Sink = event.SinkFunc(func(e event.Event) {
@@ -27,7 +28,7 @@ func Converge(t *testing.T, m machine.Machine, s node.State) (events []string) {
 	return events
 }
 
-// Diff lists what differs, as "action ID: reason".
+// Diff returns the differences between m and s, each as "action ID: reason". It fails the test on an error.
 func Diff(t *testing.T, m machine.Machine, s node.State) (changes []string) {
 	t.Helper()
 	list, err := converge.Diff(context.Background(), m, s)

@@ -1,0 +1,39 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// DeleteSparedImages deletes the old images that the last applied state kept for running pods. See [node.State.Spared].
+func (a *Agent) DeleteSparedImages(ctx context.Context, sink event.Sink) error {
+	return a.events(ctx, bytes.NewReader(nil), sink, "delete-images")
+}
+
+// LoadImages imports images into the machine's containerd. [Agent.Send] must have transferred their blobs.
+func (a *Agent) LoadImages(ctx context.Context, images []node.Image, sink event.Sink) error {
+	text, err := json.Marshal(images)
+	if err != nil {
+		return err
+	}
+	return a.events(ctx, bytes.NewReader(text), sink, "load-images")
+}
+
+// Images returns the images in the machine's containerd, sorted by name.
+func (a *Agent) Images(ctx context.Context) (held []node.HeldImage, err error) {
+	err = a.ask(ctx, struct{}{}, &held, "images")
+	return held, err
+}
+
+// RemoveImages deletes the named images from the machine's containerd. It refuses images of the cluster's bundle.
+func (a *Agent) RemoveImages(ctx context.Context, refs []string, sink event.Sink) error {
+	text, err := json.Marshal(refs)
+	if err != nil {
+		return err
+	}
+	return a.events(ctx, bytes.NewReader(text), sink, "remove-images")
+}

@@ -1,0 +1,196 @@
+package agent
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Facts returns the machine's operating system, hardware, network and cluster membership, with the additional checks in
+// ask.
+func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
+	var facts node.Facts
+	err := a.ask(ctx, ask, &facts, "facts")
+	return facts, err
+}
+
+// Observe returns the machine's facts and whether it still matches its last applied state. It needs one round trip if
+// the machine has the binary.
+func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observation, err error) {
+	path, err := a.Path()
+	if err != nil {
+		return seen, err
+	}
+	hopeful := &Agent{Host: a.Host, Owner: a.Owner, Operation: a.Operation, Patience: a.Patience, pushed: path}
+	err = hopeful.ask(ctx, ask, &seen, "observe")
+	if _, failed := asRunError(err); failed { // shells and sudo tell of a missing program in different ways
+		err = a.ask(ctx, ask, &seen, "observe")
+	}
+	return seen, err
+}
+
+// Vitals returns the health of the machine: services, static pods, resource usage and network. volumes is the directory
+// of local volumes, or "".
+func (a *Agent) Vitals(ctx context.Context, volumes string) (v node.Vitals, err error) {
+	err = a.ask(ctx, volumes, &v, "vitals")
+	return v, err
+}
+
+// Ping measures the path MTU from the machine to an address: the largest packet that is answered, up to ping.Size.
+func (a *Agent) Ping(ctx context.Context, ping node.Ping) (node.Pong, error) {
+	var pong node.Pong
+	err := a.ask(ctx, ping, &pong, "ping")
+	return pong, err
+}
+
+// Probe tests whether a Service, DNS and other pods can be reached from the machine or from one of its pods.
+func (a *Agent) Probe(ctx context.Context, probe node.Probe) (found node.Probed, err error) {
+	err = a.ask(ctx, probe, &found, "probe")
+	return found, err
+}
+
+// ForgetUntranslated deletes the conntrack entries of TCP connections to the Service range that began before kube-proxy
+// had rules. It returns how many it deleted.
+func (a *Agent) ForgetUntranslated(ctx context.Context, services netip.Prefix) (n uint, err error) {
+	err = a.ask(ctx, services, &n, "forget-untranslated")
+	return n, err
+}
+
+// Diff returns the changes that [Agent.Converge] would make for s. It changes nothing.
+func (a *Agent) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
+	var changes []node.Change
+	err := a.ask(ctx, s, &changes, "diff")
+	return changes, err
+}
+
+// Converge changes the machine until it matches s. Events go to sink. It is idempotent: after an interruption, call it
+// again.
+func (a *Agent) Converge(ctx context.Context, s node.State, sink event.Sink) error {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return a.events(ctx, bytes.NewReader(text), sink, "converge")
+}
+
+// Revert converges the machine to its last complete state, which undoes the partial states applied since. Events go to
+// sink.
+func (a *Agent) Revert(ctx context.Context, sink event.Sink) error {
+	return a.events(ctx, bytes.NewReader(nil), sink, "revert")
+}
+
+// Await waits until the machine runs the wanted versions of its static pods, and returns those that do not. A timeout
+// is not an error: see [node.Awaited.Err].
+func (a *Agent) Await(ctx context.Context, pods node.Await) (node.Awaited, error) {
+	var found node.Awaited
+	err := a.ask(ctx, pods, &found, "await")
+	return found, err
+}
+
+// Yield makes the machine give up the control plane's virtual IP address for the duration in y, and waits until the
+// address is gone. A duration of 0 lets the machine take it again.
+func (a *Agent) Yield(ctx context.Context, y node.Yield) error {
+	text, err := json.Marshal(y)
+	if err != nil {
+		return err
+	}
+	return a.call(ctx, bytes.NewReader(text), nil, "yield")
+}
+
+// Clean removes the cluster and everything that Slipway installed from the machine, the slipway binary last. Events go
+// to sink.
+func (a *Agent) Clean(ctx context.Context, options node.Cleaning, sink event.Sink) error {
+	text, err := json.Marshal(options)
+	if err != nil {
+		return err
+	}
+	return a.events(ctx, bytes.NewReader(text), sink, "clean")
+}
+
+// Claim records an operation on the machine, so that no other operator can change it. If another operator's is
+// recorded, the result names that one.
+func (a *Agent) Claim(ctx context.Context, c node.Claim) (out node.Claimed, err error) {
+	err = a.ask(ctx, c, &out, "claim")
+	return out, err
+}
+
+// Release deletes the operation that [Agent.Claim] recorded, unless another operator has replaced it.
+func (a *Agent) Release(ctx context.Context, o node.Operation) error {
+	return a.tell(ctx, o, "release")
+}
+
+// KeepRecord replaces the machine's copy of the JSON record of what was applied to the cluster.
+func (a *Agent) KeepRecord(ctx context.Context, record []byte) error {
+	return a.events(ctx, bytes.NewReader(record), event.Discard, "record")
+}
+
+// ReplaceOriginal changes the cluster ID on a machine of a restored copy to the ID of the original cluster.
+func (a *Agent) ReplaceOriginal(ctx context.Context, sink event.Sink) error {
+	return a.events(ctx, strings.NewReader("{}"), sink, "replace-original")
+}
+
+// Run runs a program that changes the machine, as root, and returns its standard output.
+// Unlike Host.Run, it is subject to the machine's checks of owner and operation.
+func (a *Agent) Run(ctx context.Context, args ...string) (out string, err error) {
+	err = a.ask(ctx, args, &out, "run")
+	return strings.TrimSpace(out), err
+}
+
+// events runs a command that prints events, and passes them to sink. If the command fails, the error has the message of
+// its first failure event.
+func (a *Agent) events(ctx context.Context, stdin io.Reader, sink event.Sink, verb ...string) error {
+	r, w := io.Pipe()
+	var failures []string
+	done := make(chan error, 1)
+	go func() {
+		defer exit.OnPanic()
+		err := event.Decode(r, event.SinkFunc(func(e event.Event) {
+			e.Node, e.Stage = "", "" // whoever asked knows them: a machine does not speak for others
+			if e.Kind == event.Failed {
+				failures = append(failures, describe(e))
+			}
+			sink.Emit(e)
+		}))
+		r.CloseWithError(err)
+		done <- err
+	}()
+	err := a.call(ctx, stdin, w, verb...)
+	w.Close()
+	decodeErr := <-done
+	if err == nil {
+		return decodeErr
+	}
+	if run, ok := asRunError(err); ok && len(failures) > 0 {
+		return fmt.Errorf("%s: %s", run.Host, failures[0])
+	}
+	return err
+}
+
+func describe(e event.Event) string {
+	if e.Subject == "" {
+		return e.Message
+	}
+	return e.Subject + ": " + e.Message
+}
+
+func asRunError(err error) (*host.RunError, bool) {
+	var run *host.RunError
+	ok := errors.As(err, &run)
+	return run, ok
+}
+
+// AdoptNetwork disables other CNI configurations on the machine, so that new pods use Slipway's pod network. Running
+// pods keep their addresses.
+func (a *Agent) AdoptNetwork(ctx context.Context, sink event.Sink) error {
+	return a.events(ctx, strings.NewReader("{}"), sink, "network")
+}

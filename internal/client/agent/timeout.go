@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/slipway/slipway/internal/client/host"
+)
+
+// run runs c, and fails with a [host.UnreachableError] if c neither reads nor writes for [Agent.Patience]. On a machine
+// with a dead disk, sshd still answers while everything else hangs.
+func (a *Agent) run(ctx context.Context, c host.Command) error {
+	if a.Patience == 0 {
+		return a.Host.Run(ctx, c)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	hung := &host.UnreachableError{Host: a.Host.String(), Phase: host.PhaseCommand, Err: fmt.Errorf("no progress for %s", a.Patience)}
+	w := watchdog{time.AfterFunc(a.Patience, func() { cancel(hung) }), a.Patience}
+	defer w.Stop()
+	if c.Stdin != nil {
+		c.Stdin = io.TeeReader(c.Stdin, w)
+	}
+	c.Stdout = io.MultiWriter(w, cmp.Or(c.Stdout, io.Discard))
+	err := a.Host.Run(ctx, c)
+	if err != nil && errors.Is(context.Cause(ctx), hung) {
+		return hung
+	}
+	return err
+}
+
+// watchdog restarts its timer at each write.
+type watchdog struct {
+	*time.Timer
+	patience time.Duration
+}
+
+func (w watchdog) Write(p []byte) (int, error) {
+	w.Reset(w.patience)
+	return len(p), nil
+}

@@ -1,0 +1,137 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/relay"
+)
+
+// ensure installs the binary unless the machine has it, and returns its path. After one success it does nothing more.
+// It trusts an existing file, because a file gets its name only after its digest was checked.
+func (a *Agent) ensure(ctx context.Context) (string, error) {
+	a.push.Lock()
+	defer a.push.Unlock()
+	if a.pushed != "" {
+		return a.pushed, nil
+	}
+	path, err := a.binary.Installed()
+	if err != nil {
+		return path, err
+	}
+	err = a.share(ctx, true, relay.Member{
+		Lacks: func() ([]string, error) {
+			err := a.run(ctx, host.Command{Args: []string{"test", "-x", path}, Root: true})
+			if _, lacks := asRunError(err); lacks {
+				return []string{path}, nil
+			}
+			return nil, err
+		},
+		Upload: func([]string) error { return a.uploadProgram(ctx, path) },
+	}, func(keys relay.Keys, from netip.AddrPort, _ []string) error {
+		is, err := a.binary.identity()
+		if err != nil {
+			return err
+		}
+		return a.install(ctx, path, "bash", relay.ProgramScript(from, is.size), strings.NewReader(keys.Token))
+	})
+	if err == nil {
+		a.pushed = path
+	}
+	return path, err
+}
+
+func (a *Agent) uploadProgram(ctx context.Context, path string) error {
+	packed, err := a.binary.Packed()
+	if err != nil {
+		return err
+	}
+	defer packed.Close()
+	return a.install(ctx, path, "sh", "gzip -dc", packed)
+}
+
+// install writes the output of the shell command source to the file to, if it has the binary's digest. It prefers
+// openssl, which is five times as fast as sha256sum.
+func (a *Agent) install(ctx context.Context, to, shell, source string, stdin io.Reader) error {
+	digest, err := a.binary.SHA256()
+	if err != nil {
+		return err
+	}
+	script := `set -e; umask 077; mkdir -p "$1"; t=$(mktemp "$1/.push.XXXXXX"); trap 'rm -f "$t"' EXIT
+{ ` + source + `; } >"$t"; sum=$(openssl dgst -sha256 -r <"$t" 2>/dev/null) || sum=$(sha256sum <"$t")
+[ "${sum%% *}" = "$2" ] || { echo "the binary arrived damaged" >&2; exit 1; }
+chmod 0755 "$t"; sync "$t"; mv -f "$t" "$3"; sync "$1" "${1%/*}" "${1%/*/*}"`
+	if err := a.run(ctx, host.Command{Args: []string{shell, "-c", script, "slipway-push", path.Dir(to), digest, to}, Stdin: stdin, Root: true}); err != nil {
+		return fmt.Errorf("send the slipway binary: %w", err)
+	}
+	return nil
+}
+
+// Send transfers the blobs of b that changes need and the machine lacks, by upload or from another machine. It reports
+// progress in bytes to sink.
+func (a *Agent) Send(ctx context.Context, b *bundle.Bundle, changes []node.Change, sink event.Sink) error {
+	wanted, sizes := needed(changes)
+	if len(wanted) == 0 {
+		return nil
+	}
+	var total int64
+	var done atomic.Int64
+	progress := func(n int64) {
+		sink.Emit(event.Event{Kind: event.Progress, Subject: "payload", Done: done.Add(n), Total: total})
+	}
+	return a.share(ctx, false, relay.Member{
+		Lacks: func() (missing []string, err error) {
+			err = a.ask(ctx, wanted, &missing, "missing")
+			missing = slices.DeleteFunc(wanted, func(d string) bool { return !slices.Contains(missing, d) })
+			for _, digest := range missing {
+				total += sizes[digest]
+			}
+			return missing, err
+		},
+		Upload: func(digests []string) error {
+			r, w := io.Pipe()
+			defer r.CloseWithError(errors.New("the machine stopped reading"))
+			go func() {
+				defer exit.OnPanic()
+				w.CloseWithError(b.WriteTar(w, digests, progress))
+			}()
+			return a.call(ctx, r, nil, "store")
+		},
+	}, func(keys relay.Keys, from netip.AddrPort, digests []string) error {
+		order, size := relay.Order{Keys: keys, From: from}, int64(0)
+		for _, d := range digests {
+			order.Blobs, size = append(order.Blobs, node.Blob{Digest: d, Size: sizes[d]}), size+sizes[d]
+		}
+		err := a.tell(ctx, order, "fetch")
+		if err == nil {
+			progress(size)
+		}
+		return err
+	})
+}
+
+// needed lists the blobs of changes once each, in order, with their sizes.
+func needed(changes []node.Change) (digests []string, sizes map[string]int64) {
+	sizes = map[string]int64{}
+	for _, c := range changes {
+		for _, b := range c.Blobs {
+			if _, seen := sizes[b.Digest]; !seen {
+				sizes[b.Digest] = b.Size
+				digests = append(digests, b.Digest)
+			}
+		}
+	}
+	return digests, sizes
+}

@@ -1,0 +1,40 @@
+package etcd
+
+import (
+	"context"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// Remember stores value under key. The key must be outside of Kubernetes' prefix /registry/.
+func (c *Client) Remember(ctx context.Context, key string, value []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	if _, err := c.api.Put(ctx, key, string(value)); err != nil {
+		return fmt.Errorf("etcd %s: write %s: %w", c.endpoint, key, err)
+	}
+	return nil
+}
+
+// Recall returns the value of key, or nil if the key does not exist. If allowStale is set, the read needs no quorum and
+// the value may be out of date.
+func (c *Client) Recall(ctx context.Context, key string, allowStale bool) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	if err := c.listening(ctx); err != nil {
+		return nil, err
+	}
+	var how []clientv3.OpOption
+	if allowStale {
+		how = append(how, clientv3.WithSerializable())
+	}
+	got, err := c.api.Get(ctx, key, how...)
+	if err != nil {
+		return nil, fmt.Errorf("etcd %s: read %s: %w", c.endpoint, key, err)
+	}
+	if len(got.Kvs) == 0 {
+		return nil, nil
+	}
+	return got.Kvs[0].Value, nil
+}

@@ -1,0 +1,101 @@
+package etcd
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+)
+
+const (
+	registry = "/registry/"
+	// A page of values is held at once: objects are at most 1.5 MiB, and mostly some KiB.
+	page = 200
+)
+
+// protobufMark is the prefix of an object that Kubernetes stores as protobuf.
+// https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/runtime/serializer/protobuf/protobuf.go
+var protobufMark = []byte("k8s\x00")
+
+// StoredKinds counts the Kubernetes objects in etcd by the group, version and kind that they are stored as. It skips
+// encrypted objects.
+func (c *Client) StoredKinds(ctx context.Context) (map[schema.GroupVersionKind]int, error) {
+	found := map[schema.GroupVersionKind]int{}
+	end := clientv3.GetPrefixRangeEnd(registry)
+	for from := registry; ; {
+		got, err := c.page(ctx, from, end)
+		if err != nil {
+			return nil, err
+		}
+		for _, kv := range got.Kvs {
+			if kind, ok := storedKind(kv.Value); ok {
+				found[kind]++
+			}
+		}
+		if !got.More || len(got.Kvs) == 0 {
+			return found, nil
+		}
+		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
+	}
+}
+
+func (c *Client) page(ctx context.Context, from, end string) (*clientv3.GetResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	got, err := c.api.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithSerializable())
+	if err != nil {
+		return nil, fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
+	}
+	return got, nil
+}
+
+// storedKind reads what an object is stored as, of protobuf or JSON; false for anything else.
+func storedKind(value []byte) (schema.GroupVersionKind, bool) {
+	var is metav1.TypeMeta
+	if text, ok := bytes.CutPrefix(value, protobufMark); ok {
+		var u runtime.Unknown
+		if u.Unmarshal(text) != nil {
+			return schema.GroupVersionKind{}, false
+		}
+		is.APIVersion, is.Kind = u.APIVersion, u.Kind
+	} else if len(value) == 0 || value[0] != '{' || json.Unmarshal(value, &is) != nil {
+		return schema.GroupVersionKind{}, false
+	}
+	return is.GroupVersionKind(), is.Kind != ""
+}
+
+// sealedMark is the prefix of a value that Kubernetes has encrypted.
+// https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/options/encryptionconfig/config.go
+var sealedMark = []byte("k8s:enc:")
+
+// Stored lists the keys of the Kubernetes objects in etcd.
+type Stored struct {
+	Keys   []string // without the prefix /registry/
+	Sealed int      // how many of the keys have an encrypted value
+}
+
+// Registry returns the keys below /registry/ at the given revision, and counts the encrypted values.
+func (c *Client) Registry(ctx context.Context, revision int64) (s Stored, err error) {
+	end := clientv3.GetPrefixRangeEnd(registry)
+	for from := registry; ; {
+		got, err := c.api.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithRev(revision))
+		if err != nil {
+			return s, fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
+		}
+		for _, kv := range got.Kvs {
+			s.Keys = append(s.Keys, string(kv.Key[len(registry):]))
+			if bytes.HasPrefix(kv.Value, sealedMark) {
+				s.Sealed++
+			}
+		}
+		if !got.More || len(got.Kvs) == 0 {
+			return s, nil
+		}
+		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
+	}
+}

@@ -1,0 +1,146 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	client "k8s.io/client-go/kubernetes/typed/coordination/v1"
+)
+
+// noteAnnotation says what the holder of a lock does.
+const noteAnnotation = "slipway.dev/operation"
+
+// leases reads and writes a lock's Lease at whichever API server answers. It is used by one goroutine.
+type leases struct {
+	client.LeaseInterface // of which an election needs no more than the methods below
+	lock                  Lock
+	giveUp                func(error)
+	atWork                func() bool
+	silent                bool // no API server has answered since the lease was last read
+	server                int
+	seen                  Taken
+	renewed               time.Time // when seen was first seen
+}
+
+func (l *leases) Leases(string) client.LeaseInterface { return l }
+
+// ask asks one API server after the other until one has an answer.
+func (l *leases) ask(ctx context.Context, do func(context.Context, client.LeaseInterface) (*coordinationv1.Lease, error)) (lease *coordinationv1.Lease, err error) {
+	silent := true
+	defer func() { l.silent = l.silent || silent }()
+	for range l.lock.Servers {
+		within, cancel := context.WithTimeout(ctx, answerWithin)
+		lease, err = do(within, l.lock.Servers[l.server].Typed.CoordinationV1().Leases(metav1.NamespaceSystem))
+		cancel()
+		if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+			silent = false
+			break
+		}
+		l.server = (l.server + 1) % len(l.lock.Servers)
+		if l.lock.Full != nil && strings.Contains(err.Error(), noSpace) {
+			l.lock.Full()
+		}
+	}
+	return lease, err
+}
+
+// noSpace is how API servers pass on that etcd takes no more writes.
+const noSpace = "etcdserver: mvcc: database space exceeded"
+
+func (l *leases) Get(ctx context.Context, name string, o metav1.GetOptions) (*coordinationv1.Lease, error) {
+	lease, err := l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
+		return at.Get(ctx, name, o)
+	})
+	if err != nil {
+		return nil, err
+	}
+	l.tell(lease)
+	if l.silent && lease.Spec.RenewTime != nil { // nobody could renew it meanwhile: the minute after which its holder is dead begins anew
+		lease.Spec.RenewTime = &metav1.MicroTime{Time: time.Now()}
+	}
+	l.silent = false
+	return lease, nil
+}
+
+func (l *leases) Create(ctx context.Context, lease *coordinationv1.Lease, o metav1.CreateOptions) (*coordinationv1.Lease, error) {
+	l.note(lease)
+	return l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
+		return at.Create(ctx, lease, o)
+	})
+}
+
+func (l *leases) Update(ctx context.Context, lease *coordinationv1.Lease, o metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+	if holder := lease.Spec.HolderIdentity; (holder == nil || *holder == "") && l.atWork() {
+		return nil, errors.New("the holder is at work still: it could not renew the lease, and does not give it back")
+	}
+	l.note(lease)
+	return l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
+		return at.Update(ctx, lease, o)
+	})
+}
+
+func (l *leases) note(lease *coordinationv1.Lease) {
+	delete(lease.Annotations, noteAnnotation)
+	if l.lock.Note != nil {
+		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, noteAnnotation, l.lock.Note())
+	}
+}
+
+// tell calls [Lock.Taken] when another holder is first seen, when it first renews the lock, and when it releases it.
+func (l *leases) tell(lease *coordinationv1.Lease) {
+	now, at := taken(lease)
+	switch was := l.seen; {
+	case now.Holder == l.lock.Holder || now.Holder == "" && (was.Holder == "" || was.Ended):
+		return
+	case now.Holder == "":
+		now = was
+		now.Ended = true
+	case now.Holder != was.Holder || was.Ended:
+		l.renewed = at
+	case was.Lives || at.Equal(l.renewed):
+		return
+	default:
+		now.Lives = true
+	}
+	l.seen = now
+	if err := l.lock.Taken(now); err != nil {
+		l.giveUp(err)
+	}
+}
+
+// taken returns the holder of the lease, and the time of its last renewal.
+func taken(lease *coordinationv1.Lease) (t Taken, renewed time.Time) {
+	if lease.Spec.HolderIdentity != nil {
+		t.Holder = *lease.Spec.HolderIdentity
+	}
+	if lease.Spec.AcquireTime != nil {
+		t.Since = lease.Spec.AcquireTime.Time
+	}
+	if lease.Spec.RenewTime != nil {
+		renewed = lease.Spec.RenewTime.Time
+	}
+	t.Note = lease.Annotations[noteAnnotation]
+	return t, renewed
+}
+
+// LockHolder returns the holder of the [Lock] with that Lease name. It returns nil if the lock is free or was not
+// renewed for a minute.
+func (c *Client) LockHolder(ctx context.Context, name string) (*Taken, error) {
+	lease, err := c.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	t, renewed := taken(lease)
+	if t.Holder == "" || time.Since(renewed) > lockExpires {
+		return nil, nil
+	}
+	return &t, nil
+}

@@ -1,0 +1,76 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	coordination "k8s.io/client-go/applyconfigurations/coordination/v1"
+)
+
+const statusName = "slipway-status"
+
+// Reads returns nil if the API server is ready and can read an object. [Client.Ready] alone still succeeds just after
+// the server has lost etcd.
+func (c *Client) Reads(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	defer cancel()
+	if err := c.Ready(ctx); err != nil {
+		return err
+	}
+	_, err := c.Typed.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
+	return err
+}
+
+// AcceptsWrites returns nil if the API server accepts a write. It renews the Lease kube-system/slipway-status, because
+// a dry run would not reach etcd.
+func (c *Client) AcceptsWrites(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	lease := coordination.Lease(statusName, metav1.NamespaceSystem).WithSpec(coordination.LeaseSpec().WithRenewTime(metav1.NowMicro()))
+	_, err := c.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Apply(ctx, lease, metav1.ApplyOptions{FieldManager: FieldManager, Force: true})
+	return err
+}
+
+// WebhooksAnswer returns an error if an admission webhook for pods fails or times out. It creates a pod in the
+// namespace default as a dry run. A policy that rejects the pod is not an error.
+func (c *Client) WebhooksAnswer(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a webhook has 10 s by default
+	defer cancel()
+	_, err := c.Typed.CoreV1().Pods(metav1.NamespaceDefault).Create(ctx, &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: statusName},
+		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "none", Image: "none:1", SecurityContext: &corev1.SecurityContext{
+			// Pod Security comes before validating webhooks, and must let it pass.
+			RunAsNonRoot: new(true), AllowPrivilegeEscalation: new(false), Capabilities: &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
+			SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
+		}}}},
+	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if err != nil && ctx.Err() != nil {
+		return fmt.Errorf("no answer within 15 s: %w", err)
+	}
+	if strings.Contains(fmt.Sprint(err), "failed calling webhook") {
+		return err
+	}
+	return nil
+}
+
+// AcceptsHostPath reports whether the namespace accepts a pod that mounts the files of its machine. It creates one as a
+// dry run. Any refusal by the API server counts as no.
+func (c *Client) AcceptsHostPath(ctx context.Context, namespace string) (bool, error) {
+	_, err := c.Typed.CoreV1().Pods(namespace).Create(ctx, &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: statusName},
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: "none", Image: "none:1"}},
+			Volumes:    []corev1.Volume{{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}}}},
+		},
+	}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if errors.As(err, new(*apierrors.StatusError)) {
+		return false, nil
+	}
+	return err == nil, err
+}

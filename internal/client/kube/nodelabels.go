@@ -1,0 +1,193 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/base/exit"
+)
+
+// NodeWish holds the labels, taints and provider ID that the cluster file declares for a Node. Applying it keeps the
+// labels and taints of others, and removes those that Slipway set earlier and no longer declares.
+type NodeWish struct {
+	Name   string
+	Labels map[string]string
+	Taints []corev1.Taint
+	// ProviderID is set on a Node that has none, and can never change. If it is not "", the taint that waits for a
+	// cloud controller is removed.
+	ProviderID string
+}
+
+// uninitialized is the taint of a node that waits for a cloud controller.
+const uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
+
+// ownedAnnotation lists the labels and taints that Slipway set, so that it can remove them later.
+const ownedAnnotation = "slipway.dev/owned"
+
+type owned struct {
+	Labels []string `json:"labels,omitempty"`
+	Taints []string `json:"taints,omitempty"` // key:effect
+}
+
+// DiffNodes returns the changes that [Client.SetNodes] would make. It skips nodes that are not registered.
+func (c *Client) DiffNodes(ctx context.Context, desired []NodeWish) (out []Change, err error) {
+	nodes, err := c.nodesByName(ctx)
+	for _, w := range desired {
+		if live := nodes[w.Name]; live != nil {
+			if want := w.onto(live); !equality.Semantic.DeepEqual(live, want) {
+				out = append(out, Change{ID: "Node " + w.Name, Before: nodeText(live), After: nodeText(want)})
+			}
+		}
+	}
+	return out, err
+}
+
+func (c *Client) nodesByName(ctx context.Context) (map[string]*corev1.Node, error) {
+	list, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list nodes: %w", err)
+	}
+	nodes := map[string]*corev1.Node{}
+	for i, n := range list.Items {
+		nodes[n.Name] = &list.Items[i]
+	}
+	return nodes, nil
+}
+
+// SetNodes patches the labels, taints and provider IDs of Nodes, in parallel. It is idempotent. An unregistered node is
+// an error, but does not stop the others.
+func (c *Client) SetNodes(ctx context.Context, desired []NodeWish) error {
+	nodes, err := c.nodesByName(ctx)
+	if err != nil {
+		return err
+	}
+	var all errgroup.Group
+	all.SetLimit(16)
+	for _, w := range desired {
+		all.Go(func() error {
+			defer exit.OnPanic()
+			return c.setNode(ctx, w, nodes[w.Name])
+		})
+	}
+	return all.Wait()
+}
+
+// SetNode patches the labels, taints and provider ID of one Node. It needs no permission to list nodes.
+func (c *Client) SetNode(ctx context.Context, w NodeWish) error {
+	live, err := c.Typed.CoreV1().Nodes().Get(ctx, w.Name, metav1.GetOptions{})
+	if err != nil {
+		return fmt.Errorf("read node %s: %w", w.Name, err)
+	}
+	return c.setNode(ctx, w, live)
+}
+
+func (c *Client) setNode(ctx context.Context, w NodeWish, live *corev1.Node) error {
+	if live == nil {
+		return fmt.Errorf("node %s is not registered", w.Name)
+	}
+	want := w.onto(live)
+	if equality.Semantic.DeepEqual(live, want) {
+		return nil
+	}
+	// With the resource version in it the patch is refused when someone else wrote meanwhile.
+	patch := map[string]any{
+		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "annotations": want.Annotations, "labels": nulled(live.Labels, want.Labels)},
+		"spec":     map[string]any{"taints": want.Spec.Taints, "providerID": want.Spec.ProviderID},
+	}
+	text, err := json.Marshal(patch)
+	if err != nil {
+		return err
+	}
+	_, err = c.Typed.CoreV1().Nodes().Patch(ctx, w.Name, types.MergePatchType, text, metav1.PatchOptions{FieldManager: FieldManager})
+	if err != nil {
+		return fmt.Errorf("label node %s: %w", w.Name, err)
+	}
+	return nil
+}
+
+// nulled is after, with null for each key that only before has: what a merge patch takes as deletion.
+func nulled(before, after map[string]string) map[string]any {
+	out := map[string]any{}
+	for k := range before {
+		out[k] = nil
+	}
+	for k, v := range after {
+		out[k] = v
+	}
+	return out
+}
+
+// onto returns a copy of live with the desired labels, taints and provider ID.
+func (w NodeWish) onto(live *corev1.Node) *corev1.Node {
+	n := live.DeepCopy()
+	var before, now owned
+	// What cannot be read is not ours: nothing is then taken back.
+	_ = json.Unmarshal([]byte(n.Annotations[ownedAnnotation]), &before)
+	n.Labels = maps.Clone(n.Labels)
+	if n.Labels == nil {
+		n.Labels = map[string]string{}
+	}
+	for _, k := range before.Labels {
+		delete(n.Labels, k)
+	}
+	maps.Copy(n.Labels, w.Labels)
+	now.Labels = slices.Sorted(maps.Keys(w.Labels))
+	for _, t := range w.Taints {
+		now.Taints = append(now.Taints, taintID(t))
+	}
+	n.Spec.Taints = mergeTaints(n.Spec.Taints, w.Taints, before.Taints)
+	if w.ProviderID != "" {
+		n.Spec.ProviderID = cmp.Or(n.Spec.ProviderID, w.ProviderID)
+		n.Spec.Taints = slices.DeleteFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == uninitialized })
+	}
+	if n.Annotations == nil {
+		n.Annotations = map[string]string{}
+	}
+	text, _ := json.Marshal(now) // of two string slices: cannot fail
+	n.Annotations[ownedAnnotation] = string(text)
+	return n
+}
+
+// mergeTaints returns the desired taints, and the live ones that are not in ours. It keeps the live order, so that
+// order alone is no change.
+func mergeTaints(live, desired []corev1.Taint, ours []string) []corev1.Taint {
+	pending := map[string]corev1.Taint{}
+	for _, t := range desired {
+		pending[taintID(t)] = t
+	}
+	var out []corev1.Taint
+	for _, t := range live {
+		id := taintID(t)
+		if taint, ok := pending[id]; ok {
+			taint.TimeAdded = t.TimeAdded
+			out = append(out, taint)
+			delete(pending, id)
+		} else if !slices.Contains(ours, id) {
+			out = append(out, t)
+		}
+	}
+	for _, t := range desired {
+		if taint, ok := pending[taintID(t)]; ok {
+			out = append(out, taint)
+		}
+	}
+	return out
+}
+
+func taintID(t corev1.Taint) string { return t.Key + ":" + string(t.Effect) }
+
+func nodeText(n *corev1.Node) string {
+	text, _ := yaml.Marshal(map[string]any{"labels": n.Labels, "taints": n.Spec.Taints, "providerID": n.Spec.ProviderID}) // plain values: cannot fail
+	return string(text)
+}

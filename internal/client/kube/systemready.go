@@ -1,0 +1,150 @@
+package kube
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// SystemReady returns nil if every DaemonSet and Deployment in kube-system is rolled out and all pods there are Ready.
+// If only names workloads, it checks just those and the static pods.
+//
+// It ignores pods of Jobs, and failed pods that a controller replaces. It also misses static pods without a mirror pod,
+// which can appear up to a minute late.
+func (c *Client) SystemReady(ctx context.Context, only ...string) error {
+	return c.SystemReadyWithout(ctx, nil, only...)
+}
+
+// SystemReadyWithout is like [Client.SystemReady], but ignores the pods on the nodes in away.
+func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...string) error {
+	excused := map[string]int32{} // pods that are not ready, by workload
+	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
+	pods, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return err
+	}
+	waiting := podsInTrouble(slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { // pods first: they say why
+		if slices.Contains(away, p.Spec.NodeName) {
+			if podTrouble(&p) != "" {
+				excused[WorkloadName(&p)]++
+			}
+			return true
+		}
+		_, static := p.Annotations[corev1.MirrorPodAnnotationKey]
+		return !static && !counts(WorkloadName(&p))
+	}))
+	daemons, err := c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return err
+	}
+	for _, d := range daemons.Items {
+		d.Status.NumberReady += excused[d.Name]
+		if counts(d.Name) && !daemonReady(&d) {
+			waiting = append(waiting, fmt.Sprintf("DaemonSet %s: %d of %d ready", d.Name, d.Status.NumberReady, d.Status.DesiredNumberScheduled))
+		}
+	}
+	deployments, err := c.Typed.AppsV1().Deployments(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return err
+	}
+	for _, d := range deployments.Items {
+		if want := *d.Spec.Replicas - excused[d.Name]; counts(d.Name) && (d.Status.ObservedGeneration < d.Generation || d.Status.UpdatedReplicas < want || d.Status.ReadyReplicas < want) {
+			waiting = append(waiting, fmt.Sprintf("Deployment %s: %d of %d ready", d.Name, d.Status.ReadyReplicas, want))
+		}
+	}
+	if len(waiting) > 0 {
+		return fmt.Errorf("kube-system: %s", few(waiting))
+	}
+	return nil
+}
+
+// SystemRunsOn returns an error if a pod of kube-system on the node is not Ready, together with the workloads of all
+// such pods. It ignores the workloads in excused.
+func (c *Client) SystemRunsOn(ctx context.Context, node string, excused ...string) (workloads []string, err error) {
+	pods, err := c.podsOn(ctx, metav1.NamespaceSystem, node)
+	if err != nil {
+		return nil, err
+	}
+	troubled := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return podTrouble(&p) == "" || slices.Contains(excused, WorkloadName(&p)) })
+	if len(troubled) == 0 {
+		return nil, nil
+	}
+	for _, p := range troubled {
+		workloads = append(workloads, WorkloadName(&p))
+	}
+	return workloads, fmt.Errorf("kube-system: %s", few(podsInTrouble(troubled)))
+}
+
+// WorkloadName returns the name of the workload that p belongs to: the pod's name without its random suffix and
+// template hash.
+func WorkloadName(p *corev1.Pod) string {
+	name := strings.TrimSuffix(cmp.Or(p.GenerateName, p.Name), "-")
+	return strings.TrimSuffix(name, "-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
+}
+
+// podsInTrouble returns a line with the reason for each pod that is not Ready.
+func podsInTrouble(pods []corev1.Pod) (waiting []string) {
+	for _, p := range pods {
+		if why := podTrouble(&p); why != "" {
+			waiting = append(waiting, "pod "+p.Name+": "+why)
+		}
+	}
+	return waiting
+}
+
+func daemonReady(d *appsv1.DaemonSet) bool {
+	s := d.Status
+	return s.ObservedGeneration >= d.Generation && s.DesiredNumberScheduled > 0 &&
+		s.UpdatedNumberScheduled >= s.DesiredNumberScheduled && s.NumberReady >= s.DesiredNumberScheduled
+}
+
+// podTrouble returns why the pod is not Ready. It returns "" if the pod is Ready, terminating, complete or replaced.
+func podTrouble(p *corev1.Pod) string {
+	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || replaced(p) {
+		return ""
+	}
+	for _, s := range p.Status.ContainerStatuses {
+		if s.State.Waiting != nil {
+			return strings.TrimSpace(s.State.Waiting.Reason + " " + s.State.Waiting.Message)
+		}
+	}
+	for _, cond := range p.Status.Conditions {
+		switch {
+		case cond.Type == corev1.PodReady && cond.Status == corev1.ConditionTrue:
+			return ""
+		case cond.Type == corev1.PodScheduled && cond.Status == corev1.ConditionFalse:
+			return "not scheduled: " + cond.Message
+		}
+	}
+	return "not ready"
+}
+
+// replaced reports whether the state of p can be ignored because its controller is checked instead: p belongs to a Job,
+// or is a failed pod of a ReplicaSet or DaemonSet.
+func replaced(p *corev1.Pod) bool {
+	owner := metav1.GetControllerOf(p)
+	if owner == nil {
+		return false
+	}
+	switch owner.Kind {
+	case "Job":
+		return true
+	case "ReplicaSet", "DaemonSet":
+		return p.Status.Phase == corev1.PodFailed
+	}
+	return false // a static pod's owner is its Node, which nothing counts
+}
+
+// few joins the first three reasons and counts the rest.
+func few(reasons []string) string {
+	if len(reasons) > 3 {
+		reasons = append(slices.Clone(reasons[:3]), fmt.Sprintf("and %d more", len(reasons)-3))
+	}
+	return strings.Join(reasons, "; ")
+}

@@ -1,0 +1,40 @@
+package converge
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// Adjust converges the partial state s, and merges its resources into the machine's last complete state, so that
+// [Revert] keeps them. Other resources are untouched. After an interruption, call it again.
+func Adjust(ctx context.Context, m machine.Machine, s node.State) error {
+	s.Part = true
+	return converge(ctx, m, s, nothing, func() error {
+		last, err := last(m)
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // there is nothing that it could go back to
+		}
+		if err != nil {
+			return err
+		}
+		return writeLast(m, with(last, s.Resources))
+	})
+}
+
+// with returns s with resources replacing those of the same IDs, or appended.
+func with(s node.State, resources []node.Resource) node.State {
+	s.Resources = slices.Clone(s.Resources)
+	for _, r := range resources {
+		if i := slices.IndexFunc(s.Resources, func(o node.Resource) bool { return o.ID() == r.ID() }); i >= 0 {
+			s.Resources[i] = r
+		} else {
+			s.Resources = append(s.Resources, r)
+		}
+	}
+	return s
+}

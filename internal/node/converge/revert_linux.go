@@ -1,0 +1,64 @@
+package converge
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/resource"
+)
+
+// lastPath returns the path of the last complete state that was converged, which [Revert] returns to. The file holds
+// secrets.
+func lastPath(m machine.Machine) string { return m.Path(layout.Home, "last.json") }
+
+// keepLast records s as the last complete state, and deletes what was kept for a revert.
+func keepLast(m machine.Machine, s node.State) error {
+	if err := writeLast(m, s); err != nil {
+		return err
+	}
+	if err := resource.DropAside(m); err != nil {
+		return err
+	}
+	return endPart(m)
+}
+
+func writeLast(m machine.Machine, s node.State) error {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	return durable.WriteFile(lastPath(m), text, 0o600)
+}
+
+// last returns the last complete state. The error is fs.ErrNotExist if there never was one.
+func last(m machine.Machine) (s node.State, err error) {
+	text, err := os.ReadFile(lastPath(m))
+	if err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal(text, &s); err != nil {
+		return s, fmt.Errorf("%s is damaged: %w", lastPath(m), err)
+	}
+	return s, nil
+}
+
+// Revert converges the machine to its last complete state, which undoes the partial states applied since. It fails if
+// there is none.
+func Revert(ctx context.Context, m machine.Machine) error {
+	s, err := last(m)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s is not there: what this machine ran before is not known to it", lastPath(m))
+	}
+	if err != nil {
+		return err
+	}
+	return Converge(ctx, m, s)
+}

@@ -1,0 +1,85 @@
+package etcddata
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/slipway/slipway/distro/addons/rmtree"
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// AsidePrefix is the name prefix of the directories inside [layout.Etcd] that hold data which was moved aside on the
+// same disk.
+const AsidePrefix = "removed-"
+
+// PutAside moves the member's data to [layout.Removed], or to a directory in [layout.Etcd] if that is on another disk.
+// If purge is set, it deletes the data instead. Missing data is not an error.
+func PutAside(m machine.Machine, purge bool) error {
+	member := m.Path(layout.EtcdMember)
+	if _, err := os.Lstat(member); err != nil {
+		return machine.Ignore(os.ErrNotExist, err)
+	}
+	if purge {
+		return rmtree.RemoveAll(member)
+	}
+	now := time.Now().UTC().Format("20060102T150405Z")
+	aside := m.Path(layout.Removed, now, "etcd")
+	if err := durable.MkdirAll(aside, 0o700); err != nil {
+		return err
+	}
+	to := aside + "/member"
+	if err := durable.Rename(member, to); err != nil {
+		if err := errors.Join(os.Remove(aside), os.Remove(m.Path(layout.Removed, now))); err != nil {
+			return err
+		}
+		_ = os.Remove(m.Path(layout.Removed)) // unless something else is in it
+		to = m.Path(layout.Etcd, AsidePrefix+now)
+		if err := durable.Rename(member, to); err != nil {
+			return err
+		}
+	}
+	m.Emit(event.Event{Kind: event.Warning, Subject: "etcd data", Message: "moved to " + to + ": delete it when the cluster is not wanted any more"})
+	return nil
+}
+
+// GiveAsideToRoot makes root the owner of all etcd data that was moved aside. The etcd user is about to be deleted, and
+// another user may get its ID.
+func GiveAsideToRoot(m machine.Machine) error {
+	var errs []error
+	for _, pattern := range []string{layout.Etcd + "/" + AsidePrefix + "*", layout.Removed + "/*/etcd"} {
+		found, err := filepath.Glob(m.Path(pattern))
+		errs = append(errs, err)
+		for _, path := range found {
+			aside := node.Data{Path: path, User: os.Getuid(), Group: os.Getgid()}
+			errs = append(errs, files.SetOwner(machine.Machine{}, &aside)) // the path is whole
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// exchange moves the member's data aside if it is there, and renames data into its place.
+func exchange(m machine.Machine, data string, there bool) error {
+	place := m.Path(layout.EtcdMember)
+	if there {
+		// Within the same disk, and by the name under which destroy, too, leaves data that cannot be made again.
+		aside := m.Path(layout.Etcd, AsidePrefix+time.Now().UTC().Format("20060102T150405.000Z"))
+		if err := os.Mkdir(aside, 0o700); err != nil {
+			return err
+		}
+		if err := durable.SyncDir(filepath.Dir(aside)); err != nil {
+			return err
+		}
+		if err := durable.Rename(place, filepath.Join(aside, "member")); err != nil {
+			return err
+		}
+		m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: "what was there was moved to " + aside})
+	}
+	return durable.Rename(data, place)
+}

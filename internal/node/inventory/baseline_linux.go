@@ -1,0 +1,56 @@
+package inventory
+
+import (
+	"slices"
+
+	"github.com/vishvananda/netlink"
+
+	"github.com/slipway/slipway/internal/node/kernel"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// podLinks are the interfaces that the pod network and kube-proxy make.
+var podLinks = [...]string{"cni0", "flannel.1", "flannel-v6.1", "flannel-wg", "flannel-wg-v6", "kube-ipvs0"}
+
+// Found records how the machine was before its first converge, so that cleaning can restore that.
+type Found struct {
+	Places  map[string]string `json:"places"`            // PlaceState of each of the Places
+	Sysctls map[string]string `json:"sysctls,omitempty"` // values of the parameters that Kubernetes changes by itself
+	Links   []string          `json:"links,omitempty"`   // network interfaces
+}
+
+// wandering are kernel parameters that the kubelet, kube-proxy and network plugins set by themselves.
+var wandering = [...]string{
+	"kernel.keys.root_maxbytes", "kernel.keys.root_maxkeys", "kernel.panic", "kernel.panic_on_oops",
+	"vm.overcommit_memory", "vm.panic_on_oom",
+	"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding", "net.ipv6.conf.default.forwarding",
+	"net.ipv4.conf.all.route_localnet", "net.ipv4.conf.all.arp_ignore", "net.ipv4.conf.all.arp_announce",
+	"net.ipv4.vs.conntrack", "net.ipv4.vs.conn_reuse_mode", "net.ipv4.vs.expire_nodest_conn", "net.ipv4.vs.expire_quiescent_template",
+	"net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables",
+	"net.netfilter.nf_conntrack_max", "net.netfilter.nf_conntrack_tcp_be_liberal",
+	"net.netfilter.nf_conntrack_tcp_timeout_established", "net.netfilter.nf_conntrack_tcp_timeout_close_wait",
+}
+
+// IsPodLink reports whether the pod network or kube-proxy makes an interface of that name.
+func IsPodLink(name string) bool { return slices.Contains(podLinks[:], name) }
+
+// Look returns the current state of the directories, kernel parameters and interfaces that a cluster changes. It omits
+// what cannot be read.
+func Look(m machine.Machine) *Found {
+	f := &Found{Places: map[string]string{}, Sysctls: map[string]string{}}
+	for _, place := range places {
+		f.Places[place] = PlaceState(m, place)
+	}
+	for _, key := range wandering {
+		if value, err := kernel.ReadParameter(m, key); err == nil {
+			f.Sysctls[key] = value
+		}
+	}
+	links, err := netlink.LinkList()
+	if err == nil {
+		for _, l := range links {
+			f.Links = append(f.Links, l.Attrs().Name)
+		}
+	}
+	return f
+}

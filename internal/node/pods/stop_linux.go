@@ -1,0 +1,201 @@
+package pods
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/containerd"
+	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/lock"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// Grace is how long the processes of pods get between SIGTERM and SIGKILL. keepalived needs it to give up its address,
+// and etcd to flush.
+const Grace = 5 * time.Second
+
+// Halt moves the manifests of the static pods in h aside, and waits until their processes are gone. If the kubelet does
+// not stop them within h.Grace, containerd does, and as a last resort they are killed. It locks the machine, and is
+// idempotent.
+func Halt(ctx context.Context, m machine.Machine, h node.Halt) error {
+	if err := h.Validate(); err != nil {
+		return err
+	}
+	release, err := lock.Take(ctx, m)
+	if err != nil {
+		return err
+	}
+	defer release()
+	return HaltLocked(ctx, m, h)
+}
+
+// HaltLocked is like [Halt], for a caller that holds the machine's lock.
+func HaltLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
+	for _, pod := range h.Pods {
+		if err := moveManifest(m, pod, h.Aside); err != nil {
+			return err
+		}
+	}
+	grace := h.Grace
+	if !kubeletWorks(ctx, m) {
+		grace = 0
+	}
+	if h.Kubelet {
+		if err := stopKubelet(ctx, m); err != nil {
+			return err
+		}
+		grace = 0
+	}
+	gone, err := gone(ctx, m, h.Pods, grace)
+	if err != nil {
+		return err
+	}
+	if (h.Afresh || !gone) && !h.Kubelet {
+		if err := renewKubelet(ctx, m); err != nil {
+			return err
+		}
+	}
+	if gone {
+		return nil
+	}
+	if err := stopSandboxes(ctx, m, h.Pods); err != nil {
+		return err
+	}
+	return endPrograms(ctx, m, h.Pods)
+}
+
+// moveManifest moves a manifest to where the kubelet does not look. The two may be on different disks.
+func moveManifest(m machine.Machine, pod, aside string) error {
+	from := m.Path(layout.Manifests, pod+".yaml")
+	content, err := os.ReadFile(from)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	to := m.Path(layout.Home, aside, pod+".yaml")
+	if err := durable.MkdirAll(filepath.Dir(to), 0o700); err != nil {
+		return err
+	}
+	if err := files.ReplaceOwn(to, content); err != nil {
+		return err
+	}
+	if err := durable.Remove(from); err != nil {
+		return err
+	}
+	m.Emit(event.Event{Kind: event.Changed, Subject: "static pod " + pod, Message: "its manifest was moved to " + to})
+	return nil
+}
+
+func kubeletWorks(ctx context.Context, m machine.Machine) bool {
+	_, err := machine.Output(ctx, nil, "systemctl", "is-active", "--quiet", "kubelet.service")
+	return err == nil
+}
+
+// stopKubelet also keeps it from starting with the machine.
+func stopKubelet(ctx context.Context, m machine.Machine) error {
+	if _, err := os.Stat(m.Path(layout.Units, "kubelet.service")); err != nil {
+		return machine.Ignore(fs.ErrNotExist, err)
+	}
+	_, err := machine.Output(ctx, nil, "systemctl", "disable", "--now", "kubelet.service")
+	if err != nil {
+		return err
+	}
+	return files.SyncUnitLinks(m)
+}
+
+// renewKubelet restarts the kubelet if it runs. A kubelet that has not reached its API server since it started deletes
+// no pod, even if the manifest is gone. A restart makes it forget the pod.
+// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet.go ("skipping delete because sources aren't ready yet")
+func renewKubelet(ctx context.Context, m machine.Machine) error {
+	if !kubeletWorks(ctx, m) {
+		return nil
+	}
+	_, err := machine.Output(ctx, nil, "systemctl", "restart", "kubelet.service")
+	return err
+}
+
+// gone waits until no process of the pods is left, and reports whether that was within the grace.
+func gone(ctx context.Context, m machine.Machine, pods []string, grace time.Duration) (bool, error) {
+	for deadline := time.Now().Add(grace); ; {
+		left, err := ProcessesOf(m, pods)
+		if err != nil || len(left) == 0 {
+			return err == nil, err
+		}
+		if !time.Now().Before(deadline) {
+			return false, nil
+		}
+		select {
+		case <-ctx.Done():
+			return false, context.Cause(ctx)
+		case <-time.After(awaitInterval):
+		}
+	}
+}
+
+// stopSandboxes has containerd end the static pods, which it does even where no kubelet asks. One that does not run ends none.
+func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error {
+	c, err := containerd.Dial(m)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	cri := c.Pods()
+	list, err := cri.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
+	if status.Code(err) == codes.Unavailable {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("ask containerd for its pods: %w", err)
+	}
+	for _, s := range list.Items {
+		name := s.GetMetadata().GetName()
+		ours := slices.ContainsFunc(pods, func(pod string) bool { return strings.HasPrefix(name, pod+"-") })
+		if s.Annotations[configSource] != fromFile || !ours || s.State != runtimeapi.PodSandboxState_SANDBOX_READY {
+			continue
+		}
+		if _, err := cri.StopPodSandbox(ctx, &runtimeapi.StopPodSandboxRequest{PodSandboxId: s.Id}); err != nil {
+			return fmt.Errorf("stop pod %s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// endPrograms sends SIGTERM and then SIGKILL to the remaining processes of the pods.
+func endPrograms(ctx context.Context, m machine.Machine, pods []string) error {
+	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		left, err := ProcessesOf(m, pods)
+		if err != nil {
+			return err
+		}
+		for _, pid := range left {
+			if err := machine.Ignore(unix.ESRCH, syscall.Kill(pid, signal)); err != nil {
+				return err
+			}
+		}
+		if gone, err := gone(ctx, m, pods, Grace); err != nil || gone {
+			return err
+		}
+	}
+	return fmt.Errorf("%s does not end: restart the machine and run this again", strings.Join(pods, ", "))
+}

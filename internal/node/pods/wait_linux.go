@@ -1,0 +1,141 @@
+package pods
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/containerd"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+const (
+	// The kubelet gives each sandbox its pod's annotations, with where the pod came from.
+	// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/types/pod_update.go
+	configSource, fromFile = "kubernetes.io/config.source", "file"
+	awaitInterval          = 200 * time.Millisecond
+)
+
+// Await waits until containerd runs the static pods of a in the wanted versions, and no old version. When a.Patience is
+// over, it returns the missing pods and no error. It edits manifests briefly to make the kubelet react sooner.
+func Await(ctx context.Context, m machine.Machine, a node.Await) (node.Awaited, error) {
+	c, err := containerd.Dial(m)
+	if err != nil {
+		return node.Awaited{}, err
+	}
+	defer c.Close()
+	within, cancel := context.WithTimeout(ctx, a.Patience)
+	defer cancel()
+	var found node.Awaited
+	var nudged time.Time
+	err = wait.PollUntilContextCancel(within, awaitInterval, true, func(context.Context) (done bool, err error) {
+		var late []string
+		if found, late, err = podsMissing(ctx, c, a); err == nil && len(late) > 0 && time.Since(nudged) >= nudgeEvery {
+			err = nudge(within, m, late)
+			nudged = time.Now()
+		}
+		return len(found.Missing) == 0, err
+	})
+	if err != nil && within.Err() != nil && ctx.Err() == nil {
+		err = nil // patience is over: what is missing says it
+	}
+	return found, err
+}
+
+// podsMissing says which of the pods do not run as wanted. late are those that could start by now.
+func podsMissing(ctx context.Context, c containerd.Client, a node.Await) (found node.Awaited, late []string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	cri := c.Pods()
+	sandboxes, err := cri.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
+	if err != nil {
+		return found, nil, fmt.Errorf("ask containerd for its pods: %w", err)
+	}
+	containers, err := cri.ListContainers(ctx, &runtimeapi.ListContainersRequest{})
+	if err != nil {
+		return found, nil, fmt.Errorf("ask containerd for its containers: %w", err)
+	}
+	is := compare(a, sandboxes.Items, containers.Containers)
+	found.Ended = map[string]int{}
+	for _, name := range slices.Sorted(maps.Keys(a.Pods)) {
+		switch {
+		case is.old[name]:
+			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s still runs as it did before", name))
+		case is.now[name]:
+		case is.ended[name] != nil:
+			found.Ended[name] = int(is.ended[name].GetMetadata().GetAttempt()) + 1
+			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run: %s", name, lastWords(ctx, cri, is.ended[name].Id, found.Ended[name])))
+		default:
+			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run", name))
+		}
+	}
+	return found, is.late(a), nil
+}
+
+// standing holds the state of each static pod, by name.
+type standing struct {
+	old      map[string]bool                  // it runs in another form
+	now      map[string]bool                  // it runs as wanted
+	starting map[string]bool                  // it will soon
+	ended    map[string]*runtimeapi.Container // it did, and its container has ended
+}
+
+func compare(a node.Await, sandboxes []*runtimeapi.PodSandbox, containers []*runtimeapi.Container) standing {
+	latest := map[string]*runtimeapi.Container{} // by sandbox
+	for _, container := range containers {
+		if was := latest[container.PodSandboxId]; was == nil || was.CreatedAt < container.CreatedAt {
+			latest[container.PodSandboxId] = container
+		}
+	}
+	is := standing{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]*runtimeapi.Container{}}
+	for _, s := range sandboxes {
+		if s.Annotations[configSource] != fromFile || s.State != runtimeapi.PodSandboxState_SANDBOX_READY {
+			continue
+		}
+		name, container := named(a, s.GetMetadata().GetName()), latest[s.Id]
+		switch wanted, there := a.Pods[name]; {
+		case !there:
+		case s.Annotations[a.Annotation] != wanted:
+			is.old[name] = true
+		case container.GetState() == runtimeapi.ContainerState_CONTAINER_RUNNING && container != nil:
+			is.now[name] = true
+		case container.GetState() == runtimeapi.ContainerState_CONTAINER_EXITED:
+			is.ended[name] = container
+		default:
+			is.starting[name] = true
+		}
+	}
+	return is
+}
+
+// late are the pods that could start by now: nothing of them is left from before, nor there yet. Others wait for etcd. Before the kubelet starts a
+// static pod, it has the API server forget the pod of before, and an API server that was started before its etcd keeps it waiting for ten seconds.
+// https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet.go (tryReconcileMirrorPods)
+func (is standing) late(a node.Await) (names []string) {
+	_, hasEtcd := a.Pods["etcd"]
+	for _, name := range slices.Sorted(maps.Keys(a.Pods)) {
+		there := is.old[name] || is.now[name] || is.starting[name] || is.ended[name] != nil
+		if !there && (name == "etcd" || !hasEtcd || is.now["etcd"]) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// named is the pod's name in its file: the kubelet adds the node's.
+func named(a node.Await, sandbox string) string {
+	found := ""
+	for name := range a.Pods {
+		if strings.HasPrefix(sandbox, name+"-") && len(name) > len(found) {
+			found = name
+		}
+	}
+	return found
+}

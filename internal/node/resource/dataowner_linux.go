@@ -1,0 +1,37 @@
+package resource
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/files"
+	"github.com/slipway/slipway/internal/node/pods"
+)
+
+// handOverGrace is how long the kubelet may take to stop a pod whose data gets another owner.
+const handOverGrace = time.Minute
+
+// handOver makes the pod's user the owner of its data. It stops the pod first, because the old process would go on
+// creating files that the new one cannot read. That removes the manifest f, which the caller writes afterwards, or the
+// next run does.
+func (f file) handOver(ctx context.Context, p *Pass) error {
+	wrong, err := files.WrongOwner(p.Machine, f.Data)
+	if wrong == "" || err != nil {
+		return err
+	}
+	pod := strings.TrimSuffix(filepath.Base(f.Path), ".yaml")
+	running, err := pods.ProcessesOf(p.Machine, []string{pod})
+	if err != nil {
+		return err
+	}
+	if len(running) > 0 || p.Exists(f.Path) {
+		if err := pods.HaltLocked(ctx, p.Machine, node.Halt{Pods: []string{pod}, Aside: node.Stopped, Grace: handOverGrace}); err != nil {
+			return fmt.Errorf("stop %s to give its data to another user: %w", pod, err)
+		}
+	}
+	return files.SetOwner(p.Machine, f.Data)
+}
