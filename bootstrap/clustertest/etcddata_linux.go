@@ -42,7 +42,7 @@ func (m *machine) wantedMark() string {
 	return components.MemberMark(p.settings["--initial-cluster-token"], m.name).Path
 }
 
-// dataState models etcddata.Find.
+// dataState models etcddata.State.
 func (m *machine) dataState() node.EtcdData {
 	switch ours := m.marks[m.data.mark]; {
 	case m.data.member != 0 && len(m.marks) > 0 && !ours:

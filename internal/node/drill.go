@@ -37,5 +37,5 @@ type Fill struct {
 	For time.Duration `json:"for"` // nanoseconds
 }
 
-// Ballast is the path of the file with which a drill fills etcd's disk.
-const Ballast = layout.Etcd + "/slipway-drill.ballast"
+// BallastFile is the path of the file with which a drill fills etcd's disk.
+const BallastFile = layout.Etcd + "/slipway-drill.ballast"

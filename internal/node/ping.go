@@ -8,8 +8,8 @@ type Ping struct {
 	Size int        `json:"size"` // bytes, with the IP header
 }
 
-// Pong is the response to a [Ping].
-type Pong struct {
+// PingResult is the response to a [Ping].
+type PingResult struct {
 	// Largest is the largest packet size that was answered, in bytes, and at most [Ping.Size]. It is 0 if even small
 	// packets got no answer.
 	Largest int `json:"largest"`

@@ -57,19 +57,19 @@ const (
 
 // NetworkVitals is the health of a machine's network. Each string says why something fails, and is empty if it works.
 type NetworkVitals struct {
-	CNI          string   `json:"cni,omitempty"`
-	API          string   `json:"api,omitempty"` // asked as the kubelet asks it
-	Proxy        string   `json:"proxy,omitempty"`
-	Resolver     Resolver `json:"resolver"`
-	NoForwarding bool     `json:"noForwarding,omitempty"`
-	NoProxyRules bool     `json:"noProxyRules,omitempty"`
-	Links        []Link   `json:"links"`
-	Routes       []Route  `json:"routes"`
-	Firewall     []string `json:"firewall,omitempty"` // rules of others that drop packets
+	CNI          string         `json:"cni,omitempty"`
+	API          string         `json:"api,omitempty"` // asked as the kubelet asks it
+	Proxy        string         `json:"proxy,omitempty"`
+	Resolver     ResolverStatus `json:"resolver"`
+	NoForwarding bool           `json:"noForwarding,omitempty"`
+	NoProxyRules bool           `json:"noProxyRules,omitempty"`
+	Links        []Link         `json:"links"`
+	Routes       []Route        `json:"routes"`
+	Firewall     []string       `json:"firewall,omitempty"` // rules of others that drop packets
 }
 
-// Resolver describes problems with the machine's nameservers. It is zero if there are none.
-type Resolver struct {
+// ResolverStatus describes problems with the machine's nameservers. It is zero if there are none.
+type ResolverStatus struct {
 	Unfit  string `json:"unfit,omitempty"`  // why the cluster's DNS cannot start with them
 	Silent string `json:"silent,omitempty"` // set if none of them answers
 }

@@ -38,9 +38,9 @@ type Agent struct {
 	// Patience is how long a request may neither read nor write before it fails. 0 means no limit.
 	Patience time.Duration
 
-	binary Binary
-	push   sync.Mutex
-	pushed string // "" until the binary is known to be on the machine
+	binary        Binary
+	installMu     sync.Mutex
+	installedPath string // "" until the binary is known to be on the machine
 }
 
 // New returns an agent that runs the binary b on h. It does not contact the machine.
@@ -50,7 +50,7 @@ func New(h host.Host, b Binary) *Agent {
 
 // call runs one `slipway node` command on the machine. It installs the binary first if that is missing.
 func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, verb ...string) error {
-	program, err := a.ensure(ctx)
+	program, err := a.ensureBinary(ctx)
 	if err != nil {
 		return err
 	}
@@ -75,8 +75,8 @@ func (a *Agent) call(ctx context.Context, stdin io.Reader, stdout io.Writer, ver
 	return a.run(ctx, host.Command{Args: args, Stdin: stdin, Stdout: stdout, Root: true})
 }
 
-// ask runs a command that reads one JSON document and prints one, and decodes the response into out.
-func (a *Agent) ask(ctx context.Context, in, out any, verb ...string) error {
+// request runs a command that reads one JSON document and prints one, and decodes the response into out.
+func (a *Agent) request(ctx context.Context, in, out any, verb ...string) error {
 	text, err := json.Marshal(in)
 	if err != nil {
 		return err

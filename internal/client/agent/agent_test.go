@@ -37,7 +37,7 @@ func scripted(t *testing.T, script string) *Agent {
 		t.Fatal(err)
 	}
 	a := New(unprivileged{host.NewLocal()}, Binary{})
-	a.pushed = path
+	a.installedPath = path
 	return a
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// mostObjects is the largest response to [Agent.ReadArchive], in bytes of JSON.
-const mostObjects = 2 << 30
+// maxObjectsSize is the largest response to [Agent.ReadArchive], in bytes of JSON.
+const maxObjectsSize = 2 << 30
 
 // ReadArchive streams a backup archive from the local file to the control plane, which reads the Kubernetes objects
 // that query selects. It decodes the JSON response into out.
@@ -25,7 +25,7 @@ func (a *Agent) ReadArchive(ctx context.Context, query any, file string, out any
 		return err
 	}
 	defer in.Close()
-	answer := host.Answer{Most: mostObjects}
+	answer := host.Answer{Limit: maxObjectsSize}
 	if err := a.call(ctx, io.MultiReader(bytes.NewReader(text), in), &answer, "read-archive"); err != nil {
 		return err
 	}
@@ -34,5 +34,5 @@ func (a *Agent) ReadArchive(ctx context.Context, query any, file string, out any
 
 // Archives lists the backup archives in a directory of the machine, and decodes the JSON list into out.
 func (a *Agent) Archives(ctx context.Context, folder string, out any) error {
-	return a.ask(ctx, folder, out, "archives")
+	return a.request(ctx, folder, out, "archives")
 }

@@ -53,9 +53,9 @@ func (b Binary) SHA256() (string, error) {
 	return is.digest, err
 }
 
-// Packed returns a reader of the gzip-compressed executable. The caller must close it. Compression saves two thirds of
+// OpenGzip returns a reader of the gzip-compressed executable. The caller must close it. Compression saves two thirds of
 // the bytes, and sshd is slower than gzip.
-func (b Binary) Packed() (io.ReadCloser, error) { return b.packed() }
+func (b Binary) OpenGzip() (io.ReadCloser, error) { return b.packed() }
 
 // Known returns a Binary that has a SHA-256 digest and no content. It works with machines that have the binary already.
 // Installing it fails.
@@ -78,17 +78,17 @@ func Self() (Binary, error) {
 	if runtime.GOOS == "linux" && runtime.GOARCH == "amd64" {
 		return File(exe)
 	}
-	return carriedIn(carried, exe)
+	return embeddedBinary(carried, exe)
 }
 
 // File returns the executable at path as a Binary. It fails if the file cannot be opened.
 func File(path string) (Binary, error) {
-	return opened(path, func() (io.ReadCloser, error) { return os.Open(path) })
+	return newBinary(path, func() (io.ReadCloser, error) { return os.Open(path) })
 }
 
-// carriedIn returns the executable at [Carried] in files. exe is the path of the running executable.
-func carriedIn(files fs.FS, exe string) (Binary, error) {
-	b, err := opened(exe, func() (io.ReadCloser, error) {
+// embeddedBinary returns the executable at [Carried] in files. exe is the path of the running executable.
+func embeddedBinary(files fs.FS, exe string) (Binary, error) {
+	b, err := newBinary(exe, func() (io.ReadCloser, error) {
 		packed, err := files.Open(Carried)
 		if err != nil {
 			return nil, err
@@ -106,8 +106,8 @@ func carriedIn(files fs.FS, exe string) (Binary, error) {
 	return b, err
 }
 
-// opened returns the Binary whose content open reads. It fails if open does.
-func opened(path string, open func() (io.ReadCloser, error)) (Binary, error) {
+// newBinary returns the Binary whose content open reads. It fails if open does.
+func newBinary(path string, open func() (io.ReadCloser, error)) (Binary, error) {
 	f, err := open()
 	if err != nil {
 		return Binary{}, err
@@ -119,7 +119,7 @@ func opened(path string, open func() (io.ReadCloser, error)) (Binary, error) {
 	}, f.Close()
 }
 
-// packer returns the function behind [Binary.Packed]. The first call compresses while the machine unpacks. The other
+// packer returns the function behind [Binary.OpenGzip]. The first call compresses while the machine unpacks. The other
 // machines usually get the binary from that one. If they do not, it is compressed once more and cached.
 func packer(path string, open func() (io.ReadCloser, error)) func() (io.ReadCloser, error) {
 	var asked atomic.Bool

@@ -19,14 +19,14 @@ func TestCarriedProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := carriedIn(fstest.MapFS{Carried: {Data: packer.EncodeAll([]byte(program), nil)}}, "/usr/local/bin/slipway")
+	b, err := embeddedBinary(fstest.MapFS{Carried: {Data: packer.EncodeAll([]byte(program), nil)}}, "/usr/local/bin/slipway")
 	if err != nil {
 		t.Fatal(err)
 	}
 	if digest, err := b.SHA256(); err != nil || digest != fmt.Sprintf("%x", sha256.Sum256([]byte(program))) {
 		t.Errorf("digest %s, %v", digest, err)
 	}
-	packed, err := b.Packed()
+	packed, err := b.OpenGzip()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestCarriedProgram(t *testing.T) {
 }
 
 func TestNoCarriedProgram(t *testing.T) {
-	if _, err := carriedIn(fstest.MapFS{}, "slipway"); err == nil || !strings.Contains(err.Error(), "Use one from a release") {
+	if _, err := embeddedBinary(fstest.MapFS{}, "slipway"); err == nil || !strings.Contains(err.Error(), "Use one from a release") {
 		t.Errorf("the error has no remedy: %v", err)
 	}
 }

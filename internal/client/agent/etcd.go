@@ -24,7 +24,7 @@ func (a *Agent) Halt(ctx context.Context, h node.Halt, sink event.Sink) error {
 // EtcdOrigin reports whether the machine has etcd data, whether etcd runs, and which restore or recovery made the data.
 func (a *Agent) EtcdOrigin(ctx context.Context) (node.EtcdOrigin, error) {
 	var out node.EtcdOrigin
-	err := a.ask(ctx, struct{}{}, &out, "etcd-origin")
+	err := a.request(ctx, struct{}{}, &out, "etcd-origin")
 	return out, err
 }
 
@@ -56,7 +56,7 @@ func (a *Agent) RestoreEtcd(ctx context.Context, s node.EtcdRestore, write func(
 // CheckEtcd starts etcd from a copy of the machine's data, and reports whether that works and how recent the data is.
 func (a *Agent) CheckEtcd(ctx context.Context) (node.EtcdCheck, error) {
 	var out node.EtcdCheck
-	err := a.ask(ctx, struct{}{}, &out, "etcd-check")
+	err := a.request(ctx, struct{}{}, &out, "etcd-check")
 	return out, err
 }
 

@@ -25,7 +25,7 @@ func (a *Agent) LoadImages(ctx context.Context, images []node.Image, sink event.
 
 // Images returns the images in the machine's containerd, sorted by name.
 func (a *Agent) Images(ctx context.Context) (held []node.HeldImage, err error) {
-	err = a.ask(ctx, struct{}{}, &held, "images")
+	err = a.request(ctx, struct{}{}, &held, "images")
 	return held, err
 }
 

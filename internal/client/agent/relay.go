@@ -69,7 +69,7 @@ func (a *Agent) share(ctx context.Context, program bool, m relay.Member, fetch f
 	defer end.Close()
 	m.Name, m.Seed = p.Name, p.Seed
 	m.Serve = sync.OnceValues(func() (netip.AddrPort, error) {
-		return a.serve(ctx, relay.Offer{Keys: keys, Address: p.Address, Program: program, Peers: p.expected()}, open)
+		return a.serve(ctx, relay.ServeRequest{Keys: keys, Address: p.Address, Program: program, Peers: p.expected()}, open)
 	})
 	m.Fetch = func(from netip.AddrPort, digests []string) error { return fetch(keys, from, digests) }
 	m.Failed = func(from string, err error) {
@@ -82,16 +82,16 @@ func (a *Agent) share(ctx context.Context, program bool, m relay.Member, fetch f
 		}
 	}
 	if program {
-		return p.program.Get(&m)
+		return p.program.Distribute(&m)
 	}
-	return p.blobs.Get(&m)
+	return p.blobs.Distribute(&m)
 }
 
-// serveWithin is how long a machine may take to start its relay server.
-const serveWithin = 15 * time.Second
+// listenTimeout is how long a machine may take to start its relay server.
+const listenTimeout = 15 * time.Second
 
 // serve starts a relay server on the machine and returns its address. The server runs until open ends.
-func (a *Agent) serve(ctx context.Context, offer relay.Offer, open io.Reader) (netip.AddrPort, error) {
+func (a *Agent) serve(ctx context.Context, offer relay.ServeRequest, open io.Reader) (netip.AddrPort, error) {
 	program, err := a.binary.Installed()
 	if err != nil {
 		return netip.AddrPort{}, err
@@ -102,7 +102,7 @@ func (a *Agent) serve(ctx context.Context, offer relay.Offer, open io.Reader) (n
 	}
 	r, w := io.Pipe()
 	defer r.Close()
-	defer time.AfterFunc(serveWithin, func() { w.CloseWithError(fmt.Errorf("it did not listen within %s", serveWithin)) }).Stop()
+	defer time.AfterFunc(listenTimeout, func() { w.CloseWithError(fmt.Errorf("it did not listen within %s", listenTimeout)) }).Stop()
 	go func() {
 		defer exit.OnPanic()
 		w.CloseWithError(a.Host.Run(ctx, host.Command{Args: []string{program, "node", "serve"}, Stdin: io.MultiReader(bytes.NewReader(text), open), Stdout: w, Root: true}))

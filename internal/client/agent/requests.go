@@ -20,7 +20,7 @@ import (
 // ask.
 func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
 	var facts node.Facts
-	err := a.ask(ctx, ask, &facts, "facts")
+	err := a.request(ctx, ask, &facts, "facts")
 	return facts, err
 }
 
@@ -31,10 +31,10 @@ func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observatio
 	if err != nil {
 		return seen, err
 	}
-	hopeful := &Agent{Host: a.Host, Owner: a.Owner, Operation: a.Operation, Patience: a.Patience, pushed: path}
-	err = hopeful.ask(ctx, ask, &seen, "observe")
+	hopeful := &Agent{Host: a.Host, Owner: a.Owner, Operation: a.Operation, Patience: a.Patience, installedPath: path}
+	err = hopeful.request(ctx, ask, &seen, "observe")
 	if _, failed := asRunError(err); failed { // shells and sudo tell of a missing program in different ways
-		err = a.ask(ctx, ask, &seen, "observe")
+		err = a.request(ctx, ask, &seen, "observe")
 	}
 	return seen, err
 }
@@ -42,34 +42,34 @@ func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observatio
 // Vitals returns the health of the machine: services, static pods, resource usage and network. volumes is the directory
 // of local volumes, or "".
 func (a *Agent) Vitals(ctx context.Context, volumes string) (v node.Vitals, err error) {
-	err = a.ask(ctx, volumes, &v, "vitals")
+	err = a.request(ctx, volumes, &v, "vitals")
 	return v, err
 }
 
 // Ping measures the path MTU from the machine to an address: the largest packet that is answered, up to ping.Size.
-func (a *Agent) Ping(ctx context.Context, ping node.Ping) (node.Pong, error) {
-	var pong node.Pong
-	err := a.ask(ctx, ping, &pong, "ping")
+func (a *Agent) Ping(ctx context.Context, ping node.Ping) (node.PingResult, error) {
+	var pong node.PingResult
+	err := a.request(ctx, ping, &pong, "ping")
 	return pong, err
 }
 
 // Probe tests whether a Service, DNS and other pods can be reached from the machine or from one of its pods.
 func (a *Agent) Probe(ctx context.Context, probe node.Probe) (found node.Probed, err error) {
-	err = a.ask(ctx, probe, &found, "probe")
+	err = a.request(ctx, probe, &found, "probe")
 	return found, err
 }
 
 // ForgetUntranslated deletes the conntrack entries of TCP connections to the Service range that began before kube-proxy
 // had rules. It returns how many it deleted.
 func (a *Agent) ForgetUntranslated(ctx context.Context, services netip.Prefix) (n uint, err error) {
-	err = a.ask(ctx, services, &n, "forget-untranslated")
+	err = a.request(ctx, services, &n, "forget-untranslated")
 	return n, err
 }
 
 // Diff returns the changes that [Agent.Converge] would make for s. It changes nothing.
 func (a *Agent) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 	var changes []node.Change
-	err := a.ask(ctx, s, &changes, "diff")
+	err := a.request(ctx, s, &changes, "diff")
 	return changes, err
 }
 
@@ -93,7 +93,7 @@ func (a *Agent) Revert(ctx context.Context, sink event.Sink) error {
 // is not an error: see [node.Awaited.Err].
 func (a *Agent) Await(ctx context.Context, pods node.Await) (node.Awaited, error) {
 	var found node.Awaited
-	err := a.ask(ctx, pods, &found, "await")
+	err := a.request(ctx, pods, &found, "await")
 	return found, err
 }
 
@@ -120,13 +120,13 @@ func (a *Agent) Clean(ctx context.Context, options node.Cleaning, sink event.Sin
 // Claim records an operation on the machine, so that no other operator can change it. If another operator's is
 // recorded, the result names that one.
 func (a *Agent) Claim(ctx context.Context, c node.Claim) (out node.Claimed, err error) {
-	err = a.ask(ctx, c, &out, "claim")
+	err = a.request(ctx, c, &out, "claim")
 	return out, err
 }
 
 // Release deletes the operation that [Agent.Claim] recorded, unless another operator has replaced it.
 func (a *Agent) Release(ctx context.Context, o node.Operation) error {
-	return a.tell(ctx, o, "release")
+	return a.send(ctx, o, "release")
 }
 
 // KeepRecord replaces the machine's copy of the JSON record of what was applied to the cluster.
@@ -142,7 +142,7 @@ func (a *Agent) ReplaceOriginal(ctx context.Context, sink event.Sink) error {
 // Run runs a program that changes the machine, as root, and returns its standard output.
 // Unlike Host.Run, it is subject to the machine's checks of owner and operation.
 func (a *Agent) Run(ctx context.Context, args ...string) (out string, err error) {
-	err = a.ask(ctx, args, &out, "run")
+	err = a.request(ctx, args, &out, "run")
 	return strings.TrimSpace(out), err
 }
 

@@ -36,10 +36,10 @@ func (a *Agent) run(ctx context.Context, c host.Command) error {
 // watchdog restarts its timer at each write.
 type watchdog struct {
 	*time.Timer
-	patience time.Duration
+	timeout time.Duration
 }
 
 func (w watchdog) Write(p []byte) (int, error) {
-	w.Reset(w.patience)
+	w.Reset(w.timeout)
 	return len(p), nil
 }

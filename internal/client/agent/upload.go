@@ -19,20 +19,20 @@ import (
 	"github.com/slipway/slipway/internal/node/relay"
 )
 
-// ensure installs the binary unless the machine has it, and returns its path. After one success it does nothing more.
+// ensureBinary installs the binary unless the machine has it, and returns its path. After one success it does nothing more.
 // It trusts an existing file, because a file gets its name only after its digest was checked.
-func (a *Agent) ensure(ctx context.Context) (string, error) {
-	a.push.Lock()
-	defer a.push.Unlock()
-	if a.pushed != "" {
-		return a.pushed, nil
+func (a *Agent) ensureBinary(ctx context.Context) (string, error) {
+	a.installMu.Lock()
+	defer a.installMu.Unlock()
+	if a.installedPath != "" {
+		return a.installedPath, nil
 	}
 	path, err := a.binary.Installed()
 	if err != nil {
 		return path, err
 	}
 	err = a.share(ctx, true, relay.Member{
-		Lacks: func() ([]string, error) {
+		Missing: func() ([]string, error) {
 			err := a.run(ctx, host.Command{Args: []string{"test", "-x", path}, Root: true})
 			if _, lacks := asRunError(err); lacks {
 				return []string{path}, nil
@@ -45,16 +45,16 @@ func (a *Agent) ensure(ctx context.Context) (string, error) {
 		if err != nil {
 			return err
 		}
-		return a.install(ctx, path, "bash", relay.ProgramScript(from, is.size), strings.NewReader(keys.Token))
+		return a.install(ctx, path, "bash", relay.FetchBinaryScript(from, is.size), strings.NewReader(keys.Token))
 	})
 	if err == nil {
-		a.pushed = path
+		a.installedPath = path
 	}
 	return path, err
 }
 
 func (a *Agent) uploadProgram(ctx context.Context, path string) error {
-	packed, err := a.binary.Packed()
+	packed, err := a.binary.OpenGzip()
 	if err != nil {
 		return err
 	}
@@ -92,8 +92,8 @@ func (a *Agent) Send(ctx context.Context, b *bundle.Bundle, changes []node.Chang
 		sink.Emit(event.Event{Kind: event.Progress, Subject: "payload", Done: done.Add(n), Total: total})
 	}
 	return a.share(ctx, false, relay.Member{
-		Lacks: func() (missing []string, err error) {
-			err = a.ask(ctx, wanted, &missing, "missing")
+		Missing: func() (missing []string, err error) {
+			err = a.request(ctx, wanted, &missing, "missing")
 			missing = slices.DeleteFunc(wanted, func(d string) bool { return !slices.Contains(missing, d) })
 			for _, digest := range missing {
 				total += sizes[digest]
@@ -114,7 +114,7 @@ func (a *Agent) Send(ctx context.Context, b *bundle.Bundle, changes []node.Chang
 		for _, d := range digests {
 			order.Blobs, size = append(order.Blobs, node.Blob{Digest: d, Size: sizes[d]}), size+sizes[d]
 		}
-		err := a.tell(ctx, order, "fetch")
+		err := a.send(ctx, order, "fetch")
 		if err == nil {
 			progress(size)
 		}

@@ -17,7 +17,7 @@ type Alarm struct {
 // Alarms returns the active alarms of all members. It needs quorum.
 // https://github.com/etcd-io/etcd/blob/v3.6.0/server/etcdserver/v3_server.go
 func (c *Client) Alarms(ctx context.Context) ([]Alarm, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	list, err := c.api.AlarmList(ctx)
 	if err != nil {
@@ -36,7 +36,7 @@ func (c *Client) Disarm(ctx context.Context, a Alarm) error {
 	if !known || kind == int32(etcdserverpb.AlarmType_NONE) {
 		return fmt.Errorf("etcd %s: %q is no kind of alarm", c.endpoint, a.Kind)
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, err := c.api.AlarmDisarm(ctx, &clientv3.AlarmMember{MemberID: a.Member, Alarm: etcdserverpb.AlarmType(kind)})
 	if err != nil {

@@ -25,8 +25,8 @@ type Access struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// tls returns the TLS configuration for connections to the member.
-func (a Access) tls() (*tls.Config, error) {
+// tlsConfig returns the TLS configuration for connections to the member.
+func (a Access) tlsConfig() (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(a.Cert, a.Key)
 	if err != nil {
 		return nil, fmt.Errorf("etcd client certificate: %w", err)
@@ -43,13 +43,13 @@ func (a Access) dialer() func(ctx context.Context, network, address string) (net
 	if a.Dial != nil {
 		return a.Dial
 	}
-	return (&net.Dialer{Timeout: connectWithin}).DialContext
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext
 }
 
 // The timeouts of one request. A member that is down fails to connect. A slow or busy one connects, and answers late.
 const (
-	connectWithin = 3 * time.Second
-	answerWithin  = 10 * time.Second
+	dialTimeout    = 3 * time.Second
+	requestTimeout = 10 * time.Second
 )
 
 // Client talks to one member. Safe for concurrent use.
@@ -62,13 +62,13 @@ type Client struct {
 // Connect returns a client for one member. It does not wait for the connection. Tests pass options to intercept
 // requests.
 func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
-	config, err := a.tls()
+	config, err := a.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
 	a.Dial = a.dialer()
 	dialer := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-		return a.Dial(ctx, "tcp", host(addr))
+		return a.Dial(ctx, "tcp", hostPort(addr))
 	})
 	api, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{a.Endpoint}, DialOptions: append([]grpc.DialOption{dialer}, options...), Logger: zap.NewNop(),
@@ -82,17 +82,17 @@ func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
 	return &Client{api: api, endpoint: a.Endpoint, dial: a.Dial}, nil
 }
 
-// host returns the host and port of a URL, or endpoint itself if that is not a URL.
-func host(endpoint string) string {
+// hostPort returns the host and port of a URL, or endpoint itself if that is not a URL.
+func hostPort(endpoint string) string {
 	if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
 		return u.Host
 	}
 	return endpoint
 }
 
-// listening returns an error at once if the member refuses connections. The etcd client would retry until its timeout.
-func (c *Client) listening(ctx context.Context) error {
-	conn, err := c.dial(ctx, "tcp", host(c.endpoint))
+// checkListening returns an error at once if the member refuses connections. The etcd client would retry until its timeout.
+func (c *Client) checkListening(ctx context.Context) error {
+	conn, err := c.dial(ctx, "tcp", hostPort(c.endpoint))
 	if err != nil {
 		return fmt.Errorf("etcd %s: %w", c.endpoint, err)
 	}
@@ -111,6 +111,6 @@ func ConnectSocket(path string) (*Client, error) {
 		return nil, fmt.Errorf("etcd client of %s: %w", endpoint, err)
 	}
 	return &Client{api: api, endpoint: endpoint, dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return (&net.Dialer{Timeout: connectWithin}).DialContext(ctx, "unix", path)
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "unix", path)
 	}}, nil
 }

@@ -26,13 +26,13 @@ func (h Hash) Comparable(other Hash) bool {
 // ErrCompacted means that the requested revision is older than the member's last compaction.
 var ErrCompacted = errors.New("it is compacted")
 
-// hashWithin is longer than other timeouts, because the member reads its whole database.
-const hashWithin = 2 * time.Minute
+// hashTimeout is longer than other timeouts, because the member reads its whole database.
+const hashTimeout = 2 * time.Minute
 
 // HashKV returns the hash of the member's data up to revision, or up to the newest one if revision is 0. It needs no
 // quorum. The error wraps [ErrCompacted] if the revision is compacted.
 func (c *Client) HashKV(ctx context.Context, revision int64) (Hash, error) {
-	ctx, cancel := context.WithTimeout(ctx, hashWithin)
+	ctx, cancel := context.WithTimeout(ctx, hashTimeout)
 	defer cancel()
 	h, err := c.api.HashKV(ctx, c.endpoint, revision)
 	if errors.Is(err, rpctypes.ErrCompacted) {

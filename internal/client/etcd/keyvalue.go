@@ -9,7 +9,7 @@ import (
 
 // Remember stores value under key. The key must be outside of Kubernetes' prefix /registry/.
 func (c *Client) Remember(ctx context.Context, key string, value []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if _, err := c.api.Put(ctx, key, string(value)); err != nil {
 		return fmt.Errorf("etcd %s: write %s: %w", c.endpoint, key, err)
@@ -20,9 +20,9 @@ func (c *Client) Remember(ctx context.Context, key string, value []byte) error {
 // Recall returns the value of key, or nil if the key does not exist. If allowStale is set, the read needs no quorum and
 // the value may be out of date.
 func (c *Client) Recall(ctx context.Context, key string, allowStale bool) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := c.listening(ctx); err != nil {
+	if err := c.checkListening(ctx); err != nil {
 		return nil, err
 	}
 	var how []clientv3.OpOption

@@ -31,7 +31,7 @@ func (c *Client) AddLearner(ctx context.Context, peer string) (self Member, all 
 			"on that machine, run the join again or slipway reset; "+
 				"if it is gone for good, on a control plane: slipway etcd members, then slipway etcd remove ID")
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	added, err := c.api.MemberAddAsLearner(ctx, []string{peer})
 	if err != nil {
@@ -47,7 +47,7 @@ func (c *Client) AddLearner(ctx context.Context, peer string) (self Member, all 
 // Promote makes a learner a voting member. It fails until the learner has caught up, so the caller must retry. A member
 // that votes already is not an error.
 func (c *Client) Promote(ctx context.Context, id uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	_, err := c.api.MemberPromote(ctx, id)
 	if err == nil || errors.Is(err, rpctypes.ErrMemberNotLearner) {
@@ -58,7 +58,7 @@ func (c *Client) Promote(ctx context.Context, id uint64) error {
 
 // Remove removes the member with that ID from the cluster. It needs quorum. An unknown member is not an error.
 func (c *Client) Remove(ctx context.Context, id uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if _, err := c.api.MemberRemove(ctx, id); err != nil && !errors.Is(err, rpctypes.ErrMemberNotFound) {
 		return fmt.Errorf("etcd %s: remove member %x: %w", c.endpoint, id, err)

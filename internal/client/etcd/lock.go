@@ -9,11 +9,11 @@ import (
 	"go.etcd.io/etcd/client/v3/concurrency"
 )
 
-// turnTTL is how long the lock stays taken after its holder has died.
-const turnTTL = 30 * time.Second
+// lockTTL is how long the lock stays taken after its holder has died.
+const lockTTL = 30 * time.Second
 
-// errLostTurn cancels the work of a holder that could not renew its lease.
-var errLostTurn = errors.New("etcd took the turn back: it was not heard from in time")
+// errLockLost cancels the work of a holder that could not renew its lease.
+var errLockLost = errors.New("etcd took the turn back: it was not heard from in time")
 
 // errTooLong cancels work that has exceeded [Patience.Work].
 var errTooLong = errors.New("it took longer than a turn may")
@@ -29,13 +29,13 @@ func (c *Client) Turn(ctx context.Context, key string, p Patience, work func(con
 	if err := c.Voting(ctx); err != nil {
 		return err
 	}
-	asked, cancel := context.WithTimeout(ctx, answerWithin)
+	asked, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	lease, err := c.api.Grant(asked, int64(turnTTL.Seconds()))
+	lease, err := c.api.Grant(asked, int64(lockTTL.Seconds()))
 	if err != nil {
 		return fmt.Errorf("etcd %s: ask for a turn: %w", c.endpoint, err)
 	}
-	session, err := concurrency.NewSession(c.api, concurrency.WithTTL(int(turnTTL.Seconds())), concurrency.WithLease(lease.ID))
+	session, err := concurrency.NewSession(c.api, concurrency.WithTTL(int(lockTTL.Seconds())), concurrency.WithLease(lease.ID))
 	if err == nil && session == nil {
 		err = errors.New("the lease is not kept alive")
 	}
@@ -43,19 +43,19 @@ func (c *Client) Turn(ctx context.Context, key string, p Patience, work func(con
 		return fmt.Errorf("etcd %s: ask for a turn: %w", c.endpoint, err)
 	}
 	defer func() { _ = session.Close() }() // at the latest the lease ends by itself
-	if err := c.queue(ctx, concurrency.NewMutex(session, key), p.Wait); err != nil {
+	if err := c.acquire(ctx, concurrency.NewMutex(session, key), p.Wait); err != nil {
 		return err
 	}
 	held, lose := context.WithCancelCause(ctx)
 	defer lose(nil)
-	stop := context.AfterFunc(session.Ctx(), func() { lose(errLostTurn) })
+	stop := context.AfterFunc(session.Ctx(), func() { lose(errLockLost) })
 	defer stop()
 	release := time.AfterFunc(p.Work+p.Grace, func() { _ = session.Close() })
 	defer release.Stop()
 	timed, end := context.WithTimeoutCause(held, p.Work, fmt.Errorf("%w, %s", errTooLong, p.Work))
 	defer end()
 	if err := work(timed); err != nil {
-		if cause := context.Cause(timed); errors.Is(cause, errLostTurn) || errors.Is(cause, errTooLong) {
+		if cause := context.Cause(timed); errors.Is(cause, errLockLost) || errors.Is(cause, errTooLong) {
 			return errors.Join(cause, err)
 		}
 		return err
@@ -63,8 +63,8 @@ func (c *Client) Turn(ctx context.Context, key string, p Patience, work func(con
 	return nil
 }
 
-// queue waits for the lock, for at most wait.
-func (c *Client) queue(ctx context.Context, turn *concurrency.Mutex, wait time.Duration) error {
+// acquire waits for the lock, for at most wait.
+func (c *Client) acquire(ctx context.Context, turn *concurrency.Mutex, wait time.Duration) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("who had it before did not end within %s", wait))
 	defer cancel()
 	err := turn.Lock(ctx)

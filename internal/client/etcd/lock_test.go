@@ -88,7 +88,7 @@ func TestWhoHangsIsFollowed(t *testing.T) {
 		t.Errorf("followed %t, %v", followed, err)
 	}
 	end()
-	if err := <-done; !errors.Is(err, errLostTurn) && !errors.Is(err, errTooLong) {
+	if err := <-done; !errors.Is(err, errLockLost) && !errors.Is(err, errTooLong) {
 		t.Error(err)
 	}
 }

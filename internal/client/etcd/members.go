@@ -29,9 +29,9 @@ func (c *Client) KnownMembers(ctx context.Context) ([]Member, error) {
 }
 
 func (c *Client) list(ctx context.Context, how ...clientv3.OpOption) ([]Member, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := c.listening(ctx); err != nil {
+	if err := c.checkListening(ctx); err != nil {
 		return nil, err
 	}
 	list, err := c.api.MemberList(ctx, how...)
@@ -60,14 +60,14 @@ func member(m *etcdserverpb.Member) Member {
 // answers even if the member started without quorum and does not serve clients yet.
 // https://github.com/etcd-io/etcd/blob/v3.6.16/server/etcdserver/api/etcdhttp/peer.go
 func AskPeer(ctx context.Context, a Access) ([]Member, error) {
-	config, err := a.tls()
+	config, err := a.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
 	transport := &http.Transport{
 		DialContext: a.dialer(), DisableKeepAlives: true, TLSClientConfig: config,
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, a.Endpoint+"/members", nil)
 	if err != nil {

@@ -24,14 +24,14 @@ type Metrics struct {
 }
 
 const (
-	fsyncMetric  = "etcd_disk_wal_fsync_duration_seconds"
-	commitMetric = "etcd_disk_backend_commit_duration_seconds"
-	mostMetrics  = 8 << 20 // bytes
+	fsyncMetric    = "etcd_disk_wal_fsync_duration_seconds"
+	commitMetric   = "etcd_disk_backend_commit_duration_seconds"
+	maxMetricsSize = 8 << 20 // bytes
 )
 
 // FetchMetrics reads a member's Prometheus metrics over plain HTTP. It connects to address, a host and port, with dial.
 func FetchMetrics(ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (Metrics, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
@@ -46,7 +46,7 @@ func FetchMetrics(ctx context.Context, address string, dial func(ctx context.Con
 	if answer.StatusCode != http.StatusOK {
 		return Metrics{}, fmt.Errorf("etcd's metrics: %s", answer.Status)
 	}
-	return readMetrics(io.LimitReader(answer.Body, mostMetrics))
+	return readMetrics(io.LimitReader(answer.Body, maxMetricsSize))
 }
 
 func readMetrics(text io.Reader) (l Metrics, err error) {

@@ -18,9 +18,9 @@ const (
 	page = 200
 )
 
-// protobufMark is the prefix of an object that Kubernetes stores as protobuf.
+// protobufPrefix is the prefix of an object that Kubernetes stores as protobuf.
 // https://github.com/kubernetes/apimachinery/blob/v0.36.3/pkg/runtime/serializer/protobuf/protobuf.go
-var protobufMark = []byte("k8s\x00")
+var protobufPrefix = []byte("k8s\x00")
 
 // StoredKinds counts the Kubernetes objects in etcd by the group, version and kind that they are stored as. It skips
 // encrypted objects.
@@ -45,7 +45,7 @@ func (c *Client) StoredKinds(ctx context.Context) (map[schema.GroupVersionKind]i
 }
 
 func (c *Client) page(ctx context.Context, from, end string) (*clientv3.GetResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	got, err := c.api.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithSerializable())
 	if err != nil {
@@ -57,7 +57,7 @@ func (c *Client) page(ctx context.Context, from, end string) (*clientv3.GetRespo
 // storedKind reads what an object is stored as, of protobuf or JSON; false for anything else.
 func storedKind(value []byte) (schema.GroupVersionKind, bool) {
 	var is metav1.TypeMeta
-	if text, ok := bytes.CutPrefix(value, protobufMark); ok {
+	if text, ok := bytes.CutPrefix(value, protobufPrefix); ok {
 		var u runtime.Unknown
 		if u.Unmarshal(text) != nil {
 			return schema.GroupVersionKind{}, false
@@ -69,9 +69,9 @@ func storedKind(value []byte) (schema.GroupVersionKind, bool) {
 	return is.GroupVersionKind(), is.Kind != ""
 }
 
-// sealedMark is the prefix of a value that Kubernetes has encrypted.
+// encryptedPrefix is the prefix of a value that Kubernetes has encrypted.
 // https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/options/encryptionconfig/config.go
-var sealedMark = []byte("k8s:enc:")
+var encryptedPrefix = []byte("k8s:enc:")
 
 // Stored lists the keys of the Kubernetes objects in etcd.
 type Stored struct {
@@ -89,7 +89,7 @@ func (c *Client) Registry(ctx context.Context, revision int64) (s Stored, err er
 		}
 		for _, kv := range got.Kvs {
 			s.Keys = append(s.Keys, string(kv.Key[len(registry):]))
-			if bytes.HasPrefix(kv.Value, sealedMark) {
+			if bytes.HasPrefix(kv.Value, encryptedPrefix) {
 				s.Sealed++
 			}
 		}

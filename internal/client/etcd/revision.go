@@ -11,19 +11,19 @@ import (
 	"go.uber.org/zap"
 )
 
-// Advance raises the revision of the database file at path to the revision to, and schedules a compaction there. No
+// BumpRevision raises the revision of the database file at path to the revision to, and schedules a compaction there. No
 // member may use the file. It fails unless to is above the current revision.
 //
 // Watchers that have seen later revisions than the file has must then list everything again. etcdutl snapshot restore
 // does the same with --bump-revision --mark-compacted.
 // https://github.com/etcd-io/etcd/blob/v3.6.16/etcdutl/snapshot/v3_snapshot.go
-func Advance(path string, to int64) (err error) {
+func BumpRevision(path string, to int64) (err error) {
 	defer func() {
 		if why := recover(); why != nil {
 			err = fmt.Errorf("raise the revision of %s: %v", path, why)
 		}
 	}()
-	last, _, err := extentOf(path)
+	last, _, err := readRevisions(path)
 	if err != nil {
 		return fmt.Errorf("raise the revision of %s: %w", path, err)
 	}
@@ -42,15 +42,15 @@ func Advance(path string, to int64) (err error) {
 	return nil
 }
 
-// RevisionOf returns the last revision in the database file at path. No member may use the file. A damaged file causes
+// ReadRevision returns the last revision in the database file at path. No member may use the file. A damaged file causes
 // an error, not a crash.
-func RevisionOf(path string) (last int64, err error) {
+func ReadRevision(path string) (last int64, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
 	defer func() {
 		if why := recover(); why != nil {
 			err = fmt.Errorf("%s is damaged: %v", path, why)
 		}
 	}()
-	last, _, err = extentOf(path)
+	last, _, err = readRevisions(path)
 	return last, err
 }

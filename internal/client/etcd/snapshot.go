@@ -28,7 +28,7 @@ func (c *Client) SnapshotChecked(ctx context.Context, path string, progress func
 	}
 	defer stream.Close()
 	return Keep(path, func(to io.Writer) error {
-		if _, err := io.Copy(to, &counted{Reader: stream, came: progress}); err != nil {
+		if _, err := io.Copy(to, &progressReader{Reader: stream, progress: progress}); err != nil {
 			return fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 		}
 		return nil
@@ -58,18 +58,18 @@ func Keep(path string, write func(io.Writer) error, check func(draft string) err
 	return size, out.Commit()
 }
 
-// counted reports how many bytes were read so far.
-type counted struct {
+// progressReader reports how many bytes were read so far.
+type progressReader struct {
 	io.Reader
-	read int64
-	came func(int64)
+	read     int64
+	progress func(int64)
 }
 
-func (c *counted) Read(p []byte) (int, error) {
+func (c *progressReader) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
 	c.read += int64(n)
-	if c.came != nil {
-		c.came(c.read)
+	if c.progress != nil {
+		c.progress(c.read)
 	}
 	return n, err
 }

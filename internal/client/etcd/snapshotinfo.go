@@ -16,8 +16,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// Inspected describes the content of a snapshot file.
-type Inspected struct {
+// SnapshotInfo describes the content of a snapshot file.
+type SnapshotInfo struct {
 	Revision int64             // the last revision
 	Keys     int               // the number of keys that exist at that revision
 	Storage  string            // etcd's storage version, such as 3.6.0; "" before 3.6
@@ -52,8 +52,8 @@ func IsUsed(path string) (used bool) {
 
 // Inspect reads the revision, the key count and the versions from the snapshot file at path. It does not verify the
 // checksum: [CheckSnapshot] does.
-func Inspect(path string) (Inspected, error) {
-	out := Inspected{Kubelets: map[string]string{}}
+func Inspect(path string) (SnapshotInfo, error) {
+	out := SnapshotInfo{Kubelets: map[string]string{}}
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
 	if err != nil {
 		return out, fmt.Errorf("snapshot %s: %w", path, err)
@@ -100,8 +100,8 @@ func Inspect(path string) (Inspected, error) {
 	return out, nil
 }
 
-func (i *Inspected) learn(key string, value []byte) error {
-	text, ok := strings.CutPrefix(string(value), string(protobufMark))
+func (i *SnapshotInfo) learn(key string, value []byte) error {
+	text, ok := strings.CutPrefix(string(value), string(protobufPrefix))
 	if !ok {
 		return nil // one of the others, or stored in another form
 	}

@@ -94,7 +94,7 @@ func TestInspect(t *testing.T) {
 		storedNode(t, "w-1", "worker", "v1.28.4"), storedNode(t, "cp-2", "control-plane", "v1.29.4"), write{key: "/registry/minions/cp-2", deleted: true},
 		storedNode(t, "cp-3", "control-plane", "v1.30.3; reboot"),
 		write{key: "/registry/secrets/default/s", value: []byte("k8s:enc:secretbox:v1:key1:…")})
-	want := Inspected{Revision: 9, Keys: 5, Storage: "3.6.0", CA: "PEM", Kubelets: map[string]string{"cp-1": "v1.30.3"}}
+	want := SnapshotInfo{Revision: 9, Keys: 5, Storage: "3.6.0", CA: "PEM", Kubelets: map[string]string{"cp-1": "v1.30.3"}}
 	got, err := Inspect(path)
 	if d := cmp.Diff(want, got); err != nil || d != "" {
 		t.Errorf("%v (-want +got):\n%s", err, d)

@@ -9,35 +9,35 @@ import (
 	"go.etcd.io/bbolt"
 )
 
-// Taken describes a snapshot file whose data has the same hash as its member's.
-type Taken struct {
+// VerifiedSnapshot describes a snapshot file whose data has the same hash as its member's.
+type VerifiedSnapshot struct {
 	Size      int64  // bytes
 	Revision  int64  // the last revision in the snapshot
 	Compacted int64  // the revision of the member's last compaction; -1 if there was none
 	Hash      uint32 // the [Hash.Sum] at Revision
 }
 
-// takeTries is how many snapshots are tried if the member compacts meanwhile. Kubernetes compacts every five minutes.
-const takeTries = 3
+// snapshotAttempts is how many snapshots are tried if the member compacts meanwhile. Kubernetes compacts every five minutes.
+const snapshotAttempts = 3
 
 // Take saves a snapshot to path like [Client.Snapshot], and then compares the hash of its data with the member's own
 // hash at the same revision. The file's checksum alone only proves that the transfer was intact. If the hashes differ,
 // it returns an error and the caller must delete the file.
-func (c *Client) Take(ctx context.Context, path string) (t Taken, err error) {
+func (c *Client) Take(ctx context.Context, path string) (t VerifiedSnapshot, err error) {
 	var own Hash
-	for range takeTries {
+	for range snapshotAttempts {
 		if t.Size, err = c.Snapshot(ctx, path); err != nil {
 			return t, err
 		}
 		var compacted int64
-		if t.Revision, compacted, err = extentOf(path); err != nil {
+		if t.Revision, compacted, err = readRevisions(path); err != nil {
 			return t, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 		}
 		own, err = c.HashKV(ctx, t.Revision)
 		switch {
 		case err == nil && own.Compacted == compacted:
 			t.Compacted, t.Hash = own.Compacted, own.Sum
-			return t, c.compare(path, own)
+			return t, c.compareHash(path, own)
 		case err == nil:
 			err = fmt.Errorf("etcd %s: it was compacted while it gave a snapshot", c.endpoint)
 		case !errors.Is(err, ErrCompacted):
@@ -47,8 +47,8 @@ func (c *Client) Take(ctx context.Context, path string) (t Taken, err error) {
 	return t, err
 }
 
-// compare returns an error unless the database file at path has the member's hash own.
-func (c *Client) compare(path string, own Hash) error {
+// compareHash returns an error unless the database file at path has the member's hash own.
+func (c *Client) compareHash(path string, own Hash) error {
 	found, err := HashFile(path)
 	if err != nil {
 		return fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
@@ -63,9 +63,9 @@ func (c *Client) compare(path string, own Hash) error {
 // neverCompacted is the compaction revision that a member reports before its first compaction.
 const neverCompacted = -1
 
-// extentOf returns the last revision in a database file, and the revision of its finished or scheduled compaction.
+// readRevisions returns the last revision in a database file, and the revision of its finished or scheduled compaction.
 // https://github.com/etcd-io/etcd/blob/v3.6.0/server/storage/mvcc/kvstore.go
-func extentOf(path string) (last, compacted int64, err error) {
+func readRevisions(path string) (last, compacted int64, err error) {
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
 	if err != nil {
 		return 0, 0, err

@@ -24,9 +24,9 @@ type Status struct {
 
 // Status returns the member's status. It needs no quorum.
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := c.listening(ctx); err != nil {
+	if err := c.checkListening(ctx); err != nil {
 		return Status{}, err
 	}
 	s, err := c.api.Status(ctx, c.endpoint)
@@ -52,7 +52,7 @@ func (c *Client) Voting(ctx context.Context) error {
 	case s.Learner:
 		return fmt.Errorf("etcd %s is still a learner", c.endpoint)
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if _, err := c.api.Get(ctx, "health"); err != nil {
 		return fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
@@ -62,9 +62,9 @@ func (c *Client) Voting(ctx context.Context) error {
 
 // Extent returns the current revision of the store and the number of its keys. It needs quorum.
 func (c *Client) Extent(ctx context.Context) (revision, keys int64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := c.listening(ctx); err != nil {
+	if err := c.checkListening(ctx); err != nil {
 		return 0, 0, err
 	}
 	got, err := c.api.Get(ctx, "\x00", clientv3.WithFromKey(), clientv3.WithCountOnly())
@@ -74,17 +74,17 @@ func (c *Client) Extent(ctx context.Context) (revision, keys int64, err error) {
 	return got.Header.Revision, got.Count, nil
 }
 
-// tryKey is the key that [Client.TryWrite] writes and deletes. Kubernetes does not read it.
-const tryKey = "slipway.dev/write-check"
+// writeCheckKey is the key that [Client.TryWrite] writes and deletes. Kubernetes does not read it.
+const writeCheckKey = "slipway.dev/write-check"
 
 // TryWrite writes a test key and deletes it again. It returns nil if a quorum has committed both.
 func (c *Client) TryWrite(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if _, err := c.api.Put(ctx, tryKey, time.Now().UTC().Format(time.RFC3339)); err != nil {
+	if _, err := c.api.Put(ctx, writeCheckKey, time.Now().UTC().Format(time.RFC3339)); err != nil {
 		return fmt.Errorf("etcd %s: write: %w", c.endpoint, err)
 	}
-	if _, err := c.api.Delete(ctx, tryKey); err != nil {
+	if _, err := c.api.Delete(ctx, writeCheckKey); err != nil {
 		return fmt.Errorf("etcd %s: delete: %w", c.endpoint, err)
 	}
 	return nil

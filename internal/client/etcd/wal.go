@@ -18,12 +18,12 @@ type Entry struct {
 	Index uint64 `json:"index"`
 }
 
-// CommitLog marks every entry of the write-ahead log in dir as committed, and returns the position of the last one. The
+// CommitWAL marks every entry of the write-ahead log in dir as committed, and returns the position of the last one. The
 // member must not run.
 //
 // etcd with --force-new-cluster drops uncommitted entries. A member learns of a commit only with the next message and
 // does not sync that, so without this step the last acknowledged writes could be lost.
-func CommitLog(dir string) (last Entry, err error) {
+func CommitWAL(dir string) (last Entry, err error) {
 	defer func() { // its code panics at records that it cannot make sense of
 		if why := recover(); why != nil {
 			err = fmt.Errorf("the log is damaged: %v", why)

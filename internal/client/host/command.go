@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	grace      = 2 * time.Second        // between SIGTERM and SIGKILL
-	askAgain   = 300 * time.Millisecond // a command that is just starting may miss the first signal
-	feedLinger = 100 * time.Millisecond // for a stdin that is being read when the command ends
+	killGrace     = 2 * time.Second        // between SIGTERM and SIGKILL
+	retryInterval = 300 * time.Millisecond // a command that is just starting may miss the first signal
+	feedLinger    = 100 * time.Millisecond // for a stdin that is being read when the command ends
 )
 
 // job is one command in flight: its streams, and why it must end early if it must.
@@ -23,7 +23,7 @@ type job struct {
 	ctx            context.Context // done when the caller cancels or a stream fails
 	cancel         context.CancelCauseFunc
 	failed         atomic.Bool // a stream of the caller's did
-	stdout, stderr *outlet
+	stdout, stderr *outputWriter
 	end            tail          // of stderr
 	fed            chan struct{} // closed when Stdin is used up or given up
 }
@@ -35,8 +35,8 @@ func newJob(ctx context.Context, host string, c Command) *job {
 	if same(c.Stdout, c.Stderr) {
 		errMu = outMu
 	}
-	j.stdout = &outlet{name: "stdout", w: c.Stdout, mu: outMu, fail: j.fail}
-	j.stderr = &outlet{name: "stderr", w: c.Stderr, mu: errMu, fail: j.fail, keep: &j.end}
+	j.stdout = &outputWriter{name: "stdout", w: c.Stdout, mu: outMu, fail: j.fail}
+	j.stderr = &outputWriter{name: "stderr", w: c.Stderr, mu: errMu, fail: j.fail, keep: &j.end}
 	return j
 }
 
@@ -55,7 +55,7 @@ func same(a, b io.Writer) bool {
 // w would pass half the data off as all of it.
 func (j *job) feed(w io.WriteCloser, head []byte) {
 	defer close(j.fed)
-	sink := &noting{w: w}
+	sink := &errorWriter{w: w}
 	if len(head) > 0 {
 		if _, err := sink.Write(head); err != nil {
 			return // the command ended without reading; its status tells
@@ -74,13 +74,13 @@ func (j *job) feed(w io.WriteCloser, head []byte) {
 	_ = w.Close() // fails only if the command is gone, and then its status tells
 }
 
-// noting remembers a write error, so that a copy's read and write errors can be told apart.
-type noting struct {
+// errorWriter remembers a write error, so that a copy's read and write errors can be told apart.
+type errorWriter struct {
 	w   io.Writer
 	err error
 }
 
-func (n *noting) Write(p []byte) (int, error) {
+func (n *errorWriter) Write(p []byte) (int, error) {
 	k, err := n.w.Write(p)
 	n.err = err
 	return k, err
@@ -128,21 +128,21 @@ func (j *job) runError(status int) error {
 func stop(done <-chan error, signal func(string) error) error {
 	var err error
 	for _, name := range []string{"TERM", "KILL"} {
-		for start := time.Now(); time.Since(start) < grace; {
+		for start := time.Now(); time.Since(start) < killGrace; {
 			err = signal(name)
 			select {
 			case <-done: //nolint:errcheck // how it ended is told by whoever waits for it
 				return signal("KILL") // what the command left behind
-			case <-time.After(askAgain):
+			case <-time.After(retryInterval):
 			}
 		}
 	}
 	return errors.Join(errors.New("it does not end"), err)
 }
 
-// outlet passes writes on until its writer fails. It never returns an error, since a command
+// outputWriter passes writes on until its writer fails. It never returns an error, since a command
 // that blocks on a full pipe could not be ended politely.
-type outlet struct {
+type outputWriter struct {
 	name string
 	w    io.Writer   // nil: discard
 	mu   *sync.Mutex // one for both outlets where both have one writer
@@ -151,7 +151,7 @@ type outlet struct {
 	shut atomic.Bool // write nothing more
 }
 
-func (o *outlet) Write(p []byte) (int, error) {
+func (o *outputWriter) Write(p []byte) (int, error) {
 	if o.keep != nil {
 		o.keep.add(p)
 	}

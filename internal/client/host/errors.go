@@ -63,8 +63,8 @@ func authError(host, user string, tried []string, err error) error {
 	return exit.Errorf(exit.Machine, "%s: log in as %s: %w%s", host, user, err, advice)
 }
 
-// name returns the name of a machine in messages: "cp-1 (10.0.0.11:22)", or the address alone.
-func name(node, address string, port int) string {
+// displayName returns the name of a machine in messages: "cp-1 (10.0.0.11:22)", or the address alone.
+func displayName(node, address string, port int) string {
 	addr := net.JoinHostPort(address, strconv.Itoa(port))
 	if node == "" {
 		return addr

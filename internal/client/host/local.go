@@ -37,7 +37,7 @@ func NewLocal() *Local {
 // Run implements Host. A program that does not exist is a *RunError of status 127, one that
 // cannot be executed of status 126, as a shell has it.
 func (l *Local) Run(ctx context.Context, c Command) error {
-	if err := c.check(); err != nil {
+	if err := c.validate(); err != nil {
 		return fmt.Errorf("%s: %w", l, err)
 	}
 	j := newJob(ctx, l.String(), c)
@@ -48,7 +48,7 @@ func (l *Local) Run(ctx context.Context, c Command) error {
 	if err := l.sudo.verify(ctx, l.Run); err != nil {
 		return err
 	}
-	id := token()
+	id := newRunID()
 	args, _ := l.sudo.wrap(c.Args, id)
 	return l.run(j, args, func(_ *os.Process, signal string) error { return l.reap(signal, id) })
 }
@@ -110,9 +110,9 @@ func signalGroup(p *os.Process, name string) error {
 
 // reap signals what sudo started, which belongs to root.
 func (l *Local) reap(signal, id string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	ctx, cancel := context.WithTimeout(context.Background(), killGrace)
 	defer cancel()
-	return l.Run(ctx, Command{Args: append([]string{"sudo", "-n", "--"}, reap(signal, id)...)})
+	return l.Run(ctx, Command{Args: append([]string{"sudo", "-n", "--"}, killCommand(signal, id)...)})
 }
 
 // Dial implements Host.

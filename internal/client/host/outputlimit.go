@@ -6,19 +6,19 @@ import (
 	"fmt"
 )
 
-// mostAnswer is the default of [Answer.Most], in bytes.
-const mostAnswer = 64 << 20
+// defaultOutputLimit is the default of [Answer.Limit], in bytes.
+const defaultOutputLimit = 64 << 20
 
 // Answer is a writer that collects the output of a command in memory, up to a limit. The limit keeps a compromised
 // machine from exhausting the operator's memory. The zero value is ready to use.
 type Answer struct {
-	Most int // bytes; 0 means 64 MiB
-	text bytes.Buffer
+	Limit int // bytes; 0 means 64 MiB
+	text  bytes.Buffer
 }
 
 // Write appends p. It returns an error, and appends nothing, if that would exceed the limit.
 func (a *Answer) Write(p []byte) (int, error) {
-	if most := cmp.Or(a.Most, mostAnswer); a.text.Len()+len(p) > most {
+	if most := cmp.Or(a.Limit, defaultOutputLimit); a.text.Len()+len(p) > most {
 		return 0, fmt.Errorf("the answer is larger than %d MiB", most>>20)
 	}
 	return a.text.Write(p)

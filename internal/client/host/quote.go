@@ -11,8 +11,8 @@ import (
 // line is one argument of the remote user's shell.
 const maxLine = 128 << 10
 
-// check returns an error if c has no program, or an argument with a NUL byte.
-func (c Command) check() error {
+// validate returns an error if c has no program, or an argument with a NUL byte.
+func (c Command) validate() error {
 	if len(c.Args) == 0 || c.Args[0] == "" {
 		return errors.New("run: no program named")
 	}

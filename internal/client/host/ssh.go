@@ -59,7 +59,7 @@ type SSH struct {
 func Connect(ctx context.Context, o Options) (*SSH, error) {
 	o.setDefaults()
 	s := &SSH{
-		name:     name(o.Name, o.Address, o.Port),
+		name:     displayName(o.Name, o.Address, o.Port),
 		user:     o.User,
 		sessions: make(chan struct{}, maxSessions),
 		endings:  make(chan struct{}, 2),
@@ -74,7 +74,7 @@ func Connect(ctx context.Context, o Options) (*SSH, error) {
 	if o.Shared != nil {
 		number, release := o.Shared.admit()
 		defer release()
-		group, s.borrowed = number/perBastionLogin, len(o.Bastions)
+		group, s.borrowed = number/machinesPerBastionLogin, len(o.Bastions)
 	}
 	d, err := newDialer(o)
 	if err != nil {
@@ -85,7 +85,7 @@ func Connect(ctx context.Context, o Options) (*SSH, error) {
 		var l *link
 		if d.depth = i; i < s.borrowed {
 			l, err = o.Shared.bastion(fmt.Sprint(group, o.KnownHosts, o.Bastions[:i+1]), func() (*link, error) {
-				return d.dial(ctx, "bastion "+name("", hop.Address, hop.Port), s.last(), hop)
+				return d.dial(ctx, "bastion "+displayName("", hop.Address, hop.Port), s.last(), hop)
 			})
 		} else {
 			l, err = d.dial(ctx, o.hopName(i), s.last(), hop)
@@ -124,9 +124,9 @@ func (o *Options) hops() []Hop {
 
 // hopName is how messages call one of hops.
 func (o *Options) hopName(i int) string {
-	machine := name(o.Name, o.Address, o.Port)
+	machine := displayName(o.Name, o.Address, o.Port)
 	if i < len(o.Bastions) {
-		return fmt.Sprintf("%s: bastion %s", machine, name("", o.Bastions[i].Address, o.Bastions[i].Port))
+		return fmt.Sprintf("%s: bastion %s", machine, displayName("", o.Bastions[i].Address, o.Bastions[i].Port))
 	}
 	return machine
 }

@@ -24,14 +24,14 @@ func Remember(keys []HostKey) error {
 		byFile[k.File] = append(byFile[k.File], k)
 	}
 	for _, file := range slices.Sorted(maps.Keys(byFile)) {
-		if err := remember(file, byFile[file]); err != nil {
+		if err := addKnownHosts(file, byFile[file]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func remember(file string, keys []HostKey) error {
+func addKnownHosts(file string, keys []HostKey) error {
 	known, err := readKnownHosts(file) // again: it may have changed while somebody compared fingerprints
 	if err != nil {
 		return err

@@ -27,7 +27,7 @@ type dialer struct {
 func newDialer(o Options) (*dialer, error) {
 	known, err := o.Shared.knownHosts(o.KnownHosts)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name(o.Name, o.Address, o.Port), err)
+		return nil, fmt.Errorf("%s: %w", displayName(o.Name, o.Address, o.Port), err)
 	}
 	return &dialer{known: known, keys: newKeyring(o.AgentSocket), timeout: o.Timeout, keepAlive: o.KeepAlive}, nil
 }
@@ -44,7 +44,7 @@ func (d *dialer) dial(ctx context.Context, name string, via *link, hop Hop) (*li
 		return nil, authError(name, hop.User, nil, err)
 	}
 	var l *link
-	err = d.connect(ctx, name, via, hop, func(limit context.Context, conn *pulse, addr string) error {
+	err = d.connect(ctx, name, via, hop, func(limit context.Context, conn *activityConn, addr string) error {
 		client, err := d.login(ctx, limit, name, conn, addr, hop.User, offer)
 		if err == nil {
 			l = &link{name: name, client: client, pulse: conn, over: make(chan struct{})}
@@ -61,7 +61,7 @@ func (d *dialer) dial(ctx context.Context, name string, via *link, hop Hop) (*li
 
 // connect gives talk a connection to hop, by way of via unless that is nil, and another one if the server hangs up before it has shown its key.
 // limit ends with the time for the hop. If talk fails, the connection is closed.
-func (d *dialer) connect(ctx context.Context, name string, via *link, hop Hop, talk func(limit context.Context, conn *pulse, addr string) error) error {
+func (d *dialer) connect(ctx context.Context, name string, via *link, hop Hop, talk func(limit context.Context, conn *activityConn, addr string) error) error {
 	limit, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	addr := net.JoinHostPort(hop.Address, strconv.Itoa(hop.Port))
@@ -95,21 +95,21 @@ func backoff(try int) time.Duration {
 	return step/2 + rand.N(step)
 }
 
-func (d *dialer) transport(ctx context.Context, via *link, addr string) (*pulse, error) {
+func (d *dialer) transport(ctx context.Context, via *link, addr string) (*activityConn, error) {
 	var conn net.Conn
 	var err error
 	if via != nil {
 		conn, err = via.tunnel(ctx, "tcp", addr)
 	} else {
 		nd := net.Dialer{KeepAliveConfig: net.KeepAliveConfig{
-			Enable: true, Idle: d.keepAlive, Interval: d.keepAlive, Count: strikes,
+			Enable: true, Idle: d.keepAlive, Interval: d.keepAlive, Count: maxMissedKeepAlives,
 		}}
 		conn, err = nd.DialContext(ctx, "tcp", addr)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &pulse{Conn: conn}, nil
+	return &activityConn{Conn: conn}, nil
 }
 
 // login does the SSH handshake and authentication on conn.
@@ -148,15 +148,15 @@ func (d *dialer) login(ctx, limit context.Context, name string, conn net.Conn, a
 		return nil, refused.Load()
 	case !verified.Load():
 		return nil, d.unreachable(ctx, limit, name, PhaseHandshake, err)
-	case limit.Err() != nil || broken(err):
+	case limit.Err() != nil || isNetworkError(err):
 		return nil, d.unreachable(ctx, limit, name, PhaseAuth, err)
 	default:
 		return nil, authError(name, user, offer.names, err)
 	}
 }
 
-// broken reports whether err is a failure of the transport, as opposed to a refusal by the server.
-func broken(err error) bool {
+// isNetworkError reports whether err is a failure of the transport, as opposed to a refusal by the server.
+func isNetworkError(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrClosedPipe)
 }

@@ -20,30 +20,30 @@ var errClosed = errors.New("connection closed by this side")
 // defaultKeepAlive is how long a connection may be idle before a keep-alive request is sent.
 const defaultKeepAlive = 5 * time.Second
 
-// strikes is how many keep-alive requests in a row a machine may leave unanswered.
-const strikes = 3
+// maxMissedKeepAlives is how many keep-alive requests in a row a machine may leave unanswered.
+const maxMissedKeepAlives = 3
 
 // link is an authenticated SSH connection to one hop.
 type link struct {
 	name   string
 	client *ssh.Client
-	pulse  *pulse
+	pulse  *activityConn
 	over   chan struct{} // closed once the connection has ended
 
 	once  sync.Once
 	cause error // valid once over is closed
 }
 
-// pulse records that bytes arrive, because a peer that is busy sending may answer requests late.
-type pulse struct {
+// activityConn records that bytes arrive, because a peer that is busy sending may answer requests late.
+type activityConn struct {
 	net.Conn
-	beat atomic.Bool
+	received atomic.Bool
 }
 
-func (p *pulse) Read(b []byte) (int, error) {
+func (p *activityConn) Read(b []byte) (int, error) {
 	n, err := p.Conn.Read(b)
 	if n > 0 {
-		p.beat.Store(true)
+		p.received.Store(true)
 	}
 	return n, err
 }
@@ -61,7 +61,7 @@ func (l *link) watch(every time.Duration, depth int) {
 	}()
 	go func() {
 		defer exit.OnPanic()
-		l.keepAlive(every, strikes+depth)
+		l.keepAlive(every, maxMissedKeepAlives+depth)
 	}()
 }
 
@@ -75,7 +75,7 @@ func (l *link) keepAlive(every time.Duration, limit int) {
 			return
 		case <-ticker.C:
 		}
-		if l.pulse.beat.Swap(false) {
+		if l.pulse.received.Swap(false) {
 			missed = 0
 			continue
 		}

@@ -15,7 +15,7 @@ import (
 // Run implements [Host]. At most eight commands run at once, and further ones wait. A missing program is a [*RunError]
 // with status 127. A failure of sudo or of the connection is never a RunError.
 func (s *SSH) Run(ctx context.Context, c Command) error {
-	if err := c.check(); err != nil {
+	if err := c.validate(); err != nil {
 		return fmt.Errorf("%s: %w", s, err)
 	}
 	select {
@@ -37,7 +37,7 @@ func (s *SSH) Run(ctx context.Context, c Command) error {
 
 // run runs c in a session of its own.
 func (s *SSH) run(ctx context.Context, c Command, root bool) error {
-	id := token()
+	id := newRunID()
 	line, head := s.line(c.Args, root, id)
 	if len(line) >= maxLine {
 		return fmt.Errorf("%s: %s: command line of %d bytes, at most %d are possible: pass data on stdin",
@@ -81,7 +81,7 @@ func (s *SSH) line(args []string, root bool, id string) (string, []byte) {
 	if root {
 		args, head = s.sudo.wrap(args, id)
 	}
-	return "export " + mark + "=" + id + "; exec " + quoteAll(args...), head
+	return "export " + runVariable + "=" + id + "; exec " + quoteAll(args...), head
 }
 
 // open opens a session. A server that allows fewer sessions than we use refuses some: while
@@ -99,7 +99,7 @@ func (s *SSH) open(j *job) (*ssh.Session, error) {
 		select {
 		case <-j.ctx.Done():
 			return nil, j.cause()
-		case <-time.After(askAgain):
+		case <-time.After(retryInterval):
 		}
 	}
 }
@@ -134,7 +134,7 @@ func (s *SSH) newSession(ctx context.Context) (*ssh.Session, error) {
 // than root and only its own child, so a second session looks for the command's mark.
 func (s *SSH) signal(session *ssh.Session, root bool, signal, id string) error {
 	_ = session.Signal(ssh.Signal(signal)) // reaches the command where no second session is to be had
-	ctx, cancel := context.WithTimeout(context.Background(), grace)
+	ctx, cancel := context.WithTimeout(context.Background(), killGrace)
 	defer cancel()
 	select {
 	case s.endings <- struct{}{}:
@@ -147,9 +147,9 @@ func (s *SSH) signal(session *ssh.Session, root bool, signal, id string) error {
 		return err
 	}
 	defer reaper.Close()
-	line, head := quoteAll(reap(signal, id)...), []byte(nil)
+	line, head := quoteAll(killCommand(signal, id)...), []byte(nil)
 	if root {
-		args, h := s.sudo.wrap(reap(signal, id), token())
+		args, h := s.sudo.wrap(killCommand(signal, id), newRunID())
 		line, head = quoteAll(args...), h
 	}
 	stdin, err := reaper.StdinPipe()

@@ -61,8 +61,8 @@ var errSeen = errors.New("the host key was all that was asked for")
 
 // hostKey has hop prove that it holds its key, and hangs up before any login.
 func (d *dialer) hostKey(ctx context.Context, name string, via *link, hop Hop) (k HostKey, err error) {
-	err = d.connect(ctx, name, via, hop, func(limit context.Context, conn *pulse, addr string) error {
-		key, err := d.seeKey(limit, conn, addr)
+	err = d.connect(ctx, name, via, hop, func(limit context.Context, conn *activityConn, addr string) error {
+		key, err := d.readHostKey(limit, conn, addr)
 		if err != nil {
 			return d.unreachable(ctx, limit, name, PhaseHandshake, err)
 		}
@@ -81,8 +81,8 @@ func (d *dialer) hostKey(ctx context.Context, name string, via *link, hop Hop) (
 	return k, err
 }
 
-// seeKey does the part of the SSH handshake in which the server signs with its host key.
-func (d *dialer) seeKey(limit context.Context, conn net.Conn, addr string) (ssh.PublicKey, error) {
+// readHostKey does the part of the SSH handshake in which the server signs with its host key.
+func (d *dialer) readHostKey(limit context.Context, conn net.Conn, addr string) (ssh.PublicKey, error) {
 	stop := context.AfterFunc(limit, func() { _ = conn.Close() })
 	defer stop()
 	seen := make(chan ssh.PublicKey, 1)

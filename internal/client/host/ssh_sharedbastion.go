@@ -7,11 +7,11 @@ import (
 )
 
 const (
-	// mostLogins limits parallel logins. Each holds a connection to the SSH agent.
-	mostLogins = 128
-	// perBastionLogin is how many machines share one login to a bastion. Its sshd needs a file descriptor for each, and
+	// maxConcurrentLogins limits parallel logins. Each holds a connection to the SSH agent.
+	maxConcurrentLogins = 128
+	// machinesPerBastionLogin is how many machines share one login to a bastion. Its sshd needs a file descriptor for each, and
 	// often has only 1024.
-	perBastionLogin = 500
+	machinesPerBastionLogin = 500
 )
 
 // Shared lets many SSH connections share their logins to bastions and the parsed known_hosts files. It also limits
@@ -29,7 +29,7 @@ type Shared struct {
 func (s *Shared) admit() (number int, release func()) {
 	s.mu.Lock()
 	if s.logins == nil {
-		s.logins, s.known, s.bastions = make(chan struct{}, mostLogins), map[string]*knownHosts{}, map[string]*link{}
+		s.logins, s.known, s.bastions = make(chan struct{}, maxConcurrentLogins), map[string]*knownHosts{}, map[string]*link{}
 	}
 	s.machines++
 	number = s.machines

@@ -11,19 +11,19 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// mark is the environment variable that identifies a command and its children, so that they can be found and killed.
+// runVariable is the environment variable that identifies a command and its children, so that they can be found and killed.
 // sudo may move them out of the process group, and sshd forwards no signals for root.
-const mark = "SLIPWAY_RUN"
+const runVariable = "SLIPWAY_RUN"
 
-// token returns a random value for [mark].
-func token() string { return rand.Text() }
+// newRunID returns a random value for [runVariable].
+func newRunID() string { return rand.Text() }
 
-// reap returns the command that sends signal to every process whose [mark] has the value token.
-func reap(signal, token string) []string {
+// killCommand returns the command that sends signal to every process whose [runVariable] has the value token.
+func killCommand(signal, token string) []string {
 	const script = `for f in $(grep -lsF "$2=$3" /proc/[0-9]*/environ); do
 	p=${f#/proc/}; kill -s "$1" "${p%/environ}" 2>/dev/null
 done; exit 0`
-	return []string{"/bin/sh", "-c", script, "sh", signal, mark, token}
+	return []string{"/bin/sh", "-c", script, "sh", signal, runVariable, token}
 }
 
 // sudo is how one host's user becomes root. Safe for concurrent use.
@@ -43,12 +43,12 @@ type sudo struct {
 // that line is either consumed by sudo or dropped here. -k keeps a cached login from making it
 // any different from one run to the next.
 func (s *sudo) wrap(args []string, token string) ([]string, []byte) {
-	env := []string{"env", mark + "=" + token, "sh", "-c"}
+	env := []string{"env", runVariable + "=" + token, "sh", "-c"}
 	if s.password == nil {
 		out := append([]string{"sudo", "-n", "--"}, append(env, `exec "$@"`, "sh")...)
 		return append(out, args...), nil
 	}
-	const skip = `while IFS= read -r line; do [ "$line" = "$` + mark + `" ] && exec "$@"; done; exit 1`
+	const skip = `while IFS= read -r line; do [ "$line" = "$` + runVariable + `" ] && exec "$@"; done; exit 1`
 	out := append([]string{"sudo", "-k", "-S", "-p", "", "--"}, append(env, skip, "sh")...)
 	head := bytes.Join([][]byte{s.password, []byte(token), nil}, []byte("\n"))
 	return append(out, args...), head

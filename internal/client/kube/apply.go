@@ -70,7 +70,7 @@ func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Chang
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", ID(o), err)
 	}
-	would, err := c.wouldBe(ctx, live, o)
+	would, err := c.dryRun(ctx, live, o)
 	if err != nil {
 		return nil, err
 	}
@@ -78,17 +78,17 @@ func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Chang
 		return creation(o)
 	}
 	others := TakenBy(live)
-	strip(live)
-	strip(would)
+	stripServerFields(live)
+	stripServerFields(would)
 	if equality.Semantic.DeepEqual(live.Object, would.Object) {
 		return nil, nil
 	}
 	if len(others) > 0 {
-		if others, err = c.opposed(ctx, o, others); err != nil {
+		if others, err = c.conflictingManagers(ctx, o, others); err != nil {
 			return nil, err
 		}
 	}
-	before, after, err := texts(live, would)
+	before, after, err := renderDiff(live, would)
 	return &Change{ID: ID(o), Before: before, After: after, HandedOver: others}, err
 }
 
@@ -102,13 +102,13 @@ func (c *Client) complete(ctx context.Context, o *unstructured.Unstructured) (*u
 }
 
 func creation(o *unstructured.Unstructured) (*Change, error) {
-	_, after, err := texts(nil, o)
+	_, after, err := renderDiff(nil, o)
 	return &Change{ID: ID(o), Create: true, After: after}, err
 }
 
-// wouldBe returns what live would become if o were applied. An object that others created is claimed first, and no dry
+// dryRun returns what live would become if o were applied. An object that others created is claimed first, and no dry
 // run can show both steps, so an update stands in for them.
-func (c *Client) wouldBe(ctx context.Context, live, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+func (c *Client) dryRun(ctx context.Context, live, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	if c.kinds != nil || !foreign(live) {
 		return c.apply(ctx, o, metav1.DryRunAll)
 	}
@@ -119,8 +119,8 @@ func (c *Client) wouldBe(ctx context.Context, live, o *unstructured.Unstructured
 	return would, nil
 }
 
-// strip removes the status, and the metadata that changes with every write.
-func strip(o *unstructured.Unstructured) {
+// stripServerFields removes the status, and the metadata that changes with every write.
+func stripServerFields(o *unstructured.Unstructured) {
 	unstructured.RemoveNestedField(o.Object, "metadata", "managedFields")
 	unstructured.RemoveNestedField(o.Object, "metadata", "resourceVersion")
 	unstructured.RemoveNestedField(o.Object, "metadata", "generation")

@@ -23,7 +23,7 @@ const expiresAnnotation = "slipway.dev/expires"
 // planes get their certificates this way. As in kubeadm, a bootstrap token without any usage owns the Secret, and takes
 // it along when it expires.
 func (c *Client) HandOver(ctx context.Context, name string, data map[string][]byte, expires time.Time) error {
-	owner, err := c.expiring(ctx, name, expires)
+	owner, err := c.createOwnerToken(ctx, name, expires)
 	if err != nil {
 		return err
 	}
@@ -46,8 +46,8 @@ func (c *Client) HandOver(ctx context.Context, name string, data map[string][]by
 	return nil
 }
 
-// expiring creates a bootstrap token that grants nothing and only expires.
-func (c *Client) expiring(ctx context.Context, what string, expires time.Time) (*corev1.Secret, error) {
+// createOwnerToken creates a bootstrap token that grants nothing and only expires.
+func (c *Client) createOwnerToken(ctx context.Context, what string, expires time.Time) (*corev1.Secret, error) {
 	token, err := bootstraputil.GenerateBootstrapToken()
 	if err != nil {
 		return nil, err

@@ -25,8 +25,8 @@ const FieldManager = "slipway"
 // The timeouts of one health request. A machine that is off fails to connect. A slow or busy one connects and answers
 // late, and must not count as dead.
 const (
-	connectWithin = 3 * time.Second
-	answerWithin  = 10 * time.Second
+	dialTimeout    = 3 * time.Second
+	requestTimeout = 10 * time.Second
 )
 
 // Access holds the URL of one API server and the client credentials for it.
@@ -50,7 +50,7 @@ type Client struct {
 // Connect returns a client for the API server in a. It makes no request.
 func Connect(a Access) (*Client, error) {
 	if a.Dial == nil {
-		a.Dial = (&net.Dialer{Timeout: connectWithin}).DialContext
+		a.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
 	return ConnectBy(&rest.Config{
 		Host:            a.Server,
@@ -78,14 +78,14 @@ func ConnectBy(config *rest.Config) (*Client, error) {
 
 // Ready returns nil if the API server's /readyz succeeds. Otherwise the error names the failing checks.
 func (c *Client) Ready(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	said, err := c.Typed.Discovery().RESTClient().Get().AbsPath("/readyz").DoRaw(ctx)
 	if err == nil {
 		return nil
 	}
 	if failing := failingChecks(string(said)); len(failing) > 0 {
-		return fmt.Errorf("API server %s is not ready: not yet %s", c.server, few(failing))
+		return fmt.Errorf("API server %s is not ready: not yet %s", c.server, summarize(failing))
 	}
 	return fmt.Errorf("API server %s is not ready: %w", c.server, err)
 }

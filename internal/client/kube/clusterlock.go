@@ -63,7 +63,7 @@ func (t Lock) Take(ctx context.Context, do func(context.Context) error) error {
 		Name: t.Lease,
 		Lock: &resourcelock.LeaseLock{
 			LeaseMeta: metav1.ObjectMeta{Name: t.Lease, Namespace: metav1.NamespaceSystem},
-			Client:    &leases{lock: t, giveUp: giveUp, atWork: func() bool { return ctx.Err() == nil }}, LockConfig: resourcelock.ResourceLockConfig{Identity: t.Holder},
+			Client:    &leaseClient{lock: t, giveUp: giveUp, atWork: func() bool { return ctx.Err() == nil }}, LockConfig: resourcelock.ResourceLockConfig{Identity: t.Holder},
 		},
 		LeaseDuration: lockExpires, RenewDeadline: lockRenew, RetryPeriod: lockRetry, ReleaseOnCancel: true,
 		Callbacks: leaderelection.LeaderCallbacks{

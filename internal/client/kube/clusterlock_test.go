@@ -76,7 +76,7 @@ func TestSilence(t *testing.T) {
 		return down, nil, errors.New("connection refused")
 	})
 	long := metav1.NewMicroTime(time.Now().Add(-time.Hour))
-	l := &leases{lock: Lock{Holder: "bob", Servers: []*Client{{Typed: set}}, Taken: func(Taken) error { return nil }}, atWork: func() bool { return true }}
+	l := &leaseClient{lock: Lock{Holder: "bob", Servers: []*Client{{Typed: set}}, Taken: func(Taken) error { return nil }}, atWork: func() bool { return true }}
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "turn", Namespace: metav1.NamespaceSystem}, Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To("ann"), RenewTime: &long}}
 	if _, err := l.Create(t.Context(), lease, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)

@@ -15,8 +15,8 @@ import (
 // noteAnnotation says what the holder of a lock does.
 const noteAnnotation = "slipway.dev/operation"
 
-// leases reads and writes a lock's Lease at whichever API server answers. It is used by one goroutine.
-type leases struct {
+// leaseClient reads and writes a lock's Lease at whichever API server answers. It is used by one goroutine.
+type leaseClient struct {
 	client.LeaseInterface // of which an election needs no more than the methods below
 	lock                  Lock
 	giveUp                func(error)
@@ -27,14 +27,14 @@ type leases struct {
 	renewed               time.Time // when seen was first seen
 }
 
-func (l *leases) Leases(string) client.LeaseInterface { return l }
+func (l *leaseClient) Leases(string) client.LeaseInterface { return l }
 
 // ask asks one API server after the other until one has an answer.
-func (l *leases) ask(ctx context.Context, do func(context.Context, client.LeaseInterface) (*coordinationv1.Lease, error)) (lease *coordinationv1.Lease, err error) {
+func (l *leaseClient) ask(ctx context.Context, do func(context.Context, client.LeaseInterface) (*coordinationv1.Lease, error)) (lease *coordinationv1.Lease, err error) {
 	silent := true
 	defer func() { l.silent = l.silent || silent }()
 	for range l.lock.Servers {
-		within, cancel := context.WithTimeout(ctx, answerWithin)
+		within, cancel := context.WithTimeout(ctx, requestTimeout)
 		lease, err = do(within, l.lock.Servers[l.server].Typed.CoordinationV1().Leases(metav1.NamespaceSystem))
 		cancel()
 		if err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
@@ -52,14 +52,14 @@ func (l *leases) ask(ctx context.Context, do func(context.Context, client.LeaseI
 // noSpace is how API servers pass on that etcd takes no more writes.
 const noSpace = "etcdserver: mvcc: database space exceeded"
 
-func (l *leases) Get(ctx context.Context, name string, o metav1.GetOptions) (*coordinationv1.Lease, error) {
+func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions) (*coordinationv1.Lease, error) {
 	lease, err := l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
 		return at.Get(ctx, name, o)
 	})
 	if err != nil {
 		return nil, err
 	}
-	l.tell(lease)
+	l.reportHolder(lease)
 	if l.silent && lease.Spec.RenewTime != nil { // nobody could renew it meanwhile: the minute after which its holder is dead begins anew
 		lease.Spec.RenewTime = &metav1.MicroTime{Time: time.Now()}
 	}
@@ -67,14 +67,14 @@ func (l *leases) Get(ctx context.Context, name string, o metav1.GetOptions) (*co
 	return lease, nil
 }
 
-func (l *leases) Create(ctx context.Context, lease *coordinationv1.Lease, o metav1.CreateOptions) (*coordinationv1.Lease, error) {
+func (l *leaseClient) Create(ctx context.Context, lease *coordinationv1.Lease, o metav1.CreateOptions) (*coordinationv1.Lease, error) {
 	l.note(lease)
 	return l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
 		return at.Create(ctx, lease, o)
 	})
 }
 
-func (l *leases) Update(ctx context.Context, lease *coordinationv1.Lease, o metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+func (l *leaseClient) Update(ctx context.Context, lease *coordinationv1.Lease, o metav1.UpdateOptions) (*coordinationv1.Lease, error) {
 	if holder := lease.Spec.HolderIdentity; (holder == nil || *holder == "") && l.atWork() {
 		return nil, errors.New("the holder is at work still: it could not renew the lease, and does not give it back")
 	}
@@ -84,16 +84,16 @@ func (l *leases) Update(ctx context.Context, lease *coordinationv1.Lease, o meta
 	})
 }
 
-func (l *leases) note(lease *coordinationv1.Lease) {
+func (l *leaseClient) note(lease *coordinationv1.Lease) {
 	delete(lease.Annotations, noteAnnotation)
 	if l.lock.Note != nil {
 		metav1.SetMetaDataAnnotation(&lease.ObjectMeta, noteAnnotation, l.lock.Note())
 	}
 }
 
-// tell calls [Lock.Taken] when another holder is first seen, when it first renews the lock, and when it releases it.
-func (l *leases) tell(lease *coordinationv1.Lease) {
-	now, at := taken(lease)
+// reportHolder calls [Lock.Taken] when another holder is first seen, when it first renews the lock, and when it releases it.
+func (l *leaseClient) reportHolder(lease *coordinationv1.Lease) {
+	now, at := lockInfo(lease)
 	switch was := l.seen; {
 	case now.Holder == l.lock.Holder || now.Holder == "" && (was.Holder == "" || was.Ended):
 		return
@@ -113,8 +113,8 @@ func (l *leases) tell(lease *coordinationv1.Lease) {
 	}
 }
 
-// taken returns the holder of the lease, and the time of its last renewal.
-func taken(lease *coordinationv1.Lease) (t Taken, renewed time.Time) {
+// lockInfo returns the holder of the lease, and the time of its last renewal.
+func lockInfo(lease *coordinationv1.Lease) (t Taken, renewed time.Time) {
 	if lease.Spec.HolderIdentity != nil {
 		t.Holder = *lease.Spec.HolderIdentity
 	}
@@ -138,7 +138,7 @@ func (c *Client) LockHolder(ctx context.Context, name string) (*Taken, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, renewed := taken(lease)
+	t, renewed := lockInfo(lease)
 	if t.Holder == "" || time.Since(renewed) > lockExpires {
 		return nil, nil
 	}

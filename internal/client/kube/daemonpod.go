@@ -38,7 +38,7 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 		}
 		return fmt.Errorf("pod %s is being replaced", pod.Name)
 	}
-	if why := podTrouble(pod); why != "" {
+	if why := podNotReadyReason(pod); why != "" {
 		return fmt.Errorf("pod %s: %s", pod.Name, why)
 	}
 	return nil

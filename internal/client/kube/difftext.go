@@ -6,9 +6,9 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// texts returns both versions of an object as YAML, and "" for nil. It hides the values of a Secret, but shows which of
+// renderDiff returns both versions of an object as YAML, and "" for nil. It hides the values of a Secret, but shows which of
 // them change.
-func texts(before, after *unstructured.Unstructured) (was, will string, err error) {
+func renderDiff(before, after *unstructured.Unstructured) (was, will string, err error) {
 	before, after = readable(before), readable(after)
 	hideValues(before, after)
 	if was, err = text(before); err != nil {
@@ -32,7 +32,7 @@ func readable(o *unstructured.Unstructured) *unstructured.Unstructured {
 		return nil
 	}
 	o = o.DeepCopy()
-	strip(o)
+	stripServerFields(o)
 	return o
 }
 

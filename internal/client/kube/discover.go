@@ -73,7 +73,7 @@ func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Di
 
 // info reads cluster-info, and the server's clock from the answer.
 func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.ConfigMap, error) {
-	config.Wrap(func(rt http.RoundTripper) http.RoundTripper { return dated{rt, d} })
+	config.Wrap(func(rt http.RoundTripper) http.RoundTripper { return skewRecorder{rt, d} })
 	client, err := kubernetes.NewForConfig(config)
 	if err != nil {
 		return nil, err
@@ -92,13 +92,13 @@ func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.Conf
 	return info, nil
 }
 
-// dated measures the server's clock skew from the Date header.
-type dated struct {
+// skewRecorder measures the server's clock skew from the Date header.
+type skewRecorder struct {
 	http.RoundTripper
 	into *Discovery
 }
 
-func (t dated) RoundTrip(r *http.Request) (*http.Response, error) {
+func (t skewRecorder) RoundTrip(r *http.Request) (*http.Response, error) {
 	asked := time.Now()
 	answer, err := t.RoundTripper.RoundTrip(r)
 	if err != nil {

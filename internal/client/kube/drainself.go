@@ -15,8 +15,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 )
 
-// evictAgain is the wait before a refused eviction is tried again, as in kubectl drain.
-const evictAgain = 5 * time.Second
+// evictionRetryInterval is the wait before a refused eviction is tried again, as in kubectl drain.
+const evictionRetryInterval = 5 * time.Second
 
 // DrainSelf is like [Client.Drain], but needs only the permissions of the node's own kubelet. The node must be cordoned
 // already. DaemonSet pods and static pods stay. Every second it calls progress with the pods that are left.
@@ -30,13 +30,13 @@ func (c *Client) DrainSelf(ctx context.Context, name string, timeout time.Durati
 	next := map[types.UID]time.Time{}
 	err := wait.PollUntilContextCancel(ctx, time.Second, true, func(ctx context.Context) (bool, error) {
 		var pods []corev1.Pod
-		if pods, last = c.drained(ctx, name); last != nil {
+		if pods, last = c.podsToEvict(ctx, name); last != nil {
 			return false, nil // the API may be away for a moment: the time limit ends that
 		}
 		left = left[:0]
 		for _, p := range pods {
 			if p.DeletionTimestamp == nil && time.Now().After(next[p.UID]) {
-				refused[p.UID], next[p.UID] = c.evict(ctx, &p), time.Now().Add(evictAgain)
+				refused[p.UID], next[p.UID] = c.evict(ctx, &p), time.Now().Add(evictionRetryInterval)
 			}
 			what := p.Namespace + "/" + p.Name
 			if why := refused[p.UID]; why != nil {
@@ -53,24 +53,24 @@ func (c *Client) DrainSelf(ctx context.Context, name string, timeout time.Durati
 	case err == nil:
 		return nil
 	case len(left) > 0:
-		return fmt.Errorf("drain %s: after %s there are still %s", name, timeout, few(left))
+		return fmt.Errorf("drain %s: after %s there are still %s", name, timeout, summarize(left))
 	case last != nil:
 		return fmt.Errorf("drain %s: %w", name, last)
 	}
 	return fmt.Errorf("drain %s: %w", name, err)
 }
 
-// drained returns the pods on the node that a drain removes.
-func (c *Client) drained(ctx context.Context, name string) ([]corev1.Pod, error) {
+// podsToEvict returns the pods on the node that a drain removes.
+func (c *Client) podsToEvict(ctx context.Context, name string) ([]corev1.Pod, error) {
 	pods, err := c.podsOn(ctx, metav1.NamespaceAll, name)
 	if err != nil {
 		return nil, fmt.Errorf("list the pods of %s: %w", name, err)
 	}
-	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return stays(&p) }), nil
+	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return survivesDrain(&p) }), nil
 }
 
-// stays reports whether a drain leaves the pod where it is.
-func stays(p *corev1.Pod) bool {
+// survivesDrain reports whether a drain leaves the pod where it is.
+func survivesDrain(p *corev1.Pod) bool {
 	if _, mirror := p.Annotations[corev1.MirrorPodAnnotationKey]; mirror {
 		return true
 	}

@@ -44,7 +44,7 @@ func (c *Client) LiveNodes(ctx context.Context) ([]LiveNode, error) {
 }
 
 func liveNode(n *corev1.Node) LiveNode {
-	m := made(n)
+	m := nodeSummary(n)
 	out := LiveNode{Name: n.Name, Address: m.Address, ControlPlane: slices.Contains(m.Roles, "control-plane")}
 	for key, value := range n.Labels {
 		if kubernetesOwn(key) {

@@ -18,7 +18,7 @@ const statusName = "slipway-status"
 // Reads returns nil if the API server is ready and can read an object. [Client.Ready] alone still succeeds just after
 // the server has lost etcd.
 func (c *Client) Reads(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := c.Ready(ctx); err != nil {
 		return err

@@ -49,7 +49,7 @@ func (c *Client) LeasesRenewed(ctx context.Context, nodes []string, after int64)
 		names = append(names, name)
 	}
 	slices.Sort(names)
-	return fmt.Errorf("not renewed since: %s", few(names))
+	return fmt.Errorf("not renewed since: %s", summarize(names))
 }
 
 // Renewed returns when the node's kubelet last renewed its Lease, or the zero time if it never did.

@@ -23,7 +23,7 @@ type MadeNode struct {
 
 // MadeNodes returns the nodes that have Slipway's annotation. It omits nodes that other tools joined.
 func (c *Client) MadeNodes(ctx context.Context) ([]MadeNode, error) {
-	return c.madeNodes(ctx, func(n *corev1.Node) bool {
+	return c.nodeSummaries(ctx, func(n *corev1.Node) bool {
 		_, ours := n.Annotations[ownedAnnotation]
 		return ours
 	})
@@ -31,10 +31,10 @@ func (c *Client) MadeNodes(ctx context.Context) ([]MadeNode, error) {
 
 // AllNodes returns the name, the address and the roles of every node.
 func (c *Client) AllNodes(ctx context.Context) ([]MadeNode, error) {
-	return c.madeNodes(ctx, func(*corev1.Node) bool { return true })
+	return c.nodeSummaries(ctx, func(*corev1.Node) bool { return true })
 }
 
-func (c *Client) madeNodes(ctx context.Context, which func(*corev1.Node) bool) ([]MadeNode, error) {
+func (c *Client) nodeSummaries(ctx context.Context, which func(*corev1.Node) bool) ([]MadeNode, error) {
 	nodes, err := c.nodes(ctx)
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func (c *Client) madeNodes(ctx context.Context, which func(*corev1.Node) bool) (
 	var out []MadeNode
 	for _, n := range nodes {
 		if which(&n) {
-			out = append(out, made(&n))
+			out = append(out, nodeSummary(&n))
 		}
 	}
 	return out, nil
@@ -88,7 +88,7 @@ func (c *Client) NodeNames(ctx context.Context) (map[string]bool, error) {
 	return out, nil
 }
 
-func made(n *corev1.Node) MadeNode {
+func nodeSummary(n *corev1.Node) MadeNode {
 	m := MadeNode{Name: n.Name}
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, roleLabel); ok {

@@ -10,11 +10,11 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
-// TiedPod is a pod that can run on only one node, because the volume of its claim is there.
-type TiedPod struct{ Namespace, Name, Claim, Node string }
+// LocalVolumePod is a pod that can run on only one node, because the volume of its claim is there.
+type LocalVolumePod struct{ Namespace, Name, Claim, Node string }
 
 // TiedPods returns the pods that a volume binds to one node, once for each such claim. It omits terminated pods.
-func (c *Client) TiedPods(ctx context.Context) (tied []TiedPod, err error) {
+func (c *Client) TiedPods(ctx context.Context) (tied []LocalVolumePod, err error) {
 	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)
@@ -36,7 +36,7 @@ func (c *Client) TiedPods(ctx context.Context) (tied []TiedPod, err error) {
 			}
 			claim := v.PersistentVolumeClaim.ClaimName
 			if node := nodes[[2]string{p.Namespace, claim}]; node != "" {
-				tied = append(tied, TiedPod{p.Namespace, p.Name, claim, node})
+				tied = append(tied, LocalVolumePod{p.Namespace, p.Name, claim, node})
 			}
 		}
 	}

@@ -45,7 +45,7 @@ func (c *Client) DiffNodes(ctx context.Context, desired []NodeWish) (out []Chang
 	nodes, err := c.nodesByName(ctx)
 	for _, w := range desired {
 		if live := nodes[w.Name]; live != nil {
-			if want := w.onto(live); !equality.Semantic.DeepEqual(live, want) {
+			if want := w.applyTo(live); !equality.Semantic.DeepEqual(live, want) {
 				out = append(out, Change{ID: "Node " + w.Name, Before: nodeText(live), After: nodeText(want)})
 			}
 		}
@@ -96,7 +96,7 @@ func (c *Client) setNode(ctx context.Context, w NodeWish, live *corev1.Node) err
 	if live == nil {
 		return fmt.Errorf("node %s is not registered", w.Name)
 	}
-	want := w.onto(live)
+	want := w.applyTo(live)
 	if equality.Semantic.DeepEqual(live, want) {
 		return nil
 	}
@@ -128,8 +128,8 @@ func nulled(before, after map[string]string) map[string]any {
 	return out
 }
 
-// onto returns a copy of live with the desired labels, taints and provider ID.
-func (w NodeWish) onto(live *corev1.Node) *corev1.Node {
+// applyTo returns a copy of live with the desired labels, taints and provider ID.
+func (w NodeWish) applyTo(live *corev1.Node) *corev1.Node {
 	n := live.DeepCopy()
 	var before, now owned
 	// What cannot be read is not ours: nothing is then taken back.

@@ -22,7 +22,7 @@ func live(labels map[string]string, taints ...corev1.Taint) *corev1.Node {
 func TestWishesComeAndGo(t *testing.T) {
 	n := live(map[string]string{"kubernetes.io/hostname": "w-1", "people": "own"}, taint("node.kubernetes.io/unreachable", corev1.TaintEffectNoExecute))
 	first := NodeWish{Labels: map[string]string{"zone": "a", "disk": "fast"}, Taints: []corev1.Taint{taint("gpu", corev1.TaintEffectNoSchedule)}}
-	n = first.onto(n)
+	n = first.applyTo(n)
 	want := map[string]string{"kubernetes.io/hostname": "w-1", "people": "own", "zone": "a", "disk": "fast"}
 	if diff := cmp.Diff(want, n.Labels); diff != "" {
 		t.Error(diff)
@@ -30,14 +30,14 @@ func TestWishesComeAndGo(t *testing.T) {
 	if len(n.Spec.Taints) != 2 || n.Spec.Taints[1].Key != "gpu" {
 		t.Errorf("taints %v", n.Spec.Taints)
 	}
-	if diff := cmp.Diff(n, first.onto(n)); diff != "" {
+	if diff := cmp.Diff(n, first.applyTo(n)); diff != "" {
 		t.Errorf("a second time: %s", diff)
 	}
 
 	n.Labels["people"] = "changed"
 	n.Spec.Taints = append(n.Spec.Taints, taint("people", corev1.TaintEffectNoSchedule))
 	second := NodeWish{Labels: map[string]string{"zone": "b"}}
-	n = second.onto(n)
+	n = second.applyTo(n)
 	want = map[string]string{"kubernetes.io/hostname": "w-1", "people": "changed", "zone": "b"}
 	if diff := cmp.Diff(want, n.Labels); diff != "" {
 		t.Error(diff)
@@ -55,7 +55,7 @@ func TestWishLeavesLiveAlone(t *testing.T) {
 	n := live(map[string]string{"a": "1"}, taint("x", corev1.TaintEffectNoSchedule))
 	n.Annotations = map[string]string{ownedAnnotation: `{"labels":["a"],"taints":["x:NoSchedule"]}`}
 	before := n.DeepCopy()
-	NodeWish{Labels: map[string]string{"b": "2"}}.onto(n)
+	NodeWish{Labels: map[string]string{"b": "2"}}.applyTo(n)
 	if diff := cmp.Diff(before, n); diff != "" {
 		t.Error(diff)
 	}
@@ -65,7 +65,7 @@ func TestWishLeavesLiveAlone(t *testing.T) {
 func TestUnreadableOwnership(t *testing.T) {
 	n := live(map[string]string{"a": "1"})
 	n.Annotations = map[string]string{ownedAnnotation: "garbage", "other": "kept"}
-	got := NodeWish{Labels: map[string]string{"b": "2"}}.onto(n)
+	got := NodeWish{Labels: map[string]string{"b": "2"}}.applyTo(n)
 	if diff := cmp.Diff(map[string]string{"a": "1", "b": "2"}, got.Labels); diff != "" {
 		t.Error(diff)
 	}

@@ -32,7 +32,7 @@ func (c *Client) NodesReady(ctx context.Context, names []string) error {
 	}
 	if len(waiting) > 0 {
 		slices.Sort(waiting)
-		return fmt.Errorf("%d of %d nodes Ready; %s", len(names)-len(waiting), len(names), few(waiting))
+		return fmt.Errorf("%d of %d nodes Ready; %s", len(names)-len(waiting), len(names), summarize(waiting))
 	}
 	return nil
 }

@@ -40,11 +40,11 @@ func TestStrip(t *testing.T) {
 	o.SetGeneration(3)
 	o.Object["status"] = map[string]any{"ready": int64(1)}
 	o.Object["metadata"].(map[string]any)["managedFields"] = []any{map[string]any{"manager": "slipway"}}
-	strip(o)
+	stripServerFields(o)
 	if diff := cmp.Diff(want.Object, o.Object); diff != "" {
 		t.Error(diff)
 	}
-	strip(o) // of what has none of it
+	stripServerFields(o) // of what has none of it
 	if diff := cmp.Diff(want.Object, o.Object); diff != "" {
 		t.Error(diff)
 	}

@@ -19,7 +19,7 @@ import (
 func (c *Client) Labelled(ctx context.Context, kind schema.GroupKind, label, value string) (all []*unstructured.Unstructured, err error) {
 	m, err := c.kinds.RESTMapping(kind)
 	if meta.IsNoMatchError(err) {
-		return nil, c.silent(kind.Group)
+		return nil, c.discoveryError(kind.Group)
 	}
 	if err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func (c *Client) Labelled(ctx context.Context, kind schema.GroupKind, label, val
 func (c *Client) Named(ctx context.Context, kind schema.GroupKind, namespace, name string) (*unstructured.Unstructured, error) {
 	m, err := c.kinds.RESTMapping(kind)
 	if meta.IsNoMatchError(err) {
-		return nil, c.silent(kind.Group)
+		return nil, c.discoveryError(kind.Group)
 	}
 	if err != nil {
 		return nil, err
@@ -57,8 +57,8 @@ func (c *Client) Named(ctx context.Context, kind schema.GroupKind, namespace, na
 	return o, err
 }
 
-// silent returns why discovery fails for an API group, such as an aggregated server that is down, or nil.
-func (c *Client) silent(group string) error {
+// discoveryError returns why discovery fails for an API group, such as an aggregated server that is down, or nil.
+func (c *Client) discoveryError(group string) error {
 	_, _, err := c.Typed.Discovery().ServerGroupsAndResources()
 	failed, partly := discovery.GroupDiscoveryFailedErrorGroups(err)
 	if !partly {
@@ -111,7 +111,7 @@ func (c *Client) Get(ctx context.Context, o *unstructured.Unstructured) (*unstru
 
 // Deletion returns the [Change] that describes deleting o. It deletes nothing.
 func Deletion(o *unstructured.Unstructured) (Change, error) {
-	before, _, err := texts(o, nil)
+	before, _, err := renderDiff(o, nil)
 	return Change{ID: ID(o), Delete: true, Before: before}, err
 }
 
@@ -119,6 +119,6 @@ func Deletion(o *unstructured.Unstructured) (Change, error) {
 func Unlabelling(o *unstructured.Unstructured, label string) (Change, error) {
 	without := o.DeepCopy()
 	unstructured.RemoveNestedField(without.Object, "metadata", "labels", label)
-	before, after, err := texts(o, without)
+	before, after, err := renderDiff(o, without)
 	return Change{ID: ID(o), Before: before, After: after}, err
 }

@@ -15,9 +15,9 @@ import (
 	"k8s.io/kubectl/pkg/util/podutils"
 )
 
-// settling is how long pods must stay Ready. A restarted kubelet marks young pods as not ready until it has probed
+// minReadyTime is how long pods must stay Ready. A restarted kubelet marks young pods as not ready until it has probed
 // them, and needs a moment to reject those that no longer fit.
-const settling = 5 * time.Second
+const minReadyTime = 5 * time.Second
 
 // PodsReady records which pods on a node were Ready before a change, so that [PodsReady.Again] can check that they
 // recover. It omits the pods of Jobs.
@@ -52,19 +52,19 @@ func (r *PodsReady) Again(ctx context.Context, c *Client) error {
 	for _, p := range pods {
 		ended := p.Status.Phase == corev1.PodSucceeded && p.Spec.RestartPolicy != corev1.RestartPolicyAlways
 		if r.pods[p.UID] && p.DeletionTimestamp == nil && !ended && !podutils.IsPodReady(&p) {
-			waiting = append(waiting, fmt.Sprintf("pod %s/%s was Ready before: %s", p.Namespace, p.Name, cmp.Or(podTrouble(&p), strings.TrimSpace(p.Status.Reason+" "+p.Status.Message), "it has ended")))
+			waiting = append(waiting, fmt.Sprintf("pod %s/%s was Ready before: %s", p.Namespace, p.Name, cmp.Or(podNotReadyReason(&p), strings.TrimSpace(p.Status.Reason+" "+p.Status.Message), "it has ended")))
 		}
 	}
 	if len(waiting) > 0 {
 		r.since = time.Time{}
 		slices.Sort(waiting)
-		return errors.New(few(waiting))
+		return errors.New(summarize(waiting))
 	}
 	if r.since.IsZero() {
 		r.since = time.Now()
 	}
-	if time.Since(r.since) < settling {
-		return fmt.Errorf("they are, for less than %s", settling)
+	if time.Since(r.since) < minReadyTime {
+		return fmt.Errorf("they are, for less than %s", minReadyTime)
 	}
 	return nil
 }

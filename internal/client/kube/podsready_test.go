@@ -29,7 +29,7 @@ func TestPodsReadyAgain(t *testing.T) {
 		if _, err := client.Typed.CoreV1().Pods("default").UpdateStatus(t.Context(), p, metav1.UpdateOptions{}); err != nil {
 			t.Fatal(err)
 		}
-		before.since = time.Now().Add(-settling)
+		before.since = time.Now().Add(-minReadyTime)
 		if err := before.Again(t.Context(), client); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", restart, err, want)
 		}

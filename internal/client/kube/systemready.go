@@ -29,9 +29,9 @@ func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...
 	if err != nil {
 		return err
 	}
-	waiting := podsInTrouble(slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { // pods first: they say why
+	waiting := notReadyPods(slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { // pods first: they say why
 		if slices.Contains(away, p.Spec.NodeName) {
-			if podTrouble(&p) != "" {
+			if podNotReadyReason(&p) != "" {
 				excused[WorkloadName(&p)]++
 			}
 			return true
@@ -59,7 +59,7 @@ func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...
 		}
 	}
 	if len(waiting) > 0 {
-		return fmt.Errorf("kube-system: %s", few(waiting))
+		return fmt.Errorf("kube-system: %s", summarize(waiting))
 	}
 	return nil
 }
@@ -71,14 +71,16 @@ func (c *Client) SystemRunsOn(ctx context.Context, node string, excused ...strin
 	if err != nil {
 		return nil, err
 	}
-	troubled := slices.DeleteFunc(pods, func(p corev1.Pod) bool { return podTrouble(&p) == "" || slices.Contains(excused, WorkloadName(&p)) })
+	troubled := slices.DeleteFunc(pods, func(p corev1.Pod) bool {
+		return podNotReadyReason(&p) == "" || slices.Contains(excused, WorkloadName(&p))
+	})
 	if len(troubled) == 0 {
 		return nil, nil
 	}
 	for _, p := range troubled {
 		workloads = append(workloads, WorkloadName(&p))
 	}
-	return workloads, fmt.Errorf("kube-system: %s", few(podsInTrouble(troubled)))
+	return workloads, fmt.Errorf("kube-system: %s", summarize(notReadyPods(troubled)))
 }
 
 // WorkloadName returns the name of the workload that p belongs to: the pod's name without its random suffix and
@@ -88,10 +90,10 @@ func WorkloadName(p *corev1.Pod) string {
 	return strings.TrimSuffix(name, "-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
 }
 
-// podsInTrouble returns a line with the reason for each pod that is not Ready.
-func podsInTrouble(pods []corev1.Pod) (waiting []string) {
+// notReadyPods returns a line with the reason for each pod that is not Ready.
+func notReadyPods(pods []corev1.Pod) (waiting []string) {
 	for _, p := range pods {
-		if why := podTrouble(&p); why != "" {
+		if why := podNotReadyReason(&p); why != "" {
 			waiting = append(waiting, "pod "+p.Name+": "+why)
 		}
 	}
@@ -104,8 +106,8 @@ func daemonReady(d *appsv1.DaemonSet) bool {
 		s.UpdatedNumberScheduled >= s.DesiredNumberScheduled && s.NumberReady >= s.DesiredNumberScheduled
 }
 
-// podTrouble returns why the pod is not Ready. It returns "" if the pod is Ready, terminating, complete or replaced.
-func podTrouble(p *corev1.Pod) string {
+// podNotReadyReason returns why the pod is not Ready. It returns "" if the pod is Ready, terminating, complete or replaced.
+func podNotReadyReason(p *corev1.Pod) string {
 	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || replaced(p) {
 		return ""
 	}
@@ -141,8 +143,8 @@ func replaced(p *corev1.Pod) bool {
 	return false // a static pod's owner is its Node, which nothing counts
 }
 
-// few joins the first three reasons and counts the rest.
-func few(reasons []string) string {
+// summarize joins the first three reasons and counts the rest.
+func summarize(reasons []string) string {
 	if len(reasons) > 3 {
 		reasons = append(slices.Clone(reasons[:3]), fmt.Sprintf("and %d more", len(reasons)-3))
 	}

@@ -47,7 +47,7 @@ func TestPodTrouble(t *testing.T) {
 		"a Deployment's to be":    {owned("ReplicaSet", corev1.PodPending), "not ready"},
 		"a failed static one":     {owned("Node", corev1.PodFailed), "not ready"},
 	} {
-		if got := podTrouble(&test.pod); got != test.want {
+		if got := podNotReadyReason(&test.pod); got != test.want {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
 		}
 	}
@@ -113,7 +113,7 @@ func TestFew(t *testing.T) {
 		want  string
 	}{{0, ""}, {1, "a"}, {3, "a; b; c"}, {4, "a; b; c; and 1 more"}, {6, "a; b; c; and 3 more"}} {
 		all := []string{"a", "b", "c", "d", "e", "f"}
-		if got := few(all[:test.count]); got != test.want {
+		if got := summarize(all[:test.count]); got != test.want {
 			t.Errorf("%d: %q, want %q", test.count, got, test.want)
 		}
 		if all[3] != "d" {
@@ -180,7 +180,7 @@ func TestSystemRunsOn(t *testing.T) {
 
 func TestTheAnswerOfReadyzIsToldByWhatFails(t *testing.T) {
 	said := "[+]ping ok\n[+]etcd ok\n[-]poststarthook/rbac/bootstrap-roles failed: reason withheld\n[-]autoregister-completion failed: reason withheld\nreadyz check failed\n"
-	if got := few(failingChecks(said)); got != "rbac/bootstrap-roles; autoregister-completion" {
+	if got := summarize(failingChecks(said)); got != "rbac/bootstrap-roles; autoregister-completion" {
 		t.Errorf("got %q", got)
 	}
 	if got := failingChecks("Unauthorized"); len(got) > 0 {

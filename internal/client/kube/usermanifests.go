@@ -94,8 +94,8 @@ func OtherTools(o *unstructured.Unstructured) []string {
 	return slices.DeleteFunc(Appliers(o), func(name string) bool { return name == UserManager || name == kubectlManager || name == "kubectl" })
 }
 
-// opposed returns those managers that own fields to which o gives other values. It finds them with an unforced dry run.
-func (c *Client) opposed(ctx context.Context, o *unstructured.Unstructured, managers []string) ([]string, error) {
+// conflictingManagers returns those managers that own fields to which o gives other values. It finds them with an unforced dry run.
+func (c *Client) conflictingManagers(ctx context.Context, o *unstructured.Unstructured, managers []string) ([]string, error) {
 	_, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: c.manager(), DryRun: []string{metav1.DryRunAll}})
 	if err != nil && !apierrors.IsConflict(err) {
 		return nil, fmt.Errorf("apply %s: %w", ID(o), err)

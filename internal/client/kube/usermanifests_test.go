@@ -75,7 +75,7 @@ func TestSecretsAreHidden(t *testing.T) {
 		o.Object["data"] = map[string]any{"password": password, "user": "shop"}
 		return o
 	}
-	before, after, err := texts(secret("hunter2"), secret("hunter3"))
+	before, after, err := renderDiff(secret("hunter2"), secret("hunter3"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestSecretsAreHidden(t *testing.T) {
 	if !strings.Contains(before, "password: (hidden)\n") || !strings.Contains(after, "password: (hidden, another value)\n") || !strings.Contains(after, "user: (hidden)\n") {
 		t.Errorf("got\n%s\n%s", before, after)
 	}
-	created, _, err := texts(secret("hunter2"), nil)
+	created, _, err := renderDiff(secret("hunter2"), nil)
 	if err != nil || strings.Contains(created, "hunter2") {
 		t.Errorf("%v\n%s", err, created)
 	}

@@ -11,7 +11,7 @@ import (
 
 // Version returns the API server's version, without "v". Any authenticated user may read it.
 func (c *Client) Version(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	text, err := c.Typed.Discovery().RESTClient().Get().AbsPath("/version").DoRaw(ctx)
 	if err != nil {

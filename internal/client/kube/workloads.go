@@ -74,5 +74,5 @@ func (c *Client) Available(ctx context.Context, o *unstructured.Unstructured) er
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%d of %d pods are available; %s", has, wants, cmp.Or(why, few(podsInTrouble(pods.Items)), "the others are not there yet"))
+	return fmt.Errorf("%d of %d pods are available; %s", has, wants, cmp.Or(why, summarize(notReadyPods(pods.Items)), "the others are not there yet"))
 }

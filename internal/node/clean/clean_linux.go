@@ -42,13 +42,13 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	}
 	if inv.Cluster != "" || len(inv.Entries) > 0 || c.Force {
 		if inv.Found == nil {
-			inv.Found = &inventory.Found{}
+			inv.Found = &inventory.Baseline{}
 		}
-		if err := takeApart(ctx, m, inv, c); err != nil {
+		if err := tearDown(ctx, m, inv, c); err != nil {
 			return err
 		}
 		// The inventory must not go before the files that it lists.
-		if err := syncPlaces(m, inventory.Places()...); err != nil {
+		if err := syncPlaces(m, inventory.ClusterPaths()...); err != nil {
 			return err
 		}
 	}
@@ -67,8 +67,8 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	return nil
 }
 
-// takeApart stops everything that runs, and then deletes the files that it ran from.
-func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.Cleaning) error {
+// tearDown stops everything that runs, and then deletes the files that it ran from.
+func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.Cleaning) error {
 	p := resource.NewPass(m, inv, node.State{})
 	// Pods come back while the units run, and files are in use while pods do.
 	if err := step(p, "units", func() error { return releaseAll(ctx, p, func(e *inventory.Entry) bool { return kindOf(e) == "unit" }) }); err != nil {
@@ -85,14 +85,14 @@ func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory,
 		step(p, "packet filter", func() error { return removeRules(ctx, m) }),
 		step(p, "IP sets", func() error { return removeSets(ctx, m) }),
 		step(p, "cgroups", func() error { return removeCgroups(ctx, m) }),
-		step(p, "drills", func() error { return fault.EmptyIfFilled(ctx, m) }), // moving etcd's data may take some room
+		step(p, "drills", func() error { return fault.FreeDiskIfFilled(ctx, m) }), // moving etcd's data may take some room
 	)
 	// The steps that follow delete files, so etcd's data must be safe first.
 	if unsafe := step(p, "etcd data", func() error {
 		if err := etcddata.PutAside(m, c.Purge); err != nil {
 			return err
 		}
-		return etcddata.GiveAsideToRoot(m)
+		return etcddata.ChownAsideToRoot(m)
 	}); unsafe != nil {
 		return errors.Join(err, unsafe)
 	}
@@ -129,7 +129,7 @@ func releaseAll(ctx context.Context, p *resource.Pass, pick func(*inventory.Entr
 		if !pick(e) {
 			continue
 		}
-		if _, err := p.Release(ctx, e); err != nil {
+		if _, err := p.Remove(ctx, e); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", e.ID, err))
 		}
 	}

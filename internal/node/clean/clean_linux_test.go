@@ -18,7 +18,7 @@ import (
 )
 
 func TestCleanLeavesTheMachineAsItWas(t *testing.T) {
-	nodetest.OwnNetwork(t)
+	nodetest.UnshareNetwork(t)
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/theirs", "theirs")
 	nodetest.Write(t, m, "/etc/fstab", "/dev/sda1 / ext4 defaults 0 1\n/dev/sda2 none swap sw 0 0\n")
@@ -79,7 +79,7 @@ func TestCleanRefusesAnotherNode(t *testing.T) {
 }
 
 func TestCleanMovesEtcdsDataAside(t *testing.T) {
-	nodetest.OwnNetwork(t)
+	nodetest.UnshareNetwork(t)
 	m := nodetest.New(t)
 	convergetest.Converge(t, m, nodetest.State(nodetest.Dir("/var/lib/etcd")))
 	nodetest.Write(t, m, "/var/lib/etcd/member/wal", "data")

@@ -22,7 +22,7 @@ import (
 // removePlaces empties the directories that the cluster has filled, unless they were in use before Slipway.
 func removePlaces(p *resource.Pass) error {
 	var errs []error
-	for _, place := range inventory.Places() {
+	for _, place := range inventory.ClusterPaths() {
 		was := p.Inventory.Found.Places[place]
 		if place == "/run/netns" { // anybody may have come to keep network namespaces there meanwhile
 			errs = append(errs, removeOurs(p, place))
@@ -33,7 +33,7 @@ func removePlaces(p *resource.Pass) error {
 			continue
 		}
 		if why := sharedBecause(p, place); why != "" {
-			if inventory.PlaceState(p.Machine, place) == inventory.Used {
+			if inventory.PathState(p.Machine, place) == inventory.Used {
 				p.Emit(event.Event{Kind: event.Warning, Subject: place, Message: why + ": left, except for Slipway's own files"})
 			}
 			errs = append(errs, removeOurs(p, place))
@@ -104,7 +104,7 @@ func keptDirs(p *resource.Pass) []string {
 	kept := []string{machine.Resolve(p.Path(layout.Removed)), machine.Resolve(p.Path(layout.Etcd))}
 	for _, e := range p.Inventory.Entries {
 		dir, isDir := strings.CutPrefix(e.ID, "dir ")
-		inPlace := slices.ContainsFunc(inventory.Places(), func(place string) bool { return machine.Within(dir, place) })
+		inPlace := slices.ContainsFunc(inventory.ClusterPaths(), func(place string) bool { return machine.Within(dir, place) })
 		if isDir && !inPlace {
 			kept = append(kept, machine.Resolve(p.Path(dir)))
 		}

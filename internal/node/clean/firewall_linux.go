@@ -22,7 +22,7 @@ import (
 // removeRules removes packet filter rules without any program of the machine's, except for those
 // of the old iptables, which only its own program can edit.
 func removeRules(ctx context.Context, m machine.Machine) error {
-	k, err := kernel.Running(m)
+	k, err := kernel.Current(m)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func removeNftables() error {
 		return err
 	}
 	for _, t := range tables {
-		if network.OurTable(t.Name) || t.Name == fault.SeverTable {
+		if network.IsClusterTable(t.Name) || t.Name == fault.IsolateTable {
 			c.DelTable(t)
 			continue
 		}
@@ -70,7 +70,7 @@ func removeChains(c *nftables.Conn, t *nftables.Table, chains []*nftables.Chain)
 	ours, others := 0, 0
 	var jumps []*nftables.Rule
 	for _, ch := range chains {
-		if network.OurChain(ch.Name) {
+		if network.IsClusterChain(ch.Name) {
 			ours++
 			continue
 		}
@@ -106,7 +106,7 @@ func removeChains(c *nftables.Conn, t *nftables.Table, chains []*nftables.Chain)
 	// All are emptied before any is removed, for they jump to each other.
 	for _, remove := range []func(*nftables.Chain){c.FlushChain, c.DelChain} {
 		for _, ch := range chains {
-			if network.OurChain(ch.Name) {
+			if network.IsClusterChain(ch.Name) {
 				remove(ch)
 			}
 		}
@@ -117,7 +117,7 @@ func removeChains(c *nftables.Conn, t *nftables.Table, chains []*nftables.Chain)
 func jumpsToOurs(r *nftables.Rule) bool {
 	return slices.ContainsFunc(r.Exprs, func(e expr.Any) bool {
 		v, ok := e.(*expr.Verdict)
-		return ok && network.OurChain(v.Chain)
+		return ok && network.IsClusterChain(v.Chain)
 	})
 }
 
@@ -138,7 +138,7 @@ func removeLegacy(ctx context.Context, m machine.Machine, names, program string)
 	dropped := false
 	for lines.Scan() {
 		line := lines.Text()
-		if slices.ContainsFunc(strings.Fields(line), func(word string) bool { return network.OurChain(strings.TrimPrefix(word, ":")) }) {
+		if slices.ContainsFunc(strings.Fields(line), func(word string) bool { return network.IsClusterChain(strings.TrimPrefix(word, ":")) }) {
 			dropped = true
 			continue
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 func TestCleanRemovesOurRulesAndLinksOnly(t *testing.T) {
-	nodetest.OwnNetwork(t)
+	nodetest.UnshareNetwork(t)
 	c, err := nftables.New()
 	if err != nil {
 		t.Fatal(err)

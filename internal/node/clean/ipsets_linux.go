@@ -14,12 +14,12 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// setPatience is how long the kernel may take to release an IP set after the last rule that used it is gone.
-const setPatience = 10 * time.Second
+// ipsetTimeout is how long the kernel may take to release an IP set after the last rule that used it is gone.
+const ipsetTimeout = 10 * time.Second
 
 // removeSets removes kube-proxy's sets, as soon as no rule uses them any more.
 func removeSets(ctx context.Context, m machine.Machine) error {
-	k, err := kernel.Running(m)
+	k, err := kernel.Current(m)
 	if err != nil || !k.Has("ip_set") {
 		return err // to ask would load the module
 	}
@@ -33,7 +33,7 @@ func removeSets(ctx context.Context, m machine.Machine) error {
 			continue
 		}
 		var busy error
-		err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, setPatience, true, func(context.Context) (bool, error) {
+		err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, ipsetTimeout, true, func(context.Context) (bool, error) {
 			busy = netlink.IpsetDestroy(s.SetName)
 			return busy == nil, nil
 		})

@@ -19,7 +19,7 @@ const podVolume = layout.Kubelet + "/pods/1/volumes/claim"
 // runCluster installs on m, and starts a pod whose claim has a file.
 func runCluster(t *testing.T, m machine.Machine) {
 	t.Helper()
-	nodetest.OwnNetwork(t)
+	nodetest.UnshareNetwork(t)
 	convergetest.Converge(t, m, nodetest.State(nodetest.Dir("/var/lib/volumes"), nodetest.Dir(layout.Etcd), nodetest.Dir(layout.Kubelet)))
 	nodetest.Write(t, m, layout.EtcdWAL+"/0.wal", "log")
 	nodetest.Write(t, m, layout.Containerd+"/layer", "layer")

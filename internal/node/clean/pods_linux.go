@@ -22,7 +22,7 @@ import (
 // killPods ends what runs in pods, then containerd's shims, which watch over it.
 func killPods(ctx context.Context, m machine.Machine) error {
 	signal := syscall.SIGTERM
-	deadline := time.Now().Add(pods.Grace)
+	deadline := time.Now().Add(pods.TerminationGrace)
 	for sent := false; ; {
 		pids, err := pods.CgroupProcesses(m, "")
 		if err != nil {
@@ -43,7 +43,7 @@ func killPods(ctx context.Context, m machine.Machine) error {
 			if signal == syscall.SIGKILL {
 				return errors.New("processes of pods do not end: restart the machine and run this again")
 			}
-			signal, deadline = syscall.SIGKILL, time.Now().Add(pods.Grace)
+			signal, deadline = syscall.SIGKILL, time.Now().Add(pods.TerminationGrace)
 		}
 		select {
 		case <-ctx.Done():

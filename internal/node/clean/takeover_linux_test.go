@@ -13,7 +13,7 @@ import (
 // TestTakenOverMachine: what kubeadm had there is copied aside before it is replaced, and taking the cluster off neither brings
 // it back nor leaves anything of it; what is the owner's comes back.
 func TestTakenOverMachine(t *testing.T) {
-	nodetest.OwnNetwork(t)
+	nodetest.UnshareNetwork(t)
 	m := nodetest.New(t)
 	for path, text := range map[string]string{
 		"/etc/kubernetes/manifests/etcd.yaml": "kubeadm's etcd", "/etc/kubernetes/manifests/mine.yaml": "a pod of the owner's",

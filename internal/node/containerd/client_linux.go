@@ -45,8 +45,8 @@ func Dial(m machine.Machine) (Client, error) {
 // Close ends the connection.
 func (c Client) Close() { _ = c.conn.Close() }
 
-// Pods returns the CRI runtime service, through which the kubelet runs pods.
-func (c Client) Pods() runtimeapi.RuntimeServiceClient {
+// CRI returns the CRI runtime service, through which the kubelet runs pods.
+func (c Client) CRI() runtimeapi.RuntimeServiceClient {
 	return runtimeapi.NewRuntimeServiceClient(c.conn)
 }
 

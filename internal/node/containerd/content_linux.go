@@ -31,8 +31,8 @@ func ContentPath(m machine.Machine, digest string) string {
 	return m.Path(contentDir, "blobs/sha256", strings.TrimPrefix(digest, "sha256:"))
 }
 
-// Stored reports whether containerd's content store has a file for the blob. containerd need not run.
-func Stored(m machine.Machine, digest string) bool {
+// HasBlob reports whether containerd's content store has a file for the blob. containerd need not run.
+func HasBlob(m machine.Machine, digest string) bool {
 	_, err := os.Stat(ContentPath(m, digest))
 	return err == nil
 }

@@ -77,9 +77,9 @@ func (c Client) Remove(ctx context.Context, ref string) error {
 	return err
 }
 
-// Forget deletes the image reference ref. If last is set, it also deletes all other references to the manifest digest,
+// RemoveWithAliases deletes the image reference ref. If last is set, it also deletes all other references to the manifest digest,
 // such as those that containerd added for the kubelet.
-func (c Client) Forget(ctx context.Context, ref, manifest string, last bool) error {
+func (c Client) RemoveWithAliases(ctx context.Context, ref, manifest string, last bool) error {
 	if err := c.Remove(ctx, ref); err != nil || !last {
 		return err
 	}

@@ -15,19 +15,19 @@ import (
 func Adjust(ctx context.Context, m machine.Machine, s node.State) error {
 	s.Part = true
 	return converge(ctx, m, s, nothing, func() error {
-		last, err := last(m)
+		last, err := readLast(m)
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // there is nothing that it could go back to
 		}
 		if err != nil {
 			return err
 		}
-		return writeLast(m, with(last, s.Resources))
+		return writeLast(m, withResources(last, s.Resources))
 	})
 }
 
-// with returns s with resources replacing those of the same IDs, or appended.
-func with(s node.State, resources []node.Resource) node.State {
+// withResources returns s with resources replacing those of the same IDs, or appended.
+func withResources(s node.State, resources []node.Resource) node.State {
 	s.Resources = slices.Clone(s.Resources)
 	for _, r := range resources {
 		if i := slices.IndexFunc(s.Resources, func(o node.Resource) bool { return o.ID() == r.ID() }); i >= 0 {

@@ -20,7 +20,7 @@ import (
 // apply deletes orphans and makes resources, in order.
 func apply(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State, total int) error {
 	p := resource.NewPass(m, inv, s)
-	defer p.ForgetImages()
+	defer p.ResetImages()
 	done := 0
 	report := func(id string, a node.Action, reason string) {
 		done++
@@ -90,7 +90,7 @@ func deleteOrphans(ctx context.Context, p *resource.Pass, orphans []*inventory.E
 		if !pick(e) {
 			continue
 		}
-		gone, err := p.Release(ctx, e)
+		gone, err := p.Remove(ctx, e)
 		if err != nil {
 			return fmt.Errorf("delete %s: %w", e.ID, err)
 		}

@@ -23,7 +23,7 @@ func ReplaceOriginal(ctx context.Context, m machine.Machine) error {
 		return err
 	}
 	inv.Cluster = node.OriginalID(inv.Cluster)
-	s, err := last(m)
+	s, err := readLast(m)
 	if err == nil {
 		s.Cluster = inv.Cluster
 		err = writeLast(m, s)

@@ -25,7 +25,7 @@ func Converge(ctx context.Context, m machine.Machine, s node.State) error {
 	if s.Part {
 		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)
 	}
-	return converge(ctx, m, s, nothing, func() error { return keepLast(m, s) })
+	return converge(ctx, m, s, nothing, func() error { return commitState(m, s) })
 }
 
 func nothing() error { return nil }
@@ -77,10 +77,10 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 	p := resource.NewPass(m, inv, s)
 	inv.Cluster, inv.ClusterName, inv.Node = s.Cluster, cmp.Or(s.ClusterName, inv.ClusterName), s.Node
 	if inv.Found == nil {
-		inv.Found = inventory.Look(m)
+		inv.Found = inventory.RecordBaseline(m)
 		if s.TakeOver {
 			inventory.Inherit(m, inv.Found)
-			if err := inventory.KeepBelongings(m, s.Cluster); err != nil {
+			if err := inventory.BackUpKubeadmFiles(m, s.Cluster); err != nil {
 				return err
 			}
 		}
@@ -90,14 +90,14 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 		switch {
 		case e == nil:
 			e = &inventory.Entry{ID: r.ID()}
-			if err := p.Claim(ctx, r, e); err != nil {
+			if err := p.SaveOriginal(ctx, r, e); err != nil {
 				return err
 			}
 			inv.Entries = append(inv.Entries, e)
 		case e.Implied:
 			e.Implied = false
 		}
-		inv.NoteMade(m, r) // a run that was cut off may have made it
+		inv.MarkMade(m, r) // a run that was cut off may have made it
 	}
 	for _, c := range changes {
 		for _, e := range inv.Entries {

@@ -168,7 +168,7 @@ func TestAChangedBlobIsRefused(t *testing.T) {
 func TestAnOptionalSysctlThatIsAbsentIsLeft(t *testing.T) {
 	m := nodetest.New(t)
 	r := nodetest.Sysctl("net.none", "1")
-	if err := converge.Converge(context.Background(), m, nodetest.State(r)); !errors.Is(err, kernel.ErrAbsent) {
+	if err := converge.Converge(context.Background(), m, nodetest.State(r)); !errors.Is(err, kernel.ErrNoParameter) {
 		t.Errorf("%v", err)
 	}
 	r.Sysctl.Optional = true

@@ -40,8 +40,8 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 
 func diff(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) ([]node.Change, error) {
 	p := resource.NewPass(m, inv, s)
-	defer p.ForgetImages()
-	if applied, err := last(m); err == nil { // without it, the changes only hide more
+	defer p.ResetImages()
+	if applied, err := readLast(m); err == nil { // without it, the changes only hide more
 		p.Applied = applied.Resources
 	}
 	deletes, err := orphanChanges(p, s)
@@ -64,13 +64,13 @@ func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 		switch kind {
 		case "dir":
 			// One that still holds something of somebody's stays.
-			if !e.Created || !p.IsEmpty(name) {
+			if !e.Created || !p.IsEmptyDir(name) {
 				continue
 			}
 		case "file":
 			b, err := os.ReadFile(p.Path(name))
 			if err == nil {
-				c.Before = p.ShowFound(&node.File{Path: name, Secret: e.Secret}, b)
+				c.Before = p.RedactFound(&node.File{Path: name, Secret: e.Secret}, b)
 			}
 		}
 		changes = append(changes, c)

@@ -16,7 +16,7 @@ import (
 // Drift returns how the machine differs from its last complete state, or nil if it has none. It skips units and images,
 // because systemd or containerd may hang. It fails while a partial state is applied.
 func Drift(ctx context.Context, m machine.Machine) ([]node.Change, error) {
-	s, err := last(m)
+	s, err := readLast(m)
 	if err != nil {
 		return nil, machine.Ignore(fs.ErrNotExist, err)
 	}

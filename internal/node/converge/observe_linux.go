@@ -14,7 +14,7 @@ func Observe(ctx context.Context, m machine.Machine, ask node.Ask) (seen node.Ob
 		return seen, err
 	}
 	// Whatever fails here, the Diff that then follows tells.
-	if s, unknown := last(m); unknown == nil {
+	if s, unknown := readLast(m); unknown == nil {
 		if changes, failed := Diff(ctx, m, s); failed == nil && len(changes) == 0 {
 			seen.Settled, err = s.Digest()
 		}

@@ -19,12 +19,12 @@ import (
 // secrets.
 func lastPath(m machine.Machine) string { return m.Path(layout.Home, "last.json") }
 
-// keepLast records s as the last complete state, and deletes what was kept for a revert.
-func keepLast(m machine.Machine, s node.State) error {
+// commitState records s as the last complete state, and deletes what was kept for a revert.
+func commitState(m machine.Machine, s node.State) error {
 	if err := writeLast(m, s); err != nil {
 		return err
 	}
-	if err := resource.DropAside(m); err != nil {
+	if err := resource.DeleteBinaryBackups(m); err != nil {
 		return err
 	}
 	return endPart(m)
@@ -38,8 +38,8 @@ func writeLast(m machine.Machine, s node.State) error {
 	return durable.WriteFile(lastPath(m), text, 0o600)
 }
 
-// last returns the last complete state. The error is fs.ErrNotExist if there never was one.
-func last(m machine.Machine) (s node.State, err error) {
+// readLast returns the last complete state. The error is fs.ErrNotExist if there never was one.
+func readLast(m machine.Machine) (s node.State, err error) {
 	text, err := os.ReadFile(lastPath(m))
 	if err != nil {
 		return s, err
@@ -53,7 +53,7 @@ func last(m machine.Machine) (s node.State, err error) {
 // Revert converges the machine to its last complete state, which undoes the partial states applied since. It fails if
 // there is none.
 func Revert(ctx context.Context, m machine.Machine) error {
-	s, err := last(m)
+	s, err := readLast(m)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s is not there: what this machine ran before is not known to it", lastPath(m))
 	}

@@ -23,7 +23,7 @@ func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
 		return err
 	}
 	defer release()
-	s, err := last(m)
+	s, err := readLast(m)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(s.Spared) == 0 {
 		return nil
 	}

@@ -18,12 +18,12 @@ func asOwner(m machine.Machine, do func() error) error {
 		return err
 	}
 	user, group := files.Owner(info)
-	return as(user, group, do)
+	return asUser(user, group, do)
 }
 
-// as calls do with the effective user and group of the whole process changed. The real user stays root, so it can
+// asUser calls do with the effective user and group of the whole process changed. The real user stays root, so it can
 // switch back.
-func as(user, group int, do func() error) (err error) {
+func asUser(user, group int, do func() error) (err error) {
 	was, wasGroup := os.Geteuid(), os.Getegid()
 	if user == was {
 		return do()

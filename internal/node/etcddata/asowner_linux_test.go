@@ -22,7 +22,7 @@ func TestAsOwner(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := asOwner(m, func() error {
-		inner := as(0, 0, func() error { return os.Chmod(secret, 0o400) })
+		inner := asUser(0, 0, func() error { return os.Chmod(secret, 0o400) })
 		if inner != nil {
 			t.Errorf("root within: %v", inner)
 		}

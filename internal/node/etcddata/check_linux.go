@@ -25,7 +25,7 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 		return s, nil
 	}
 	s.Data = true
-	err = onCopy(ctx, m, 1, func(t *trial) error {
+	err = withTrial(ctx, m, 1, func(t *trial) error {
 		s.Last = t.last
 		is, err := t.client.Status(ctx)
 		if err != nil {
@@ -34,7 +34,7 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 		s.Revision = is.Revision
 		s.Written, err = t.client.LastWrite(ctx)
 		return err
-	}, func(t string) { s.Revision, _ = etcd.RevisionOf(t) }) // it is broken, and this may be, too
+	}, func(t string) { s.Revision, _ = etcd.ReadRevision(t) }) // it is broken, and this may be, too
 	if broken := new(brokenError); errors.As(err, &broken) {
 		s.Broken = broken.why
 	} else if err != nil && ctx.Err() == nil {
@@ -46,7 +46,7 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 // Snapshot writes a snapshot of the member's data into to. It starts a temporary etcd from a copy of the data, so it
 // needs neither quorum nor a running member.
 func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
-	return onCopy(ctx, m, 3, func(t *trial) error {
+	return withTrial(ctx, m, 3, func(t *trial) error {
 		path := filepath.Join(t.dir, "snapshot.db")
 		if _, err := t.client.Take(ctx, path); err != nil {
 			return err
@@ -60,15 +60,15 @@ func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
 	}, nil)
 }
 
-// onCopy starts etcd from a copy of the data and calls use. If etcd does not start, it calls broken, unless that is
+// withTrial starts etcd from a copy of the data and calls use. If etcd does not start, it calls broken, unless that is
 // nil, with the path of the copied database. The disk must have room times the size of the data free.
-func onCopy(ctx context.Context, m machine.Machine, room int64, use func(*trial) error, broken func(database string)) error {
+func withTrial(ctx context.Context, m machine.Machine, room int64, use func(*trial) error, broken func(database string)) error {
 	return asOwner(m, func() error {
 		dir, err := scratch.New(m.Path(layout.Etcd), trialPrefix)
 		if err != nil {
 			return err
 		}
-		t, err := try(ctx, m, dir.Path(""), "copy", room)
+		t, err := startTrial(ctx, m, dir.Path(""), "copy", room)
 		if err == nil {
 			err = errors.Join(use(t), t.kill())
 		} else if broken != nil {

@@ -18,15 +18,15 @@ import (
 // What etcd does to its disk with each write, as its manual measures disks: small pieces are appended to a file, each synced.
 // https://etcd.io/docs/v3.6/op-guide/hardware/#disks
 const (
-	syncPiece  = 2300 // bytes
-	syncMost   = 300  // pieces
-	syncWithin = time.Second
-	syncLeast  = 5 // of fewer nothing can be said but by how much time they took
+	syncPiece    = 2300 // bytes
+	syncMost     = 300  // pieces
+	syncDuration = time.Second
+	syncLeast    = 5 // of fewer nothing can be said but by how much time they took
 )
 
-// SyncTime returns the 99th percentile of the time to append to a file and sync it, on the disk for etcd's data. It
+// MeasureFsync returns the 99th percentile of the time to append to a file and sync it, on the disk for etcd's data. It
 // takes about a second, and leaves no file behind.
-func SyncTime(m machine.Machine) (time.Duration, error) {
+func MeasureFsync(m machine.Machine) (time.Duration, error) {
 	dir := m.Path(layout.Etcd)
 	for {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
@@ -61,7 +61,7 @@ func SyncTime(m machine.Machine) (time.Duration, error) {
 
 // sample takes down how long each write takes, until there are enough of them, or their time is up and there are a few.
 func sample(now func() time.Time, write func() error) (took []time.Duration, err error) {
-	for end := now().Add(syncWithin); len(took) < syncMost && (now().Before(end) || len(took) < syncLeast); {
+	for end := now().Add(syncDuration); len(took) < syncMost && (now().Before(end) || len(took) < syncLeast); {
 		began := now()
 		if err := write(); err != nil {
 			return nil, err

@@ -49,23 +49,23 @@ func PutAside(m machine.Machine, purge bool) error {
 	return nil
 }
 
-// GiveAsideToRoot makes root the owner of all etcd data that was moved aside. The etcd user is about to be deleted, and
+// ChownAsideToRoot makes root the owner of all etcd data that was moved aside. The etcd user is about to be deleted, and
 // another user may get its ID.
-func GiveAsideToRoot(m machine.Machine) error {
+func ChownAsideToRoot(m machine.Machine) error {
 	var errs []error
 	for _, pattern := range []string{layout.Etcd + "/" + AsidePrefix + "*", layout.Removed + "/*/etcd"} {
 		found, err := filepath.Glob(m.Path(pattern))
 		errs = append(errs, err)
 		for _, path := range found {
 			aside := node.Data{Path: path, User: os.Getuid(), Group: os.Getgid()}
-			errs = append(errs, files.SetOwner(machine.Machine{}, &aside)) // the path is whole
+			errs = append(errs, files.ChownTree(machine.Machine{}, &aside)) // the path is whole
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// exchange moves the member's data aside if it is there, and renames data into its place.
-func exchange(m machine.Machine, data string, there bool) error {
+// swapIn moves the member's data aside if it is there, and renames data into its place.
+func swapIn(m machine.Machine, data string, there bool) error {
 	place := m.Path(layout.EtcdMember)
 	if there {
 		// Within the same disk, and by the name under which destroy, too, leaves data that cannot be made again.

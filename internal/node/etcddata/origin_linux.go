@@ -13,15 +13,15 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// mark is the content of the file [seedMark].
-type mark struct {
+// originRecord is the content of the file [originFile].
+type originRecord struct {
 	ID string `json:"id"`
 }
 
 // Origin reports whether the machine has etcd data, whether etcd runs, and which restore or recovery made the data.
 func Origin(m machine.Machine) (node.EtcdOrigin, error) {
 	var out node.EtcdOrigin
-	running, err := pods.ProcessesRunning(m, []string{"etcd"})
+	running, err := pods.ProcessesByName(m, []string{"etcd"})
 	if err != nil {
 		return out, err
 	}
@@ -30,19 +30,19 @@ func Origin(m machine.Machine) (node.EtcdOrigin, error) {
 		return out, machine.Ignore(fs.ErrNotExist, err)
 	}
 	out.Member = true
-	out.ID, err = markIn(m.Path(layout.EtcdMember))
+	out.ID, err = readOrigin(m.Path(layout.EtcdMember))
 	return out, err
 }
 
-// markIn returns the ID of the restore or recovery that made the data in member, or "" if there is none.
-func markIn(member string) (id string, err error) {
-	text, err := os.ReadFile(filepath.Join(member, seedMark))
+// readOrigin returns the ID of the restore or recovery that made the data in member, or "" if there is none.
+func readOrigin(member string) (id string, err error) {
+	text, err := os.ReadFile(filepath.Join(member, originFile))
 	if err != nil {
 		return "", machine.Ignore(fs.ErrNotExist, err)
 	}
-	var was mark
+	var was originRecord
 	if err := json.Unmarshal(text, &was); err != nil {
-		return "", fmt.Errorf("%s is damaged: %w", filepath.Join(member, seedMark), err)
+		return "", fmt.Errorf("%s is damaged: %w", filepath.Join(member, originFile), err)
 	}
 	return was.ID, nil
 }

@@ -36,11 +36,11 @@ func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error 
 	beside := m.Path(layout.Etcd, recoveryPrefix+v.ID)
 	return replace(ctx, m, v.ID, beside, fmt.Sprintf("is that of the only member, at revision %d", v.Revision), func() error {
 		// The mark is written last: with it the copy is whole, and the data that it was made of may be moved aside already.
-		id, err := markIn(filepath.Join(beside, "data", "member"))
+		id, err := readOrigin(filepath.Join(beside, "data", "member"))
 		if err != nil || id == v.ID {
 			return err
 		}
-		return asOwner(m, func() error { return makeAlone(ctx, m, v, beside) })
+		return asOwner(m, func() error { return buildSingleMember(ctx, m, v, beside) })
 	})
 }
 
@@ -57,13 +57,13 @@ func deleteRecoveryCopies(ctx context.Context, m machine.Machine) error {
 	return err
 }
 
-// makeAlone builds the recovered data in the directory beside, and marks it with the recovery's ID.
-func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, beside string) error {
+// buildSingleMember builds the recovered data in the directory beside, and marks it with the recovery's ID.
+func buildSingleMember(ctx context.Context, m machine.Machine, v node.EtcdRecovery, beside string) error {
 	if err := errors.Join(rmtree.RemoveAll(beside), os.MkdirAll(beside, 0o700)); err != nil { // of a run that was cut off
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "copying it, and starting etcd from the copy alone"})
-	t, err := try(ctx, m, beside, v.Member, 1)
+	t, err := startTrial(ctx, m, beside, v.Member, 1)
 	if err != nil {
 		return err
 	}
@@ -73,20 +73,20 @@ func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, besi
 	if found, err := filepath.Glob(filepath.Join(t.member(), "snap", "*.snap")); err != nil || len(found) == 0 {
 		return errors.Join(fmt.Errorf("etcd kept no snapshot in %s: whoever joined later would get another revision", t.member()), err)
 	}
-	if err := etcd.Advance(t.database(), v.Revision); err != nil {
+	if err := etcd.BumpRevision(t.database(), v.Revision); err != nil {
 		return err
 	}
-	return seal(t.member(), v.ID)
+	return writeOrigin(t.member(), v.ID)
 }
 
-// seal syncs the data to disk, and then records in it the ID of the operation that made it.
-func seal(member, id string) error {
+// writeOrigin syncs the data to disk, and then records in it the ID of the operation that made it.
+func writeOrigin(member, id string) error {
 	if err := durable.SyncFS(member); err != nil {
 		return fmt.Errorf("write %s to its disk: %w", member, err)
 	}
-	text, err := json.Marshal(mark{id})
+	text, err := json.Marshal(originRecord{id})
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(filepath.Join(member, seedMark), text, 0o600)
+	return durable.WriteFile(filepath.Join(member, originFile), text, 0o600)
 }

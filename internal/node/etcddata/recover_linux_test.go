@@ -91,7 +91,7 @@ func TestRevive(t *testing.T) {
 	if left, err := filepath.Glob(best.Path(layout.Etcd, "[^rm]*")); err != nil || len(left) > 0 || len(movedAside(t, best.Machine)) != 1 {
 		t.Errorf("beside the data are %q and %d that were moved aside, %v", left, len(movedAside(t, best.Machine)), err)
 	}
-	if strange, err := files.WrongOwner(best.Machine, &node.Data{Path: layout.EtcdMember, User: etcdUser, Group: etcdGroup}); err != nil || strange != "" {
+	if strange, err := files.FindWrongOwner(best.Machine, &node.Data{Path: layout.EtcdMember, User: etcdUser, Group: etcdGroup}); err != nil || strange != "" {
 		t.Errorf("etcd may not read its data: %s, %v", strange, err)
 	}
 	best.start(initial, "new")

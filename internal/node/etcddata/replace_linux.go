@@ -37,7 +37,7 @@ func replace(ctx context.Context, m machine.Machine, id, beside, done string, bu
 	if err := build(); err != nil {
 		return err
 	}
-	if err := exchange(m, filepath.Join(beside, "data", "member"), was.Member); err != nil {
+	if err := swapIn(m, filepath.Join(beside, "data", "member"), was.Member); err != nil {
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: done})

@@ -20,8 +20,8 @@ import (
 
 const (
 	etcdutl = layout.Programs + "/etcdutl"
-	// seedMark names the file inside the data that says which restore or recovery made it. etcd ignores the file.
-	seedMark = "slipway-restore.json"
+	// originFile names the file inside the data that says which restore or recovery made it. etcd ignores the file.
+	originFile = "slipway-restore.json"
 )
 
 // Restore replaces the machine's etcd data with the snapshot that it reads from r. It builds the new data first, and
@@ -88,5 +88,5 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestore,
 	if err := files.ReplaceOwn(filepath.Join(member, filepath.Base(s.Mark.Path)), s.Mark.Content); err != nil {
 		return err
 	}
-	return seal(member, s.ID)
+	return writeOrigin(member, s.ID)
 }

@@ -148,7 +148,7 @@ func TestSeedRefuses(t *testing.T) {
 	withEtcdutl(t, m, "echo no space left >&2; exit 1")
 	wants(Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")), "no space left")
 
-	etcd := nodetest.Pod(t, m, "etcd")
+	etcd := nodetest.StartPod(t, m, "etcd")
 	wants(Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")), "etcd runs")
 	if got := origin(t, m); !got.Running || got.ID != "" {
 		t.Errorf("it has %+v", got)

@@ -17,10 +17,10 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Find reports whether the member's data is present, missing, moved aside, another member's, or never existed. It
+// State reports whether the member's data is present, missing, moved aside, another member's, or never existed. It
 // compares the marker files on disk with those that the inventory lists.
-func Find(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
-	marks, err := Marks(m, layout.EtcdMember)
+func State(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
+	marks, err := Markers(m, layout.EtcdMember)
 	if err != nil {
 		return "", err
 	}
@@ -45,7 +45,7 @@ func Find(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
 		return node.NoEtcdData, nil
 	}
 	for _, place := range []string{AsidePrefix + "*", AsidePrefix + "*/member"} {
-		aside, err := Marks(m, filepath.Join(layout.Etcd, place))
+		aside, err := Markers(m, filepath.Join(layout.Etcd, place))
 		if err != nil {
 			return "", err
 		}
@@ -65,9 +65,9 @@ func HasLog(m machine.Machine) bool {
 	return slices.ContainsFunc(list, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".wal") })
 }
 
-// Marks returns the names of the marker files in folder. A marker shows which member the data in its directory belongs
+// Markers returns the names of the marker files in folder. A marker shows which member the data in its directory belongs
 // to. See [layout.EtcdMark].
-func Marks(m machine.Machine, folder string) ([]string, error) {
+func Markers(m machine.Machine, folder string) ([]string, error) {
 	found, err := filepath.Glob(m.Path(folder, filepath.Base(layout.EtcdMark)+strings.Repeat("[0-9a-f]", 16)))
 	for i := range found {
 		found[i] = filepath.Base(found[i])

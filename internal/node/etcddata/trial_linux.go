@@ -19,10 +19,10 @@ import (
 )
 
 const (
-	// trialWithin is how long etcd may take to start from a copy, and to end. With a large database on a busy machine that is minutes.
-	trialWithin = 5 * time.Minute
-	trialPoll   = 200 * time.Millisecond
-	copyTries   = 5
+	// trialTimeout is how long etcd may take to start from a copy, and to end. With a large database on a busy machine that is minutes.
+	trialTimeout = 5 * time.Minute
+	trialPoll    = 200 * time.Millisecond
+	copyTries    = 5
 	// Sockets in its working directory: etcd wants a host and a port in each URL, and takes both for the name of the file.
 	trialClient, trialPeer = "client:1", "peer:1"
 )
@@ -42,15 +42,15 @@ type brokenError struct{ why string }
 
 func (e *brokenError) Error() string { return e.why }
 
-// try copies the data into dir and starts etcd from it, with all entries of its log committed. The error is a
+// startTrial copies the data into dir and starts etcd from it, with all entries of its log committed. The error is a
 // *brokenError if the data is at fault. Call it as the data's owner.
-func try(ctx context.Context, m machine.Machine, dir, name string, room int64) (*trial, error) {
+func startTrial(ctx context.Context, m machine.Machine, dir, name string, room int64) (*trial, error) {
 	t := &trial{dir: dir, ended: make(chan struct{})}
 	if err := copyData(ctx, m, t.member(), room); err != nil {
 		return nil, err
 	}
 	var err error
-	if t.last, err = etcd.CommitLog(filepath.Join(t.member(), "wal")); err != nil {
+	if t.last, err = etcd.CommitWAL(filepath.Join(t.member(), "wal")); err != nil {
 		return nil, &brokenError{err.Error()}
 	}
 	log, err := os.OpenFile(filepath.Join(dir, "log"), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
@@ -69,7 +69,7 @@ func try(ctx context.Context, m machine.Machine, dir, name string, room int64) (
 	t.cmd.Stdout, t.cmd.Stderr = log, log
 	t.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL, Cloneflags: syscall.CLONE_NEWNET,
 		Credential: &syscall.Credential{Uid: uint32(os.Geteuid()), Gid: uint32(os.Getegid())}}
-	if err := as(0, 0, t.cmd.Start); err != nil { // a network is root's to make
+	if err := asUser(0, 0, t.cmd.Start); err != nil { // a network is root's to make
 		return nil, fmt.Errorf("start etcd from a copy of its data: %w", err)
 	}
 	go func() {
@@ -77,7 +77,7 @@ func try(ctx context.Context, m machine.Machine, dir, name string, room int64) (
 		defer close(t.ended)
 		_ = t.cmd.Wait() // how it ended is told by its state
 	}()
-	if err := t.serve(ctx); err != nil {
+	if err := t.waitReady(ctx); err != nil {
 		return nil, errors.Join(err, t.kill())
 	}
 	return t, nil
@@ -87,31 +87,31 @@ func (t *trial) member() string { return filepath.Join(t.dir, "data", "member") 
 
 func (t *trial) database() string { return filepath.Join(t.member(), "snap", "db") }
 
-// serve waits until etcd serves.
-func (t *trial) serve(ctx context.Context) (err error) {
+// waitReady waits until etcd serves.
+func (t *trial) waitReady(ctx context.Context) (err error) {
 	if t.client, err = etcd.ConnectSocket(filepath.Join(t.dir, trialClient)); err != nil {
 		return err
 	}
-	for deadline := time.Now().Add(trialWithin); ; {
+	for deadline := time.Now().Add(trialTimeout); ; {
 		err := t.client.Voting(ctx)
 		if err == nil {
 			return nil
 		}
 		select {
 		case <-t.ended:
-			return t.lastWords()
+			return t.exitError()
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		case <-time.After(trialPoll):
 		}
 		if time.Now().After(deadline) {
-			return fmt.Errorf("etcd did not start from a copy of its data within %s: %w", trialWithin, err)
+			return fmt.Errorf("etcd did not start from a copy of its data within %s: %w", trialTimeout, err)
 		}
 	}
 }
 
-// lastWords returns why etcd exited by itself.
-func (t *trial) lastWords() error {
+// exitError returns why etcd exited by itself.
+func (t *trial) exitError() error {
 	log, err := os.ReadFile(filepath.Join(t.dir, "log"))
 	if err != nil {
 		return err
@@ -154,7 +154,7 @@ func (t *trial) stop() error {
 	select {
 	case <-t.ended:
 		return t.client.Close()
-	case <-time.After(trialWithin):
+	case <-time.After(trialTimeout):
 		return errors.Join(errors.New("etcd did not end"), t.kill())
 	}
 }

@@ -31,17 +31,17 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 	f := node.Facts{
 		Time: time.Now(), Arch: runtime.GOARCH, CPUs: runtime.NumCPU(),
 		Cluster: inv.Cluster, Node: inv.Node,
-		MachineID: m.Line("/etc/machine-id"),
-		BootID:    m.Line("/proc/sys/kernel/random/boot_id"),
+		MachineID: m.FirstLine("/etc/machine-id"),
+		BootID:    m.FirstLine("/proc/sys/kernel/random/boot_id"),
 		OS:        osName(m),
 		Systemd:   systemdAnswers(ctx, m),
 		Container: container(m),
-		Roots:     roots(m),
+		Roots:     caBundle(m),
 	}
 	if f.Hostname, err = os.Hostname(); err != nil {
 		return f, err
 	}
-	k, err := kernel.Running(m)
+	k, err := kernel.Current(m)
 	if err != nil {
 		return f, err
 	}
@@ -62,7 +62,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 		return f, err
 	}
 	if ask.Sync && inv.Cluster == "" {
-		if f.SyncTime, err = etcddata.SyncTime(m); err != nil {
+		if f.SyncTime, err = etcddata.MeasureFsync(m); err != nil {
 			return f, err
 		}
 	}
@@ -96,7 +96,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 		}
 	}
 	f.ClusterName, f.Certificates = inv.ClusterName, certificates(m, ask.Certificates)
-	if f.EtcdData, err = etcddata.Find(m, inv); err != nil {
+	if f.EtcdData, err = etcddata.State(m, inv); err != nil {
 		return f, err
 	}
 	if ask.Volumes != "" {

@@ -111,12 +111,12 @@ func TestResolver(t *testing.T) {
 
 func TestRoots(t *testing.T) {
 	m := nodetest.New(t)
-	if got := roots(m); got != "" {
+	if got := caBundle(m); got != "" {
 		t.Errorf("%q on a machine without any", got)
 	}
 	nodetest.Write(t, m, "/etc/ssl/cert.pem", "-----BEGIN CERTIFICATE-----\n")
 	nodetest.Write(t, m, "/etc/ssl/certs/ca-certificates.crt", "") // of a package that is half there
-	if got := roots(m); got != "/etc/ssl/cert.pem" {
+	if got := caBundle(m); got != "/etc/ssl/cert.pem" {
 		t.Errorf("%q", got)
 	}
 }

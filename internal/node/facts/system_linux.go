@@ -25,7 +25,7 @@ func osName(m machine.Machine) string {
 
 // systemdAnswers is true also for a degraded systemd: some unit of the owner's has failed.
 func systemdAnswers(ctx context.Context, m machine.Machine) bool {
-	if m.Line("/proc/1/comm") != "systemd" {
+	if m.FirstLine("/proc/1/comm") != "systemd" {
 		return false
 	}
 	said, err := machine.Output(ctx, nil, "systemctl", "is-system-running")
@@ -35,7 +35,7 @@ func systemdAnswers(ctx context.Context, m machine.Machine) bool {
 
 // container is what systemd-detect-virt --container would say, "" outside of one.
 func container(m machine.Machine) string {
-	if name := m.Line("/run/systemd/container"); name != "" {
+	if name := m.FirstLine("/run/systemd/container"); name != "" {
 		return name
 	}
 	environ, _ := os.ReadFile(m.Path("/proc/1/environ"))

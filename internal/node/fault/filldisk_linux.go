@@ -22,7 +22,7 @@ func Fill(ctx context.Context, m machine.Machine, f node.Fill) error {
 	if err := Empty(ctx, m); err != nil {
 		return err
 	}
-	if err := emptyLater(ctx, m, f.For); err != nil {
+	if err := scheduleFree(ctx, m, f.For); err != nil {
 		return fmt.Errorf("see to it that the disk is emptied again: %w", err)
 	}
 	return errors.Join(fill(m), durable.SyncDir(m.Path(layout.Etcd)))
@@ -37,7 +37,7 @@ func fill(m machine.Machine) (err error) {
 	if err != nil {
 		return err
 	}
-	out, err := os.OpenFile(m.Path(node.Ballast), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
+	out, err := os.OpenFile(m.Path(node.BallastFile), os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
@@ -56,7 +56,7 @@ func fill(m machine.Machine) (err error) {
 				break
 			}
 			if err != nil {
-				return fmt.Errorf("fill %s: %w", m.Path(node.Ballast), err)
+				return fmt.Errorf("fill %s: %w", m.Path(node.BallastFile), err)
 			}
 		}
 	}

@@ -36,11 +36,11 @@ func TestFill(t *testing.T) {
 	if err != nil || !before.Own || before.Size != 16<<20 {
 		t.Fatalf("%+v, %v", before, err)
 	}
-	said := nodetest.Systemd(t)
+	said := nodetest.FakeSystemd(t)
 	if err := Fill(t.Context(), m, node.Fill{For: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
-	if timer := "--on-active=60 rm -f " + m.Path(node.Ballast) + " " + m.Path(bootEmptier); !strings.Contains(said(), timer) {
+	if timer := "--on-active=60 rm -f " + m.Path(node.BallastFile) + " " + m.Path(bootEmptier); !strings.Contains(said(), timer) {
 		t.Errorf("armed: %s", said())
 	}
 	if err := os.WriteFile(filepath.Join(place, "more"), make([]byte, 4096), 0o600); err == nil {
@@ -61,7 +61,7 @@ func TestFill(t *testing.T) {
 func TestFillOverReboot(t *testing.T) {
 	needtest.Root(t, "run systemd-tmpfiles")
 	tmpfiles := needtest.Program(t, "systemd-tmpfiles", "systemd")
-	nodetest.Systemd(t)
+	nodetest.FakeSystemd(t)
 	m := nodetest.New(t)
 	boot := func(args ...string) {
 		t.Helper()
@@ -71,15 +71,15 @@ func TestFillOverReboot(t *testing.T) {
 	}
 	is := func(there bool) {
 		t.Helper()
-		for _, path := range []string{node.Ballast, bootEmptier} {
+		for _, path := range []string{node.BallastFile, bootEmptier} {
 			if _, err := os.Lstat(m.Path(path)); (err == nil) != there {
 				t.Errorf("%s: %v, want it there: %v", path, err, there)
 			}
 		}
 	}
-	nodetest.Write(t, m, node.Ballast, "heavy")
+	nodetest.Write(t, m, node.BallastFile, "heavy")
 	nodetest.Write(t, m, layout.Etcd+"/member/wal", "data")
-	if err := emptyLater(t.Context(), m, time.Minute); err != nil {
+	if err := scheduleFree(t.Context(), m, time.Minute); err != nil {
 		t.Fatal(err)
 	}
 	boot()

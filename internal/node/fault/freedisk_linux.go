@@ -23,12 +23,12 @@ const (
 // emptying is what bootEmptier says. "r!" removes at boot only, not when somebody runs systemd-tmpfiles on a machine that runs. It
 // removes itself, too: once is enough. https://www.freedesktop.org/software/systemd/man/252/tmpfiles.d.html
 const emptying = `# slipway drill disk-full fills etcd's disk with this file. A timer removes it; a machine that restarts has lost that timer.
-r! ` + node.Ballast + `
+r! ` + node.BallastFile + `
 r! ` + bootEmptier + `
 `
 
-// emptyLater arranges for the ballast file to be deleted after that time, or at the next boot if that is earlier.
-func emptyLater(ctx context.Context, m machine.Machine, after time.Duration) error {
+// scheduleFree arranges for the ballast file to be deleted after that time, or at the next boot if that is earlier.
+func scheduleFree(ctx context.Context, m machine.Machine, after time.Duration) error {
 	err := files.Replace(m.Path(bootEmptier), 0o644, 0, func(w io.Writer) error {
 		_, err := io.WriteString(w, emptying)
 		return err
@@ -37,14 +37,14 @@ func emptyLater(ctx context.Context, m machine.Machine, after time.Duration) err
 		return err
 	}
 	when := fmt.Sprintf("--on-active=%d", int(after/time.Second))
-	_, err = machine.Output(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+fillTimer, when, "rm", "-f", m.Path(node.Ballast), m.Path(bootEmptier))
+	_, err = machine.Output(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+fillTimer, when, "rm", "-f", m.Path(node.BallastFile), m.Path(bootEmptier))
 	return err
 }
 
 // Empty undoes [Fill]: it deletes the ballast file and stops the timer that would have. A disk that is not filled is
 // not an error.
 func Empty(ctx context.Context, m machine.Machine) error {
-	for _, path := range []string{node.Ballast, bootEmptier} { // in this order: cut off between them, the next boot finishes
+	for _, path := range []string{node.BallastFile, bootEmptier} { // in this order: cut off between them, the next boot finishes
 		if err := durable.Remove(m.Path(path)); err != nil {
 			return err
 		}
@@ -54,9 +54,9 @@ func Empty(ctx context.Context, m machine.Machine) error {
 	return err
 }
 
-// EmptyIfFilled calls [Empty] if [Fill] has left a file. Otherwise it does nothing, and needs no systemd.
-func EmptyIfFilled(ctx context.Context, m machine.Machine) error {
-	for _, path := range []string{node.Ballast, bootEmptier} {
+// FreeDiskIfFilled calls [Empty] if [Fill] has left a file. Otherwise it does nothing, and needs no systemd.
+func FreeDiskIfFilled(ctx context.Context, m machine.Machine) error {
+	for _, path := range []string{node.BallastFile, bootEmptier} {
 		if _, err := os.Lstat(m.Path(path)); err == nil {
 			return Empty(ctx, m)
 		}

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// SeverTable is the name of the nftables tables that [Sever] creates.
-const SeverTable = "slipway-drill"
+// IsolateTable is the name of the nftables tables that [Sever] creates.
+const IsolateTable = "slipway-drill"
 
 // Sever cuts the machine off from the network with nftables rules, except for SSH from s.Peer. The rules use set
 // elements that the kernel expires after s.For, so the isolation ends even if no process is left to end it.
@@ -27,14 +27,14 @@ func Sever(m machine.Machine, s node.Sever) error {
 	if err != nil {
 		return err
 	}
-	if err := unsever(c); err != nil {
+	if err := deleteTables(c); err != nil {
 		return err
 	}
-	if err := cut(s, c); err != nil {
+	if err := dropTraffic(s, c); err != nil {
 		return err
 	}
 	if s.Address.Is4() {
-		if err := hush(s, c); err != nil {
+		if err := dropARP(s, c); err != nil {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func Sever(m machine.Machine, s node.Sever) error {
 
 // Reconnect undoes [Sever] before its time is over. A machine that is not isolated is not an error.
 func Reconnect(m machine.Machine) error {
-	k, err := kernel.Running(m)
+	k, err := kernel.Current(m)
 	if err != nil || !k.Has("nf_tables") {
 		return err
 	}
@@ -54,29 +54,29 @@ func Reconnect(m machine.Machine) error {
 	if err != nil {
 		return err
 	}
-	if err := unsever(c); err != nil {
+	if err := deleteTables(c); err != nil {
 		return err
 	}
 	return c.Flush()
 }
 
-func unsever(c *nftables.Conn) error {
+func deleteTables(c *nftables.Conn) error {
 	tables, err := c.ListTables()
 	if err != nil {
 		return fmt.Errorf("nftables: %w", err)
 	}
 	for _, t := range tables {
-		if t.Name == SeverTable {
+		if t.Name == IsolateTable {
 			c.DelTable(t)
 		}
 	}
 	return nil
 }
 
-// cut adds the rules that drop everything that enters or leaves the machine. Traffic within the machine and its pods
+// dropTraffic adds the rules that drop everything that enters or leaves the machine. Traffic within the machine and its pods
 // still flows.
-func cut(s node.Sever, c *nftables.Conn) error {
-	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: SeverTable})
+func dropTraffic(s node.Sever, c *nftables.Conn) error {
+	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: IsolateTable})
 	set := &nftables.Set{Table: table, Name: "severed", KeyType: nftables.TypeNFProto, HasTimeout: true}
 	elements := []nftables.SetElement{{Key: []byte{unix.NFPROTO_IPV4}, Timeout: s.For}, {Key: []byte{unix.NFPROTO_IPV6}, Timeout: s.For}}
 	if err := c.AddSet(set, elements); err != nil {
@@ -101,9 +101,9 @@ func cut(s node.Sever, c *nftables.Conn) error {
 	return nil
 }
 
-// hush adds the rules that drop ARP for the virtual IP address, as if the machine had no power.
-func hush(s node.Sever, c *nftables.Conn) error {
-	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyARP, Name: SeverTable})
+// dropARP adds the rules that drop ARP for the virtual IP address, as if the machine had no power.
+func dropARP(s node.Sever, c *nftables.Conn) error {
+	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyARP, Name: IsolateTable})
 	set := &nftables.Set{Table: table, Name: "severed", KeyType: nftables.TypeIPAddr, HasTimeout: true}
 	if err := c.AddSet(set, []nftables.SetElement{{Key: s.Address.AsSlice(), Timeout: s.For}}); err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 
 // TestSever: the rules are there once however often, the kernel forgets by itself what they drop, and nothing is left of them.
 func TestSever(t *testing.T) {
-	nodetest.OwnNetwork(t)
+	nodetest.UnshareNetwork(t)
 	m := nodetest.New(t)
 	c, err := nftables.New()
 	if err != nil {
@@ -36,7 +36,7 @@ func TestSever(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, table := range tables {
-			if table.Name != SeverTable {
+			if table.Name != IsolateTable {
 				continue
 			}
 			set, err := c.GetSetByName(table, "severed")

@@ -17,7 +17,7 @@ import (
 // Kill sends SIGKILL to the processes in pods that run one of k.Programs, and returns how many there were. It fails if
 // there are none.
 func Kill(m machine.Machine, k node.Kill) (node.Killed, error) {
-	pids, err := pods.ProcessesRunning(m, k.Programs)
+	pids, err := pods.ProcessesByName(m, k.Programs)
 	if err != nil {
 		return node.Killed{}, err
 	}

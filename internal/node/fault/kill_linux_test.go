@@ -15,13 +15,13 @@ func TestKill(t *testing.T) {
 	if _, err := Kill(m, node.Kill{Programs: []string{"etcd"}}); err == nil {
 		t.Error("nothing ran, and was killed")
 	}
-	nodetest.Pod(t, m, "etcd")
-	nodetest.Pod(t, m, "haproxy")
+	nodetest.StartPod(t, m, "etcd")
+	nodetest.StartPod(t, m, "haproxy")
 	if k, err := Kill(m, node.Kill{Programs: []string{"etcd"}}); err != nil || k.Processes != 1 {
 		t.Fatalf("%+v, %v", k, err)
 	}
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {
-		left, err := pods.ProcessesRunning(m, []string{"etcd", "haproxy"})
+		left, err := pods.ProcessesByName(m, []string{"etcd", "haproxy"})
 		if err != nil || time.Now().After(deadline) {
 			t.Fatalf("%v are left, %v", left, err)
 		}

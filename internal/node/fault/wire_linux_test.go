@@ -102,7 +102,7 @@ func (b beyond) reaches(t *testing.T, address string, port int) bool {
 // TestSeverOnTheWire: of a machine that is cut off only SSH from where it was done is left, nobody there answers for the shared address,
 // and when its time is up all is as before.
 func TestSeverOnTheWire(t *testing.T) {
-	nodetest.OwnNetwork(t)
+	nodetest.UnshareNetwork(t)
 	there := cabled(t)
 	for _, port := range []string{"22", "2379"} {
 		l, err := net.Listen("tcp", "0.0.0.0:"+port)

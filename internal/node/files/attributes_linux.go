@@ -9,18 +9,18 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Attributes returns a mode and an owner as "mode 0644 owner 0:0". Changes show this form, and the inventory stores it.
-func Attributes(mode fs.FileMode, user, group int) string {
+// FormatAttributes returns a mode and an owner as "mode 0644 owner 0:0". Changes show this form, and the inventory stores it.
+func FormatAttributes(mode fs.FileMode, user, group int) string {
 	return fmt.Sprintf("mode %04o owner %d:%d", mode.Perm(), user, group)
 }
 
-// AttributesOf returns the mode and the owner of a file in the form of [Attributes].
+// AttributesOf returns the mode and the owner of a file in the form of [FormatAttributes].
 func AttributesOf(info fs.FileInfo) string {
 	user, group := Owner(info)
-	return Attributes(info.Mode(), user, group)
+	return FormatAttributes(info.Mode(), user, group)
 }
 
-// ParseAttributes parses a result of [Attributes].
+// ParseAttributes parses a result of [FormatAttributes].
 func ParseAttributes(s string) (mode uint32, user, group int, err error) {
 	if _, err = fmt.Sscanf(s, "mode %o owner %d:%d", &mode, &user, &group); err != nil {
 		err = fmt.Errorf("%q in the inventory is no mode and owner: %w", s, err)

@@ -11,9 +11,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// WrongOwner describes the first file in the directory d that does not belong to d's user and group. It returns "" if
+// FindWrongOwner describes the first file in the directory d that does not belong to d's user and group. It returns "" if
 // there is none, or if the directory is missing.
-func WrongOwner(m machine.Machine, d *node.Data) (reason string, err error) {
+func FindWrongOwner(m machine.Machine, d *node.Data) (reason string, err error) {
 	err = walkOthers(m, d, func(_ *os.Root, name string, user, group int) error {
 		reason = fmt.Sprintf("%s belongs to %d:%d, want %d:%d", filepath.Join(filepath.Dir(d.Path), name), user, group, d.User, d.Group)
 		return fs.SkipAll
@@ -44,9 +44,9 @@ func walkOthers(m machine.Machine, d *node.Data, do func(root *os.Root, name str
 	})
 }
 
-// SetOwner makes d's user and group the owner of everything in the directory d, and syncs the file system. It does not
+// ChownTree makes d's user and group the owner of everything in the directory d, and syncs the file system. It does not
 // follow symbolic links.
-func SetOwner(m machine.Machine, d *node.Data) error {
+func ChownTree(m machine.Machine, d *node.Data) error {
 	if err := walkOthers(m, d, func(root *os.Root, name string, _, _ int) error { return root.Lchown(name, d.User, d.Group) }); err != nil {
 		return err
 	}

@@ -34,5 +34,5 @@ func TestDataStaysInPlace(t *testing.T) {
 	if err == nil || !swapped {
 		t.Errorf("a folder became a link, and nobody saw it: %v", err)
 	}
-	nodetest.BelongsTo(t, m, "/etc/precious/snap/db", 0)
+	nodetest.CheckOwner(t, m, "/etc/precious/snap/db", 0)
 }

@@ -98,7 +98,7 @@ func Remove(ctx context.Context, m machine.Machine, refs []string) error {
 			continue
 		}
 		last := !slices.ContainsFunc(held, func(o node.HeldImage) bool { return o.Digest == i.Digest && !slices.Contains(refs, o.Ref) })
-		if err := client.Forget(ctx, i.Ref, i.Digest, last); err != nil {
+		if err := client.RemoveWithAliases(ctx, i.Ref, i.Digest, last); err != nil {
 			return fmt.Errorf("remove image %s: %w", i.Ref, err)
 		}
 		m.Emit(event.Event{Kind: event.Changed, Subject: "image " + i.Ref, Message: "removed"})

@@ -12,15 +12,15 @@ import (
 // podLinks are the interfaces that the pod network and kube-proxy make.
 var podLinks = [...]string{"cni0", "flannel.1", "flannel-v6.1", "flannel-wg", "flannel-wg-v6", "kube-ipvs0"}
 
-// Found records how the machine was before its first converge, so that cleaning can restore that.
-type Found struct {
+// Baseline records how the machine was before its first converge, so that cleaning can restore that.
+type Baseline struct {
 	Places  map[string]string `json:"places"`            // PlaceState of each of the Places
 	Sysctls map[string]string `json:"sysctls,omitempty"` // values of the parameters that Kubernetes changes by itself
 	Links   []string          `json:"links,omitempty"`   // network interfaces
 }
 
-// wandering are kernel parameters that the kubelet, kube-proxy and network plugins set by themselves.
-var wandering = [...]string{
+// clusterSysctls are kernel parameters that the kubelet, kube-proxy and network plugins set by themselves.
+var clusterSysctls = [...]string{
 	"kernel.keys.root_maxbytes", "kernel.keys.root_maxkeys", "kernel.panic", "kernel.panic_on_oops",
 	"vm.overcommit_memory", "vm.panic_on_oom",
 	"net.ipv4.ip_forward", "net.ipv6.conf.all.forwarding", "net.ipv6.conf.default.forwarding",
@@ -34,14 +34,14 @@ var wandering = [...]string{
 // IsPodLink reports whether the pod network or kube-proxy makes an interface of that name.
 func IsPodLink(name string) bool { return slices.Contains(podLinks[:], name) }
 
-// Look returns the current state of the directories, kernel parameters and interfaces that a cluster changes. It omits
+// RecordBaseline returns the current state of the directories, kernel parameters and interfaces that a cluster changes. It omits
 // what cannot be read.
-func Look(m machine.Machine) *Found {
-	f := &Found{Places: map[string]string{}, Sysctls: map[string]string{}}
-	for _, place := range places {
-		f.Places[place] = PlaceState(m, place)
+func RecordBaseline(m machine.Machine) *Baseline {
+	f := &Baseline{Places: map[string]string{}, Sysctls: map[string]string{}}
+	for _, place := range clusterPaths {
+		f.Places[place] = PathState(m, place)
 	}
-	for _, key := range wandering {
+	for _, key := range clusterSysctls {
 		if value, err := kernel.ReadParameter(m, key); err == nil {
 			f.Sysctls[key] = value
 		}

@@ -8,15 +8,15 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// The results of [PlaceState]. The inventory stores them.
+// The results of [PathState]. The inventory stores them.
 const (
 	Absent = "Absent" // nothing is at the path
 	Empty  = "empty"  // an empty directory
 	Used   = "used"   // a directory with content, or a file
 )
 
-// places backs [Places].
-var places = [...]string{
+// clusterPaths backs [ClusterPaths].
+var clusterPaths = [...]string{
 	"/etc/kubernetes",
 	"/etc/cni",
 	"/opt/cni",
@@ -35,14 +35,14 @@ var places = [...]string{
 	"/usr/libexec/kubernetes",
 }
 
-// Places returns the paths that a running cluster fills by itself, such as /var/lib/kubelet. They are not resources of
+// ClusterPaths returns the paths that a running cluster fills by itself, such as /var/lib/kubelet. They are not resources of
 // a state.
-func Places() []string { return slices.Clone(places[:]) }
+func ClusterPaths() []string { return slices.Clone(clusterPaths[:]) }
 
-// PlaceState returns [Absent], [Empty] or [Used] for one of the [Places].
-func PlaceState(m machine.Machine, place string) string {
+// PathState returns [Absent], [Empty] or [Used] for one of the [ClusterPaths].
+func PathState(m machine.Machine, place string) string {
 	list, err := os.ReadDir(m.Path(place))
-	list = slices.DeleteFunc(list, func(e fs.DirEntry) bool { return e.Name() == machine.BlobsBeside }) // sent before the first look
+	list = slices.DeleteFunc(list, func(e fs.DirEntry) bool { return e.Name() == machine.BlobsDirName }) // sent before the first look
 	switch {
 	case err == nil && len(list) == 0:
 		return Empty

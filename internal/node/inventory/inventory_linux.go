@@ -24,12 +24,12 @@ const inventoryVersion = 3
 // Inventory is the machine's list of the resources that Slipway manages, with their former state and cached digests. A
 // resource is entered before its first change, so a crash leaves nothing untracked.
 type Inventory struct {
-	Version     int      `json:"version"`
-	Cluster     string   `json:"cluster"`
-	ClusterName string   `json:"clusterName,omitempty"`
-	Node        string   `json:"node"`
-	Entries     []*Entry `json:"entries"`         // in the order in which they were first converged
-	Found       *Found   `json:"found,omitempty"` // the machine before its first converge
+	Version     int       `json:"version"`
+	Cluster     string    `json:"cluster"`
+	ClusterName string    `json:"clusterName,omitempty"`
+	Node        string    `json:"node"`
+	Entries     []*Entry  `json:"entries"`         // in the order in which they were first converged
+	Found       *Baseline `json:"found,omitempty"` // the machine before its first converge
 }
 
 // Entry records one resource that Slipway manages, and what is needed to undo it.
@@ -122,8 +122,8 @@ func (inv *Inventory) Orphans(s node.State) []*Entry {
 	return out
 }
 
-// NoteMade sets [Entry.Made] if r is a file with [node.File.Once] that exists now. It does not write the inventory.
-func (inv *Inventory) NoteMade(m machine.Machine, r node.Resource) {
+// MarkMade sets [Entry.Made] if r is a file with [node.File.Once] that exists now. It does not write the inventory.
+func (inv *Inventory) MarkMade(m machine.Machine, r node.Resource) {
 	if r.File == nil || r.File.Once == "" {
 		return
 	}

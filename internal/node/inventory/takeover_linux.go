@@ -18,9 +18,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// belongings are the files that kubeadm has made on a machine. Of the kubelet's data they have only what cannot be made
+// kubeadmFiles are the files that kubeadm has made on a machine. Of the kubelet's data they have only what cannot be made
 // again.
-var belongings = [...]string{
+var kubeadmFiles = [...]string{
 	"/etc/kubernetes",
 	"/etc/cni/net.d",
 	"/var/lib/kubelet/config.yaml",
@@ -44,9 +44,9 @@ func TakenOver(m machine.Machine, cluster string) bool {
 	return err == nil
 }
 
-// KeepBelongings copies kubeadm's configuration and certificates to [node.KeptDir], atomically. It does nothing if the
+// BackUpKubeadmFiles copies kubeadm's configuration and certificates to [node.KeptDir], atomically. It does nothing if the
 // copy exists.
-func KeepBelongings(m machine.Machine, cluster string) error {
+func BackUpKubeadmFiles(m machine.Machine, cluster string) error {
 	to := node.KeptDir(cluster)
 	if TakenOver(m, cluster) {
 		return nil
@@ -58,7 +58,7 @@ func KeepBelongings(m machine.Machine, cluster string) error {
 	if err := durable.MkdirAll(m.Path(unfinished), 0o700); err != nil {
 		return err
 	}
-	for _, place := range belongings {
+	for _, place := range kubeadmFiles {
 		if err := keepTree(m, place, unfinished); err != nil {
 			return fmt.Errorf("keep %s in %s: %w", place, to, err)
 		}
@@ -92,7 +92,7 @@ func keepTree(m machine.Machine, place, to string) error {
 
 // Inherit edits f for a takeover, so that the directories and interfaces of kubeadm's cluster count as Slipway's and
 // are removed with the cluster. containerd's directories are exempt if Docker runs.
-func Inherit(m machine.Machine, f *Found) {
+func Inherit(m machine.Machine, f *Baseline) {
 	for _, place := range inherited {
 		shared := strings.HasSuffix(place, "/containerd") && dockerRuns(m)
 		if f.Places[place] == Used && !shared {
@@ -111,10 +111,10 @@ func dockerRuns(m machine.Machine) bool {
 // /var/lib/kubelet.
 func IsInherited(path string) bool { return slices.Contains(inherited[:], path) }
 
-// Belongs reports whether path is, or is below, one of the files and directories that kubeadm and its cluster have
+// IsKubeadmPath reports whether path is, or is below, one of the files and directories that kubeadm and its cluster have
 // made.
-func Belongs(path string) bool {
-	return slices.ContainsFunc(append(belongings[:], inherited[:]...), func(place string) bool {
+func IsKubeadmPath(path string) bool {
+	return slices.ContainsFunc(append(kubeadmFiles[:], inherited[:]...), func(place string) bool {
 		return path == place || strings.HasPrefix(path, place+"/")
 	})
 }

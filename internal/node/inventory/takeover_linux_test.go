@@ -12,7 +12,7 @@ func TestKeepIsWholeOrNot(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/kubernetes/admin.conf", "x")
 	nodetest.Write(t, m, node.KeptDir("one")+".unfinished/etc/kubernetes/stale", "y")
-	if err := KeepBelongings(m, "one"); err != nil {
+	if err := BackUpKubeadmFiles(m, "one"); err != nil {
 		t.Fatal(err)
 	}
 	if nodetest.Has(m, node.KeptDir("one")+"/etc/kubernetes/stale") || nodetest.Read(t, m, node.KeptDir("one")+"/etc/kubernetes/admin.conf") != "x" || nodetest.Has(m, node.KeptDir("one")+".unfinished") {

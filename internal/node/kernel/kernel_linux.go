@@ -21,8 +21,8 @@ type Kernel struct {
 	Modular bool   // it supports loadable modules
 }
 
-// Running returns the kernel that the machine runs.
-func Running(m machine.Machine) (Kernel, error) {
+// Current returns the kernel that the machine runs.
+func Current(m machine.Machine) (Kernel, error) {
 	var name unix.Utsname
 	if err := unix.Uname(&name); err != nil {
 		return Kernel{}, err

@@ -14,7 +14,7 @@ func TestKernelModules(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/proc/modules", "overlay 1 0 - Live 0x0\n")
 	nodetest.Write(t, m, "/sys/module/overlay/refcnt", "0")
-	k, err := Running(m)
+	k, err := Current(m)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +45,7 @@ func TestKernelOptions(t *testing.T) {
 	for config, missing := range map[string]bool{"": false, "#\n" + option + "=m\n": false, "#\n# " + option + " is not set\n": true} {
 		m := nodetest.New(t)
 		nodetest.Write(t, m, "/proc/modules", "")
-		k, err := Running(m)
+		k, err := Current(m)
 		if err != nil {
 			t.Fatal(err)
 		}

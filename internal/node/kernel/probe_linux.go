@@ -24,34 +24,34 @@ func (k Kernel) probe(module string) (works, known bool) {
 		_, err := os.Stat(k.m.Path("/proc/sys/net/bridge/bridge-nf-call-iptables"))
 		return err == nil, true
 	case "bridge":
-		return worksApart(func() error {
+		return worksInNewNetNS(func() error {
 			return netlink.LinkAdd(&netlink.Bridge{LinkAttrs: netlink.LinkAttrs{Name: "probe"}})
 		}), true
 	case "veth":
-		return worksApart(func() error {
+		return worksInNewNetNS(func() error {
 			return netlink.LinkAdd(&netlink.Veth{LinkAttrs: netlink.LinkAttrs{Name: "probe"}, PeerName: "peer"})
 		}), true
 	case "vxlan":
-		return worksApart(func() error {
+		return worksInNewNetNS(func() error {
 			return netlink.LinkAdd(&netlink.Vxlan{LinkAttrs: netlink.LinkAttrs{Name: "probe"}, VxlanId: 1, Port: 8472})
 		}), true
 	case "nf_tables":
-		return worksApart(askNftables), true
+		return worksInNewNetNS(askNftables), true
 	case "nf_conntrack":
 		_, err := os.Stat(k.m.Path("/proc/sys/net/netfilter/nf_conntrack_max"))
 		return err == nil, true
 	case "ip_vs":
-		return worksApart(askIPVS), true
+		return worksInNewNetNS(askIPVS), true
 	case "dummy":
-		return worksApart(func() error {
+		return worksInNewNetNS(func() error {
 			return netlink.LinkAdd(&netlink.Dummy{LinkAttrs: netlink.LinkAttrs{Name: "probe"}})
 		}), true
 	}
 	return false, false
 }
 
-// worksApart runs try in a network namespace of its own, so that the machine's is not touched.
-func worksApart(try func() error) bool {
+// worksInNewNetNS runs try in a network namespace of its own, so that the machine's is not touched.
+func worksInNewNetNS(try func() error) bool {
 	result := make(chan bool)
 	go func() {
 		defer exit.OnPanic()

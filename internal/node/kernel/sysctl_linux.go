@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// ErrAbsent means that the kernel does not have the requested parameter.
-var ErrAbsent = errors.New("this kernel has no such parameter")
+// ErrNoParameter means that the kernel does not have the requested parameter.
+var ErrNoParameter = errors.New("this kernel has no such parameter")
 
 // ParameterPath returns the file in /proc/sys for a parameter such as net.ipv4.ip_forward. As in sysctl(8), a key with
 // a slash before any dot uses slashes as separators.
@@ -30,18 +30,18 @@ func ParameterPath(m machine.Machine, key string) string {
 	return m.Path("/proc/sys", path.Clean("/"+key))
 }
 
-// ReadParameter returns the value of a kernel parameter, normalized by [PlainValue]. The error is [ErrAbsent] if there
+// ReadParameter returns the value of a kernel parameter, normalized by [NormalizeValue]. The error is [ErrNoParameter] if there
 // is no such parameter.
 func ReadParameter(m machine.Machine, key string) (string, error) {
 	b, err := os.ReadFile(ParameterPath(m, key))
 	if errors.Is(err, fs.ErrNotExist) {
-		return "", ErrAbsent
+		return "", ErrNoParameter
 	}
-	return PlainValue(string(b)), err
+	return NormalizeValue(string(b)), err
 }
 
-// PlainValue trims the value of a kernel parameter, and replaces each run of white space with one space.
-func PlainValue(value string) string { return strings.Join(strings.Fields(value), " ") }
+// NormalizeValue trims the value of a kernel parameter, and replaces each run of white space with one space.
+func NormalizeValue(value string) string { return strings.Join(strings.Fields(value), " ") }
 
 // WriteParameter sets a kernel parameter until the next boot.
 func WriteParameter(m machine.Machine, key, value string) error {

@@ -22,30 +22,30 @@ import (
 // symbolic link in its place, which root would then write through.
 const lockPath = "/run/slipway/lock"
 
-// patience is how long a process waits for the lock. A holder whose operator was killed exits when it next writes an
+// waitTimeout is how long a process waits for the lock. A holder whose operator was killed exits when it next writes an
 // event.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // Take locks the machine for this process, and waits up to a minute for another process to unlock it. It fails if
 // another operator's operation has claimed the machine. The caller must call release.
 func Take(ctx context.Context, m machine.Machine) (release func(), err error) {
-	return take(ctx, m, patience)
+	return acquire(ctx, m, waitTimeout)
 }
 
-func take(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
-	if release, err = seize(ctx, m, timeout); err != nil {
+func acquire(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
+	if release, err = lockFile(ctx, m, timeout); err != nil {
 		return nil, err
 	}
-	if err := heed(m); err != nil {
+	if err := checkOperation(m); err != nil {
 		release()
 		return nil, err
 	}
 	return release, nil
 }
 
-// seize locks the machine for this process, whatever operation has claimed it. While another process holds the lock, it
+// lockFile locks the machine for this process, whatever operation has claimed it. While another process holds the lock, it
 // emits an event and waits. After the timeout the error names that process.
-func seize(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
+func lockFile(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
 	path := m.Path(lockPath)
 	deadline := time.Now().Add(timeout)
 	for told := false; ; {

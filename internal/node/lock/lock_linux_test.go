@@ -21,16 +21,16 @@ func TestLockNamesItsHolder(t *testing.T) {
 	m := nodetest.New(t)
 	var waiting []string
 	m.Sink = event.SinkFunc(func(e event.Event) { waiting = append(waiting, e.Message) })
-	release, err := take(context.Background(), m, 0)
+	release, err := acquire(context.Background(), m, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	pid := fmt.Sprintf("(pid %d)", os.Getpid())
-	if _, err := take(context.Background(), m, 0); err == nil || !strings.Contains(err.Error(), pid) {
+	if _, err := acquire(context.Background(), m, 0); err == nil || !strings.Contains(err.Error(), pid) {
 		t.Errorf("%v", err)
 	}
 	time.AfterFunc(150*time.Millisecond, release)
-	again, err := take(context.Background(), m, time.Minute)
+	again, err := acquire(context.Background(), m, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestLockIsOutOfOthersReach(t *testing.T) {
 	if err := unix.Flock(int(held.Fd()), unix.LOCK_EX); err != nil {
 		t.Fatal(err)
 	}
-	release, err := take(context.Background(), m, 0)
+	release, err := acquire(context.Background(), m, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -102,7 +102,7 @@ func TestLockRefusesAnOpenFolder(t *testing.T) {
 		if err := spoil(dir); err != nil {
 			t.Fatal(err)
 		}
-		if release, err := take(context.Background(), m, 0); err == nil || !strings.Contains(err.Error(), dir) {
+		if release, err := acquire(context.Background(), m, 0); err == nil || !strings.Contains(err.Error(), dir) {
 			t.Errorf("%s: %v", name, err)
 			if err == nil {
 				release()
@@ -120,7 +120,7 @@ func TestLockHasOneHolder(t *testing.T) {
 	for range 8 {
 		all.Go(func() {
 			for range 10 {
-				release, err := take(context.Background(), m, time.Minute)
+				release, err := acquire(context.Background(), m, time.Minute)
 				if err != nil {
 					t.Error(err)
 					return

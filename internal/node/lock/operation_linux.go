@@ -20,7 +20,7 @@ import (
 // machine of another cluster. If another operator's operation is stored, it returns that one, unless that has timed out
 // or c.Break is set.
 func Claim(ctx context.Context, m machine.Machine, c node.Claim) (out node.Claimed, err error) {
-	release, err := seize(ctx, m, patience)
+	release, err := lockFile(ctx, m, waitTimeout)
 	if err != nil {
 		return out, err
 	}
@@ -39,7 +39,7 @@ func Claim(ctx context.Context, m machine.Machine, c node.Claim) (out node.Claim
 	if was != nil && was.Operator == c.Operation.Operator && was.Verb == c.Operation.Verb {
 		c.Operation.Begun = was.Begun // it goes on
 	}
-	return node.Claimed{Kept: true}, keep(m, c.Operation)
+	return node.Claimed{Kept: true}, writeOperation(m, c.Operation)
 }
 
 // timedOut reports whether o is an apply whose operator has stopped touching its file.
@@ -50,7 +50,7 @@ func timedOut(m machine.Machine, o *node.Operation) bool {
 
 // Release deletes the stored operation if it belongs to the operator of o.
 func Release(ctx context.Context, m machine.Machine, o node.Operation) error {
-	release, err := seize(ctx, m, patience)
+	release, err := lockFile(ctx, m, waitTimeout)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,7 @@ func Operation(m machine.Machine) (*node.Operation, error) {
 	return node.ReadOperation(text)
 }
 
-func keep(m machine.Machine, o node.Operation) error {
+func writeOperation(m machine.Machine, o node.Operation) error {
 	o.Kept = true
 	text, err := json.Marshal(o)
 	if err != nil {
@@ -80,9 +80,9 @@ func keep(m machine.Machine, o node.Operation) error {
 	return files.ReplaceOwn(m.Path(node.OperationFile), text)
 }
 
-// heed returns an error if another operator has claimed the machine, or if this operator's claim is gone. Otherwise it
+// checkOperation returns an error if another operator has claimed the machine, or if this operator's claim is gone. Otherwise it
 // updates the step of the stored operation.
-func heed(m machine.Machine) error {
+func checkOperation(m machine.Machine) error {
 	var o node.Operation
 	if m.Operation != "" {
 		if err := json.Unmarshal([]byte(m.Operation), &o); err != nil {
@@ -101,7 +101,7 @@ func heed(m machine.Machine) error {
 		return fmt.Errorf("%s: only that operator can change this machine until it is finished", was)
 	case o.Step != was.Step:
 		was.Step = o.Step
-		return keep(m, *was)
+		return writeOperation(m, *was)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func TestClaim(t *testing.T) {
 		}
 		m := m
 		m.Operation = string(text)
-		release, err := take(ctx, m, 0)
+		release, err := acquire(ctx, m, 0)
 		if err == nil {
 			release()
 		}

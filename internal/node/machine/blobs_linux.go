@@ -11,16 +11,16 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// BlobsBeside is the name of the blob store's directory inside [layout.Containerd]. The store is there if containerd
+// BlobsDirName is the name of the blob store's directory inside [layout.Containerd]. The store is there if containerd
 // has a mount of its own.
-const BlobsBeside = "slipway-blobs"
+const BlobsDirName = "slipway-blobs"
 
 // Blobs returns the machine's blob store. It is on the same mount as containerd's content store, so that blobs can be
 // hard-linked there.
 func (m Machine) Blobs() blob.Store {
 	if home, err := mountOf(m.Path(layout.Home)); err == nil {
 		if runtime, err := mountOf(m.Path(layout.Containerd)); err == nil && runtime != home {
-			return blob.Store{Dir: m.Path(layout.Containerd, BlobsBeside)}
+			return blob.Store{Dir: m.Path(layout.Containerd, BlobsDirName)}
 		}
 	}
 	return blob.Store{Dir: m.Path(layout.Home, "blobs")}

@@ -11,8 +11,8 @@ func (m Machine) Exists(path string) bool {
 	return err == nil
 }
 
-// Line returns the trimmed first line of the file at path, or "" if the file cannot be read.
-func (m Machine) Line(path string) string {
+// FirstLine returns the trimmed first line of the file at path, or "" if the file cannot be read.
+func (m Machine) FirstLine(path string) string {
 	b, _ := os.ReadFile(m.Path(path))
 	line, _, _ := strings.Cut(string(b), "\n")
 	return strings.TrimSpace(line)

@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	ourNetwork  = "10-slipway.conflist" // what the pod network's agent writes
-	ourBook     = "/run/cni/networks/slipway"
-	theirBooks  = "/var/lib/cni/networks" // host-local's, unless it is told another
-	inFlight    = 3 * time.Second         // a pod that is being given its address by the network before
-	retiredHint = ".replaced-by-slipway"
+	ourNetwork    = "10-slipway.conflist" // what the pod network's agent writes
+	ourIPAMDir    = "/run/cni/networks/slipway"
+	otherIPAMDirs = "/var/lib/cni/networks" // host-local's, unless it is told another
+	inFlight      = 3 * time.Second         // a pod that is being given its address by the network before
+	retiredHint   = ".replaced-by-slipway"
 )
 
 // Adopt renames all other CNI configurations, so that containerd uses Slipway's network for new pods. Running pods keep
@@ -47,7 +47,7 @@ func Adopt(ctx context.Context, m machine.Machine) error {
 	}
 	copyAll := func() error {
 		for _, name := range before {
-			if err := copyBook(m, name); err != nil {
+			if err := copyAllocations(m, name); err != nil {
 				return err
 			}
 		}
@@ -98,32 +98,32 @@ func otherNetworks(m machine.Machine) (map[string]string, error) {
 	return out, nil
 }
 
-// copyBook copies the address allocations of the named network to Slipway's. Each is a file that is named after the
+// copyAllocations copies the address allocations of the named network to Slipway's. Each is a file that is named after the
 // address:
 // https://github.com/containernetworking/plugins/blob/v1.9.1/plugins/ipam/host-local/backend/disk/backend.go
-func copyBook(m machine.Machine, name string) error {
+func copyAllocations(m machine.Machine, name string) error {
 	if name == "" || strings.ContainsAny(name, "/") {
 		return fmt.Errorf("a network is called %q", name)
 	}
-	list, err := os.ReadDir(m.Path(theirBooks, name))
+	list, err := os.ReadDir(m.Path(otherIPAMDirs, name))
 	if err != nil {
 		return machine.Ignore(fs.ErrNotExist, err)
 	}
-	if err := os.MkdirAll(m.Path(ourBook), 0o755); err != nil {
+	if err := os.MkdirAll(m.Path(ourIPAMDir), 0o755); err != nil {
 		return err
 	}
 	for _, e := range list {
 		if e.Name() == "lock" || e.IsDir() {
 			continue
 		}
-		text, err := os.ReadFile(m.Path(theirBooks, name, e.Name()))
+		text, err := os.ReadFile(m.Path(otherIPAMDirs, name, e.Name()))
 		if errors.Is(err, fs.ErrNotExist) { // its pod has ended meanwhile
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		w, err := os.OpenFile(m.Path(ourBook, e.Name()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		w, err := os.OpenFile(m.Path(ourIPAMDir, e.Name()), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 		if errors.Is(err, fs.ErrExist) {
 			continue
 		}

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// OurChain reports whether name is that of a firewall chain which kube-proxy, the kubelet or a network plugin creates
+// IsClusterChain reports whether name is that of a firewall chain which kube-proxy, the kubelet or a network plugin creates
 // in a shared table.
-func OurChain(name string) bool {
+func IsClusterChain(name string) bool {
 	return slices.ContainsFunc([]string{"KUBE-", "CNI-", "FLANNEL-"}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// OurTable reports whether name is that of an nftables table which belongs entirely to kube-proxy, the pod network or a
+// IsClusterTable reports whether name is that of an nftables table which belongs entirely to kube-proxy, the pod network or a
 // CNI plugin.
-func OurTable(name string) bool {
+func IsClusterTable(name string) bool {
 	return strings.HasPrefix(name, "flannel-") || slices.Contains([]string{"kube-proxy", "slipway-policies", "cni_hostport", "cni_plugins_masquerade"}, name)
 }

@@ -26,35 +26,35 @@ const (
 	// A size is too large once so many small packets have overtaken one of it. Time alone proves nothing: the machine may be busy.
 	overtaken = 10
 	// Nothing can be said once so many small packets got no answer, each within echoPatience.
-	unanswered   = 3
-	echoPatience = 400 * time.Millisecond
+	unanswered  = 3
+	echoTimeout = 400 * time.Millisecond
 )
 
 var errSilent = errors.New("small packets are not answered")
 
 // Ping measures the path MTU to ask.To with ICMP echoes: the largest packet up to ask.Size that is answered without
 // fragmentation. On a healthy path it takes one round trip.
-func Ping(ctx context.Context, _ machine.Machine, ask node.Ping) (node.Pong, error) {
+func Ping(ctx context.Context, _ machine.Machine, ask node.Ping) (node.PingResult, error) {
 	if !ask.To.Is4() || ask.Size <= smallEcho || ask.Size > math.MaxUint16 {
-		return node.Pong{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes", ask.To, ask.Size, smallEcho+1, math.MaxUint16)
+		return node.PingResult{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes", ask.To, ask.Size, smallEcho+1, math.MaxUint16)
 	}
 	conn, err := (&net.ListenConfig{Control: neverFragment}).ListenPacket(ctx, "ip4:icmp", "0.0.0.0")
 	if err != nil {
-		return node.Pong{}, fmt.Errorf("ping %s: %w", ask.To, err)
+		return node.PingResult{}, fmt.Errorf("ping %s: %w", ask.To, err)
 	}
 	defer conn.Close()
 	e := echo{conn: conn, to: &net.IPAddr{IP: ask.To.AsSlice()}, mark: []byte(rand.Text()), largest: smallEcho}
 	for size, lost := ask.Size, ask.Size+1; e.largest+1 < lost; size = (e.largest + lost) / 2 {
 		if err := e.try(size); errors.Is(err, errSilent) {
-			return node.Pong{}, nil
+			return node.PingResult{}, nil
 		} else if err != nil {
-			return node.Pong{}, fmt.Errorf("ping %s: %w", ask.To, err)
+			return node.PingResult{}, fmt.Errorf("ping %s: %w", ask.To, err)
 		}
 		if e.largest < size {
 			lost = size
 		}
 	}
-	return node.Pong{Largest: min(e.largest, ask.Size)}, nil
+	return node.PingResult{Largest: min(e.largest, ask.Size)}, nil
 }
 
 // neverFragment also makes the socket ignore what the kernel has learnt of the path before.
@@ -113,7 +113,7 @@ func (e *echo) send(size int) error {
 
 // receive waits for the first answer of this round.
 func (e *echo) receive() error {
-	if err := e.conn.SetReadDeadline(time.Now().Add(echoPatience)); err != nil {
+	if err := e.conn.SetReadDeadline(time.Now().Add(echoTimeout)); err != nil {
 		return err
 	}
 	packet := make([]byte, math.MaxUint16)

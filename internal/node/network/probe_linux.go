@@ -39,7 +39,7 @@ func Probe(ctx context.Context, m machine.Machine, ask node.Probe) (found node.P
 		})
 		return nil
 	})
-	pongs := make([]node.Pong, len(ask.Peers))
+	pongs := make([]node.PingResult, len(ask.Peers))
 	for i, peer := range ask.Peers {
 		all.Go(func() error {
 			defer exit.OnPanic()

@@ -18,8 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// yieldPatience is longer than keepalived takes to react: two failed checks, a second apart.
-const yieldPatience = 15 * time.Second
+// yieldTimeout is longer than keepalived takes to react: two failed checks, a second apart.
+const yieldTimeout = 15 * time.Second
 
 // Yield makes keepalived give up the virtual IP address for y.For, and waits up to 15 seconds until the address is
 // gone. The request expires by itself. If y.For is 0, it lets the machine take the address again.
@@ -32,7 +32,7 @@ func Yield(ctx context.Context, m machine.Machine, y node.Yield) error {
 	if err := durable.WriteFile(path, []byte(until+"\n"), 0o644); err != nil {
 		return err
 	}
-	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, yieldPatience, true, func(context.Context) (bool, error) {
+	err := wait.PollUntilContextTimeout(ctx, 100*time.Millisecond, yieldTimeout, true, func(context.Context) (bool, error) {
 		has, err := hasAddress(y.Address)
 		return !has, err
 	})

@@ -14,9 +14,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// OwnNetwork moves the test's goroutine into a new network namespace, so that it can change the network safely. It
+// UnshareNetwork moves the test's goroutine into a new network namespace, so that it can change the network safely. It
 // needs root.
-func OwnNetwork(t *testing.T) {
+func UnshareNetwork(t *testing.T) {
 	t.Helper()
 	needtest.Root(t, "make a network namespace")
 	runtime.LockOSThread() // never unlocked: the thread ends with the test, and the namespace with it
@@ -35,8 +35,8 @@ func Tree(t *testing.T, m machine.Machine) string {
 	return out
 }
 
-// BelongsTo fails the test unless the file at path belongs to the user ID want.
-func BelongsTo(t *testing.T, m machine.Machine, path string, want int) {
+// CheckOwner fails the test unless the file at path belongs to the user ID want.
+func CheckOwner(t *testing.T, m machine.Machine, path string, want int) {
 	t.Helper()
 	var is unix.Stat_t
 	if err := unix.Lstat(m.Path(path), &is); err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Pod starts a process that looks to the machine like program running in a pod. Calling end kills it, as does the end
+// StartPod starts a process that looks to the machine like program running in a pod. Calling end kills it, as does the end
 // of the test.
-func Pod(t *testing.T, m machine.Machine, program string) (end func()) {
+func StartPod(t *testing.T, m machine.Machine, program string) (end func()) {
 	t.Helper()
 	cmd := exec.Command("sleep", "600")
 	cmd.Args[0] = "/usr/local/bin/" + program
@@ -35,7 +35,7 @@ func Pod(t *testing.T, m machine.Machine, program string) (end func()) {
 		t.Fatal(err)
 	}
 	// Start returns before the kernel shows the new program's name.
-	for name := "/proc/" + pid + "/cmdline"; !strings.HasPrefix(m.Line(name), cmd.Args[0]); {
+	for name := "/proc/" + pid + "/cmdline"; !strings.HasPrefix(m.FirstLine(name), cmd.Args[0]); {
 		time.Sleep(time.Millisecond)
 	}
 	end = func() {
@@ -46,9 +46,9 @@ func Pod(t *testing.T, m machine.Machine, program string) (end func()) {
 	return end
 }
 
-// Systemd puts fake systemd-run and systemctl programs first in PATH. The returned function gives their command lines
+// FakeSystemd puts fake systemd-run and systemctl programs first in PATH. The returned function gives their command lines
 // so far.
-func Systemd(t *testing.T) (said func() string) {
+func FakeSystemd(t *testing.T) (said func() string) {
 	dir := t.TempDir()
 	log := filepath.Join(dir, "said")
 	for _, name := range []string{"systemd-run", "systemctl"} {

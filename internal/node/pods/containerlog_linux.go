@@ -15,9 +15,9 @@ import (
 // logTail is how much of a log's end is looked at for its last line.
 const logTail = 8 << 10
 
-// lastWords returns how a container exited, and the last line of its log. Control plane programs say there why they
+// describeExit returns how a container exited, and the last line of its log. Control plane programs say there why they
 // cannot start, and log no secrets.
-func lastWords(ctx context.Context, cri runtimeapi.RuntimeServiceClient, id string, times int) string {
+func describeExit(ctx context.Context, cri runtimeapi.RuntimeServiceClient, id string, times int) string {
 	answer, err := cri.ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: id})
 	if err != nil {
 		return "its container has ended"

@@ -69,10 +69,10 @@ func alive(m machine.Machine, pid int) bool {
 // pauses are where a pod's pause container has its program: Slipway's, and upstream's.
 var pauses = []string{"/usr/local/bin/pause", "/pause"}
 
-// ProcessesOf returns the PIDs of the named static pods: those that run a program of that name, and all others in the
+// StaticPodProcesses returns the PIDs of the named static pods: those that run a program of that name, and all others in the
 // pods' cgroups except the pause container.
-func ProcessesOf(m machine.Machine, pods []string) ([]int, error) {
-	out, err := ProcessesRunning(m, pods)
+func StaticPodProcesses(m machine.Machine, pods []string) ([]int, error) {
+	out, err := ProcessesByName(m, pods)
 	if err != nil {
 		return nil, err
 	}
@@ -97,8 +97,8 @@ func ProcessesOf(m machine.Machine, pods []string) ([]int, error) {
 	return out, nil
 }
 
-// ProcessesRunning returns the PIDs of the processes in any pod whose program has one of the names.
-func ProcessesRunning(m machine.Machine, names []string) (out []int, err error) {
+// ProcessesByName returns the PIDs of the processes in any pod whose program has one of the names.
+func ProcessesByName(m machine.Machine, names []string) (out []int, err error) {
 	pids, err := CgroupProcesses(m, "")
 	if err != nil {
 		return nil, err

@@ -27,9 +27,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Grace is how long the processes of pods get between SIGTERM and SIGKILL. keepalived needs it to give up its address,
+// TerminationGrace is how long the processes of pods get between SIGTERM and SIGKILL. keepalived needs it to give up its address,
 // and etcd to flush.
-const Grace = 5 * time.Second
+const TerminationGrace = 5 * time.Second
 
 // Halt moves the manifests of the static pods in h aside, and waits until their processes are gone. If the kubelet does
 // not stop them within h.Grace, containerd does, and as a last resort they are killed. It locks the machine, and is
@@ -43,11 +43,11 @@ func Halt(ctx context.Context, m machine.Machine, h node.Halt) error {
 		return err
 	}
 	defer release()
-	return HaltLocked(ctx, m, h)
+	return StopLocked(ctx, m, h)
 }
 
-// HaltLocked is like [Halt], for a caller that holds the machine's lock.
-func HaltLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
+// StopLocked is like [Halt], for a caller that holds the machine's lock.
+func StopLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
 	for _, pod := range h.Pods {
 		if err := moveManifest(m, pod, h.Aside); err != nil {
 			return err
@@ -63,12 +63,12 @@ func HaltLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
 		}
 		grace = 0
 	}
-	gone, err := gone(ctx, m, h.Pods, grace)
+	gone, err := waitGone(ctx, m, h.Pods, grace)
 	if err != nil {
 		return err
 	}
 	if (h.Afresh || !gone) && !h.Kubelet {
-		if err := renewKubelet(ctx, m); err != nil {
+		if err := restartKubelet(ctx, m); err != nil {
 			return err
 		}
 	}
@@ -78,7 +78,7 @@ func HaltLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
 	if err := stopSandboxes(ctx, m, h.Pods); err != nil {
 		return err
 	}
-	return endPrograms(ctx, m, h.Pods)
+	return killProcesses(ctx, m, h.Pods)
 }
 
 // moveManifest moves a manifest to where the kubelet does not look. The two may be on different disks.
@@ -122,10 +122,10 @@ func stopKubelet(ctx context.Context, m machine.Machine) error {
 	return files.SyncUnitLinks(m)
 }
 
-// renewKubelet restarts the kubelet if it runs. A kubelet that has not reached its API server since it started deletes
+// restartKubelet restarts the kubelet if it runs. A kubelet that has not reached its API server since it started deletes
 // no pod, even if the manifest is gone. A restart makes it forget the pod.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet.go ("skipping delete because sources aren't ready yet")
-func renewKubelet(ctx context.Context, m machine.Machine) error {
+func restartKubelet(ctx context.Context, m machine.Machine) error {
 	if !kubeletWorks(ctx, m) {
 		return nil
 	}
@@ -133,10 +133,10 @@ func renewKubelet(ctx context.Context, m machine.Machine) error {
 	return err
 }
 
-// gone waits until no process of the pods is left, and reports whether that was within the grace.
-func gone(ctx context.Context, m machine.Machine, pods []string, grace time.Duration) (bool, error) {
+// waitGone waits until no process of the pods is left, and reports whether that was within the grace.
+func waitGone(ctx context.Context, m machine.Machine, pods []string, grace time.Duration) (bool, error) {
 	for deadline := time.Now().Add(grace); ; {
-		left, err := ProcessesOf(m, pods)
+		left, err := StaticPodProcesses(m, pods)
 		if err != nil || len(left) == 0 {
 			return err == nil, err
 		}
@@ -160,7 +160,7 @@ func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error 
 	defer c.Close()
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	cri := c.Pods()
+	cri := c.CRI()
 	list, err := cri.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
 	if status.Code(err) == codes.Unavailable {
 		return nil
@@ -181,10 +181,10 @@ func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error 
 	return nil
 }
 
-// endPrograms sends SIGTERM and then SIGKILL to the remaining processes of the pods.
-func endPrograms(ctx context.Context, m machine.Machine, pods []string) error {
+// killProcesses sends SIGTERM and then SIGKILL to the remaining processes of the pods.
+func killProcesses(ctx context.Context, m machine.Machine, pods []string) error {
 	for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
-		left, err := ProcessesOf(m, pods)
+		left, err := StaticPodProcesses(m, pods)
 		if err != nil {
 			return err
 		}
@@ -193,7 +193,7 @@ func endPrograms(ctx context.Context, m machine.Machine, pods []string) error {
 				return err
 			}
 		}
-		if gone, err := gone(ctx, m, pods, Grace); err != nil || gone {
+		if gone, err := waitGone(ctx, m, pods, TerminationGrace); err != nil || gone {
 			return err
 		}
 	}

@@ -16,14 +16,14 @@ func TestHalt(t *testing.T) {
 	m, ctx := nodetest.New(t), context.Background()
 	nodetest.Write(t, m, "/etc/kubernetes/manifests/etcd.yaml", "etcd")
 	nodetest.Write(t, m, "/etc/kubernetes/manifests/haproxy.yaml", "haproxy")
-	nodetest.Pod(t, m, "etcd")
-	nodetest.Pod(t, m, "haproxy")
+	nodetest.StartPod(t, m, "etcd")
+	nodetest.StartPod(t, m, "haproxy")
 	h := node.Halt{Pods: []string{"etcd", "kube-apiserver"}, Aside: "restore-a", Grace: time.Millisecond}
 	for range 2 { // the second time there is nothing to do
 		if err := Halt(ctx, m, h); err != nil {
 			t.Fatal(err)
 		}
-		if left, err := ProcessesRunning(m, []string{"etcd", "haproxy"}); err != nil || len(left) != 1 {
+		if left, err := ProcessesByName(m, []string{"etcd", "haproxy"}); err != nil || len(left) != 1 {
 			t.Fatalf("left are %v, %v", left, err)
 		}
 		if nodetest.Has(m, "/etc/kubernetes/manifests/etcd.yaml") || nodetest.Read(t, m, layout.Home+"/restore-a/etcd.yaml") != "etcd" || !nodetest.Has(m, "/etc/kubernetes/manifests/haproxy.yaml") {
@@ -37,12 +37,12 @@ func TestHaltKnowsPodsByTheirCgroup(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/var/log/pods/kube-system_etcd-cp-1_0123abcd/etcd/0.log", "")
 	nodetest.Write(t, m, "/var/log/pods/kube-system_haproxy-cp-1_4567abcd/haproxy/0.log", "")
-	nodetest.Pod(t, m, "pod0123abcd/innocent")
-	nodetest.Pod(t, m, "pod4567abcd/haproxy")
+	nodetest.StartPod(t, m, "pod0123abcd/innocent")
+	nodetest.StartPod(t, m, "pod4567abcd/haproxy")
 	if err := Halt(t.Context(), m, node.Halt{Pods: []string{"etcd"}, Aside: "a", Grace: time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := ProcessesRunning(m, []string{"innocent", "haproxy"}); err != nil || len(left) != 1 {
+	if left, err := ProcessesByName(m, []string{"innocent", "haproxy"}); err != nil || len(left) != 1 {
 		t.Errorf("left are %v, %v", left, err)
 	}
 }

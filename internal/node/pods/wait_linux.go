@@ -53,7 +53,7 @@ func Await(ctx context.Context, m machine.Machine, a node.Await) (node.Awaited, 
 func podsMissing(ctx context.Context, c containerd.Client, a node.Await) (found node.Awaited, late []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	cri := c.Pods()
+	cri := c.CRI()
 	sandboxes, err := cri.ListPodSandbox(ctx, &runtimeapi.ListPodSandboxRequest{})
 	if err != nil {
 		return found, nil, fmt.Errorf("ask containerd for its pods: %w", err)
@@ -71,7 +71,7 @@ func podsMissing(ctx context.Context, c containerd.Client, a node.Await) (found 
 		case is.now[name]:
 		case is.ended[name] != nil:
 			found.Ended[name] = int(is.ended[name].GetMetadata().GetAttempt()) + 1
-			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run: %s", name, lastWords(ctx, cri, is.ended[name].Id, found.Ended[name])))
+			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run: %s", name, describeExit(ctx, cri, is.ended[name].Id, found.Ended[name])))
 		default:
 			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run", name))
 		}
@@ -79,22 +79,22 @@ func podsMissing(ctx context.Context, c containerd.Client, a node.Await) (found 
 	return found, is.late(a), nil
 }
 
-// standing holds the state of each static pod, by name.
-type standing struct {
+// podStates holds the state of each static pod, by name.
+type podStates struct {
 	old      map[string]bool                  // it runs in another form
 	now      map[string]bool                  // it runs as wanted
 	starting map[string]bool                  // it will soon
 	ended    map[string]*runtimeapi.Container // it did, and its container has ended
 }
 
-func compare(a node.Await, sandboxes []*runtimeapi.PodSandbox, containers []*runtimeapi.Container) standing {
+func compare(a node.Await, sandboxes []*runtimeapi.PodSandbox, containers []*runtimeapi.Container) podStates {
 	latest := map[string]*runtimeapi.Container{} // by sandbox
 	for _, container := range containers {
 		if was := latest[container.PodSandboxId]; was == nil || was.CreatedAt < container.CreatedAt {
 			latest[container.PodSandboxId] = container
 		}
 	}
-	is := standing{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]*runtimeapi.Container{}}
+	is := podStates{map[string]bool{}, map[string]bool{}, map[string]bool{}, map[string]*runtimeapi.Container{}}
 	for _, s := range sandboxes {
 		if s.Annotations[configSource] != fromFile || s.State != runtimeapi.PodSandboxState_SANDBOX_READY {
 			continue
@@ -118,7 +118,7 @@ func compare(a node.Await, sandboxes []*runtimeapi.PodSandbox, containers []*run
 // late are the pods that could start by now: nothing of them is left from before, nor there yet. Others wait for etcd. Before the kubelet starts a
 // static pod, it has the API server forget the pod of before, and an API server that was started before its etcd keeps it waiting for ten seconds.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet.go (tryReconcileMirrorPods)
-func (is standing) late(a node.Await) (names []string) {
+func (is podStates) late(a node.Await) (names []string) {
 	_, hasEtcd := a.Pods["etcd"]
 	for _, name := range slices.Sorted(maps.Keys(a.Pods)) {
 		there := is.old[name] || is.now[name] || is.starting[name] || is.ended[name] != nil

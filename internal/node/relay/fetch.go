@@ -28,7 +28,7 @@ func Fetch(ctx context.Context, o Order, into blob.Store) error {
 	if err != nil {
 		return err
 	}
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: silence}, Config: config}).DialContext(ctx, "tcp", o.From.String())
+	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: stallTimeout}, Config: config}).DialContext(ctx, "tcp", o.From.String())
 	if err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ type paced struct {
 func (p *paced) Read(b []byte) (int, error) {
 	if p.left <= 0 {
 		p.left = chunk
-		if err := p.conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := p.conn.SetReadDeadline(time.Now().Add(stallTimeout)); err != nil {
 			return 0, err
 		}
 	}
@@ -66,12 +66,12 @@ func (p *paced) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// ProgramScript returns a bash script that downloads the slipway binary from the server at from, for a machine that has
+// FetchBinaryScript returns a bash script that downloads the slipway binary from the server at from, for a machine that has
 // no slipway yet. The script reads [Keys.Token] from stdin and prints at most size bytes. bash has no connect timeout,
 // so a child process tries first.
-func ProgramScript(from netip.AddrPort, size int64) string {
+func FetchBinaryScript(from netip.AddrPort, size int64) string {
 	return fmt.Sprintf(`at=/dev/tcp/%s/%d; timeout %[3]d bash -c ": <$at" || { echo "no connection to %[1]s port %[2]d" >&2; exit 1; }
 exec 3<>$at; cat >&3
 for ((n = %[4]d; n > 0; n -= %[5]d)); do timeout %[3]d dd bs=$((n < %[5]d ? n : %[5]d)) count=1 iflag=fullblock status=none <&3; done`,
-		from.Addr().WithZone(""), from.Port(), silence/time.Second, size, 4*chunk)
+		from.Addr().WithZone(""), from.Port(), stallTimeout/time.Second, size, 4*chunk)
 }

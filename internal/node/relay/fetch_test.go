@@ -26,7 +26,7 @@ func serving(t *testing.T, program bool, blobs blob.Store) (Keys, netip.AddrPort
 	t.Cleanup(func() { operator.Close() })
 	go Serve(there, there, blobs)
 	own := netip.MustParseAddr("127.0.0.1")
-	offer := Offer{keys, own, program, []netip.Addr{own, own.Next()}}
+	offer := ServeRequest{keys, own, program, []netip.Addr{own, own.Next()}}
 	go json.NewEncoder(operator).Encode(offer)
 	var port uint16
 	if _, err := fmt.Fscanln(operator, &port); err != nil {
@@ -62,7 +62,7 @@ func TestProgram(t *testing.T) {
 		t.Skip(err)
 	}
 	for token, want := range map[string][]byte{keys.Token: self, rand.Text(): nil} {
-		cmd := exec.Command("bash", "-ec", ProgramScript(at, int64(len(self))))
+		cmd := exec.Command("bash", "-ec", FetchBinaryScript(at, int64(len(self))))
 		cmd.Stdin = strings.NewReader(token)
 		if got, err := cmd.Output(); !bytes.Equal(got, want) {
 			t.Errorf("%d bytes, want %d: %v", len(got), len(want), err)

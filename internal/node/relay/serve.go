@@ -18,8 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Offer asks a machine to run a relay server for its blobs or its slipway binary.
-type Offer struct {
+// ServeRequest asks a machine to run a relay server for its blobs or its slipway binary.
+type ServeRequest struct {
 	Keys    Keys       `json:"keys"`
 	Address netip.Addr `json:"address"` // to listen on
 	Program bool       `json:"program"` // serve the slipway binary, without TLS, instead of blobs
@@ -27,10 +27,10 @@ type Offer struct {
 	Peers []netip.Addr `json:"peers"`
 }
 
-// Serve reads an [Offer] from in, starts a relay server, and prints its port to out. It serves until in ends, so it
+// Serve reads an [ServeRequest] from in, starts a relay server, and prints its port to out. It serves until in ends, so it
 // never outlives the operator's connection.
 func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
-	var o Offer
+	var o ServeRequest
 	if err := json.NewDecoder(in).Decode(&o); err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func accept(l net.Listener, q quotas, answer func(net.Conn) error) {
 			defer exit.OnPanic()
 			defer release()
 			defer conn.Close()
-			if conn.SetReadDeadline(time.Now().Add(silence)) == nil {
+			if conn.SetReadDeadline(time.Now().Add(stallTimeout)) == nil {
 				_ = answer(conn) // the receiver reports what it did not get
 			}
 		}(conn)

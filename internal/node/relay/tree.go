@@ -8,8 +8,8 @@ import (
 
 const (
 	fanOut      = 2  // receivers of one machine at a time
-	mostUploads = 64 // parallel uploads from the operator
-	mostInVain  = 4  // transfers that may fail, without any success, before a firewall is assumed
+	maxUploads  = 64 // parallel uploads from the operator
+	maxFailures = 4  // transfers that may fail, without any success, before a firewall is assumed
 )
 
 // Tree schedules the distribution of files to the machines that need them at the same time. One machine gets each file
@@ -31,27 +31,27 @@ func NewTree() *Tree {
 
 // Member is one machine in a [Tree], with the callbacks that transfer its files. Files are named by digest.
 type Member struct {
-	Name   string
-	Seed   bool                                 // it is preferred for uploads
-	Lacks  func() ([]string, error)             // returns the files that it needs
-	Upload func([]string) error                 // sends it files from the operator
-	Serve  func() (netip.AddrPort, error)       // starts its server; called for each receiver
-	Fetch  func(netip.AddrPort, []string) error // downloads files from another member
-	Failed func(from string, err error)         // called before it falls back to an upload
+	Name    string
+	Seed    bool                                 // it is preferred for uploads
+	Missing func() ([]string, error)             // returns the files that it needs
+	Upload  func([]string) error                 // sends it files from the operator
+	Serve   func() (netip.AddrPort, error)       // starts its server; called for each receiver
+	Fetch   func(netip.AddrPort, []string) error // downloads files from another member
+	Failed  func(from string, err error)         // called before it falls back to an upload
 
 	holds            []string
 	serving, strikes int
 }
 
-// Get transfers to m the files that it lacks, from other members or from the operator. It returns when no other member
+// Distribute transfers to m the files that it lacks, from other members or from the operator. It returns when no other member
 // can still need m as a source.
-func (t *Tree) Get(m *Member) (err error) {
+func (t *Tree) Distribute(m *Member) (err error) {
 	t.changed.L.Lock()
 	defer t.changed.L.Unlock()
 	defer t.changed.Broadcast()
 	t.count(m, 1)
 	var lacks []string
-	t.unlocked(func() { lacks, err = m.Lacks() })
+	t.unlocked(func() { lacks, err = m.Missing() })
 	all := slices.Clone(lacks)
 	if err != nil || len(lacks) == 0 {
 		t.count(m, -1)
@@ -98,7 +98,7 @@ func (t *Tree) unlocked(do func()) {
 // next is what m can get now, and from whom; nil is the operator.
 func (t *Tree) next(m *Member, lacks []string, alone bool) (from *Member, some []string) {
 	nobodyHas := slices.Clone(lacks)
-	if !alone && (t.succeeded > 0 || t.inVain < mostInVain) {
+	if !alone && (t.succeeded > 0 || t.inVain < maxFailures) {
 		for _, o := range t.members {
 			if len(o.holds) == 0 || o.strikes >= fanOut || o.serving >= fanOut && len(nobodyHas) == 0 {
 				continue
@@ -111,7 +111,7 @@ func (t *Tree) next(m *Member, lacks []string, alone bool) (from *Member, some [
 		}
 		nobodyHas = slices.DeleteFunc(nobodyHas, func(d string) bool { return t.uploading[d] > 0 || !m.Seed && t.seeding > 0 })
 	}
-	if t.uploads >= mostUploads {
+	if t.uploads >= maxUploads {
 		return nil, nil
 	}
 	return nil, nobodyHas

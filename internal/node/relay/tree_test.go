@@ -20,12 +20,12 @@ func spread(t *testing.T, n int, blocked func(from, to int) bool) (uploads []int
 		var atOnce atomic.Int32
 		for i := range n {
 			all.Go(func() {
-				err := tree.Get(&Member{
+				err := tree.Distribute(&Member{
 					Seed: i == n-1, Failed: func(string, error) {},
-					Lacks: func() ([]string, error) { time.Sleep(time.Millisecond); return []string{"a", "b"}, nil },
-					Serve: func() (netip.AddrPort, error) { return netip.AddrPortFrom(netip.Addr{}, uint16(i)), nil },
+					Missing: func() ([]string, error) { time.Sleep(time.Millisecond); return []string{"a", "b"}, nil },
+					Serve:   func() (netip.AddrPort, error) { return netip.AddrPortFrom(netip.Addr{}, uint16(i)), nil },
 					Upload: func(some []string) error {
-						if atOnce.Add(1) > mostUploads {
+						if atOnce.Add(1) > maxUploads {
 							t.Error("too many uploads at once")
 						}
 						defer atOnce.Add(-1)

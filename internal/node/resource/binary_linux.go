@@ -48,7 +48,7 @@ func (b binary) diff(_ context.Context, p *Pass) (*node.Change, error) {
 		c.Before = "sha256:" + sum
 		return c, nil
 	}
-	if is, want := files.AttributesOf(info), files.Attributes(fs.FileMode(b.Mode), b.user(p), b.user(p)); is != want {
+	if is, want := files.AttributesOf(info), files.FormatAttributes(fs.FileMode(b.Mode), b.user(p), b.user(p)); is != want {
 		return &node.Change{Action: node.Update, Reason: is + ", want " + want}, nil
 	}
 	return nil, nil
@@ -109,14 +109,14 @@ func (b binary) apply(ctx context.Context, p *Pass) error {
 			return b.stamp(path, e, b.chmod(p, path))
 		}
 	}
-	if err := b.putAside(p, e); err != nil {
+	if err := b.backUp(p, e); err != nil {
 		return err
 	}
-	if back, err := b.takeBack(p, path); back || err != nil {
+	if back, err := b.restoreBackup(p, path); back || err != nil {
 		return b.stamp(path, e, err)
 	}
 	if b.In != nil {
-		return b.stamp(path, e, b.take(ctx, p, path))
+		return b.stamp(path, e, b.installFromImage(ctx, p, path))
 	}
 	packed, err := p.Blobs().Open(b.Blob.Digest)
 	if errors.Is(err, fs.ErrNotExist) {

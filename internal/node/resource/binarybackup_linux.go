@@ -17,14 +17,14 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// aside returns where a replaced executable is kept until the next complete state, because a revert no longer has its
+// backupPath returns where a replaced executable is kept until the next complete state, because a revert no longer has its
 // blob. Two names of one file, such as containerd and ctr, are kept separately.
-func aside(m machine.Machine, path, sum string) string {
+func backupPath(m machine.Machine, path, sum string) string {
 	return m.Path(layout.Home, "aside", sum+"-"+filepath.Base(path))
 }
 
-// putAside keeps the executable of ours that is about to be replaced.
-func (b binary) putAside(p *Pass, e *inventory.Entry) error {
+// backUp keeps the executable of ours that is about to be replaced.
+func (b binary) backUp(p *Pass, e *inventory.Entry) error {
 	path := p.Path(b.Path)
 	info, err := os.Lstat(path)
 	switch {
@@ -35,7 +35,7 @@ func (b binary) putAside(p *Pass, e *inventory.Entry) error {
 	case e == nil || e.Stamp == nil || *e.Stamp != files.StampOf(info) || e.SHA256 == b.SHA256:
 		return nil // somebody else's, or changed: nothing to go back to
 	}
-	to := aside(p.Machine, b.Path, e.SHA256)
+	to := backupPath(p.Machine, b.Path, e.SHA256)
 	if err := durable.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
@@ -57,9 +57,9 @@ func (b binary) putAside(p *Pass, e *inventory.Entry) error {
 	})
 }
 
-// takeBack moves the kept executable back to path, and reports whether there was one.
-func (b binary) takeBack(p *Pass, path string) (bool, error) {
-	f, err := os.Open(aside(p.Machine, b.Path, b.SHA256))
+// restoreBackup moves the kept executable back to path, and reports whether there was one.
+func (b binary) restoreBackup(p *Pass, path string) (bool, error) {
+	f, err := os.Open(backupPath(p.Machine, b.Path, b.SHA256))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
@@ -68,10 +68,12 @@ func (b binary) takeBack(p *Pass, path string) (bool, error) {
 	}
 	err = errors.Join(b.place(p, f, path), f.Close())
 	if errors.Is(err, errWrongBytes) {
-		return false, os.Remove(aside(p.Machine, b.Path, b.SHA256)) // damaged: it comes from where it came from before
+		return false, os.Remove(backupPath(p.Machine, b.Path, b.SHA256)) // damaged: it comes from where it came from before
 	}
 	return err == nil, err
 }
 
-// DropAside deletes the replaced executables that were kept for a revert. Call it after a complete state was converged.
-func DropAside(m machine.Machine) error { return rmtree.RemoveAll(m.Path(layout.Home, "aside")) }
+// DeleteBinaryBackups deletes the replaced executables that were kept for a revert. Call it after a complete state was converged.
+func DeleteBinaryBackups(m machine.Machine) error {
+	return rmtree.RemoveAll(m.Path(layout.Home, "aside"))
+}

@@ -23,10 +23,10 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// take puts the executable at path out of its image as it lies unpacked: as one more name of the same file, or where
+// installFromImage puts the executable at path out of its image as it lies unpacked: as one more name of the same file, or where
 // links do not reach, as a copy. If somebody has changed the file, through whichever name, it is made anew for
 // both out of the layer that containerd keeps.
-func (b binary) take(ctx context.Context, p *Pass, path string) error {
+func (b binary) installFromImage(ctx context.Context, p *Pass, path string) error {
 	layers, err := containerd.Layers(p.Machine, p.resources["image "+b.In.Ref].Image)
 	if err != nil {
 		return fmt.Errorf("image %s: %w", b.In.Ref, err)
@@ -58,7 +58,7 @@ func (b binary) take(ctx context.Context, p *Pass, path string) error {
 			return fmt.Errorf("image %s is damaged on this machine (%w): remove it with `ctr -n k8s.io images rm --sync %s` and apply again",
 				b.In.Ref, err, b.In.Ref)
 		}
-		return b.giveBack(p, path, filepath.Join(dir, b.In.Path))
+		return b.repairImageFile(p, path, filepath.Join(dir, b.In.Path))
 	}
 	return fmt.Errorf("image %s holds no %s: build the bundle again", b.In.Ref, b.In.Path)
 }
@@ -132,8 +132,8 @@ func (b binary) extract(p *Pass, layer, path string) error {
 	}
 }
 
-// giveBack puts the file that was made anew at its place in the image.
-func (b binary) giveBack(p *Pass, path, place string) error {
+// repairImageFile puts the file that was made anew at its place in the image.
+func (b binary) repairImageFile(p *Pass, path, place string) error {
 	p.imageRepair.Lock()
 	defer p.imageRepair.Unlock()
 	f, err := os.Open(path)

@@ -12,26 +12,26 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// handOverGrace is how long the kubelet may take to stop a pod whose data gets another owner.
-const handOverGrace = time.Minute
+// chownGrace is how long the kubelet may take to stop a pod whose data gets another owner.
+const chownGrace = time.Minute
 
-// handOver makes the pod's user the owner of its data. It stops the pod first, because the old process would go on
+// chownData makes the pod's user the owner of its data. It stops the pod first, because the old process would go on
 // creating files that the new one cannot read. That removes the manifest f, which the caller writes afterwards, or the
 // next run does.
-func (f file) handOver(ctx context.Context, p *Pass) error {
-	wrong, err := files.WrongOwner(p.Machine, f.Data)
+func (f file) chownData(ctx context.Context, p *Pass) error {
+	wrong, err := files.FindWrongOwner(p.Machine, f.Data)
 	if wrong == "" || err != nil {
 		return err
 	}
 	pod := strings.TrimSuffix(filepath.Base(f.Path), ".yaml")
-	running, err := pods.ProcessesOf(p.Machine, []string{pod})
+	running, err := pods.StaticPodProcesses(p.Machine, []string{pod})
 	if err != nil {
 		return err
 	}
 	if len(running) > 0 || p.Exists(f.Path) {
-		if err := pods.HaltLocked(ctx, p.Machine, node.Halt{Pods: []string{pod}, Aside: node.Stopped, Grace: handOverGrace}); err != nil {
+		if err := pods.StopLocked(ctx, p.Machine, node.Halt{Pods: []string{pod}, Aside: node.Stopped, Grace: chownGrace}); err != nil {
 			return fmt.Errorf("stop %s to give its data to another user: %w", pod, err)
 		}
 	}
-	return files.SetOwner(p.Machine, f.Data)
+	return files.ChownTree(p.Machine, f.Data)
 }

@@ -17,7 +17,7 @@ import (
 type dir struct{ *node.Dir }
 
 func (d dir) diff(_ context.Context, p *Pass) (*node.Change, error) {
-	want := files.Attributes(fs.FileMode(d.Mode), d.User, d.Group)
+	want := files.FormatAttributes(fs.FileMode(d.Mode), d.User, d.Group)
 	info, err := os.Stat(p.Path(d.Path)) // a link to a directory will do
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -43,7 +43,7 @@ func (d dir) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
 		return err
 	}
 	// Places themselves stay: they may be disks of the owner's.
-	if e.Created = p.taking && inventory.Belongs(d.Path) && !inventory.IsInherited(d.Path); !e.Created {
+	if e.Created = p.taking && inventory.IsKubeadmPath(d.Path) && !inventory.IsInherited(d.Path); !e.Created {
 		e.Before = files.AttributesOf(info)
 	}
 	return nil
@@ -57,8 +57,8 @@ func (d dir) apply(_ context.Context, p *Pass) error {
 	return files.SetAttributes(path, d.Mode, d.User, d.Group)
 }
 
-// IsEmpty reports whether the directory exists and holds nothing but [layout.VolumesMark].
-func (p *Pass) IsEmpty(name string) bool {
+// IsEmptyDir reports whether the directory exists and holds nothing but [layout.VolumesMark].
+func (p *Pass) IsEmptyDir(name string) bool {
 	list, err := os.ReadDir(p.Path(name))
 	return err == nil && (len(list) == 0 || len(list) == 1 && list[0].Name() == layout.VolumesMark)
 }
@@ -67,7 +67,7 @@ func (p *Pass) IsEmpty(name string) bool {
 // ours stays because something is in it.
 func (p *Pass) releaseDir(e *inventory.Entry, name string) (gone bool, err error) {
 	path := p.Path(name)
-	if e.Mount != "" && p.IsEmpty(name) { // while volumes are left, the mark stays with them
+	if e.Mount != "" && p.IsEmptyDir(name) { // while volumes are left, the mark stays with them
 		if err := machine.Ignore(fs.ErrNotExist, os.Remove(p.Path(name, layout.VolumesMark))); err != nil {
 			return false, err
 		}

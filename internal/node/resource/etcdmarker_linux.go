@@ -32,13 +32,13 @@ func (f file) makeOnce(p *Pass) error {
 	if err := f.write(p); err != nil {
 		return err
 	}
-	p.Inventory.NoteMade(p.Machine, node.Resource{File: f.File})
+	p.Inventory.MarkMade(p.Machine, node.Resource{File: f.File})
 	return inventory.Write(p.Machine, p.Inventory)
 }
 
 // mayBegin is nil where f may be made. Data without any mark is older than marks are, and is taken for this machine's.
 func (p *Pass) mayBegin(f *node.File) error {
-	marks, err := etcddata.Marks(p.Machine, layout.EtcdMember)
+	marks, err := etcddata.Markers(p.Machine, layout.EtcdMember)
 	switch there := etcddata.HasLog(p.Machine); {
 	case err != nil:
 		return err

@@ -27,7 +27,7 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := etcddata.Find(m, inv); err != nil || got != want {
+		if got, err := etcddata.State(m, inv); err != nil || got != want {
 			t.Errorf("etcd's data: %q, %v, want %q", got, err, want)
 		}
 	}

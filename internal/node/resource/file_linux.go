@@ -44,14 +44,14 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	}
 	c := node.Change{Action: node.Update}
 	if !bytes.Equal(got, f.Content) {
-		c.Before, c.After = p.ShowFound(f.File, got), p.showWanted(f.File)
+		c.Before, c.After = p.RedactFound(f.File, got), p.showWanted(f.File)
 	}
-	if is, want := files.AttributesOf(info), files.Attributes(fs.FileMode(f.Mode), f.User, f.Group); is != want {
+	if is, want := files.AttributesOf(info), files.FormatAttributes(fs.FileMode(f.Mode), f.User, f.Group); is != want {
 		c.Reason = is + ", want " + want
 		return &c, nil
 	}
 	if f.Data != nil {
-		if c.Reason, err = files.WrongOwner(p.Machine, f.Data); err != nil {
+		if c.Reason, err = files.FindWrongOwner(p.Machine, f.Data); err != nil {
 			return nil, err
 		}
 	}
@@ -77,7 +77,7 @@ func (f file) apply(ctx context.Context, p *Pass) error {
 		defer func() { p.units = nil }() // systemd has said before that it knows all files as they are
 	}
 	if f.Data != nil {
-		if err := f.handOver(ctx, p); err != nil {
+		if err := f.chownData(ctx, p); err != nil {
 			return err
 		}
 	}

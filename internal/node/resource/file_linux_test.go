@@ -27,7 +27,7 @@ func TestFileStaysInPlace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	nodetest.BelongsTo(t, m, "/etc/precious/file", 0)
+	nodetest.CheckOwner(t, m, "/etc/precious/file", 0)
 
 	if err := errors.Join(os.RemoveAll(filepath.Dir(path)), os.Symlink(m.Path("/etc/precious"), filepath.Dir(path))); err != nil {
 		t.Fatal(err)

@@ -37,8 +37,8 @@ func (p *Pass) imageList(ctx context.Context) (*imageList, error) {
 	return p.images, nil
 }
 
-// ForgetImages drops the cached list of images, and closes the connection to containerd.
-func (p *Pass) ForgetImages() {
+// ResetImages drops the cached list of images, and closes the connection to containerd.
+func (p *Pass) ResetImages() {
 	if p.images != nil {
 		p.images.client.Close()
 		p.images = nil
@@ -55,7 +55,7 @@ func (i image) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 		return nil, err
 	}
 	if list.down {
-		if e := p.Inventory.Entry(i.id()); e != nil && e.SHA256 == want && containerd.Stored(p.Machine, want) {
+		if e := p.Inventory.Entry(i.id()); e != nil && e.SHA256 == want && containerd.HasBlob(p.Machine, want) {
 			return nil, nil
 		}
 		return missing, nil
@@ -119,7 +119,7 @@ func (p *Pass) ImportImages(ctx context.Context, changes []node.Change) error {
 			return err
 		}
 	}
-	p.ForgetImages()
+	p.ResetImages()
 	for _, c := range changes {
 		p.Inventory.Entry(c.ID).SHA256 = p.resources[c.ID].Image.Manifest.Digest
 	}

@@ -14,7 +14,7 @@ import (
 type module struct{ *node.Module }
 
 func (mod module) diff(_ context.Context, p *Pass) (*node.Change, error) {
-	k, err := kernel.Running(p.Machine)
+	k, err := kernel.Current(p.Machine)
 	if err != nil {
 		return nil, err
 	}
@@ -36,7 +36,7 @@ func (mod module) claim(_ context.Context, p *Pass, _ *inventory.Entry) error {
 }
 
 func (mod module) apply(ctx context.Context, p *Pass) error {
-	k, err := kernel.Running(p.Machine)
+	k, err := kernel.Current(p.Machine)
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func (p *Pass) claimFile(path string, e *inventory.Entry, same func() (bool, err
 		return p.claimParents(path)
 	case err != nil:
 		return err
-	case p.taking && inventory.Belongs(path):
+	case p.taking && inventory.IsKubeadmPath(path):
 		e.Created = true // keep has a copy
 		return nil
 	}

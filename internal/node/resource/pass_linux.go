@@ -78,9 +78,9 @@ func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 	return p
 }
 
-// Claim records in the new entry e how the machine was before r, and copies a file that r will replace, so that
-// [Pass.Release] can restore it. Call it before r is first applied.
-func (p *Pass) Claim(ctx context.Context, r node.Resource, e *inventory.Entry) error {
+// SaveOriginal records in the new entry e how the machine was before r, and copies a file that r will replace, so that
+// [Pass.Remove] can restore it. Call it before r is first applied.
+func (p *Pass) SaveOriginal(ctx context.Context, r node.Resource, e *inventory.Entry) error {
 	if err := kindOf(r).claim(ctx, p, e); err != nil {
 		return fmt.Errorf("%s: %w", r.ID(), err)
 	}

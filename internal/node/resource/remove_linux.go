@@ -8,9 +8,9 @@ import (
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
-// Release undoes the resource of e: it deletes what Slipway created, and restores what was there before. It is
+// Remove undoes the resource of e: it deletes what Slipway created, and restores what was there before. It is
 // idempotent. gone is false if a directory stays because it is not empty.
-func (p *Pass) Release(ctx context.Context, e *inventory.Entry) (gone bool, err error) {
+func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err error) {
 	kind, name, _ := strings.Cut(e.ID, " ")
 	switch kind {
 	case "dir":

@@ -40,16 +40,16 @@ func (s sysctl) line() string { return s.Key + " = " + s.Value }
 
 func (s sysctl) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	got, err := kernel.ReadParameter(p.Machine, s.Key)
-	if s.leave(p) && (err != nil || got != kernel.PlainValue(s.Value)) {
+	if s.leave(p) && (err != nil || got != kernel.NormalizeValue(s.Value)) {
 		return nil, nil
 	}
-	if errors.Is(err, kernel.ErrAbsent) && p.awaitsModule() {
+	if errors.Is(err, kernel.ErrNoParameter) && p.awaitsModule() {
 		return &node.Change{Action: node.Update, After: s.Value, Reason: "comes with a kernel module"}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if got != kernel.PlainValue(s.Value) {
+	if got != kernel.NormalizeValue(s.Value) {
 		return &node.Change{Action: node.Update, Before: got, After: s.Value}, nil
 	}
 	lines, err := p.readConf(sysctlConf)
@@ -71,7 +71,7 @@ func (p *Pass) awaitsModule() bool {
 
 func (s sysctl) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
 	got, err := kernel.ReadParameter(p.Machine, s.Key)
-	if err != nil && !errors.Is(err, kernel.ErrAbsent) { // what comes with a module has no value from before
+	if err != nil && !errors.Is(err, kernel.ErrNoParameter) { // what comes with a module has no value from before
 		if s.Optional {
 			return nil
 		}
@@ -82,7 +82,7 @@ func (s sysctl) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
 }
 
 func (s sysctl) apply(_ context.Context, p *Pass) error {
-	if got, err := kernel.ReadParameter(p.Machine, s.Key); err != nil || got != kernel.PlainValue(s.Value) {
+	if got, err := kernel.ReadParameter(p.Machine, s.Key); err != nil || got != kernel.NormalizeValue(s.Value) {
 		if err := kernel.WriteParameter(p.Machine, s.Key, s.Value); err != nil {
 			if !s.Optional {
 				return fmt.Errorf("set it to %s: %w", s.Value, err)
@@ -109,7 +109,7 @@ func (p *Pass) releaseSysctl(e *inventory.Entry, key string) error {
 	}
 	got, err := kernel.ReadParameter(p.Machine, key)
 	if err != nil || e.Before == "" || got == e.Before {
-		return machine.Ignore(kernel.ErrAbsent, err)
+		return machine.Ignore(kernel.ErrNoParameter, err)
 	}
 	if err := kernel.WriteParameter(p.Machine, key, e.Before); err != nil && e.Refused == "" {
 		return fmt.Errorf("set it back to %s: %w", e.Before, err)

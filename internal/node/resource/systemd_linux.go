@@ -105,13 +105,13 @@ func (p *Pass) ReloadUnits(ctx context.Context) error {
 	return err
 }
 
-// unitPatience is how long a unit may take to become active.
-const unitPatience = 90 * time.Second
+// unitStartTimeout is how long a unit may take to become active.
+const unitStartTimeout = 90 * time.Second
 
 // awaitActive waits until the unit is active. A unit that has failed, or that systemd has had to
 // start again three times, is an error with the end of its journal.
 func awaitActive(ctx context.Context, name string, startErr error) error {
-	deadline := time.Now().Add(unitPatience)
+	deadline := time.Now().Add(unitStartTimeout)
 	for {
 		text, err := machine.Output(ctx, nil, "systemctl", "show", "--property=ActiveState,SubState,NRestarts,LoadState", "--", name)
 		if err != nil {

@@ -119,7 +119,7 @@ func (u unit) apply(ctx context.Context, p *Pass) error {
 			return err
 		}
 	}
-	defer func() { p.units = nil; p.ForgetImages() }() // what was asked before is out of date
+	defer func() { p.units = nil; p.ResetImages() }() // what was asked before is out of date
 	if s.Enabled != "static" && s.Enabled != "enabled" {
 		// Reading all units again takes seconds on a busy machine. It is needed only where systemd goes on believing what it knew of the unit.
 		if _, err := machine.Output(ctx, nil, "systemctl", "enable", "--no-reload", "--", u.Name); err != nil {

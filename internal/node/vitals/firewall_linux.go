@@ -32,12 +32,12 @@ func readRuleset(_ context.Context, m machine.Machine) (found ruleset, failed er
 	if err != nil {
 		return found, err
 	}
-	found.noProxy = m.Line("/proc/net/ip_tables_names") == "" // the old iptables may have them
+	found.noProxy = m.FirstLine("/proc/net/ip_tables_names") == "" // the old iptables may have them
 	for _, chain := range chains {
 		if chain.Table.Family == nftables.TableFamilyIPv4 && (chain.Table.Name == "kube-proxy" || chain.Name == "KUBE-SERVICES") {
 			found.noProxy = false
 		}
-		if network.OurTable(chain.Table.Name) || network.OurChain(chain.Name) {
+		if network.IsClusterTable(chain.Table.Name) || network.IsClusterChain(chain.Name) {
 			continue
 		}
 		where := "nftables table " + chain.Table.Name + ", chain " + chain.Name + ": "

@@ -18,8 +18,8 @@ import (
 // gauges has each file system once, under the first of its paths. A Total is 0 where the kernel has no such limit.
 func gauges(m machine.Machine, volumes string) (out []node.Gauge, failed error) {
 	total, available := number(m.Field("/proc/meminfo", "MemTotal:"))<<10, number(m.Field("/proc/meminfo", "MemAvailable:"))<<10
-	_, threads, _ := strings.Cut(m.Line("/proc/loadavg"), "/")
-	sysctl := func(name string) int64 { return number(m.Line("/proc/sys/" + name)) }
+	_, threads, _ := strings.Cut(m.FirstLine("/proc/loadavg"), "/")
+	sysctl := func(name string) int64 { return number(m.FirstLine("/proc/sys/" + name)) }
 	out = []node.Gauge{
 		{Kind: node.Memory, Used: total - available, Total: total},
 		{Kind: node.PIDs, Used: number(threads), Total: min(sysctl("kernel/pid_max"), sysctl("kernel/threads-max"))},

@@ -59,7 +59,7 @@ func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {
 	if !m.Exists(layout.KubeletConf) {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := kube.ConnectAs(m.Path(layout.KubeletConf))
 	if err == nil {
@@ -80,18 +80,18 @@ func proxyTrouble(ctx context.Context, _ machine.Machine) (string, error) {
 }
 
 // resolverTrouble asks the nameservers that the cluster's DNS forwards to. Any answer of one of them will do.
-func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.Resolver, _ error) {
+func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.ResolverStatus, _ error) {
 	file := strings.Trim(cmp.Or(m.Field(layout.KubeletConfig, "resolvConf:"), "/etc/resolv.conf"), `"`)
 	servers, there := facts.Nameservers(m, file)
 	if !there && file != "" {
-		return node.Resolver{Unfit: file + " is missing"}, nil
+		return node.ResolverStatus{Unfit: file + " is missing"}, nil
 	}
 	for _, server := range servers[:min(3, len(servers))] {
 		if net.ParseIP(server).IsLoopback() {
-			return node.Resolver{Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself"}, nil
+			return node.ResolverStatus{Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself"}, nil
 		}
 		if answersDNS(ctx, net.JoinHostPort(server, "53")) {
-			return node.Resolver{}, nil
+			return node.ResolverStatus{}, nil
 		}
 		trouble.Silent = "no nameserver of " + file + " answers: " + strings.Join(servers, ", ")
 	}

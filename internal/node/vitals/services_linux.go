@@ -65,7 +65,7 @@ func service(ctx context.Context, name string, answers func() error) (node.Progr
 
 // askHealth does what the kubelet does for an HTTP probe. It sends no credentials, and so need not know the server.
 func askHealth(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {

@@ -28,8 +28,8 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// lately is how long after a restart it is still reported.
-const lately = 5 * time.Minute
+// restartWindow is how long after a restart it is still reported.
+const restartWindow = 5 * time.Minute
 
 // staticPods checks the pod of every file that the kubelet reads, whatever its name ends in.
 func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) {
@@ -89,7 +89,7 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 			p.Trouble, p.Detail = "is not healthy", err.Error()
 		}
 	}
-	if time.Since(time.Unix(0, c.GetCreatedAt())) < lately {
+	if time.Since(time.Unix(0, c.GetCreatedAt())) < restartWindow {
 		p.Restarts = int(c.GetMetadata().GetAttempt())
 	}
 	if c != nil && (p.Trouble != "" || p.Name == "kube-scheduler") { // which stays healthy when it may not do its work
@@ -119,14 +119,14 @@ func healthURL(pod *corev1.Pod) string {
 
 // latestContainers are the newest containers of static pods, by name.
 func latestContainers(ctx context.Context, m machine.Machine) (map[string]*runtimeapi.ContainerStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := containerd.Dial(m)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	all, err := client.Pods().ListContainers(ctx, &runtimeapi.ListContainersRequest{})
+	all, err := client.CRI().ListContainers(ctx, &runtimeapi.ListContainersRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("ask containerd for its containers: %w", err)
 	}
@@ -135,7 +135,7 @@ func latestContainers(ctx context.Context, m machine.Machine) (map[string]*runti
 	for _, c := range all.Containers {
 		// The UID of a static pod is a hash, and that of any other a UUID.
 		if name := c.GetMetadata().GetName(); latest[name] == nil && !strings.Contains(c.Labels["io.kubernetes.pod.uid"], "-") {
-			answer, err := client.Pods().ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: c.Id})
+			answer, err := client.CRI().ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: c.Id})
 			if err != nil {
 				return nil, fmt.Errorf("ask containerd about %s: %w", name, err)
 			}

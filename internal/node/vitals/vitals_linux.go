@@ -23,8 +23,8 @@ import (
 
 // A program counts as hung after answerWithin. A check is abandoned after checkWithin.
 const (
-	answerWithin = 5 * time.Second
-	checkWithin  = 12 * time.Second
+	requestTimeout = 5 * time.Second
+	checkTimeout   = 12 * time.Second
 )
 
 var errHung = errors.New("no result")
@@ -32,7 +32,7 @@ var errHung = errors.New("no result")
 // Take runs all health checks of the machine in parallel, for at most 12 seconds. A check that fails or hangs is noted
 // in the result and does not affect the others. volumes is the directory of local volumes, or "".
 func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	v := node.Vitals{Time: time.Now()}
 	n := &v.Network
@@ -64,7 +64,7 @@ func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 	if v.Fsync = member.Fsync; member.Quota > 0 {
 		v.Gauges = append(v.Gauges, node.Gauge{Kind: node.EtcdQuota, Used: member.Size, Total: member.Quota})
 	}
-	n.Firewall, n.NoProxyRules, n.NoForwarding = rules.drops, rules.noProxy, m.Line("/proc/sys/net/ipv4/ip_forward") == "0"
+	n.Firewall, n.NoProxyRules, n.NoForwarding = rules.drops, rules.noProxy, m.FirstLine("/proc/sys/net/ipv4/ip_forward") == "0"
 	return v
 }
 
@@ -82,7 +82,7 @@ func start[T any](ctx context.Context, m machine.Machine, name string, into *T, 
 	}()
 	return func() error {
 		if <-ended.Done(); !done.Load() {
-			return fmt.Errorf("%s: %w within %s", name, errHung, checkWithin)
+			return fmt.Errorf("%s: %w within %s", name, errHung, checkTimeout)
 		}
 		if *into = found; err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -104,7 +104,7 @@ func etcdMetrics(ctx context.Context, m machine.Machine) (etcd.Metrics, error) {
 	if !m.Exists(layout.Manifests + "/etcd.yaml") {
 		return etcd.Metrics{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return etcd.FetchMetrics(ctx, "127.0.0.1:2381", new(net.Dialer).DialContext)
 }
