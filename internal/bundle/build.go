@@ -25,27 +25,28 @@ import (
 	"github.com/slipway/slipway/internal/bundle/release"
 )
 
-// Options say what to build and where.
+// Options configures [Build].
 type Options struct {
 	Kubernetes string // any patch release of a known minor version
 	Distro     string // directory of the distribution's modules and package lists
 	Cache      string // directory; made as needed, and used by one build at a time
-	Output     string // the bundle's file
-	// Like is a bundle of the same version of Kubernetes, or nil. Its recorded modfiles take the place of those in Distro.
+	Output     string // path of the bundle to write
+	// Like is a bundle of the same version of Kubernetes, or nil. Its recorded modfiles take the place of those in
+	// Distro.
 	Like *Bundle
-	// Relabel is another patch release of the same minor version, or "". The bundle and its programs then claim to be that one.
-	// Only the linker runs again, so tests get a bundle to upgrade to in seconds.
+	// Relabel is another patch release of the same minor version, or "". The bundle and its programs then claim to be
+	// that one. Only the linker runs again, so tests get a bundle to upgrade to in seconds.
 	Relabel string
 }
 
-// Report is what a build took.
+// Report describes a finished build: the bundle, and the size and build time of each part.
 type Report struct {
 	Path     string        `json:"path"`
 	Digest   string        `json:"digest"` // Manifest.Digest
 	Size     int64         `json:"size"`   // bytes of the bundle
 	Took     time.Duration `json:"took"`   // nanoseconds
-	Parts    []Took        `json:"parts"`
-	Packages []Took        `json:"packages"` // lists of Debian packages
+	Parts    []PartReport  `json:"parts"`
+	Packages []PartReport  `json:"packages"` // lists of Debian packages
 
 	Like          string `json:"like,omitempty"`          // how the bundle compares with Options.Like, as a sentence
 	StalePackages bool   `json:"stalePackages,omitempty"` // Debian did not answer, and the packages are those of an earlier build
@@ -54,8 +55,8 @@ type Report struct {
 	Debian      map[string]string `json:"-"` // every Debian package that images are made of → its version
 }
 
-// Took is what one part of a bundle took to make.
-type Took struct {
+// PartReport holds the size and build time of one program or one list of Debian packages.
+type PartReport struct {
 	Name    string        `json:"name"`
 	Version string        `json:"version,omitempty"`
 	Size    int64         `json:"size"` // bytes of the executable, or of the unpacked packages as an archive
@@ -63,9 +64,8 @@ type Took struct {
 	Cached  bool          `json:"cached"`
 }
 
-// Build compiles the parts of a bundle, makes its images and writes it. What an earlier build with
-// the same cache made of the same inputs is used again. The same inputs give the same bytes,
-// whatever the cache. The output is there whole or not at all; an older one is replaced.
+// Build compiles the programs, assembles the images, and atomically writes the bundle to o.Output. It reuses cached
+// results of earlier builds. The same inputs always give the same bytes.
 func Build(ctx context.Context, o Options, sink event.Sink) (Report, error) {
 	if o.Like != nil && sameFile(o.Like.path, o.Output) {
 		return Report{}, fmt.Errorf("%s is the bundle that is built again: name another file for the result", o.Output)
@@ -159,7 +159,7 @@ func (b *builder) compileAll(ctx context.Context, report *Report) error {
 			return err
 		}
 		b.parts[p.Name] = made
-		took := Took{p.Name, p.Version, info.Size(), time.Since(start), made.Cached}
+		took := PartReport{p.Name, p.Version, info.Size(), time.Since(start), made.Cached}
 		report.Parts = append(report.Parts, took)
 		b.done("part "+p.Name, took)
 	}
@@ -169,7 +169,7 @@ func (b *builder) compileAll(ctx context.Context, report *Report) error {
 // unpackAll unpacks all lists at once, for most of that is waiting for Debian's archive.
 func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Report) error {
 	lists := b.lists()
-	roots, took := make([]debian.Root, len(lists)), make([]Took, len(lists))
+	roots, took := make([]debian.Root, len(lists)), make([]PartReport, len(lists))
 	tasks, ctx := errgroup.WithContext(ctx)
 	for i, list := range lists {
 		tasks.Go(func() error {
@@ -183,7 +183,7 @@ func (b *builder) unpackAll(ctx context.Context, unpack unpackFunc, report *Repo
 			if err != nil {
 				return err
 			}
-			roots[i], took[i] = root, Took{list, "", info.Size(), time.Since(start), root.Cached}
+			roots[i], took[i] = root, PartReport{list, "", info.Size(), time.Since(start), root.Cached}
 			b.done("packages "+list, took[i])
 			return nil
 		})
@@ -203,7 +203,7 @@ func (b *builder) start(subject string) time.Time {
 	return time.Now()
 }
 
-func (b *builder) done(subject string, t Took) {
+func (b *builder) done(subject string, t PartReport) {
 	how := "not cached"
 	if t.Cached {
 		how = "cached"
@@ -228,8 +228,7 @@ func lockCache(ctx context.Context, dir string, sink event.Sink) (unlock func() 
 	return lock.Unlock, nil
 }
 
-// writeFile writes by way of a file beside path that the next try overwrites, so that a killed build
-// leaves neither half a bundle nor ever more rubbish.
+// writeFile atomically writes path through path.part. The next attempt overwrites what a killed build has left.
 func writeFile(path string, write func(io.Writer) error) (err error) {
 	if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
@@ -269,7 +268,8 @@ func (b *builder) versions() (map[string]string, error) {
 			}
 		}
 		if versions[name] == "" {
-			return nil, fmt.Errorf("no list of Debian packages brings %s: lists are %v", name, slices.Sorted(slices.Values(b.lists())))
+			return nil, fmt.Errorf("no list of Debian packages brings %s: lists are %v",
+				name, slices.Sorted(slices.Values(b.lists())))
 		}
 	}
 	return versions, nil

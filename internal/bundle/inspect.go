@@ -13,12 +13,13 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Print writes m as tables for a reader.
+// Print writes the bundle's versions, binaries, images and sizes to w as text tables.
 func (m Manifest) Print(w io.Writer) error {
 	var out strings.Builder
 	fmt.Fprintf(&out, "Kubernetes %s for %s, %s\n", m.Kubernetes, m.Arch, m.Digest)
 	if m.Needs != "" {
-		fmt.Fprintf(&out, "Compiled with %s. It needs a Slipway of %s or later that knows Kubernetes %s.\n", m.Go, m.Needs, kubeversion.MinorOf(m.Kubernetes))
+		fmt.Fprintf(&out, "Compiled with %s. It needs a Slipway of %s or later that knows Kubernetes %s.\n",
+			m.Go, m.Needs, kubeversion.MinorOf(m.Kubernetes))
 	}
 	out.WriteString("\n")
 
@@ -66,7 +67,7 @@ func (m Manifest) Print(w io.Writer) error {
 	return err
 }
 
-// Print writes what a build took as tables for a reader.
+// Print writes the size and build time of each part to w as a text table.
 func (r Report) Print(w io.Writer) error {
 	parts := plainTable("part", "version", "size", "took", "")
 	for _, p := range append(slices.Clone(r.Parts), r.Packages...) {
@@ -76,7 +77,8 @@ func (r Report) Print(w io.Writer) error {
 		}
 		parts.AppendRow(table.Row{p.Name, p.Version, megabytes(p.Size), seconds(p.Took.Seconds()), how})
 	}
-	_, err := fmt.Fprintf(w, "%s\n\n%s: %s, %s, %s\n", parts.Render(), r.Path, megabytes(r.Size), seconds(r.Took.Seconds()), r.Digest)
+	_, err := fmt.Fprintf(w, "%s\n\n%s: %s, %s, %s\n",
+		parts.Render(), r.Path, megabytes(r.Size), seconds(r.Took.Seconds()), r.Digest)
 	if err == nil && r.Like != "" {
 		_, err = fmt.Fprintln(w, r.Like)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -36,7 +37,7 @@ const maxProviders = 64 // the API server's limit
 // ReservedNames returns the prefixes of user and group names that belong to the cluster, such as "system:". No OIDC
 // user or group may have one.
 func ReservedNames() []string {
-	return []string{"system:", "kubeadm:", "slipway:", "kube-apiserver", "kubernetes-admin", "kubernetes-super-admin"}
+	return []string{"system:", "kubeadm:", "slipway:", layout.APIServer, "kubernetes-admin", "kubernetes-super-admin"}
 }
 
 // ServiceAccountIssuer returns the issuer URL of the cluster's service account tokens.

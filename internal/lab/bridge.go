@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// bridge is what the cables of a lab's machines lead to. The operator has an address on it, too.
+// bridge is the Linux bridge that connects a lab's machines. The host has an address on it too.
 type bridge struct {
 	name    string
 	owner   string // the lab's folder
@@ -52,7 +52,7 @@ func (b bridge) address6(a netip.Addr) netip.Addr {
 	return netip.AddrFrom16(six)
 }
 
-// families are the folders below /proc/sys/net of what the host speaks.
+// families returns the host's IP families, as named below /proc/sys/net.
 func families() []string {
 	if _, err := os.Stat("/proc/sys/net/ipv6"); err != nil {
 		return []string{"ipv4"}
@@ -77,7 +77,8 @@ func (b bridge) ensure() error {
 			err = netlink.LinkSetAlias(link, b.owner)
 		}
 	} else if err == nil && link.Attrs().Alias != "" && link.Attrs().Alias != b.owner {
-		return fmt.Errorf("bridge %s belongs to the lab in %s: take that one down, or give this one another --name", b.name, link.Attrs().Alias)
+		return fmt.Errorf("bridge %s belongs to the lab in %s: take that one down, or give this one another --name",
+			b.name, link.Attrs().Alias)
 	}
 	if err != nil {
 		return fmt.Errorf("bridge %s: %w", b.name, err)
@@ -89,7 +90,8 @@ func (b bridge) ensure() error {
 	}
 	// Also on a host that forwards for others, the lab's traffic stays in the lab.
 	for _, family := range families() {
-		if err := os.WriteFile(filepath.Join("/proc/sys/net", family, "conf", b.name, "forwarding"), []byte("0"), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join("/proc/sys/net", family, "conf", b.name, "forwarding"), []byte("0"),
+			0o644); err != nil {
 			return err
 		}
 	}

@@ -19,8 +19,8 @@ const (
 
 // Change is one difference between a machine and its State.
 type Change struct {
-	ID     string `json:"id"` // Resource.ID
-	Action Action `json:"action"`
+	ID     ResourceID `json:"id"` // Resource.ID
+	Action Action     `json:"action"`
 	// Before and After are the texts to show a reader: file contents for text, one line for
 	// everything else, "sha256:…" for binaries, and "hmac-sha256:…" for secrets.
 	Before string `json:"before,omitempty"`
@@ -31,7 +31,7 @@ type Change struct {
 
 // Unfinished is the [Change.ID] of a pseudo-change. It says that partial states were applied to the machine and no
 // complete one followed, so a revert would still undo them. Converging a complete state clears it.
-const Unfinished = "unfinished change"
+const Unfinished ResourceID = "unfinished change"
 
 // IsUnfinished reports whether changes contains the [Unfinished] change.
 func IsUnfinished(changes []Change) bool {
@@ -42,7 +42,6 @@ func IsUnfinished(changes []Change) bool {
 const OwnRegistry = "slipway.local"
 
 // UserImage returns the name of the image with that resource ID, if it is one that a user has added to the bundle.
-func UserImage(id string) (ref string, ok bool) {
-	ref, ok = strings.CutPrefix(id, "image ")
-	return ref, ok && !strings.HasPrefix(ref, OwnRegistry+"/")
+func UserImage(id ResourceID) (ref string, ok bool) {
+	return id.Name(), id.Kind() == KindImage && !strings.HasPrefix(id.Name(), OwnRegistry+"/")
 }

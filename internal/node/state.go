@@ -22,7 +22,7 @@ type State struct {
 	TakeOver bool `json:"takeOver,omitempty"`
 	// Spared lists, by resource ID, images that are no longer wanted but must not be deleted yet. The cluster's own
 	// pods run from them until all machines have the new ones.
-	Spared []string `json:"spared,omitempty"`
+	Spared []ResourceID `json:"spared,omitempty"`
 	// DigestKey is the secret key of the digests by which changes show secret files. Without it, they show no digest.
 	DigestKey []byte `json:"digestKey,omitempty"`
 }

@@ -43,7 +43,7 @@ func tooLargeError(path string, size, limit int64) error {
 var errFormat = errors.New("unknown format")
 
 func formatError(format int) error {
-	return exit.Errorf(exit.Input, "it is in format %d, this program reads formats up to %d", format, Format).
+	return exit.Errorf(exit.Input, "it is in format %d, this program reads formats up to %d", format, FormatVersion).
 		WithRemedy("use the slipway that wrote it, or a newer one").WithKind(errFormat)
 }
 

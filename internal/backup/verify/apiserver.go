@@ -18,12 +18,14 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/pki"
 )
 
-// egress lets the API server reach nothing: whatever it would dial for an object in the archive, such as webhooks and aggregated
-// APIs, goes through a proxy that nobody is. It does not concern etcd.
+// egress is a configuration that blocks the API server's connections to webhooks and aggregated APIs in the archive, by
+// routing them to a socket that nothing listens on. It does not affect etcd.
+//
 // https://kubernetes.io/docs/tasks/extend-kubernetes/setup-konnectivity/
 const egress = `apiVersion: apiserver.k8s.io/v1beta1
 kind: EgressSelectorConfiguration
@@ -43,11 +45,11 @@ type api struct {
 // readBack runs the archive's API server over the restored etcd and reads every object through it.
 func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 	began := time.Now()
-	port, token, err := r.furnish()
+	port, token, err := r.writeServerFiles()
 	if err != nil {
 		return err
 	}
-	server, err := r.start(ctx, "kube-apiserver", "kube", append([]string{"kube-apiserver"}, r.apiserverFlags(port)...)...)
+	server, err := r.start(ctx, layout.APIServer, "kube", append([]string{layout.APIServer}, r.apiserverFlags(port)...)...)
 	if err != nil {
 		return err
 	}
@@ -60,24 +62,25 @@ func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
 	if err := r.await(ctx, server, "the API server is ready", func(ctx context.Context) error { return r.ready(ctx, a) }); err != nil {
 		return err
 	}
-	r.did("run kube-apiserver "+r.version, "it is ready over the restored data", began)
+	r.recordStep("run kube-apiserver "+r.version, "it is ready over the restored data", began)
 	if r.use != nil {
 		return errors.Join(r.use(ctx, a), server.alive())
 	}
 	began = time.Now()
-	if err := r.census(ctx, a, stored); err != nil {
+	if err := r.countObjects(ctx, a, stored); err != nil {
 		if ended := server.alive(); ended != nil {
 			return ended
 		}
 		return err
 	}
 	r.report.Restored = true
-	r.did("read every object", fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
+	r.recordStep("read every object",
+		fmt.Sprintf("%d objects of %d resources", r.report.Objects, len(r.report.Resources)), began)
 	return nil
 }
 
-// furnish writes the files that the API server is started with.
-func (r *run) furnish() (port int, token string, err error) {
+// writeServerFiles writes the files that the API server needs, and picks its port.
+func (r *run) writeServerFiles() (port int, token string, err error) {
 	random := make([]byte, 32)
 	if _, err := rand.Read(random); err != nil {
 		return 0, "", err
@@ -106,8 +109,8 @@ func (r *run) furnish() (port int, token string, err error) {
 	return l.Addr().(*net.TCPAddr).Port, token, l.Close()
 }
 
-// anyPair is a pair to sign tokens with that nobody will ask for. With the cluster's own, each of its service accounts could read every
-// Secret here, from any pod on the machine's network.
+// anyPair generates a throwaway key pair for service account tokens. With the cluster's own pair, any pod on the
+// machine's network could read every Secret here.
 func anyPair() (public, private []byte, err error) {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -138,14 +141,14 @@ func (r *run) apiserverFlags(port int) []string {
 	}
 	// Of the cluster's own flags, those that say what can be stored.
 	for _, name := range []string{"feature-gates", "runtime-config"} {
-		if v := r.cluster.Flags["kube-apiserver"][name]; v != "" {
+		if v := r.cluster.Flags[layout.APIServer][name]; v != "" {
 			flags = append(flags, "--"+name+"="+v)
 		}
 	}
 	return flags
 }
 
-// ready is nil when the API server says so. Without the keys it never comes to read Secrets, which some of it waits for.
+// ready returns nil if the API server is ready. Without keys it skips the informer check, which needs to read Secrets.
 func (r *run) ready(ctx context.Context, a *api) (err error) {
 	if a.disco == nil {
 		if _, err := os.Stat(a.config.CAFile); err != nil {

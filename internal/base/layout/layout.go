@@ -1,5 +1,5 @@
-// Package layout defines the paths of a cluster's files on a node. They follow kubeadm's, so that runbooks and tools
-// for kubeadm clusters work.
+// Package layout lists the paths, ports and well-known names of a cluster. The paths on a machine are kubeadm's, so
+// that runbooks and tools for kubeadm clusters work here too.
 package layout
 
 // Paths of Kubernetes, etcd and containerd on a node.

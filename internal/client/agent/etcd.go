@@ -14,11 +14,7 @@ import (
 
 // Halt stops the static pods in h by moving their manifests aside. They stay stopped. Events go to sink.
 func (a *Agent) Halt(ctx context.Context, h node.Halt, sink event.Sink) error {
-	text, err := json.Marshal(h)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "halt")
+	return a.change(ctx, h, sink, "halt")
 }
 
 // EtcdOrigin reports whether the machine has etcd data, whether etcd runs, and which restore or recovery made the data.
@@ -68,11 +64,25 @@ func (a *Agent) SnapshotEtcd(ctx context.Context, to io.Writer) error {
 
 // RecoverEtcd rewrites the machine's etcd data so that its member is the only one of the cluster. etcd must be stopped.
 func (a *Agent) RecoverEtcd(ctx context.Context, v node.EtcdRecovery, sink event.Sink) error {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "etcd-recover")
+	return a.change(ctx, v, sink, "etcd-recover")
+}
+
+// MoveEtcdDataAside renames the data directory of the machine's etcd member, and returns the new path. It returns ""
+// if there is no data. The caller must have stopped etcd.
+func (a *Agent) MoveEtcdDataAside(ctx context.Context) (path string, err error) {
+	err = a.request(ctx, struct{}{}, &path, "etcd-move-aside")
+	return path, err
+}
+
+// RestoreEtcdManifest copies etcd's manifest back from [node.Stopped]. It does nothing if etcd has a manifest, or if
+// none was moved there.
+func (a *Agent) RestoreEtcdManifest(ctx context.Context) error {
+	return a.send(ctx, struct{}{}, "etcd-restore-manifest")
+}
+
+// RestartKubelet restarts the machine's kubelet, or starts it if it is stopped.
+func (a *Agent) RestartKubelet(ctx context.Context) error {
+	return a.send(ctx, struct{}{}, "restart-kubelet")
 }
 
 var errStopped = errors.New("the machine stopped reading")

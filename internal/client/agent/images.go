@@ -3,7 +3,6 @@ package agent
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/node"
@@ -16,11 +15,7 @@ func (a *Agent) DeleteSparedImages(ctx context.Context, sink event.Sink) error {
 
 // LoadImages imports images into the machine's containerd. [Agent.Send] must have transferred their blobs.
 func (a *Agent) LoadImages(ctx context.Context, images []node.Image, sink event.Sink) error {
-	text, err := json.Marshal(images)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "load-images")
+	return a.change(ctx, images, sink, "load-images")
 }
 
 // Images returns the images in the machine's containerd, sorted by name.
@@ -31,9 +26,5 @@ func (a *Agent) Images(ctx context.Context) (held []node.HeldImage, err error) {
 
 // RemoveImages deletes the named images from the machine's containerd. It refuses images of the cluster's bundle.
 func (a *Agent) RemoveImages(ctx context.Context, refs []string, sink event.Sink) error {
-	text, err := json.Marshal(refs)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "remove-images")
+	return a.change(ctx, refs, sink, "remove-images")
 }

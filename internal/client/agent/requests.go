@@ -76,11 +76,7 @@ func (a *Agent) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
 // Converge changes the machine until it matches s. Events go to sink. It is idempotent: after an interruption, call it
 // again.
 func (a *Agent) Converge(ctx context.Context, s node.State, sink event.Sink) error {
-	text, err := json.Marshal(s)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "converge")
+	return a.change(ctx, s, sink, "converge")
 }
 
 // Revert converges the machine to its last complete state, which undoes the partial states applied since. Events go to
@@ -100,21 +96,13 @@ func (a *Agent) Await(ctx context.Context, pods node.Await) (node.Awaited, error
 // Yield makes the machine give up the control plane's virtual IP address for the duration in y, and waits until the
 // address is gone. A duration of 0 lets the machine take it again.
 func (a *Agent) Yield(ctx context.Context, y node.Yield) error {
-	text, err := json.Marshal(y)
-	if err != nil {
-		return err
-	}
-	return a.call(ctx, bytes.NewReader(text), nil, "yield")
+	return a.send(ctx, y, "yield")
 }
 
 // Clean removes the cluster and everything that Slipway installed from the machine, the slipway binary last. Events go
 // to sink.
 func (a *Agent) Clean(ctx context.Context, options node.Cleaning, sink event.Sink) error {
-	text, err := json.Marshal(options)
-	if err != nil {
-		return err
-	}
-	return a.events(ctx, bytes.NewReader(text), sink, "clean")
+	return a.change(ctx, options, sink, "clean")
 }
 
 // Claim records an operation on the machine, so that no other operator can change it. If another operator's is
@@ -139,11 +127,13 @@ func (a *Agent) ReplaceOriginal(ctx context.Context, sink event.Sink) error {
 	return a.events(ctx, strings.NewReader("{}"), sink, "replace-original")
 }
 
-// Run runs a program that changes the machine, as root, and returns its standard output.
-// Unlike Host.Run, it is subject to the machine's checks of owner and operation.
-func (a *Agent) Run(ctx context.Context, args ...string) (out string, err error) {
-	err = a.request(ctx, args, &out, "run")
-	return strings.TrimSpace(out), err
+// change runs a command that reads in as JSON and prints events, which go to sink.
+func (a *Agent) change(ctx context.Context, in any, sink event.Sink, command string) error {
+	text, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	return a.events(ctx, bytes.NewReader(text), sink, command)
 }
 
 // events runs a command that prints events, and passes them to sink. If the command fails, the error has the message of

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // LeasesRenewed returns nil if the kubelets of nodes, the controller manager and the scheduler have all written their
@@ -21,7 +23,7 @@ func (c *Client) LeasesRenewed(ctx context.Context, nodes []string, after int64)
 		names     []string
 	}{
 		{"kube-node-lease", nodes},
-		{metav1.NamespaceSystem, []string{"kube-controller-manager", "kube-scheduler"}},
+		{metav1.NamespaceSystem, []string{layout.ControllerManager, layout.Scheduler}},
 	} {
 		list, err := c.Typed.CoordinationV1().Leases(place.namespace).List(ctx, metav1.ListOptions{})
 		if err != nil {

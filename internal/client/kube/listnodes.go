@@ -9,10 +9,9 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
-)
 
-// roleLabel is the prefix of the labels that give a node its roles.
-const roleLabel = "node-role.kubernetes.io/"
+	"github.com/slipway/slipway/internal/base/layout"
+)
 
 // MadeNode holds the name, the address and the roles of a Node.
 type MadeNode struct {
@@ -24,7 +23,7 @@ type MadeNode struct {
 // MadeNodes returns the nodes that have Slipway's annotation. It omits nodes that other tools joined.
 func (c *Client) MadeNodes(ctx context.Context) ([]MadeNode, error) {
 	return c.nodeSummaries(ctx, func(n *corev1.Node) bool {
-		_, ours := n.Annotations[ownedAnnotation]
+		_, ours := n.Annotations[layout.OwnedAnnotation]
 		return ours
 	})
 }
@@ -91,7 +90,7 @@ func (c *Client) NodeNames(ctx context.Context) (map[string]bool, error) {
 func nodeSummary(n *corev1.Node) MadeNode {
 	m := MadeNode{Name: n.Name}
 	for label := range n.Labels {
-		if role, ok := strings.CutPrefix(label, roleLabel); ok {
+		if role, ok := strings.CutPrefix(label, layout.RoleLabelPrefix); ok {
 			m.Roles = append(m.Roles, role)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // NodeWish holds the labels, taints and provider ID that the cluster file declares for a Node. Applying it keeps the
@@ -31,9 +32,6 @@ type NodeWish struct {
 
 // uninitialized is the taint of a node that waits for a cloud controller.
 const uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
-
-// ownedAnnotation lists the labels and taints that Slipway set, so that it can remove them later.
-const ownedAnnotation = "slipway.dev/owned"
 
 type owned struct {
 	Labels []string `json:"labels,omitempty"`
@@ -133,7 +131,7 @@ func (w NodeWish) applyTo(live *corev1.Node) *corev1.Node {
 	n := live.DeepCopy()
 	var before, now owned
 	// What cannot be read is not ours: nothing is then taken back.
-	_ = json.Unmarshal([]byte(n.Annotations[ownedAnnotation]), &before)
+	_ = json.Unmarshal([]byte(n.Annotations[layout.OwnedAnnotation]), &before)
 	n.Labels = maps.Clone(n.Labels)
 	if n.Labels == nil {
 		n.Labels = map[string]string{}
@@ -155,7 +153,7 @@ func (w NodeWish) applyTo(live *corev1.Node) *corev1.Node {
 		n.Annotations = map[string]string{}
 	}
 	text, _ := json.Marshal(now) // of two string slices: cannot fail
-	n.Annotations[ownedAnnotation] = string(text)
+	n.Annotations[layout.OwnedAnnotation] = string(text)
 	return n
 }
 

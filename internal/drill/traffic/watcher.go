@@ -21,12 +21,12 @@ import (
 )
 
 type (
-	// Writes is what became of acknowledged writes.
-	Writes = report.Writes
-	// Watch is what a watch saw of them.
-	Watch = report.Watch
-	// Loss is what was acknowledged and could not be kept.
-	Loss = report.Loss
+	// Writes is an alias for the result of checking the acknowledged writes.
+	Writes = report.WriteCheck
+	// Watch is an alias for the result of checking the watch's events.
+	Watch = report.WatchCheck
+	// Loss is an alias for the writes that a restore discarded.
+	Loss = report.DataLoss
 )
 
 // watcher keeps a watch of all writes open, as controllers do, and notes what it sees.
@@ -39,9 +39,9 @@ type watcher struct {
 	lists  int
 }
 
-// Watch begins to watch what is written, until ctx ends. The namespace must be there.
+// Watch starts a background watch of the written objects, which runs until ctx ends. [Namespace] must exist.
 func (a *API) Watch(ctx context.Context) error {
-	client, err := kept(a.access)
+	client, err := newPersistentClient(a.access)
 	if err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (w *watcher) follow(ctx context.Context, version string) {
 
 // list takes what is there as seen, and gives the version to watch from.
 func (w *watcher) list(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, attemptWithin)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	list, err := w.client.CoreV1().ConfigMaps(Namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -93,10 +93,11 @@ func (w *watcher) list(ctx context.Context) (string, error) {
 	return list.ResourceVersion, nil
 }
 
-// stream is one watch to its end. It gives the version to go on from, "" where the server does not know it any more, and an error
-// where the watch was refused or broke rather than ended.
+// stream is one watch to its end. It gives the version to go on from, "" where the server does not know it any more,
+// and an error where the watch was refused or broke rather than ended.
 func (w *watcher) stream(ctx context.Context, version string) (string, error) {
-	stream, err := w.client.CoreV1().ConfigMaps(Namespace).Watch(ctx, metav1.ListOptions{ResourceVersion: version, AllowWatchBookmarks: true})
+	stream, err := w.client.CoreV1().ConfigMaps(Namespace).Watch(ctx,
+		metav1.ListOptions{ResourceVersion: version, AllowWatchBookmarks: true})
 	if err != nil {
 		return ifKnown(version, err), err
 	}
@@ -151,13 +152,13 @@ func (w *watcher) saw(o *corev1.ConfigMap, list map[string]int64) {
 	}
 }
 
-// patience is how long events may be under way after the load. A connection whose other end is silently gone is found out by
-// HTTP/2's pings, after 45 s.
-const patience = 60 * time.Second
+// eventTimeout limits the wait for outstanding watch events after the traffic has stopped. HTTP/2 pings detect a dead
+// connection only after 45 s.
+const eventTimeout = 60 * time.Second
 
-// settle waits until all acks were seen, and tells what was.
+// settle waits until the watch has delivered all acks or the timeout passes, and returns the result.
 func (w *watcher) settle(ctx context.Context, acks map[ack]time.Time) Watch {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
 	defer cancel()
 	for {
 		out := w.compared(acks)

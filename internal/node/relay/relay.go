@@ -8,11 +8,13 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 const (
 	// Port is the TCP port of a relay server. If it is taken, the server uses a random one.
-	Port = 10270
+	Port = layout.RelayPort
 	// stallTimeout is how long a sender may take for one chunk.
 	stallTimeout = 3 * time.Second
 	chunk        = 1 << 20

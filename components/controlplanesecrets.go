@@ -1,0 +1,21 @@
+package components
+
+import (
+	"fmt"
+
+	"github.com/slipway/slipway/pki"
+)
+
+// Handover returns the secret files that a new control plane needs, keyed by their path on a control plane: the CAs
+// with their keys, the service account key and the encryption configuration. [pki.Rebuild] makes a Set from them.
+func (in *Input) Handover() (map[string][]byte, error) {
+	encryption, err := in.EncryptionFile()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)
+	}
+	out := map[string][]byte{pki.EncryptionPath: encryption}
+	for _, r := range append(in.authorityFiles(), in.caFile()) {
+		out[r.File.Path] = r.File.Content
+	}
+	return out, nil
+}

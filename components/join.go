@@ -1,0 +1,89 @@
+package components
+
+import (
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// Names by which joining machines find what they need.
+const (
+	// JoinersGroup is the group that bootstrap tokens authenticate as. It is kubeadm's, so kubeadm's tokens work too.
+	JoinersGroup = "system:bootstrappers:kubeadm:default-node-token"
+	// DeclarationName is the ConfigMap in kube-system that holds the cluster's declaration under DeclarationKey.
+	DeclarationName = layout.DeclarationConfigMap
+	// DeclarationKey is the key of the cluster file in the ConfigMap [layout.DeclarationConfigMap].
+	DeclarationKey = "cluster.hcl"
+	// ClusterIDKey is the key of the cluster ID in [layout.DeclarationConfigMap]. Early releases did not write it.
+	ClusterIDKey = "cluster-id"
+	// RecordName is the ConfigMap in kube-system that holds the record of what was applied.
+	RecordName = layout.RecordConfigMap
+	// CertificatesName is the Secret in kube-system that holds the sealed authorities, for two hours, for control planes.
+	CertificatesName = layout.CertificatesSecret
+	// TurnName is the Lease in kube-system whose holder changes the cluster: an operator, or a machine that joins as a control plane, or leaves.
+	TurnName = layout.OperationLease
+)
+
+// Joining returns the API objects that `slipway join` needs, apart from a bootstrap token: the ConfigMaps with the
+// cluster's address and declaration, the RBAC rules for joining machines, and the CSR approver. The names are those of
+// kubeadm's bootstrap-token phase. No machine can join until these objects are applied.
+func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
+	info, err := in.clusterInfo()
+	if err != nil {
+		return nil, err
+	}
+	declaration, err := Declaration(in.Cluster)
+	if err != nil {
+		return nil, err
+	}
+	declaration[ClusterIDKey] = in.Certs.ClusterID()
+	joiners := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: JoinersGroup}
+	members := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "system:nodes"}
+	anonymous := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "User", Name: "system:anonymous"}
+	typed := []runtime.Object{
+		info,
+		configMap(DeclarationName, declaration),
+		bind("kubeadm:kubelet-bootstrap", "system:node-bootstrapper", joiners),
+		// Whether a name is taken.
+		clusterRole("kubeadm:get-nodes", rule("", []string{"nodes"}, "get")),
+		bind("kubeadm:get-nodes", "kubeadm:get-nodes", joiners),
+		// Of a kubelet's rights, the admission plugin NodeRestriction leaves it those on its own Node: so it can leave.
+		clusterRole("slipway:leave", rule("", []string{"nodes"}, "delete")),
+		bind("slipway:leave", "slipway:leave", members),
+	}
+	typed = append(typed, readable(metav1.NamespacePublic, "kubeadm:bootstrap-signer-clusterinfo", "configmaps", bootstrapapi.ConfigMapClusterInfo, anonymous)...)
+	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:declaration", "configmaps", DeclarationName, joiners, members)...)
+	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:certificates", "secrets", CertificatesName, joiners)...)
+	return allUnstructured(append(typed, in.approver()...))
+}
+
+// Declaration returns the data of the ConfigMap that describes the cluster to joining machines: the cluster file, and
+// the settings of the CSR approver. [Input.Joining] adds the cluster ID.
+func Declaration(c *config.Cluster) (map[string]string, error) {
+	facts, err := approverFacts(c)
+	return map[string]string{DeclarationKey: string(config.Write(c)), approverKey: facts}, err
+}
+
+// clusterInfo is where the API is and whose certificate it has, for those who know neither yet. The controller
+// manager signs it with every token there is.
+func (in *Input) clusterInfo() (*corev1.ConfigMap, error) {
+	text, err := clientcmd.Write(clientcmdapi.Config{Clusters: map[string]*clientcmdapi.Cluster{
+		"": {Server: in.AdminServer(), CertificateAuthorityData: in.caFile().File.Content},
+	}})
+	if err != nil {
+		return nil, fmt.Errorf("cluster-info: %w", err)
+	}
+	info := configMap(bootstrapapi.ConfigMapClusterInfo, map[string]string{bootstrapapi.KubeConfigKey: string(text)})
+	info.Namespace = metav1.NamespacePublic
+	return info, nil
+}

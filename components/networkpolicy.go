@@ -1,0 +1,43 @@
+package components
+
+import (
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/slipway/slipway/internal/base/layout"
+)
+
+const (
+	// PolicyDaemonSet is the name of the DaemonSet in kube-system whose pods can enforce NetworkPolicies.
+	PolicyDaemonSet = "flannel"
+	// PolicyFlag is in the command of [PolicyDaemonSet] if NetworkPolicies are enforced.
+	PolicyFlag = "--network-policies"
+)
+
+// enforcePolicies gives flannel's pod and role what the enforcer of NetworkPolicies needs, unless the file turns it off.
+func (in *Input) enforcePolicies(pod *corev1.PodSpec, role *rbacv1.ClusterRole) error {
+	if !in.Cluster.Network.EnforcesPolicies() {
+		return nil
+	}
+	if in.Payload.NoEnforcer {
+		return errors.New("the bundle is too old to enforce NetworkPolicies: use a bundle of this version of slipway")
+	}
+	c := &pod.Containers[0]
+	c.Command = append(c.Command, PolicyFlag)
+	c.VolumeMounts = append(c.VolumeMounts,
+		corev1.VolumeMount{Name: "cni-plugins", MountPath: layout.CNIPlugins},
+		corev1.VolumeMount{Name: "cni-results", MountPath: "/var/lib/cni", ReadOnly: true},
+	)
+	pod.Volumes = append(pod.Volumes,
+		hostPath("cni-plugins", layout.CNIPlugins, corev1.HostPathDirectoryOrCreate),
+		hostPath("cni-results", "/var/lib/cni", corev1.HostPathDirectoryOrCreate),
+	)
+	role.Rules = append(role.Rules,
+		rule("", []string{"pods"}, "get", "list", "watch"),
+		rule("", []string{"namespaces"}, "list", "watch"),
+		rule("networking.k8s.io", []string{"networkpolicies"}, "list", "watch"),
+	)
+	return nil
+}
