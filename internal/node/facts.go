@@ -6,7 +6,7 @@ import (
 )
 
 // Facts describes a machine: its operating system, hardware, network and cluster membership. It holds no secrets. Some
-// fields are filled only if the [Ask] requests them.
+// fields are filled only if [Ask] requests them.
 type Facts struct {
 	Time         time.Time         `json:"time"`
 	Hostname     string            `json:"hostname"`
@@ -50,7 +50,8 @@ type Facts struct {
 
 	Operation *Operation `json:"operation,omitempty"` // the operation that has claimed the machine; nil for none
 
-	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left out.
+	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left
+	// out.
 	Certificates map[string][]byte `json:"certificates,omitempty"`
 	// VolumesDisk is the mount point where the disk of Ask.Volumes is missing; "" if it is there.
 	VolumesDisk string `json:"volumesDisk,omitempty"`

@@ -28,8 +28,8 @@ type Operation struct {
 // ApplyVerb is the [Operation.Verb] of apply and rollback.
 const ApplyVerb = "apply"
 
-// ApplyTimeout is how long the OperationFile of an apply stays valid after it was last touched. Then any operator may finish the apply.
-// Other operations never time out.
+// ApplyTimeout is how long the OperationFile of an apply stays valid after it was last touched. Then any operator may
+// finish the apply. Other operations never time out.
 const ApplyTimeout = time.Minute
 
 // ReadOperation decodes the content of [OperationFile].
@@ -56,7 +56,7 @@ type Claim struct {
 	Break     bool      `json:"break,omitempty"` // replace another operator's operation
 }
 
-// Claimed is the response to a [Claim]. It is zero if the machine belongs to another cluster.
+// Claimed is the response to [Claim]. It is zero if the machine belongs to another cluster.
 type Claimed struct {
 	Kept  bool       `json:"kept"`            // the machine has stored the operation
 	Other *Operation `json:"other,omitempty"` // another operator's operation, which prevented that

@@ -14,7 +14,7 @@ type Await struct {
 	Patience   time.Duration     `json:"patience"`   // nanoseconds
 }
 
-// Awaited is the response to an [Await].
+// Awaited is the response to [Await].
 type Awaited struct {
 	// Missing says which pods do not run in the wanted version, and why. It is empty if all do.
 	Missing []string `json:"missing,omitempty"`

@@ -53,8 +53,8 @@ func (b Binary) SHA256() (string, error) {
 	return is.digest, err
 }
 
-// OpenGzip returns a reader of the gzip-compressed executable. The caller must close it. Compression saves two thirds of
-// the bytes, and sshd is slower than gzip.
+// OpenGzip returns a reader of the gzip-compressed executable. The caller must close it. Compression saves two thirds
+// of the bytes, and sshd is slower than gzip.
 func (b Binary) OpenGzip() (io.ReadCloser, error) { return b.packed() }
 
 // Known returns a Binary that has a SHA-256 digest and no content. It works with machines that have the binary already.

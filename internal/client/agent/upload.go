@@ -19,8 +19,8 @@ import (
 	"github.com/slipway/slipway/internal/node/relay"
 )
 
-// ensureBinary installs the binary unless the machine has it, and returns its path. After one success it does nothing more.
-// It trusts an existing file, because a file gets its name only after its digest was checked.
+// ensureBinary installs the binary unless the machine has it, and returns its path. After one success it does nothing
+// more. It trusts an existing file, because a file gets its name only after its digest was checked.
 func (a *Agent) ensureBinary(ctx context.Context) (string, error) {
 	a.installMu.Lock()
 	defer a.installMu.Unlock()

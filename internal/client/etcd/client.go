@@ -90,7 +90,8 @@ func hostPort(endpoint string) string {
 	return endpoint
 }
 
-// checkListening returns an error at once if the member refuses connections. The etcd client would retry until its timeout.
+// checkListening returns an error at once if the member refuses connections. The etcd client would retry until its
+// timeout.
 func (c *Client) checkListening(ctx context.Context) error {
 	conn, err := c.dial(ctx, "tcp", hostPort(c.endpoint))
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"go.uber.org/zap"
 )
 
-// BumpRevision raises the revision of the database file at path to the revision to, and schedules a compaction there. No
-// member may use the file. It fails unless to is above the current revision.
+// BumpRevision raises the revision of the database file at path to the revision to, and schedules a compaction there.
+// No member may use the file. It fails unless to is above the current revision.
 //
 // Watchers that have seen later revisions than the file has must then list everything again. etcdutl snapshot restore
 // does the same with --bump-revision --mark-compacted.
@@ -42,8 +42,8 @@ func BumpRevision(path string, to int64) (err error) {
 	return nil
 }
 
-// ReadRevision returns the last revision in the database file at path. No member may use the file. A damaged file causes
-// an error, not a crash.
+// ReadRevision returns the last revision in the database file at path. No member may use the file. A damaged file
+// causes an error, not a crash.
 func ReadRevision(path string) (last int64, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // the file is mapped, and damaged pages point anywhere
 	defer func() {

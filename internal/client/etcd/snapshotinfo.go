@@ -35,8 +35,8 @@ const (
 	revisionSize = 8 + 1 + 8
 )
 
-// IsUsed reports whether a member has ever applied an entry to the database at path. It returns false if the database is
-// missing or damaged, or if a running etcd has locked it.
+// IsUsed reports whether a member has ever applied an entry to the database at path. It returns false if the database
+// is missing or damaged, or if a running etcd has locked it.
 func IsUsed(path string) (used bool) {
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true, Timeout: time.Second})
 	if err != nil {

@@ -17,7 +17,8 @@ type VerifiedSnapshot struct {
 	Hash      uint32 // the [Hash.Sum] at Revision
 }
 
-// snapshotAttempts is how many snapshots are tried if the member compacts meanwhile. Kubernetes compacts every five minutes.
+// snapshotAttempts is how many snapshots are tried if the member compacts meanwhile. Kubernetes compacts every five
+// minutes.
 const snapshotAttempts = 3
 
 // Take saves a snapshot to path like [Client.Snapshot], and then compares the hash of its data with the member's own

@@ -131,7 +131,7 @@ func stop(done <-chan error, signal func(string) error) error {
 		for start := time.Now(); time.Since(start) < killGrace; {
 			err = signal(name)
 			select {
-			case <-done: //nolint:errcheck // how it ended is told by whoever waits for it
+			case <-done: //nolint:errcheck // the caller reports why it was ended
 				return signal("KILL") // what the command left behind
 			case <-time.After(retryInterval):
 			}

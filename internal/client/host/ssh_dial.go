@@ -23,7 +23,7 @@ type dialer struct {
 	depth     int // hops before the next
 }
 
-// newDialer makes a dialer for the way to the machine that o describes. Its keyring must be closed.
+// newDialer returns a dialer for the hops in o. The caller must close its keyring.
 func newDialer(o Options) (*dialer, error) {
 	known, err := o.Shared.knownHosts(o.KnownHosts)
 	if err != nil {
@@ -59,8 +59,9 @@ func (d *dialer) dial(ctx context.Context, name string, via *link, hop Hop) (*li
 	return l, nil
 }
 
-// connect gives talk a connection to hop, by way of via unless that is nil, and another one if the server hangs up before it has shown its key.
-// limit ends with the time for the hop. If talk fails, the connection is closed.
+// connect opens a TCP connection to hop, through via unless that is nil, and passes it to talk. It reconnects if the
+// server hangs up before it has shown its key. limit ends with the hop's timeout. If talk fails, the connection is
+// closed.
 func (d *dialer) connect(ctx context.Context, name string, via *link, hop Hop, talk func(limit context.Context, conn *activityConn, addr string) error) error {
 	limit, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()

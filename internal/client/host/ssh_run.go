@@ -177,7 +177,7 @@ func (s *SSH) explain(j *job, err error) error {
 		return j.runError(exit.ExitStatus())
 	}
 	if j.ctx.Err() != nil && errors.Is(err, context.Cause(j.ctx)) {
-		return err // the caller's own wish
+		return err // the caller canceled
 	}
 	var missing *ssh.ExitMissingError
 	if errors.As(err, &missing) || errors.Is(err, io.EOF) || s.last().lost() != nil {

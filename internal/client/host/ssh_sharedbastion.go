@@ -9,8 +9,8 @@ import (
 const (
 	// maxConcurrentLogins limits parallel logins. Each holds a connection to the SSH agent.
 	maxConcurrentLogins = 128
-	// machinesPerBastionLogin is how many machines share one login to a bastion. Its sshd needs a file descriptor for each, and
-	// often has only 1024.
+	// machinesPerBastionLogin is how many machines share one login to a bastion. Its sshd needs a file descriptor for
+	// each, and often has only 1024.
 	machinesPerBastionLogin = 500
 )
 
@@ -19,7 +19,7 @@ const (
 type Shared struct {
 	mu       sync.Mutex
 	known    map[string]*knownHosts // by file
-	bastions map[string]*link       // by the way to them
+	bastions map[string]*link       // by the route to them
 	logins   chan struct{}
 	machines int
 	dials    singleflight.Group
@@ -50,7 +50,7 @@ func (s *Shared) knownHosts(file string) (_ *knownHosts, err error) {
 	return s.known[file], err
 }
 
-// bastion calls dial unless there is a link for that way already, or one is being made.
+// bastion returns the shared link for a route, and calls dial only if there is no live one.
 func (s *Shared) bastion(way string, dial func() (*link, error)) (*link, error) {
 	found, err, _ := s.dials.Do(way, func() (any, error) {
 		s.mu.Lock()

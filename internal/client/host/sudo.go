@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// runVariable is the environment variable that identifies a command and its children, so that they can be found and killed.
-// sudo may move them out of the process group, and sshd forwards no signals for root.
+// runVariable is the environment variable that identifies a command and its children, so that they can be found and
+// killed. sudo may move them out of the process group, and sshd forwards no signals for root.
 const runVariable = "SLIPWAY_RUN"
 
 // newRunID returns a random value for [runVariable].

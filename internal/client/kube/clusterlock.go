@@ -14,7 +14,7 @@ import (
 	"k8s.io/klog/v2"
 )
 
-// The lock expires lockExpires after its last renewal. A holder loses it if no API server accepts a renewal within
+// The lock expires [lockExpires] after its last renewal. A holder loses it if no API server accepts a renewal within
 // lockRenew.
 const (
 	lockExpires = time.Minute

@@ -60,7 +60,7 @@ func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions)
 		return nil, err
 	}
 	l.reportHolder(lease)
-	if l.silent && lease.Spec.RenewTime != nil { // nobody could renew it meanwhile: the minute after which its holder is dead begins anew
+	if l.silent && lease.Spec.RenewTime != nil { // no holder could renew it, so restart its expiry
 		lease.Spec.RenewTime = &metav1.MicroTime{Time: time.Now()}
 	}
 	l.silent = false
@@ -91,7 +91,8 @@ func (l *leaseClient) note(lease *coordinationv1.Lease) {
 	}
 }
 
-// reportHolder calls [Lock.Taken] when another holder is first seen, when it first renews the lock, and when it releases it.
+// reportHolder calls [Lock.Taken] when another holder is first seen, when it first renews the lock, and when it
+// releases it.
 func (l *leaseClient) reportHolder(lease *coordinationv1.Lease) {
 	now, at := lockInfo(lease)
 	switch was := l.seen; {

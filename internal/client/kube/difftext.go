@@ -6,8 +6,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// renderDiff returns both versions of an object as YAML, and "" for nil. It hides the values of a Secret, but shows which of
-// them change.
+// renderDiff returns both versions of an object as YAML, and "" for nil. It hides the values of a Secret, but shows
+// which of them change.
 func renderDiff(before, after *unstructured.Unstructured) (was, will string, err error) {
 	before, after = readable(before), readable(after)
 	hideValues(before, after)

@@ -16,9 +16,11 @@ const (
 	defaultClassBeta = "storageclass.beta.kubernetes.io/is-default-class"
 )
 
-// withDefaultClass returns o, a StorageClass, with the answer whether it is the default one, and anything else as it is. A new class is the default
-// one if there is no other, and no volume yet: claims without a class may be meant for volumes that somebody has made by hand. Afterwards it is the
-// user's choice. It returns nil if a class of that name is not ours.
+// withDefaultClass returns a copy of the StorageClass o with the annotation that says whether it is the default. It
+// returns other objects unchanged, and nil if a class of that name has another provisioner.
+//
+// A new class becomes the default if there is no other default and no volume yet, because claims without a class may be
+// meant for hand-made volumes. After that the user's choice stays.
 func (c *Client) withDefaultClass(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	if o.GetKind() != "StorageClass" || c.kinds != nil { // users say it themselves
 		return o, nil

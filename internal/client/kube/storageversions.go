@@ -65,8 +65,8 @@ func (f Forms) reads(kind, hash string) bool {
 	return !known
 }
 
-// resources calls do for each resource that the API server itself serves in each of its versions. The discovery of single
-// versions is asked, since that of all at once does not tell how resources are stored.
+// resources calls do for each resource that the API server itself serves in each of its versions. The discovery of
+// single versions is asked, since that of all at once does not tell how resources are stored.
 func (c *Client) resources(ctx context.Context, do func(schema.GroupVersion, metav1.APIResource)) error {
 	groups, err := c.Typed.Discovery().ServerGroups()
 	if err != nil {

@@ -106,7 +106,8 @@ func daemonReady(d *appsv1.DaemonSet) bool {
 		s.UpdatedNumberScheduled >= s.DesiredNumberScheduled && s.NumberReady >= s.DesiredNumberScheduled
 }
 
-// podNotReadyReason returns why the pod is not Ready. It returns "" if the pod is Ready, terminating, complete or replaced.
+// podNotReadyReason returns why the pod is not Ready. It returns "" if the pod is Ready, terminating, complete or
+// replaced.
 func podNotReadyReason(p *corev1.Pod) string {
 	if p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || replaced(p) {
 		return ""

@@ -21,7 +21,8 @@ const UserManager = "slipway-manifests"
 // kubectlManager is the field manager of kubectl apply.
 const kubectlManager = "kubectl-client-side-apply"
 
-// aggregationManager fills in the rules of ClusterRoles that collect those of others. It applies them, but declares no role.
+// aggregationManager is the field manager that fills in the rules of aggregated ClusterRoles. It does not declare the
+// role.
 const aggregationManager = "clusterrole-aggregation-controller"
 
 // ForUsers returns a copy of the client for the objects in users' manifests. It applies as [UserManager], and resolves
@@ -94,7 +95,8 @@ func OtherTools(o *unstructured.Unstructured) []string {
 	return slices.DeleteFunc(Appliers(o), func(name string) bool { return name == UserManager || name == kubectlManager || name == "kubectl" })
 }
 
-// conflictingManagers returns those managers that own fields to which o gives other values. It finds them with an unforced dry run.
+// conflictingManagers returns those managers that own fields to which o gives other values. It finds them with an
+// unforced dry run.
 func (c *Client) conflictingManagers(ctx context.Context, o *unstructured.Unstructured, managers []string) ([]string, error) {
 	_, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: c.manager(), DryRun: []string{metav1.DryRunAll}})
 	if err != nil && !apierrors.IsConflict(err) {

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// withFormerDirectories returns the admission policy of the volume helper with the directories that hold volumes and are
-// no longer in the cluster file, so that those volumes can be deleted. It returns any other object as it is.
+// withFormerDirectories returns the admission policy of the volume helper with the directories that hold volumes and
+// are no longer in the cluster file, so that those volumes can be deleted. It returns any other object as it is.
 func (c *Client) withFormerDirectories(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	if o.GetKind() != "ValidatingAdmissionPolicy" || o.GetName() != layout.VolumeHelperPolicy {
 		return o, nil

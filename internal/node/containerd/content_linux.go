@@ -63,9 +63,9 @@ func linkBlob(m machine.Machine, digest string) error {
 	return errors.Join(os.Rename(tmp, to), machine.Ignore(fs.ErrNotExist, os.Remove(tmp)))
 }
 
-// adopt makes the blob known to containerd under labels, which ctx's lease keeps until something refers to it. A
-// file that lies in the content store is taken as it is: containerd shares content between namespaces, and so asks for no
-// bytes where it has them. https://github.com/containerd/containerd/blob/v2.4.2/core/metadata/content.go
+// adopt registers the blob with containerd under labels. The lease of ctx protects it until an image refers to it.
+// containerd asks for no bytes if the file is in its content store already.
+// https://github.com/containerd/containerd/blob/v2.4.2/core/metadata/content.go
 func (c Client) adopt(ctx context.Context, store blob.Store, b node.Blob, labels map[string]string) error {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream, whatever happens
 	defer cancel()

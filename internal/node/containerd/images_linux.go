@@ -77,8 +77,8 @@ func (c Client) Remove(ctx context.Context, ref string) error {
 	return err
 }
 
-// RemoveWithAliases deletes the image reference ref. If last is set, it also deletes all other references to the manifest digest,
-// such as those that containerd added for the kubelet.
+// RemoveWithAliases deletes the image reference ref. If last is set, it also deletes all other references to the
+// manifest digest, such as those that containerd added for the kubelet.
 func (c Client) RemoveWithAliases(ctx context.Context, ref, manifest string, last bool) error {
 	if err := c.Remove(ctx, ref); err != nil || !last {
 		return err

@@ -22,7 +22,7 @@ import (
 type batch struct {
 	machine.Machine
 	Client
-	images  []contents
+	images  []manifestInfo
 	blobs   []node.Blob // each once
 	unpacks map[digest.Digest]func() error
 }
@@ -125,13 +125,13 @@ func (b *batch) make(ctx context.Context) error {
 					return fmt.Errorf("unpack %s: %w", i.Ref, err)
 				}
 			}
-			return b.name(ctx, i)
+			return b.createImage(ctx, i)
 		})
 	}
 	return work.Wait()
 }
 
-// plan lays out how each snapshot is made, once, by whoever asks first.
+// plan prepares one function per snapshot, which unpacks it on the first call.
 func (b *batch) plan(ctx context.Context) {
 	slots := make(chan struct{}, runtime.NumCPU()) // containerd unpacks one layer with about one processor
 	var lock sync.Mutex

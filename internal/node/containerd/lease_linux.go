@@ -20,9 +20,8 @@ const (
 	expireLabel = "containerd.io/gc.expire"
 )
 
-// lease keeps everything that is made under the returned context from being collected until end is called: blobs are
-// there before the image that names them, and snapshots before they are complete. What an earlier import was killed
-// with is collected first; the machine's lock sees to it that there is no other at work.
+// lease protects everything created under the returned context from garbage collection until end is called. It first
+// collects what a killed import has left. The machine's lock ensures that no other import runs.
 func (c Client) lease(ctx context.Context) (leased context.Context, end func() error, err error) {
 	leases := leasesapi.NewLeasesClient(c.conn)
 	ctx = c.scope(ctx)

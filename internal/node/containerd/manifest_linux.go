@@ -12,8 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// contents is what an image's own manifest and configuration say of it.
-type contents struct {
+// manifestInfo holds what the manifest and the configuration of an image say.
+type manifestInfo struct {
 	*node.Image
 	manifest ocispec.Manifest
 	diffs    []digest.Digest // of the layers, uncompressed
@@ -21,8 +21,8 @@ type contents struct {
 }
 
 // readContents reads what decode decodes of the blobs of i.
-func readContents(i *node.Image, decode func(d string, v any) error) (contents, error) {
-	c := contents{Image: i}
+func readContents(i *node.Image, decode func(d string, v any) error) (manifestInfo, error) {
+	c := manifestInfo{Image: i}
 	var config ocispec.Image
 	if err := decode(i.Manifest.Digest, &c.manifest); err != nil {
 		return c, fmt.Errorf("blob %s: %w", i.Manifest.Digest, err)
@@ -39,7 +39,7 @@ func readContents(i *node.Image, decode func(d string, v any) error) (contents, 
 }
 
 // layer returns layer n of the image; 0 is the lowest.
-func (c contents) layer(n int) layer {
+func (c manifestInfo) layer(n int) layer {
 	l := layer{blob: c.manifest.Layers[n], diff: c.diffs[n], chain: c.chains[n]}
 	if n > 0 {
 		l.parent = c.chains[n-1].String()
@@ -49,7 +49,7 @@ func (c contents) layer(n int) layer {
 
 // references are the labels by which containerd knows what the image's manifest refers to.
 // https://github.com/containerd/containerd/blob/v2.4.2/core/images/mediatypes.go
-func (c contents) references() map[string]string {
+func (c manifestInfo) references() map[string]string {
 	labels := map[string]string{"containerd.io/gc.ref.content.config": c.manifest.Config.Digest.String()}
 	for n, l := range c.manifest.Layers {
 		labels["containerd.io/gc.ref.content.l."+strconv.Itoa(n)] = l.Digest.String()

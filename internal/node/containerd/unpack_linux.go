@@ -75,8 +75,8 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 	return c.label(ctx, l.blob.Digest.String(), map[string]string{uncompressedLabel: l.diff.String()})
 }
 
-// name makes the image known to containerd, and so to the kubelet, now that all of it is there.
-func (c Client) name(ctx context.Context, i contents) error {
+// createImage creates the image record, which makes the complete image visible to the kubelet.
+func (c Client) createImage(ctx context.Context, i manifestInfo) error {
 	chain := i.chains[len(i.chains)-1].String()
 	if err := c.label(ctx, i.manifest.Config.Digest.String(), map[string]string{snapshotLabel + snapshotter: chain}); err != nil {
 		return err

@@ -146,7 +146,8 @@ func decompress(r io.Reader, mediaType string) (io.ReadCloser, error) {
 }
 
 // repairFile compares a file with want, and overwrites it from the first difference on. It writes in place, so the file
-// keeps its mode, its owner and its other names. It opens an intact file only for reading, because that one may be running.
+// keeps its mode, its owner and its other names. It opens an intact file only for reading, because that one may be
+// running.
 func repairFile(root *os.Root, header *tar.Header, want io.Reader) (differed bool, err error) {
 	name := strings.TrimPrefix(path.Clean("/"+header.Name), "/")
 	if info, err := root.Lstat(name); err != nil || !info.Mode().IsRegular() {

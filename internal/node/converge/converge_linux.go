@@ -61,7 +61,7 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	if err := apply(ctx, m, inv, s, len(changes)); err != nil {
 		return err
 	}
-	if err := compareAgain(ctx, m, inv, s); err != nil {
+	if err := verify(ctx, m, inv, s); err != nil {
 		return err
 	}
 	if err := after(); err != nil {
@@ -70,9 +70,8 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	return dropBlobs(m, s)
 }
 
-// claim enters everything in the inventory before anything is touched, and forgets of every unit
-// the inputs that are about to change: a crash between here and the unit's restart leaves a unit
-// that the next run knows to restart.
+// claim enters all resources in the inventory before any is changed. It also forgets the inputs of units that are about
+// to change, so that the next run restarts those units after a crash.
 func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State, changes []node.Change) error {
 	p := resource.NewPass(m, inv, s)
 	inv.Cluster, inv.ClusterName, inv.Node = s.Cluster, cmp.Or(s.ClusterName, inv.ClusterName), s.Node
@@ -110,9 +109,9 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 // rewriteTime is more than a program takes to write a small file in place.
 const rewriteTime = time.Second
 
-// compareAgain compares once more. A program that was just started may write one of the files itself, with the same content, and the file is
-// empty for a moment: the kubelet does that with logind's settings. So what differs is looked at twice.
-func compareAgain(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) error {
+// verify diffs once more, and fails if anything differs twice. A program that has just started may rewrite a file
+// with the same content, which leaves it empty for a moment. The kubelet does that with logind's settings.
+func verify(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) error {
 	left, err := diff(ctx, m, inv, s)
 	if err == nil && len(left) > 0 {
 		select {

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// trialPrefix begins the names of folders with copies, beside the data, where there is room for it. The next one deletes what one that was
-// killed left.
+// trialPrefix is the name prefix of the directories that hold temporary copies of the data. A new copy deletes leftover
+// ones.
 const trialPrefix = "copy-"
 
 // Check starts a temporary etcd from a copy of the machine's data, and reports whether that works and how recent the

@@ -15,8 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// copyData copies the member's data as it is at one moment. Its etcd may run: without quorum it has nothing to write. Where it writes all
-// the same, it is copied again.
+// copyData takes a consistent copy of the member's data. etcd may run, because it writes nothing without quorum. If the
+// data changes anyway, it is copied again.
 func copyData(ctx context.Context, m machine.Machine, to string, room int64) error {
 	from := m.Path(layout.EtcdMember)
 	before, size, err := listing(from)
@@ -52,7 +52,8 @@ func copyData(ctx context.Context, m machine.Machine, to string, room int64) err
 	return fmt.Errorf("%s is being written to: etcd may have its quorum again", from)
 }
 
-// listing tells of a directory's files what changes when they are written to, and how many bytes they take.
+// listing returns the names, sizes and modification times of the files below dir as one string, and their disk usage in
+// bytes.
 func listing(dir string) (all string, size int64, err error) {
 	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {

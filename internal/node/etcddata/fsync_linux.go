@@ -15,7 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// What etcd does to its disk with each write, as its manual measures disks: small pieces are appended to a file, each synced.
+// What etcd does to its disk with each write, as its manual measures disks: small pieces are appended to a file, each
+// synced.
 // https://etcd.io/docs/v3.6/op-guide/hardware/#disks
 const (
 	syncPiece    = 2300 // bytes

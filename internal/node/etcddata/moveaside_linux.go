@@ -60,8 +60,8 @@ func MoveMemberAside(_ context.Context, m machine.Machine) (string, error) {
 	return to, durable.Rename(m.Path(layout.EtcdMember), to)
 }
 
-// ChownAsideToRoot makes root the owner of all etcd data that was moved aside. The etcd user is about to be deleted, and
-// another user may get its ID.
+// ChownAsideToRoot makes root the owner of all etcd data that was moved aside. The etcd user is about to be deleted,
+// and another user may get its ID.
 func ChownAsideToRoot(m machine.Machine) error {
 	var errs []error
 	for _, pattern := range []string{layout.Etcd + "/" + AsidePrefix + "*", layout.Removed + "/*/etcd"} {

@@ -35,7 +35,8 @@ func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error 
 	}
 	beside := m.Path(layout.Etcd, recoveryPrefix+v.ID)
 	return replace(ctx, m, v.ID, beside, fmt.Sprintf("is that of the only member, at revision %d", v.Revision), func() error {
-		// The mark is written last: with it the copy is whole, and the data that it was made of may be moved aside already.
+		// The mark is written last: with it the copy is whole, and the data that it was made of may be moved aside
+		// already.
 		id, err := readOrigin(filepath.Join(beside, "data", "member"))
 		if err != nil || id == v.ID {
 			return err

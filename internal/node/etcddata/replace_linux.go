@@ -15,9 +15,9 @@ import (
 // operationID matches the ID of a restore or a recovery. It becomes part of a path.
 var operationID = regexp.MustCompile(`^[0-9A-Za-z-]+$`)
 
-// replace replaces the data of the machine's etcd member for the operation id. build makes the new data in the directory beside, at
-// data/member, with the operation's mark in it. The old data is moved aside, never deleted. If the machine has the data of this operation
-// already, replace keeps it. etcd must not run. If replace is killed, run it again: it finishes. done is what users are told at the end.
+// replace replaces the member's data for the operation id. build must create the new data, marked with id, at
+// data/member in the directory beside. The old data is moved aside. Data that has this id already is kept. done is the
+// message of the final event. etcd must be stopped. After an interruption, call it again.
 func replace(ctx context.Context, m machine.Machine, id, beside, done string, build func() error) error {
 	release, err := lock.Take(ctx, m)
 	if err != nil {

@@ -35,8 +35,8 @@ func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Re
 	}
 	beside := m.Path(layout.Etcd, "restore-"+s.ID)
 	return replace(ctx, m, s.ID, beside, "restored from the snapshot", func() error {
-		// What root makes here must not change under its hands, and etcd's user has the directory. Converging, without which etcd does not
-		// start, gives it back.
+		// Take the directory from etcd's user, who could otherwise change what root creates here. The next converge
+		// gives it back before etcd starts.
 		if err := os.MkdirAll(m.Path(layout.Etcd), 0o700); err != nil {
 			return err
 		}

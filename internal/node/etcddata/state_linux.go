@@ -65,8 +65,8 @@ func HasLog(m machine.Machine) bool {
 	return slices.ContainsFunc(list, func(e fs.DirEntry) bool { return strings.HasSuffix(e.Name(), ".wal") })
 }
 
-// Markers returns the names of the marker files in folder. A marker shows which member the data in its directory belongs
-// to. See [layout.EtcdMark].
+// Markers returns the names of the marker files in folder. A marker shows which member the data in its directory
+// belongs to. See [layout.EtcdMark].
 func Markers(m machine.Machine, folder string) ([]string, error) {
 	found, err := filepath.Glob(m.Path(folder, filepath.Base(layout.EtcdMark)+strings.Repeat("[0-9a-f]", 16)))
 	for i := range found {

@@ -19,16 +19,18 @@ import (
 )
 
 const (
-	// trialTimeout is how long etcd may take to start from a copy, and to end. With a large database on a busy machine that is minutes.
+	// trialTimeout is how long etcd may take to start from a copy, and to end. With a large database on a busy machine
+	// that is minutes.
 	trialTimeout = 5 * time.Minute
 	trialPoll    = 200 * time.Millisecond
 	copyTries    = 5
-	// Sockets in its working directory: etcd wants a host and a port in each URL, and takes both for the name of the file.
+	// Sockets in its working directory: etcd wants a host and a port in each URL, and takes both for the name of the
+	// file.
 	trialClient, trialPeer = "client:1", "peer:1"
 )
 
-// trial is etcd at work on a copy of this machine's data, as the only member of its cluster. It has a network of its own with nothing in
-// it, so that neither the other members nor any client can meet it.
+// trial is a temporary etcd that runs on a copy of the machine's data, as the only member of its cluster. It has an
+// empty network namespace, so no other member or client can reach it.
 type trial struct {
 	dir    string
 	cmd    *exec.Cmd
@@ -59,8 +61,7 @@ func startTrial(ctx context.Context, m machine.Machine, dir, name string, room i
 	}
 	defer log.Close() // the program has its own
 	client, peer := "unix://"+trialClient, "unix://"+trialPeer
-	// With each few entries it writes down where its log begins from then on: whoever joins later must get the database, not the log from its
-	// beginning.
+	// --snapshot-count=1 makes etcd take a raft snapshot at once, so later members get the database, not the old log.
 	t.cmd = exec.CommandContext(ctx, m.Path(etcdutl), "--name="+name, "--data-dir="+filepath.Join(dir, "data"), "--force-new-cluster", "--snapshot-count=1",
 		"--listen-client-urls="+client, "--advertise-client-urls="+client, "--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster="+name+"="+peer,
 		"--log-level=warn", "--unsafe-no-fsync", "--quota-backend-bytes=-1") // none: what is there must have room
@@ -75,7 +76,7 @@ func startTrial(ctx context.Context, m machine.Machine, dir, name string, room i
 	go func() {
 		defer exit.OnPanic()
 		defer close(t.ended)
-		_ = t.cmd.Wait() // how it ended is told by its state
+		_ = t.cmd.Wait() // ProcessState has the result
 	}()
 	if err := t.waitReady(ctx); err != nil {
 		return nil, errors.Join(err, t.kill())

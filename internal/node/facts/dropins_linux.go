@@ -15,8 +15,8 @@ import (
 // unitDirs are where systemd looks for drop-ins, what the owner wrote first.
 var unitDirs = [...]string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
 
-// overrides lists the drop-ins that make the unit run something else than its file says, by name: kubeadm's package brings
-// such a one. One that Slipway has replaced by an empty one still counts.
+// overrides returns the names of the drop-ins that replace the unit's ExecStart, such as the one in kubeadm's package.
+// One that Slipway has masked still counts.
 func overrides(m machine.Machine, unit string) []string {
 	var out []string
 	for _, dir := range unitDirs {

@@ -40,7 +40,7 @@ func TestFill(t *testing.T) {
 	if err := Fill(t.Context(), m, node.Fill{For: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
-	if timer := "--on-active=60 rm -f " + m.Path(node.BallastFile) + " " + m.Path(bootEmptier); !strings.Contains(said(), timer) {
+	if timer := "--on-active=60 rm -f " + m.Path(node.BallastFile) + " " + m.Path(tmpfilesPath); !strings.Contains(said(), timer) {
 		t.Errorf("armed: %s", said())
 	}
 	if err := os.WriteFile(filepath.Join(place, "more"), make([]byte, 4096), 0o600); err == nil {
@@ -49,7 +49,7 @@ func TestFill(t *testing.T) {
 	if err := Empty(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Lstat(m.Path(bootEmptier)); !os.IsNotExist(err) {
+	if _, err := os.Lstat(m.Path(tmpfilesPath)); !os.IsNotExist(err) {
 		t.Errorf("what empties it at boot is left: %v", err)
 	}
 	if after, err := etcddata.Disk(m); err != nil || after.Free < before.Free-4096 {
@@ -71,7 +71,7 @@ func TestFillOverReboot(t *testing.T) {
 	}
 	is := func(there bool) {
 		t.Helper()
-		for _, path := range []string{node.BallastFile, bootEmptier} {
+		for _, path := range []string{node.BallastFile, tmpfilesPath} {
 			if _, err := os.Lstat(m.Path(path)); (err == nil) != there {
 				t.Errorf("%s: %v, want it there: %v", path, err, there)
 			}

@@ -14,37 +14,37 @@ import (
 )
 
 const (
-	// fillTimer is the unit that empties a disk which nobody came back to empty. It is gone when the machine restarts.
+	// fillTimer is the transient systemd unit that deletes the ballast file when its time is over. A reboot loses it.
 	fillTimer = "slipway-drill-mend"
-	// bootEmptier empties it when the machine has restarted meanwhile: systemd reads it before it starts anything that wants etcd's disk.
-	bootEmptier = "/etc/tmpfiles.d/slipway-drill-ballast.conf"
+	// tmpfilesPath is the tmpfiles.d file that deletes the ballast file on boot, before anything needs etcd's disk.
+	tmpfilesPath = "/etc/tmpfiles.d/slipway-drill-ballast.conf"
 )
 
-// emptying is what bootEmptier says. "r!" removes at boot only, not when somebody runs systemd-tmpfiles on a machine that runs. It
-// removes itself, too: once is enough. https://www.freedesktop.org/software/systemd/man/252/tmpfiles.d.html
-const emptying = `# slipway drill disk-full fills etcd's disk with this file. A timer removes it; a machine that restarts has lost that timer.
+// tmpfilesConfig is the content of [tmpfilesPath]. "r!" removes a path on boot only. The file also removes itself.
+// https://www.freedesktop.org/software/systemd/man/252/tmpfiles.d.html
+const tmpfilesConfig = `# slipway drill disk-full fills etcd's disk with this file. A timer removes it; a machine that restarts has lost that timer.
 r! ` + node.BallastFile + `
-r! ` + bootEmptier + `
+r! ` + tmpfilesPath + `
 `
 
 // scheduleFree arranges for the ballast file to be deleted after that time, or at the next boot if that is earlier.
 func scheduleFree(ctx context.Context, m machine.Machine, after time.Duration) error {
-	err := files.Replace(m.Path(bootEmptier), 0o644, 0, func(w io.Writer) error {
-		_, err := io.WriteString(w, emptying)
+	err := files.Replace(m.Path(tmpfilesPath), 0o644, 0, func(w io.Writer) error {
+		_, err := io.WriteString(w, tmpfilesConfig)
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	when := fmt.Sprintf("--on-active=%d", int(after/time.Second))
-	_, err = machine.Output(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+fillTimer, when, "rm", "-f", m.Path(node.BallastFile), m.Path(bootEmptier))
+	_, err = machine.Output(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+fillTimer, when, "rm", "-f", m.Path(node.BallastFile), m.Path(tmpfilesPath))
 	return err
 }
 
 // Empty undoes [Fill]: it deletes the ballast file and stops the timer that would have. A disk that is not filled is
 // not an error.
 func Empty(ctx context.Context, m machine.Machine) error {
-	for _, path := range []string{node.BallastFile, bootEmptier} { // in this order: cut off between them, the next boot finishes
+	for _, path := range []string{node.BallastFile, tmpfilesPath} { // in this order: cut off between them, the next boot finishes
 		if err := durable.Remove(m.Path(path)); err != nil {
 			return err
 		}
@@ -56,7 +56,7 @@ func Empty(ctx context.Context, m machine.Machine) error {
 
 // FreeDiskIfFilled calls [Empty] if [Fill] has left a file. Otherwise it does nothing, and needs no systemd.
 func FreeDiskIfFilled(ctx context.Context, m machine.Machine) error {
-	for _, path := range []string{node.BallastFile, bootEmptier} {
+	for _, path := range []string{node.BallastFile, tmpfilesPath} {
 		if _, err := os.Lstat(m.Path(path)); err == nil {
 			return Empty(ctx, m)
 		}

@@ -73,8 +73,8 @@ func deleteTables(c *nftables.Conn) error {
 	return nil
 }
 
-// dropTraffic adds the rules that drop everything that enters or leaves the machine. Traffic within the machine and its pods
-// still flows.
+// dropTraffic adds the rules that drop everything that enters or leaves the machine. Traffic within the machine and its
+// pods still flows.
 func dropTraffic(s node.Sever, c *nftables.Conn) error {
 	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: IsolateTable})
 	set := &nftables.Set{Table: table, Name: "severed", KeyType: nftables.TypeNFProto, HasTimeout: true}

@@ -9,7 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// FormatAttributes returns a mode and an owner as "mode 0644 owner 0:0". Changes show this form, and the inventory stores it.
+// FormatAttributes returns a mode and an owner as "mode 0644 owner 0:0". Changes show this form, and the inventory
+// stores it.
 func FormatAttributes(mode fs.FileMode, user, group int) string {
 	return fmt.Sprintf("mode %04o owner %d:%d", mode.Perm(), user, group)
 }

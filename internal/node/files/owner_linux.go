@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// FindWrongOwner describes the first file in the directory d that does not belong to d's user and group. It returns "" if
-// there is none, or if the directory is missing.
+// FindWrongOwner describes the first file in the directory d that does not belong to d's user and group. It returns ""
+// if there is none, or if the directory is missing.
 func FindWrongOwner(m machine.Machine, d *node.Data) (reason string, err error) {
 	err = walkOthers(m, d, func(_ *os.Root, name string, user, group int) error {
 		reason = fmt.Sprintf("%s belongs to %d:%d, want %d:%d", filepath.Join(filepath.Dir(d.Path), name), user, group, d.User, d.Group)
@@ -21,8 +21,8 @@ func FindWrongOwner(m machine.Machine, d *node.Data) (reason string, err error) 
 	return reason, err
 }
 
-// walkOthers calls do for all that belongs to another, by its name in root. What goes meanwhile is passed over: the program may be at work.
-// The user may rename what is there at any moment, and put links in its place: none of them leads out of the directory that the data is in.
+// walkOthers calls do for each file in d that has another owner, and skips files that vanish meanwhile. It follows no
+// link out of d's parent directory, because the user can rename files and plant links at any time.
 func walkOthers(m machine.Machine, d *node.Data, do func(root *os.Root, name string, user, group int) error) error {
 	root, err := os.OpenRoot(m.Path(filepath.Dir(d.Path)))
 	if err != nil {

@@ -14,7 +14,7 @@ var podLinks = [...]string{"cni0", "flannel.1", "flannel-v6.1", "flannel-wg", "f
 
 // Baseline records how the machine was before its first converge, so that cleaning can restore that.
 type Baseline struct {
-	Places  map[string]string `json:"places"`            // PlaceState of each of the Places
+	Places  map[string]string `json:"places"`            // PathState of each of the ClusterPaths
 	Sysctls map[string]string `json:"sysctls,omitempty"` // values of the parameters that Kubernetes changes by itself
 	Links   []string          `json:"links,omitempty"`   // network interfaces
 }
@@ -34,8 +34,8 @@ var clusterSysctls = [...]string{
 // IsPodLink reports whether the pod network or kube-proxy makes an interface of that name.
 func IsPodLink(name string) bool { return slices.Contains(podLinks[:], name) }
 
-// RecordBaseline returns the current state of the directories, kernel parameters and interfaces that a cluster changes. It omits
-// what cannot be read.
+// RecordBaseline returns the current state of the directories, kernel parameters and interfaces that a cluster changes.
+// It omits what cannot be read.
 func RecordBaseline(m machine.Machine) *Baseline {
 	f := &Baseline{Places: map[string]string{}, Sysctls: map[string]string{}}
 	for _, place := range clusterPaths {

@@ -35,8 +35,8 @@ var clusterPaths = [...]string{
 	"/usr/libexec/kubernetes",
 }
 
-// ClusterPaths returns the paths that a running cluster fills by itself, such as /var/lib/kubelet. They are not resources of
-// a state.
+// ClusterPaths returns the paths that a running cluster fills by itself, such as /var/lib/kubelet. They are not
+// resources of a state.
 func ClusterPaths() []string { return slices.Clone(clusterPaths[:]) }
 
 // PathState returns [Absent], [Empty] or [Used] for one of the [ClusterPaths].

@@ -16,9 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// inventoryVersion is the version of the inventory's format that this binary writes. It reads older ones. From 2 on etcd starts only with its
-// mark, and machines keep operations: a program that knows neither must not touch such a machine. From 3 on, the cluster keeps a
-// record of what was applied, which an older program would ignore.
+// inventoryVersion is the format version that this binary writes. It reads older ones. Version 2 added etcd's marker
+// and stored operations, and version 3 the record of what was applied. Older programs must refuse such a machine.
 const inventoryVersion = 3
 
 // Inventory is the machine's list of the resources that Slipway manages, with their former state and cached digests. A

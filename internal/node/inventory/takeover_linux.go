@@ -18,8 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// kubeadmFiles are the files that kubeadm has made on a machine. Of the kubelet's data they have only what cannot be made
-// again.
+// kubeadmFiles are the files that kubeadm has made on a machine. Of the kubelet's data they have only what cannot be
+// made again.
 var kubeadmFiles = [...]string{
 	"/etc/kubernetes",
 	"/etc/cni/net.d",
@@ -44,8 +44,8 @@ func TakenOver(m machine.Machine, cluster string) bool {
 	return err == nil
 }
 
-// BackUpKubeadmFiles copies kubeadm's configuration and certificates to [node.KeptDir], atomically. It does nothing if the
-// copy exists.
+// BackUpKubeadmFiles copies kubeadm's configuration and certificates to [node.KeptDir], atomically. It does nothing if
+// the copy exists.
 func BackUpKubeadmFiles(m machine.Machine, cluster string) error {
 	to := node.KeptDir(cluster)
 	if TakenOver(m, cluster) {
@@ -111,8 +111,8 @@ func dockerRuns(m machine.Machine) bool {
 // /var/lib/kubelet.
 func IsInherited(path string) bool { return slices.Contains(inherited[:], path) }
 
-// IsKubeadmPath reports whether path is, or is below, one of the files and directories that kubeadm and its cluster have
-// made.
+// IsKubeadmPath reports whether path is, or is below, one of the files and directories that kubeadm and its cluster
+// have made.
 func IsKubeadmPath(path string) bool {
 	return slices.ContainsFunc(append(kubeadmFiles[:], inherited[:]...), func(place string) bool {
 		return path == place || strings.HasPrefix(path, place+"/")

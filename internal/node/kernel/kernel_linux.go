@@ -57,8 +57,8 @@ func (k Kernel) BuiltIn(module string) bool { return k.listed("modules.builtin",
 // loadable reports whether modprobe would find the module.
 func (k Kernel) loadable(module string) bool { return k.Modular && k.listed("modules.dep", module) }
 
-// lists reports whether depmod has told of the running kernel's modules.
-func (k Kernel) lists() bool {
+// hasModuleList reports whether depmod has listed the modules of the running kernel.
+func (k Kernel) hasModuleList() bool {
 	_, err := os.Stat(k.m.Path("/lib/modules", k.Release, "modules.dep"))
 	return err == nil
 }

@@ -19,7 +19,7 @@ func (k Kernel) Missing() []string {
 		}
 	}
 	for _, name := range onDemand {
-		if k.lists() && !k.Has(name) && !k.loadable(name) {
+		if k.hasModuleList() && !k.Has(name) && !k.loadable(name) {
 			out = append(out, name)
 		}
 	}
@@ -34,7 +34,8 @@ func (k Kernel) Missing() []string {
 	return out
 }
 
-// lacksOption reports whether the kernel was compiled without an option. It is false if the kernel's configuration cannot be read.
+// lacksOption reports whether the kernel was compiled without an option. It is false if the kernel's configuration
+// cannot be read.
 func (k Kernel) lacksOption(name string) bool {
 	config, err := os.ReadFile(k.m.Path("/boot", "config-"+k.Release))
 	if err != nil {
@@ -77,8 +78,8 @@ var features = [...]string{
 	"ip_vs", "ip_vs_rr", "ip_vs_wrr", "ip_vs_sh", "dummy",
 }
 
-// onDemand are features that the kernel loads by itself when a rule names them. Where there is no list of modules, as in
-// a container, none of them can be told to be missing.
+// onDemand are the modules that the kernel loads by itself when a rule needs them. Without a module list, as in a
+// container, it is unknown whether they are missing.
 var onDemand = [...]string{
 	"nft_chain_nat", "nft_masq", "nft_numgen", // kube-proxy's nftables mode: translate, choose at random
 	"nft_compat", "xt_comment", "xt_conntrack", "xt_nat", "xt_statistic", // iptables in Debian's form, over nftables

@@ -30,8 +30,8 @@ func ParameterPath(m machine.Machine, key string) string {
 	return m.Path("/proc/sys", path.Clean("/"+key))
 }
 
-// ReadParameter returns the value of a kernel parameter, normalized by [NormalizeValue]. The error is [ErrNoParameter] if there
-// is no such parameter.
+// ReadParameter returns the value of a kernel parameter, normalized by [NormalizeValue]. The error is [ErrNoParameter]
+// if there is no such parameter.
 func ReadParameter(m machine.Machine, key string) (string, error) {
 	b, err := os.ReadFile(ParameterPath(m, key))
 	if errors.Is(err, fs.ErrNotExist) {

@@ -18,8 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// lockPath is in a folder that is root's alone. In /run/lock every user of the machine could hold the lock for ever, or put a
-// symbolic link in its place, which root would then write through.
+// lockPath is in a directory that only root can use. In /run/lock any user could hold the lock forever, or plant a
+// symbolic link that root would write through.
 const lockPath = "/run/slipway/lock"
 
 // waitTimeout is how long a process waits for the lock. A holder whose operator was killed exits when it next writes an
@@ -43,8 +43,8 @@ func acquire(ctx context.Context, m machine.Machine, timeout time.Duration) (rel
 	return release, nil
 }
 
-// lockFile locks the machine for this process, whatever operation has claimed it. While another process holds the lock, it
-// emits an event and waits. After the timeout the error names that process.
+// lockFile locks the machine for this process, whatever operation has claimed it. While another process holds the lock,
+// it emits an event and waits. After the timeout the error names that process.
 func lockFile(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
 	path := m.Path(lockPath)
 	deadline := time.Now().Add(timeout)
@@ -77,8 +77,8 @@ func lockFile(ctx context.Context, m machine.Machine, timeout time.Duration) (re
 	}
 }
 
-// tryLock locks path and writes the pid into it. EWOULDBLOCK means that another holds it, fs.ErrNotExist that the last holder has
-// removed it meanwhile.
+// tryLock locks path and writes the pid into it. EWOULDBLOCK means that another holds it, fs.ErrNotExist that the last
+// holder has removed it meanwhile.
 func tryLock(path string) (_ *os.File, err error) {
 	if err := ensurePrivate(filepath.Dir(path)); err != nil {
 		return nil, err
@@ -113,16 +113,16 @@ func tryLock(path string) (_ *os.File, err error) {
 	return f, err
 }
 
-// unlock removes the lock while it is still held, and its folder: nothing of ours is left on a machine that nobody changes. A folder
-// in which another process has made its own lock since is not empty, and stays.
+// unlock removes the lock file while it is still held, and then its directory, so that nothing is left behind. The
+// directory stays if another process has created its lock there.
 func unlock(f *os.File, path string) {
 	_ = os.Remove(path)
 	_ = unix.Rmdir(filepath.Dir(path))
 	_ = f.Close()
 }
 
-// ensurePrivate makes the folder, or checks that the one that is there belongs to this user and is open to nobody else. What is
-// wrong with one is not mended: nobody but root can have made it, and what is in it may be anybody's by now.
+// ensurePrivate creates dir, or checks that it belongs to this user and is closed to others. It does not repair an
+// existing one, whose content could be anyone's.
 func ensurePrivate(dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err

@@ -80,8 +80,8 @@ func writeOperation(m machine.Machine, o node.Operation) error {
 	return files.ReplaceOwn(m.Path(node.OperationFile), text)
 }
 
-// checkOperation returns an error if another operator has claimed the machine, or if this operator's claim is gone. Otherwise it
-// updates the step of the stored operation.
+// checkOperation returns an error if another operator has claimed the machine, or if this operator's claim is gone.
+// Otherwise it updates the step of the stored operation.
 func checkOperation(m machine.Machine) error {
 	var o node.Operation
 	if m.Operation != "" {

@@ -32,7 +32,7 @@ type mount struct {
 	major, minor uint32
 }
 
-// mountOf is the mount that path lies on, or would.
+// mountOf returns the mount that holds path, or its nearest existing parent.
 func mountOf(path string) (mount, error) {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &st)

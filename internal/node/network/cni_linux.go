@@ -24,7 +24,7 @@ import (
 const (
 	ourNetwork    = "10-slipway.conflist" // what the pod network's agent writes
 	ourIPAMDir    = "/run/cni/networks/slipway"
-	otherIPAMDirs = "/var/lib/cni/networks" // host-local's, unless it is told another
+	otherIPAMDirs = "/var/lib/cni/networks" // the default of the host-local plugin
 	inFlight      = 3 * time.Second         // a pod that is being given its address by the network before
 	retiredHint   = ".replaced-by-slipway"
 )
@@ -62,7 +62,7 @@ func Adopt(ctx context.Context, m machine.Machine) error {
 		}
 		m.Emit(event.Event{Kind: event.Changed, Subject: "network", Message: filepath.Base(path) + " is no longer used"})
 	}
-	select { // until whoever read the old configuration has his address
+	select { // let pods that started with the old configuration get their addresses
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	case <-time.After(inFlight):
@@ -98,8 +98,8 @@ func otherNetworks(m machine.Machine) (map[string]string, error) {
 	return out, nil
 }
 
-// copyAllocations copies the address allocations of the named network to Slipway's. Each is a file that is named after the
-// address:
+// copyAllocations copies the address allocations of the named network to Slipway's. Each is a file that is named after
+// the address:
 // https://github.com/containernetworking/plugins/blob/v1.9.1/plugins/ipam/host-local/backend/disk/backend.go
 func copyAllocations(m machine.Machine, name string) error {
 	if name == "" || strings.ContainsAny(name, "/") {

@@ -23,9 +23,10 @@ import (
 const (
 	echoHeaders = 28 // IP and ICMP
 	smallEcho   = 84 // ping's own size
-	// A size is too large once so many small packets have overtaken one of it. Time alone proves nothing: the machine may be busy.
+	// A size is too large once so many small packets have overtaken one of it. Time alone proves nothing: the machine
+	// may be busy.
 	overtaken = 10
-	// Nothing can be said once so many small packets got no answer, each within echoPatience.
+	// Nothing can be said once so many small packets got no answer, each within echoTimeout.
 	unanswered  = 3
 	echoTimeout = 400 * time.Millisecond
 )
@@ -75,7 +76,8 @@ type echo struct {
 	largest int // size that was answered, however late
 }
 
-// try sends pairs of packets until it is clear whether size is answered. The large one goes first, so a rate limit hits the small one.
+// try sends pairs of packets until it is clear whether size is answered. The large one goes first, so a rate limit hits
+// the small one.
 func (e *echo) try(size int) error {
 	for answered, silent := 0, 0; e.largest < size && answered < overtaken; {
 		if silent == unanswered {

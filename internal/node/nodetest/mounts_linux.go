@@ -45,7 +45,8 @@ func NewWithMounts(t *testing.T) machine.Machine {
 	return m
 }
 
-// Mount binds the directory source at target, and makes both if they are missing. For source "" it mounts an empty disk.
+// Mount binds the directory source at target, and makes both if they are missing. For source "" it mounts an empty
+// disk.
 func Mount(t *testing.T, m machine.Machine, source, target string) {
 	t.Helper()
 	flags := uintptr(unix.MS_BIND)

@@ -12,8 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// StartPod starts a process that looks to the machine like program running in a pod. Calling end kills it, as does the end
-// of the test.
+// StartPod starts a process that looks to the machine like program running in a pod. Calling end kills it, as does the
+// end of the test.
 func StartPod(t *testing.T, m machine.Machine, program string) (end func()) {
 	t.Helper()
 	cmd := exec.Command("sleep", "600")
@@ -46,8 +46,8 @@ func StartPod(t *testing.T, m machine.Machine, program string) (end func()) {
 	return end
 }
 
-// FakeSystemd puts fake systemd-run and systemctl programs first in PATH. The returned function gives their command lines
-// so far.
+// FakeSystemd puts fake systemd-run and systemctl programs first in PATH. The returned function gives their command
+// lines so far.
 func FakeSystemd(t *testing.T) (said func() string) {
 	dir := t.TempDir()
 	log := filepath.Join(dir, "said")

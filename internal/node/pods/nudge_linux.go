@@ -22,9 +22,9 @@ const (
 	nudgeAnnotation = "slipway.dev/nudge"
 )
 
-// nudge lets the kubelet look again at static pods that replace others. A new pod waits until the old one has ended, and the kubelet looks
-// only every 10 to 15 s whether it has, unless the manifest changes. So each manifest gets another annotation for a moment. That restarts
-// nothing, since the pod keeps its UID, and no manifest is ever missing. The next apply removes an annotation that was left behind.
+// nudge makes the kubelet look again at static pods that replace others. The kubelet checks only every 10 to 15 s
+// whether the old pod has ended, unless the manifest changes. So each manifest gets an extra annotation for a moment.
+// That restarts nothing, since the pod keeps its UID. The next apply removes an annotation that was left behind.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/pod_workers.go (allowStaticPodStart)
 func nudge(ctx context.Context, m machine.Machine, names []string) (err error) {
 	release, err := lock.Take(ctx, m)

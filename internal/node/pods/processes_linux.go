@@ -69,8 +69,8 @@ func alive(m machine.Machine, pid int) bool {
 // pauses are where a pod's pause container has its program: Slipway's, and upstream's.
 var pauses = []string{"/usr/local/bin/pause", "/pause"}
 
-// StaticPodProcesses returns the PIDs of the named static pods: those that run a program of that name, and all others in the
-// pods' cgroups except the pause container.
+// StaticPodProcesses returns the PIDs of the named static pods: those that run a program of that name, and all others
+// in the pods' cgroups except the pause container.
 func StaticPodProcesses(m machine.Machine, pods []string) ([]int, error) {
 	out, err := ProcessesByName(m, pods)
 	if err != nil {

@@ -27,8 +27,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// TerminationGrace is how long the processes of pods get between SIGTERM and SIGKILL. keepalived needs it to give up its address,
-// and etcd to flush.
+// TerminationGrace is how long the processes of pods get between SIGTERM and SIGKILL. keepalived needs it to give up
+// its address, and etcd to flush.
 const TerminationGrace = 5 * time.Second
 
 // Halt moves the manifests of the static pods in h aside, and waits until their processes are gone. If the kubelet does
@@ -122,8 +122,8 @@ func stopKubelet(ctx context.Context, m machine.Machine) error {
 	return files.SyncUnitLinks(m)
 }
 
-// restartKubelet restarts the kubelet if it runs. A kubelet that has not reached its API server since it started deletes
-// no pod, even if the manifest is gone. A restart makes it forget the pod.
+// restartKubelet restarts the kubelet if it runs. A kubelet that has not reached its API server since it started
+// deletes no pod, even if the manifest is gone. A restart makes it forget the pod.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet.go ("skipping delete because sources aren't ready yet")
 func restartKubelet(ctx context.Context, m machine.Machine) error {
 	if !kubeletWorks(ctx, m) {
@@ -156,7 +156,7 @@ func waitGone(ctx context.Context, m machine.Machine, pods []string, grace time.
 	}
 }
 
-// stopSandboxes has containerd end the static pods, which it does even where no kubelet asks. One that does not run ends none.
+// stopSandboxes stops the static pods through containerd, without the kubelet. It does nothing if containerd is down.
 func stopSandboxes(ctx context.Context, m machine.Machine, pods []string) error {
 	c, err := containerd.Dial(m)
 	if err != nil {

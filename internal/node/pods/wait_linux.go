@@ -23,8 +23,8 @@ const (
 	awaitInterval          = 200 * time.Millisecond
 )
 
-// Await waits until containerd runs the static pods of a in the wanted versions, and no old version. When a.Patience is
-// over, it returns the missing pods and no error. It edits manifests briefly to make the kubelet react sooner.
+// Await waits until containerd runs the static pods of a in the wanted versions, and no old version. When the timeout
+// is over, it returns the missing pods and no error. It edits manifests briefly to make the kubelet react sooner.
 func Await(ctx context.Context, m machine.Machine, a node.Await) (node.Awaited, error) {
 	c, err := containerd.Dial(m)
 	if err != nil {
@@ -44,7 +44,7 @@ func Await(ctx context.Context, m machine.Machine, a node.Await) (node.Awaited, 
 		return len(found.Missing) == 0, err
 	})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		err = nil // patience is over: what is missing says it
+		err = nil // timed out: the result lists what is missing
 	}
 	return found, err
 }
@@ -115,8 +115,9 @@ func compare(a node.Await, sandboxes []*runtimeapi.PodSandbox, containers []*run
 	return is
 }
 
-// late are the pods that could start by now: nothing of them is left from before, nor there yet. Others wait for etcd. Before the kubelet starts a
-// static pod, it has the API server forget the pod of before, and an API server that was started before its etcd keeps it waiting for ten seconds.
+// late returns the pods that could start now: no old or new sandbox of them exists. The other pods wait for etcd.
+// Before the kubelet starts a static pod it deletes the old mirror pod, and an API server without etcd blocks that for
+// ten seconds.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet.go (tryReconcileMirrorPods)
 func (is podStates) late(a node.Await) (names []string) {
 	_, hasEtcd := a.Pods["etcd"]

@@ -66,9 +66,9 @@ func (p *paced) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// FetchBinaryScript returns a bash script that downloads the slipway binary from the server at from, for a machine that has
-// no slipway yet. The script reads [Keys.Token] from stdin and prints at most size bytes. bash has no connect timeout,
-// so a child process tries first.
+// FetchBinaryScript returns a bash script that downloads the slipway binary from the server at from, for a machine that
+// has no slipway yet. The script reads [Keys.Token] from stdin and prints at most size bytes. bash has no connect
+// timeout, so a child process tries first.
 func FetchBinaryScript(from netip.AddrPort, size int64) string {
 	return fmt.Sprintf(`at=/dev/tcp/%s/%d; timeout %[3]d bash -c ": <$at" || { echo "no connection to %[1]s port %[2]d" >&2; exit 1; }
 exec 3<>$at; cat >&3

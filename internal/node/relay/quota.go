@@ -5,7 +5,8 @@ import "net/netip"
 const (
 	// connectionsPerPeer is the quota of each machine of the cluster. A receiver needs two at most.
 	connectionsPerPeer = 8
-	// otherConnections is the quota that all other addresses share. A machine with several addresses may connect from one of them.
+	// otherConnections is the quota that all other addresses share. A machine with several addresses may connect from
+	// one of them.
 	otherConnections = 64
 )
 
@@ -23,7 +24,8 @@ func newQuotas(peers []netip.Addr) quotas {
 	return q
 }
 
-// acquire counts a connection from source, unless its quota is used up. The caller must call release when the connection ends.
+// acquire counts a connection from source, unless its quota is used up. The caller must call release when the
+// connection ends.
 func (q quotas) acquire(source netip.Addr) (release func(), ok bool) {
 	open, isPeer := q.peers[source.Unmap()]
 	if !isPeer {

@@ -27,8 +27,8 @@ type ServeRequest struct {
 	Peers []netip.Addr `json:"peers"`
 }
 
-// Serve reads an [ServeRequest] from in, starts a relay server, and prints its port to out. It serves until in ends, so it
-// never outlives the operator's connection.
+// Serve reads a [ServeRequest] from in, starts a relay server, and prints its port to out. It serves until in ends, so
+// it never outlives the operator's connection.
 func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 	var o ServeRequest
 	if err := json.NewDecoder(in).Decode(&o); err != nil {
@@ -63,7 +63,8 @@ func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 	return err
 }
 
-// accept answers connections until l is closed. It closes those beyond their quota at once, so that they never fill the listener's queue.
+// accept answers connections until l is closed. It closes those beyond their quota at once, so that they never fill the
+// listener's queue.
 func accept(l net.Listener, q quotas, answer func(net.Conn) error) {
 	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 		release, ok := q.acquire(conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())

@@ -43,8 +43,8 @@ type Member struct {
 	serving, strikes int
 }
 
-// Distribute transfers to m the files that it lacks, from other members or from the operator. It returns when no other member
-// can still need m as a source.
+// Distribute transfers to m the files that it lacks, from other members or from the operator. It returns when no other
+// member can still need m as a source.
 func (t *Tree) Distribute(m *Member) (err error) {
 	t.changed.L.Lock()
 	defer t.changed.L.Unlock()

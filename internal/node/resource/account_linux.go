@@ -16,8 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// preferredID is what a new account's user and group get, or the next lower number that is free. It lies among those of system users, where
-// neither distributions (from 100 up) nor systemd (from 999 down) get to soon.
+// preferredID is the ID of a new user and group, unless it is taken: then the next free one below is used. It is far
+// from where distributions (from 100 up) and systemd (from 999 down) allocate.
 const preferredID = 379
 
 // accounts are the numbers in /etc/passwd or /etc/group, by name.
@@ -123,7 +123,7 @@ func (a account) apply(ctx context.Context, p *Pass) error {
 	return err
 }
 
-// releaseAccount removes what is ours of it. The user may still run something, where a machine goes back to what it was before.
+// releaseAccount removes the user and the group if Slipway created them, even if the user still runs a process.
 func (p *Pass) releaseAccount(ctx context.Context, e *inventory.Entry, name string) error {
 	users, groups, err := usersAndGroups(p.Machine)
 	if err != nil {

@@ -174,7 +174,7 @@ func (b binary) chmod(p *Pass, path string) error {
 	return files.SetAttributes(path, b.Mode, b.user(p), b.user(p))
 }
 
-// stamp remembers the digest of the file as it now lies there, unless err.
+// stamp records the digest and the stamp of the file at path in e. If err is not nil, it only returns err.
 func (b binary) stamp(path string, e *inventory.Entry, err error) error {
 	if err != nil {
 		return err

@@ -17,8 +17,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// backupPath returns where a replaced executable is kept until the next complete state, because a revert no longer has its
-// blob. Two names of one file, such as containerd and ctr, are kept separately.
+// backupPath returns where a replaced executable is kept until the next complete state, because a revert no longer has
+// its blob. Two names of one file, such as containerd and ctr, are kept separately.
 func backupPath(m machine.Machine, path, sum string) string {
 	return m.Path(layout.Home, "aside", sum+"-"+filepath.Base(path))
 }
@@ -73,7 +73,8 @@ func (b binary) restoreBackup(p *Pass, path string) (bool, error) {
 	return err == nil, err
 }
 
-// DeleteBinaryBackups deletes the replaced executables that were kept for a revert. Call it after a complete state was converged.
+// DeleteBinaryBackups deletes the replaced executables that were kept for a revert. Call it after a complete state was
+// converged.
 func DeleteBinaryBackups(m machine.Machine) error {
 	return rmtree.RemoveAll(m.Path(layout.Home, "aside"))
 }

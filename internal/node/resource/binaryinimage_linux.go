@@ -24,9 +24,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// installFromImage puts the executable at path out of its image as it lies unpacked: as one more name of the same file, or where
-// links do not reach, as a copy. If somebody has changed the file, through whichever name, it is made anew for
-// both out of the layer that containerd keeps.
+// installFromImage hard-links or copies the executable from its unpacked image to path. If the file was modified, it
+// extracts it again from the layer, and repairs the image too.
 func (b binary) installFromImage(ctx context.Context, p *Pass, path string) error {
 	layers, err := containerd.Layers(p.Machine, p.resources[node.KindImage.ID(b.In.Ref)].Image)
 	if err != nil {
@@ -133,7 +132,7 @@ func (b binary) extract(p *Pass, layer, path string) error {
 	}
 }
 
-// repairImageFile puts the file that was made anew at its place in the image.
+// repairImageFile replaces the damaged file at place in the image with the one at path.
 func (b binary) repairImageFile(p *Pass, path, place string) error {
 	p.imageRepair.Lock()
 	defer p.imageRepair.Unlock()

@@ -18,11 +18,11 @@ func (p *Pass) wasMade(f *node.File) bool {
 	return f.Once != "" && e != nil && e.Made
 }
 
-// makeOnce makes a file with Once, unless it has been there, or data is there that is another's. That it is there is remembered before
-// anything that comes after it in the State can use it.
+// makeOnce creates a file with [node.File.Once], unless it existed before or the data belongs to another member. It
+// records the file in the inventory before any later resource can use it.
 func (f file) makeOnce(p *Pass) error {
 	if !p.Exists(f.Path) {
-		if err := p.mayBegin(f.File); err != nil {
+		if err := p.checkMayCreate(f.File); err != nil {
 			return err
 		}
 	}
@@ -36,8 +36,9 @@ func (f file) makeOnce(p *Pass) error {
 	return inventory.Write(p.Machine, p.Inventory)
 }
 
-// mayBegin is nil where f may be made. Data without any mark is older than marks are, and is taken for this machine's.
-func (p *Pass) mayBegin(f *node.File) error {
+// checkMayCreate returns nil if the marker f may be created. Data without any marker predates markers, and counts as
+// this machine's.
+func (p *Pass) checkMayCreate(f *node.File) error {
 	marks, err := etcddata.Markers(p.Machine, layout.EtcdMember)
 	switch there := etcddata.HasLog(p.Machine); {
 	case err != nil:

@@ -13,7 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// digest stands for content that is not shown. It is keyed, so that a reader cannot test guesses of a password against it.
+// digest stands for content that is not shown. It is keyed, so that a reader cannot test guesses of a password against
+// it.
 func digest(key, content []byte) string {
 	if len(key) == 0 {
 		return redact.Hidden

@@ -122,7 +122,8 @@ func (u unit) apply(ctx context.Context, p *Pass) error {
 	}
 	defer func() { p.units = nil; p.ResetImages() }() // what was asked before is out of date
 	if s.Enabled != "static" && s.Enabled != "enabled" {
-		// Reading all units again takes seconds on a busy machine. It is needed only where systemd goes on believing what it knew of the unit.
+		// Reading all units again takes seconds on a busy machine. It is needed only where systemd goes on believing
+		// what it knew of the unit.
 		if _, err := machine.Output(ctx, nil, "systemctl", "enable", "--no-reload", "--", u.Name); err != nil {
 			return err
 		}

@@ -20,7 +20,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// services asks systemd about containerd and the kubelet, and then the programs themselves: one that hangs is still active.
+// services asks systemd about containerd and the kubelet, and then the programs themselves: one that hangs is still
+// active.
 func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 	out := make([]node.Program, 2)
 	var both errgroup.Group

@@ -21,7 +21,7 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// A program counts as hung after answerWithin. A check is abandoned after checkWithin.
+// A program counts as hung after requestTimeout. A check is abandoned after checkTimeout.
 const (
 	requestTimeout = 5 * time.Second
 	checkTimeout   = 12 * time.Second
