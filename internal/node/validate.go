@@ -11,7 +11,8 @@ import (
 // unclean paths, and references to missing resources.
 func (s State) Validate() error {
 	if s.Version != StateVersion {
-		return fmt.Errorf("state has version %d, this slipway knows %d: use the slipway that wrote it", s.Version, StateVersion)
+		return fmt.Errorf("state has version %d, this slipway knows %d: use the slipway that wrote it", s.Version,
+			StateVersion)
 	}
 	var errs []error
 	seen := map[ResourceID]bool{}

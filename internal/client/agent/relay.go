@@ -59,7 +59,9 @@ type Peer struct {
 
 // share brings the machine the binary (if program is set) or blobs. It uploads them with m.Upload, or calls fetch to
 // get them from another machine.
-func (a *Agent) share(ctx context.Context, program bool, m relay.Member, fetch func(relay.Keys, netip.AddrPort, []string) error) error {
+func (a *Agent) share(
+	ctx context.Context, program bool, m relay.Member, fetch func(relay.Keys, netip.AddrPort, []string) error,
+) error {
 	p := a.Peer
 	keys, err := p.keys()
 	if err != nil {
@@ -78,7 +80,10 @@ func (a *Agent) share(ctx context.Context, program bool, m relay.Member, fetch f
 			why = cmp.Or(run.Stderr, "it is too slow")
 		}
 		if ctx.Err() == nil {
-			p.Sink.Emit(event.Event{Kind: event.Warning, Node: p.Name, Message: "gets its files from this computer, since " + from + " could not pass them on: " + sanitize.Line(why)})
+			p.Sink.Emit(event.Event{
+				Kind: event.Warning, Node: p.Name,
+				Message: "gets its files from this computer, since " + from + " could not pass them on: " + sanitize.Line(why),
+			})
 		}
 	}
 	if program {
@@ -105,7 +110,10 @@ func (a *Agent) serve(ctx context.Context, offer relay.ServeRequest, open io.Rea
 	defer time.AfterFunc(listenTimeout, func() { w.CloseWithError(fmt.Errorf("it did not listen within %s", listenTimeout)) }).Stop()
 	go func() {
 		defer exit.OnPanic()
-		w.CloseWithError(a.Host.Run(ctx, host.Command{Args: []string{program, "node", "serve"}, Stdin: io.MultiReader(bytes.NewReader(text), open), Stdout: w, Root: true}))
+		w.CloseWithError(a.Host.Run(ctx, host.Command{
+			Args: []string{program, "node", "serve"}, Stdin: io.MultiReader(bytes.NewReader(text), open),
+			Stdout: w, Root: true,
+		}))
 	}()
 	var port uint16
 	_, err = fmt.Fscanln(io.LimitReader(r, 16), &port)

@@ -19,7 +19,9 @@ func (a *Agent) run(ctx context.Context, c host.Command) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	hung := &host.UnreachableError{Host: a.Host.String(), Phase: host.PhaseCommand, Err: fmt.Errorf("no progress for %s", a.Patience)}
+	hung := &host.UnreachableError{
+		Host: a.Host.String(), Phase: host.PhaseCommand, Err: fmt.Errorf("no progress for %s", a.Patience),
+	}
 	w := watchdog{time.AfterFunc(a.Patience, func() { cancel(hung) }), a.Patience}
 	defer w.Stop()
 	if c.Stdin != nil {

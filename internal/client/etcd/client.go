@@ -107,7 +107,9 @@ func (c *Client) Close() error { return c.api.Close() }
 // for the connection.
 func ConnectSocket(path string) (*Client, error) {
 	endpoint := "unix://" + path
-	api, err := clientv3.New(clientv3.Config{Endpoints: []string{endpoint}, Logger: zap.NewNop(), BackoffWaitBetween: 100 * time.Millisecond})
+	api, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{endpoint}, Logger: zap.NewNop(), BackoffWaitBetween: 100 * time.Millisecond,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("etcd client of %s: %w", endpoint, err)
 	}

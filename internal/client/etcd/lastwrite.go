@@ -17,7 +17,8 @@ import (
 func (c *Client) LastWrite(ctx context.Context) (time.Time, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	got, err := c.api.Get(ctx, registry+"leases/", clientv3.WithPrefix(), clientv3.WithSerializable(), clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend), clientv3.WithLimit(10))
+	got, err := c.api.Get(ctx, registry+"leases/", clientv3.WithPrefix(), clientv3.WithSerializable(),
+		clientv3.WithSort(clientv3.SortByModRevision, clientv3.SortDescend), clientv3.WithLimit(10))
 	if err != nil {
 		return time.Time{}, fmt.Errorf("etcd %s: read: %w", c.endpoint, err)
 	}

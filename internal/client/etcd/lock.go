@@ -35,7 +35,8 @@ func (c *Client) Turn(ctx context.Context, key string, p Patience, work func(con
 	if err != nil {
 		return fmt.Errorf("etcd %s: ask for a turn: %w", c.endpoint, err)
 	}
-	session, err := concurrency.NewSession(c.api, concurrency.WithTTL(int(lockTTL.Seconds())), concurrency.WithLease(lease.ID))
+	session, err := concurrency.NewSession(c.api, concurrency.WithTTL(int(lockTTL.Seconds())),
+		concurrency.WithLease(lease.ID))
 	if err == nil && session == nil {
 		err = errors.New("the lease is not kept alive")
 	}

@@ -30,7 +30,9 @@ const (
 )
 
 // FetchMetrics reads a member's Prometheus metrics over plain HTTP. It connects to address, a host and port, with dial.
-func FetchMetrics(ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (Metrics, error) {
+func FetchMetrics(
+	ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error),
+) (Metrics, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
@@ -55,7 +57,8 @@ func readMetrics(text io.Reader) (l Metrics, err error) {
 	if err != nil {
 		return l, fmt.Errorf("etcd's metrics: %w", err)
 	}
-	for name, into := range map[string]*int64{"etcd_mvcc_db_total_size_in_bytes": &l.Size, "etcd_server_quota_backend_bytes": &l.Quota} {
+	for name, into := range map[string]*int64{"etcd_mvcc_db_total_size_in_bytes": &l.Size,
+		"etcd_server_quota_backend_bytes": &l.Quota} {
 		for _, m := range families[name].GetMetric() {
 			*into = int64(m.GetGauge().GetValue())
 		}

@@ -21,7 +21,9 @@ func (c *Client) Snapshot(ctx context.Context, path string) (size int64, err err
 
 // SnapshotChecked is like [Client.Snapshot] with two hooks, which may be nil. progress gets the number of bytes
 // received so far. check gets the path of the temporary file; if check fails, nothing is saved.
-func (c *Client) SnapshotChecked(ctx context.Context, path string, progress func(bytes int64), check func(draft string) error) (size int64, err error) {
+func (c *Client) SnapshotChecked(
+	ctx context.Context, path string, progress func(bytes int64), check func(draft string) error,
+) (size int64, err error) {
 	stream, err := c.api.Snapshot(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)

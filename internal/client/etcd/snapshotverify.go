@@ -83,7 +83,8 @@ func readRevisions(path string) (last, compacted int64, err error) {
 			return errors.New("it has no revision")
 		}
 		if meta := tx.Bucket([]byte("meta")); meta != nil {
-			compacted = max(mainRevision(meta.Get([]byte("scheduledCompactRev"))), mainRevision(meta.Get([]byte("finishedCompactRev"))))
+			compacted = max(mainRevision(meta.Get([]byte("scheduledCompactRev"))),
+				mainRevision(meta.Get([]byte("finishedCompactRev"))))
 		}
 		if compacted == 0 {
 			compacted = neverCompacted

@@ -62,7 +62,10 @@ func (d *dialer) dial(ctx context.Context, name string, via *link, hop Hop) (*li
 // connect opens a TCP connection to hop, through via unless that is nil, and passes it to talk. It reconnects if the
 // server hangs up before it has shown its key. limit ends with the hop's timeout. If talk fails, the connection is
 // closed.
-func (d *dialer) connect(ctx context.Context, name string, via *link, hop Hop, talk func(limit context.Context, conn *activityConn, addr string) error) error {
+func (d *dialer) connect(
+	ctx context.Context, name string, via *link, hop Hop,
+	talk func(limit context.Context, conn *activityConn, addr string) error,
+) error {
 	limit, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	addr := net.JoinHostPort(hop.Address, strconv.Itoa(hop.Port))
@@ -114,7 +117,9 @@ func (d *dialer) transport(ctx context.Context, via *link, addr string) (*activi
 }
 
 // login does the SSH handshake and authentication on conn.
-func (d *dialer) login(ctx, limit context.Context, name string, conn net.Conn, addr, user string, offer *offer) (*ssh.Client, error) {
+func (d *dialer) login(
+	ctx, limit context.Context, name string, conn net.Conn, addr, user string, offer *offer,
+) (*ssh.Client, error) {
 	stop := context.AfterFunc(limit, func() { _ = conn.Close() })
 	defer stop()
 	var verified atomic.Bool

@@ -29,7 +29,8 @@ type Shared struct {
 func (s *Shared) admit() (number int, release func()) {
 	s.mu.Lock()
 	if s.logins == nil {
-		s.logins, s.known, s.bastions = make(chan struct{}, maxConcurrentLogins), map[string]*knownHosts{}, map[string]*link{}
+		s.logins, s.known, s.bastions =
+			make(chan struct{}, maxConcurrentLogins), map[string]*knownHosts{}, map[string]*link{}
 	}
 	s.machines++
 	number = s.machines

@@ -112,7 +112,9 @@ func (c *Client) dryRun(ctx context.Context, live, o *unstructured.Unstructured)
 	if c.kinds != nil || !foreign(live) {
 		return c.apply(ctx, o, metav1.DryRunAll)
 	}
-	would, err := c.resource(o).Update(ctx, replacement(live, o), metav1.UpdateOptions{FieldManager: FieldManager, DryRun: []string{metav1.DryRunAll}})
+	would, err := c.resource(o).Update(ctx, replacement(live, o), metav1.UpdateOptions{
+		FieldManager: FieldManager, DryRun: []string{metav1.DryRunAll},
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%s, which others made, cannot become Slipway's: %w", ID(o), err)
 	}
@@ -154,8 +156,12 @@ func (c *Client) Apply(ctx context.Context, objects []*unstructured.Unstructured
 	return g.Wait()
 }
 
-func (c *Client) apply(ctx context.Context, o *unstructured.Unstructured, dryRun ...string) (*unstructured.Unstructured, error) {
-	got, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: c.manager(), Force: true, DryRun: dryRun})
+func (c *Client) apply(
+	ctx context.Context, o *unstructured.Unstructured, dryRun ...string,
+) (*unstructured.Unstructured, error) {
+	got, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{
+		FieldManager: c.manager(), Force: true, DryRun: dryRun,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("apply %s: %w", ID(o), err)
 	}

@@ -62,8 +62,9 @@ func (t Lock) Take(ctx context.Context, do func(context.Context) error) error {
 	elector, err := leaderelection.NewLeaderElector(leaderelection.LeaderElectionConfig{
 		Name: t.Lease,
 		Lock: &resourcelock.LeaseLock{
-			LeaseMeta: metav1.ObjectMeta{Name: t.Lease, Namespace: metav1.NamespaceSystem},
-			Client:    &leaseClient{lock: t, giveUp: giveUp, atWork: func() bool { return ctx.Err() == nil }}, LockConfig: resourcelock.ResourceLockConfig{Identity: t.Holder},
+			LeaseMeta:  metav1.ObjectMeta{Name: t.Lease, Namespace: metav1.NamespaceSystem},
+			Client:     &leaseClient{lock: t, giveUp: giveUp, atWork: func() bool { return ctx.Err() == nil }},
+			LockConfig: resourcelock.ResourceLockConfig{Identity: t.Holder},
 		},
 		LeaseDuration: lockExpires, RenewDeadline: lockRenew, RetryPeriod: lockRetry, ReleaseOnCancel: true,
 		Callbacks: leaderelection.LeaderCallbacks{

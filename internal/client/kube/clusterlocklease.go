@@ -30,7 +30,9 @@ type leaseClient struct {
 func (l *leaseClient) Leases(string) client.LeaseInterface { return l }
 
 // ask asks one API server after the other until one has an answer.
-func (l *leaseClient) ask(ctx context.Context, do func(context.Context, client.LeaseInterface) (*coordinationv1.Lease, error)) (lease *coordinationv1.Lease, err error) {
+func (l *leaseClient) ask(
+	ctx context.Context, do func(context.Context, client.LeaseInterface) (*coordinationv1.Lease, error),
+) (lease *coordinationv1.Lease, err error) {
 	silent := true
 	defer func() { l.silent = l.silent || silent }()
 	for range l.lock.Servers {
@@ -67,14 +69,18 @@ func (l *leaseClient) Get(ctx context.Context, name string, o metav1.GetOptions)
 	return lease, nil
 }
 
-func (l *leaseClient) Create(ctx context.Context, lease *coordinationv1.Lease, o metav1.CreateOptions) (*coordinationv1.Lease, error) {
+func (l *leaseClient) Create(
+	ctx context.Context, lease *coordinationv1.Lease, o metav1.CreateOptions,
+) (*coordinationv1.Lease, error) {
 	l.note(lease)
 	return l.ask(ctx, func(ctx context.Context, at client.LeaseInterface) (*coordinationv1.Lease, error) {
 		return at.Create(ctx, lease, o)
 	})
 }
 
-func (l *leaseClient) Update(ctx context.Context, lease *coordinationv1.Lease, o metav1.UpdateOptions) (*coordinationv1.Lease, error) {
+func (l *leaseClient) Update(
+	ctx context.Context, lease *coordinationv1.Lease, o metav1.UpdateOptions,
+) (*coordinationv1.Lease, error) {
 	if holder := lease.Spec.HolderIdentity; (holder == nil || *holder == "") && l.atWork() {
 		return nil, errors.New("the holder is at work still: it could not renew the lease, and does not give it back")
 	}

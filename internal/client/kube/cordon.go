@@ -67,7 +67,9 @@ func (c *Client) patchCordon(ctx context.Context, name string, unschedulable boo
 	if err != nil {
 		return err
 	}
-	_, err = c.Typed.CoreV1().Nodes().Patch(ctx, name, types.MergePatchType, text, metav1.PatchOptions{FieldManager: FieldManager})
+	_, err = c.Typed.CoreV1().Nodes().Patch(ctx, name, types.MergePatchType, text, metav1.PatchOptions{
+		FieldManager: FieldManager,
+	})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("cordon or uncordon %s: %w", name, err)
 	}

@@ -26,7 +26,8 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 		return err
 	}
 	i := slices.IndexFunc(pods, func(p corev1.Pod) bool {
-		return metav1.IsControlledBy(&p, d) && p.DeletionTimestamp == nil && p.Status.Phase != corev1.PodFailed && p.Status.Phase != corev1.PodSucceeded
+		return metav1.IsControlledBy(&p, d) && p.DeletionTimestamp == nil && p.Status.Phase != corev1.PodFailed &&
+			p.Status.Phase != corev1.PodSucceeded
 	})
 	if i < 0 {
 		return fmt.Errorf("DaemonSet %s has no new pod here yet", name)
@@ -46,7 +47,9 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 
 // daemonRevision is the hash in the labels of d's current pods.
 func (c *Client) daemonRevision(ctx context.Context, d *appsv1.DaemonSet) (string, error) {
-	list, err := c.Typed.AppsV1().ControllerRevisions(d.Namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector)})
+	list, err := c.Typed.AppsV1().ControllerRevisions(d.Namespace).List(ctx, metav1.ListOptions{
+		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
+	})
 	if err != nil {
 		return "", err
 	}

@@ -17,7 +17,8 @@ func (c *Client) retired(ctx context.Context, objects []*unstructured.Unstructur
 	live, err := c.existing(ctx, objects)
 	return slices.DeleteFunc(live, func(l *unstructured.Unstructured) bool {
 		return l.GetDeletionTimestamp() != nil || slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool {
-			return ID(o) == ID(l) && (o.Object["provisioner"] != l.Object["provisioner"] || !labels.SelectorFromSet(o.GetLabels()).Matches(labels.Set(l.GetLabels())))
+			return ID(o) == ID(l) && (o.Object["provisioner"] != l.Object["provisioner"] ||
+				!labels.SelectorFromSet(o.GetLabels()).Matches(labels.Set(l.GetLabels())))
 		})
 	}), err
 }

@@ -42,7 +42,8 @@ func hideValues(before, after *unstructured.Unstructured) {
 		if o == nil || o.GetKind() != "Secret" || o.GetAPIVersion() != "v1" {
 			return nil
 		}
-		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", "kubectl.kubernetes.io/last-applied-configuration")
+		unstructured.RemoveNestedField(o.Object, "metadata", "annotations",
+			"kubectl.kubernetes.io/last-applied-configuration")
 		found, _ := o.Object[field].(map[string]any)
 		return found
 	}

@@ -50,7 +50,9 @@ func Discover(ctx context.Context, endpoint, token string, hashes []string) (*Di
 			newToken)
 	}
 	d := &Discovery{}
-	info, err := d.info(ctx, &rest.Config{Host: "https://" + endpoint, Timeout: 30 * time.Second, TLSClientConfig: rest.TLSClientConfig{Insecure: true}})
+	info, err := d.info(ctx, &rest.Config{
+		Host: "https://" + endpoint, Timeout: 30 * time.Second, TLSClientConfig: rest.TLSClientConfig{Insecure: true},
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -78,7 +80,8 @@ func (d *Discovery) info(ctx context.Context, config *rest.Config) (*corev1.Conf
 	if err != nil {
 		return nil, err
 	}
-	info, err := client.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo, metav1.GetOptions{})
+	info, err := client.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo,
+		metav1.GetOptions{})
 	if apierrors.IsForbidden(err) || apierrors.IsUnauthorized(err) || apierrors.IsNotFound(err) {
 		return nil, exit.New(exit.Input, config.Host+" is not open for joining: "+err.Error(), newToken)
 	}

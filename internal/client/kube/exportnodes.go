@@ -56,7 +56,8 @@ func liveNode(n *corev1.Node) LiveNode {
 		out.Labels[key] = value
 	}
 	for _, t := range n.Spec.Taints {
-		if !strings.HasPrefix(t.Key, "node.kubernetes.io/") && !strings.HasPrefix(t.Key, "node.cloudprovider.kubernetes.io/") && t.Key != lost.Taint { // those come and go
+		if !strings.HasPrefix(t.Key, "node.kubernetes.io/") &&
+			!strings.HasPrefix(t.Key, "node.cloudprovider.kubernetes.io/") && t.Key != lost.Taint { // those come and go
 			out.Taints = append(out.Taints, corev1.Taint{Key: t.Key, Value: t.Value, Effect: t.Effect})
 		}
 	}
@@ -69,5 +70,6 @@ func kubernetesOwn(key string) bool {
 		return false // on bare metal, people say these
 	}
 	domain, _, prefixed := strings.Cut(key, "/")
-	return prefixed && (domain == "kubernetes.io" || strings.HasSuffix(domain, ".kubernetes.io") || domain == "k8s.io" || strings.HasSuffix(domain, ".k8s.io"))
+	return prefixed && (domain == "kubernetes.io" || strings.HasSuffix(domain, ".kubernetes.io") ||
+		domain == "k8s.io" || strings.HasSuffix(domain, ".k8s.io"))
 }

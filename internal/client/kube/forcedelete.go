@@ -16,7 +16,9 @@ import (
 // DropPods deletes all pods of the named node without a grace period, and returns how many. It skips terminating pods
 // that have finalizers. Use it only if the node's machine is dead.
 func (c *Client) DropPods(ctx context.Context, name string) (int, error) {
-	list, err := c.Typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: fields.OneTermEqualSelector("spec.nodeName", name).String()})
+	list, err := c.Typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{
+		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", name).String(),
+	})
 	if err != nil {
 		return 0, fmt.Errorf("list pods of %s: %w", name, err)
 	}
@@ -31,7 +33,9 @@ func (c *Client) DropPods(ctx context.Context, name string) (int, error) {
 		g.Go(func() error {
 			defer exit.OnPanic()
 			// Its id, so that a pod which another of that name has replaced elsewhere is left alone.
-			err := c.Typed.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0)), Preconditions: metav1.NewUIDPreconditions(string(p.UID))})
+			err := c.Typed.CoreV1().Pods(p.Namespace).Delete(ctx, p.Name, metav1.DeleteOptions{
+				GracePeriodSeconds: ptr.To(int64(0)), Preconditions: metav1.NewUIDPreconditions(string(p.UID)),
+			})
 			if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
 				return fmt.Errorf("delete pod %s/%s: %w", p.Namespace, p.Name, err)
 			}

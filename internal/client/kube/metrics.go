@@ -49,7 +49,9 @@ func readUsage(metrics []byte, of string) (u Usage, err error) {
 		}
 	}
 	var samples model.Vector
-	decoder := expfmt.SampleDecoder{Dec: expfmt.NewDecoder(&few, expfmt.NewFormat(expfmt.TypeTextPlain)), Opts: new(expfmt.DecodeOptions)}
+	decoder := expfmt.SampleDecoder{
+		Dec: expfmt.NewDecoder(&few, expfmt.NewFormat(expfmt.TypeTextPlain)), Opts: new(expfmt.DecodeOptions),
+	}
 	seconds, calls := map[string]float64{}, map[string]float64{}
 	for err = decoder.Decode(&samples); err == nil; err = decoder.Decode(&samples) {
 		for _, s := range samples {
@@ -59,8 +61,10 @@ func readUsage(metrics []byte, of string) (u Usage, err error) {
 			case webhookMetric + "_count":
 				calls[string(l["name"])] += float64(s.Value)
 			case deprecatedMetric:
-				if gone, never := version.ParseGeneric(string(l["removed_release"])); never == nil && target.AtLeast(gone) && s.Value > 0 {
-					u.Removed = append(u.Removed, strings.TrimPrefix(string(l["group"]+"/"+l["version"]+" "+l["resource"]), "/"))
+				if gone, never := version.ParseGeneric(string(l["removed_release"])); never == nil &&
+					target.AtLeast(gone) && s.Value > 0 {
+					u.Removed = append(u.Removed,
+						strings.TrimPrefix(string(l["group"]+"/"+l["version"]+" "+l["resource"]), "/"))
 				}
 			}
 		}

@@ -100,14 +100,17 @@ func (c *Client) setNode(ctx context.Context, w NodeWish, live *corev1.Node) err
 	}
 	// With the resource version in it the patch is refused when someone else wrote meanwhile.
 	patch := map[string]any{
-		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "annotations": want.Annotations, "labels": nulled(live.Labels, want.Labels)},
-		"spec":     map[string]any{"taints": want.Spec.Taints, "providerID": want.Spec.ProviderID},
+		"metadata": map[string]any{"resourceVersion": live.ResourceVersion, "annotations": want.Annotations,
+			"labels": nulled(live.Labels, want.Labels)},
+		"spec": map[string]any{"taints": want.Spec.Taints, "providerID": want.Spec.ProviderID},
 	}
 	text, err := json.Marshal(patch)
 	if err != nil {
 		return err
 	}
-	_, err = c.Typed.CoreV1().Nodes().Patch(ctx, w.Name, types.MergePatchType, text, metav1.PatchOptions{FieldManager: FieldManager})
+	_, err = c.Typed.CoreV1().Nodes().Patch(ctx, w.Name, types.MergePatchType, text, metav1.PatchOptions{
+		FieldManager: FieldManager,
+	})
 	if err != nil {
 		return fmt.Errorf("label node %s: %w", w.Name, err)
 	}

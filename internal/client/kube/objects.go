@@ -16,7 +16,9 @@ import (
 
 // Labelled returns the objects of a kind that have the label with that value, in all namespaces. It returns none if the
 // API does not serve the kind. The client must come from [Client.ForUsers].
-func (c *Client) Labelled(ctx context.Context, kind schema.GroupKind, label, value string) (all []*unstructured.Unstructured, err error) {
+func (c *Client) Labelled(
+	ctx context.Context, kind schema.GroupKind, label, value string,
+) (all []*unstructured.Unstructured, err error) {
 	m, err := c.kinds.RESTMapping(kind)
 	if meta.IsNoMatchError(err) {
 		return nil, c.discoveryError(kind.Group)
@@ -39,7 +41,9 @@ func (c *Client) Labelled(ctx context.Context, kind schema.GroupKind, label, val
 
 // Named returns the object of a kind with that name, or nil if it does not exist. It ignores namespace for a
 // cluster-scoped kind. The client must come from [Client.ForUsers].
-func (c *Client) Named(ctx context.Context, kind schema.GroupKind, namespace, name string) (*unstructured.Unstructured, error) {
+func (c *Client) Named(
+	ctx context.Context, kind schema.GroupKind, namespace, name string,
+) (*unstructured.Unstructured, error) {
 	m, err := c.kinds.RESTMapping(kind)
 	if meta.IsNoMatchError(err) {
 		return nil, c.discoveryError(kind.Group)
@@ -75,7 +79,9 @@ func (c *Client) discoveryError(group string) error {
 // Unlabel removes the label from the live object. A missing object is not an error.
 func (c *Client) Unlabel(ctx context.Context, o *unstructured.Unstructured, label string) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:null}}}`, label)
-	_, err := c.resource(o).Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{FieldManager: c.manager()})
+	_, err := c.resource(o).Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{
+		FieldManager: c.manager(),
+	})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("take the label off %s: %w", ID(o), err)
 	}
@@ -85,7 +91,9 @@ func (c *Client) Unlabel(ctx context.Context, o *unstructured.Unstructured, labe
 // DeleteAsRead deletes o with its dependents. It returns a Conflict error if the object has changed since o was read. A
 // missing object is not an error.
 func (c *Client) DeleteAsRead(ctx context.Context, o *unstructured.Unstructured) error {
-	return c.deleteIf(ctx, o, &metav1.Preconditions{UID: ptr.To(o.GetUID()), ResourceVersion: ptr.To(o.GetResourceVersion())})
+	return c.deleteIf(ctx, o, &metav1.Preconditions{
+		UID: ptr.To(o.GetUID()), ResourceVersion: ptr.To(o.GetResourceVersion()),
+	})
 }
 
 // DeleteByUID deletes o with its dependents. It returns a Conflict error if the live object has another UID. A missing

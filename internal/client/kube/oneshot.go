@@ -51,7 +51,9 @@ func (c *Client) StartOneShot(ctx context.Context, o OneShot) error {
 
 // DropOneShot deletes the named one-shot pod without a grace period. A missing pod is not an error.
 func (c *Client) DropOneShot(ctx context.Context, name string) error {
-	err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{GracePeriodSeconds: ptr.To(int64(0))})
+	err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{
+		GracePeriodSeconds: ptr.To(int64(0)),
+	})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete pod %s: %w", name, err)
 	}
@@ -95,13 +97,15 @@ func (o OneShot) pod() *corev1.Pod {
 		container.Env = append(container.Env, corev1.EnvVar{Name: k, Value: v})
 	}
 	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: o.Name, Namespace: metav1.NamespaceSystem, Labels: map[string]string{"app.kubernetes.io/managed-by": FieldManager}},
+		ObjectMeta: metav1.ObjectMeta{Name: o.Name, Namespace: metav1.NamespaceSystem,
+			Labels: map[string]string{"app.kubernetes.io/managed-by": FieldManager}},
 		Spec: corev1.PodSpec{
 			NodeName: o.Node, HostPID: true, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever,
-			PriorityClassName: "system-node-critical", AutomountServiceAccountToken: ptr.To(false), ActiveDeadlineSeconds: ptr.To(int64(300)),
-			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
-			Containers:  []corev1.Container{container},
-			Volumes:     []corev1.Volume{{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}}}},
+			PriorityClassName: "system-node-critical", AutomountServiceAccountToken: ptr.To(false),
+			ActiveDeadlineSeconds: ptr.To(int64(300)),
+			Tolerations:           []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+			Containers:            []corev1.Container{container},
+			Volumes:               []corev1.Volume{{Name: "host", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}}}},
 		},
 	}
 }

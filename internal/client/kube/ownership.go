@@ -94,7 +94,8 @@ func (c *Client) Claim(ctx context.Context, objects []*unstructured.Unstructured
 func owners(o *unstructured.Unstructured) sets.Set[string] {
 	out := sets.New[string]()
 	for _, m := range o.GetManagedFields() {
-		if m.Subresource == "" && m.Operation == metav1.ManagedFieldsOperationUpdate && m.Manager != layout.ControllerManager {
+		if m.Subresource == "" && m.Operation == metav1.ManagedFieldsOperationUpdate &&
+			m.Manager != layout.ControllerManager {
 			out.Insert(m.Manager)
 		}
 	}

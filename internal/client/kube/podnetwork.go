@@ -32,7 +32,8 @@ func (c *Client) NetworkMissing(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	could := func(o metav1.ObjectMeta, pod corev1.PodTemplateSpec) bool {
-		return pod.Spec.HostNetwork && !slices.ContainsFunc(o.ManagedFields, func(e metav1.ManagedFieldsEntry) bool { return e.Manager == FieldManager })
+		return pod.Spec.HostNetwork && !slices.ContainsFunc(o.ManagedFields,
+			func(e metav1.ManagedFieldsEntry) bool { return e.Manager == FieldManager })
 	}
 	daemons, err := c.Typed.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -46,8 +47,10 @@ func (c *Client) NetworkMissing(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list Jobs: %w", err)
 	}
-	coming := slices.ContainsFunc(daemons.Items, func(d appsv1.DaemonSet) bool { return could(d.ObjectMeta, d.Spec.Template) }) ||
-		slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool { return could(d.ObjectMeta, d.Spec.Template) }) ||
+	coming := slices.ContainsFunc(daemons.Items,
+		func(d appsv1.DaemonSet) bool { return could(d.ObjectMeta, d.Spec.Template) }) ||
+		slices.ContainsFunc(deployments.Items,
+			func(d appsv1.Deployment) bool { return could(d.ObjectMeta, d.Spec.Template) }) ||
 		slices.ContainsFunc(jobs.Items, func(j batchv1.Job) bool { return could(j.ObjectMeta, j.Spec.Template) })
 	return !coming, nil
 }

@@ -57,7 +57,8 @@ func (c *Client) CreateToken(ctx context.Context, group, description string, exp
 // after that.
 func (c *Client) Signed(ctx context.Context, token string) error {
 	id, _, _ := strings.Cut(token, ".")
-	info, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo, metav1.GetOptions{})
+	info, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo,
+		metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
@@ -69,13 +70,18 @@ func (c *Client) Signed(ctx context.Context, token string) error {
 
 // Tokens returns the bootstrap tokens, sorted by ID. It includes expired ones that Kubernetes has not deleted yet.
 func (c *Client) Tokens(ctx context.Context) ([]Token, error) {
-	secrets, err := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{FieldSelector: "type=" + string(corev1.SecretTypeBootstrapToken)})
+	secrets, err := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{
+		FieldSelector: "type=" + string(corev1.SecretTypeBootstrapToken),
+	})
 	if err != nil {
 		return nil, err
 	}
 	byID := map[string]Token{}
 	for _, s := range secrets.Items {
-		t := Token{ID: string(s.Data[bootstrapapi.BootstrapTokenIDKey]), Description: string(s.Data[bootstrapapi.BootstrapTokenDescriptionKey])}
+		t := Token{
+			ID:          string(s.Data[bootstrapapi.BootstrapTokenIDKey]),
+			Description: string(s.Data[bootstrapapi.BootstrapTokenDescriptionKey]),
+		}
 		if groups := string(s.Data[bootstrapapi.BootstrapTokenExtraGroupsKey]); groups != "" {
 			t.Groups = strings.Split(groups, ",")
 		}
@@ -99,7 +105,8 @@ func (c *Client) DeleteToken(ctx context.Context, token string) error {
 	if !bootstraputil.IsValidBootstrapTokenID(id) {
 		return fmt.Errorf("a token's id is six lower-case letters and digits, and this is none: see slipway token list")
 	}
-	err := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem).Delete(ctx, bootstraputil.BootstrapTokenSecretName(id), metav1.DeleteOptions{})
+	err := c.Typed.CoreV1().Secrets(metav1.NamespaceSystem).Delete(ctx, bootstraputil.BootstrapTokenSecretName(id),
+		metav1.DeleteOptions{})
 	if apierrors.IsNotFound(err) {
 		return fmt.Errorf("there is no token %s: see slipway token list", id)
 	}

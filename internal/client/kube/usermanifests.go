@@ -73,7 +73,8 @@ func Appliers(o *unstructured.Unstructured) (names []string) {
 			fields = string(m.FieldsV1.GetRawBytes())
 		}
 		declares := m.Operation == metav1.ManagedFieldsOperationApply ||
-			strings.Contains(fields, `"f:kubectl.kubernetes.io/last-applied-configuration"`) || strings.Contains(fields, `"f:meta.helm.sh/release-name"`)
+			strings.Contains(fields, `"f:kubectl.kubernetes.io/last-applied-configuration"`) ||
+			strings.Contains(fields, `"f:meta.helm.sh/release-name"`)
 		if declares && m.Subresource == "" && m.Manager != aggregationManager && !slices.Contains(names, m.Manager) {
 			names = append(names, m.Manager)
 		}
@@ -92,13 +93,18 @@ func TakenBy(o *unstructured.Unstructured) []string {
 // OtherTools returns the [Appliers] of o apart from [UserManager] and kubectl, which never reapplies an object by
 // itself.
 func OtherTools(o *unstructured.Unstructured) []string {
-	return slices.DeleteFunc(Appliers(o), func(name string) bool { return name == UserManager || name == kubectlManager || name == "kubectl" })
+	return slices.DeleteFunc(Appliers(o),
+		func(name string) bool { return name == UserManager || name == kubectlManager || name == "kubectl" })
 }
 
 // conflictingManagers returns those managers that own fields to which o gives other values. It finds them with an
 // unforced dry run.
-func (c *Client) conflictingManagers(ctx context.Context, o *unstructured.Unstructured, managers []string) ([]string, error) {
-	_, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: c.manager(), DryRun: []string{metav1.DryRunAll}})
+func (c *Client) conflictingManagers(
+	ctx context.Context, o *unstructured.Unstructured, managers []string,
+) ([]string, error) {
+	_, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{
+		FieldManager: c.manager(), DryRun: []string{metav1.DryRunAll},
+	})
 	if err != nil && !apierrors.IsConflict(err) {
 		return nil, fmt.Errorf("apply %s: %w", ID(o), err)
 	}

@@ -16,7 +16,9 @@ import (
 
 // withFormerDirectories returns the admission policy of the volume helper with the directories that hold volumes and
 // are no longer in the cluster file, so that those volumes can be deleted. It returns any other object as it is.
-func (c *Client) withFormerDirectories(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+func (c *Client) withFormerDirectories(
+	ctx context.Context, o *unstructured.Unstructured,
+) (*unstructured.Unstructured, error) {
 	if o.GetKind() != "ValidatingAdmissionPolicy" || o.GetName() != layout.VolumeHelperPolicy {
 		return o, nil
 	}
@@ -41,7 +43,8 @@ func (c *Client) withFormerDirectories(ctx context.Context, o *unstructured.Unst
 			folder = v.Spec.HostPath.Path
 		}
 		dir := strconv.Quote(path.Dir(folder))
-		if v.Annotations["pv.kubernetes.io/provisioned-by"] == layout.LocalProvisioner && !strings.Contains(fmt.Sprint(variables["directories"]["expression"]), dir) {
+		if v.Annotations["pv.kubernetes.io/provisioned-by"] == layout.LocalProvisioner &&
+			!strings.Contains(fmt.Sprint(variables["directories"]["expression"]), dir) {
 			former = append(former, dir)
 		}
 	}

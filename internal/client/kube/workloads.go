@@ -16,7 +16,8 @@ import (
 // IsWorkload reports whether o is a Deployment, a DaemonSet or a StatefulSet.
 func IsWorkload(o *unstructured.Unstructured) bool {
 	kind := o.GroupVersionKind()
-	return kind.Group == appsv1.GroupName && (kind.Kind == "Deployment" || kind.Kind == "DaemonSet" || kind.Kind == "StatefulSet")
+	return kind.Group == appsv1.GroupName &&
+		(kind.Kind == "Deployment" || kind.Kind == "DaemonSet" || kind.Kind == "StatefulSet")
 }
 
 // Available returns nil if the workload o has all its replicas updated and available. Otherwise the error says what is
@@ -70,9 +71,12 @@ func (c *Client) Available(ctx context.Context, o *unstructured.Unstructured) er
 	if has >= wants {
 		return nil
 	}
-	pods, err := c.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(selector)})
+	pods, err := c.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{
+		LabelSelector: metav1.FormatLabelSelector(selector),
+	})
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%d of %d pods are available; %s", has, wants, cmp.Or(why, summarize(notReadyPods(pods.Items)), "the others are not there yet"))
+	return fmt.Errorf("%d of %d pods are available; %s", has, wants,
+		cmp.Or(why, summarize(notReadyPods(pods.Items)), "the others are not there yet"))
 }

@@ -52,7 +52,10 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 		}
 	}
 	if _, err := os.Stat(m.Path(node.KeptDir(inv.Cluster))); inv.Cluster != "" && err == nil {
-		m.Emit(event.Event{Kind: event.Warning, Subject: "files of kubeadm", Message: "are kept in " + node.KeptDir(inv.Cluster) + ": delete them when the cluster is not wanted any more"})
+		m.Emit(event.Event{
+			Kind: event.Warning, Subject: "files of kubeadm",
+			Message: "are kept in " + node.KeptDir(inv.Cluster) + ": delete them when the cluster is not wanted any more",
+		})
 	}
 	if err := removeHome(m); err != nil {
 		return err

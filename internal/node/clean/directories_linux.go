@@ -35,7 +35,9 @@ func removePlaces(p *resource.Pass) error {
 		}
 		if why := sharedBecause(p, place); why != "" {
 			if inventory.PathState(p.Machine, place) == inventory.Used {
-				p.Emit(event.Event{Kind: event.Warning, Subject: place, Message: why + ": left, except for Slipway's own files"})
+				p.Emit(event.Event{
+					Kind: event.Warning, Subject: place, Message: why + ": left, except for Slipway's own files",
+				})
 			}
 			errs = append(errs, removeOurs(p, place))
 			continue
@@ -105,7 +107,8 @@ func keptDirs(p *resource.Pass) []string {
 	kept := []string{machine.Resolve(p.Path(layout.Removed)), machine.Resolve(p.Path(layout.Etcd))}
 	for _, e := range p.Inventory.Entries {
 		dir := e.ID.Name()
-		inPlace := slices.ContainsFunc(inventory.ClusterPaths(), func(place string) bool { return machine.Within(dir, place) })
+		inPlace := slices.ContainsFunc(inventory.ClusterPaths(),
+			func(place string) bool { return machine.Within(dir, place) })
 		if e.ID.Kind() == node.KindDir && !inPlace {
 			kept = append(kept, machine.Resolve(p.Path(dir)))
 		}

@@ -37,7 +37,8 @@ func removeLinks(m machine.Machine, found, addresses []string) error {
 		if a.Name == "kube-ipvs0" {
 			errs = append(errs, flushIPVS())
 		}
-		if err := netlink.LinkDel(l); err != nil && !errors.As(err, new(netlink.LinkNotFoundError)) && !errors.Is(err, unix.ENODEV) {
+		if err := netlink.LinkDel(l); err != nil && !errors.As(err, new(netlink.LinkNotFoundError)) &&
+			!errors.Is(err, unix.ENODEV) {
 			errs = append(errs, fmt.Errorf("remove interface %s: %w", a.Name, err))
 		}
 	}

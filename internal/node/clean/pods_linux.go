@@ -64,7 +64,8 @@ func killShims(m machine.Machine) error {
 	for _, path := range procs {
 		b, err := os.ReadFile(path)
 		argv := strings.Split(string(b), "\x00")
-		if err != nil || filepath.Base(argv[0]) != "containerd-shim-runc-v2" || !slices.Contains(argv, containerd.Namespace) {
+		if err != nil || filepath.Base(argv[0]) != "containerd-shim-runc-v2" ||
+			!slices.Contains(argv, containerd.Namespace) {
 			continue
 		}
 		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path)))

@@ -74,7 +74,9 @@ func (c Client) adopt(ctx context.Context, store blob.Store, b node.Blob, labels
 	if err != nil {
 		return err
 	}
-	request := &contentapi.WriteContentRequest{Action: contentapi.WriteAction_STAT, Ref: "slipway-" + b.Digest, Total: b.Size, Expected: b.Digest}
+	request := &contentapi.WriteContentRequest{
+		Action: contentapi.WriteAction_STAT, Ref: "slipway-" + b.Digest, Total: b.Size, Expected: b.Digest,
+	}
 	at, err := exchange(w, request)
 	if err == nil && at != b.Size {
 		at, err = stream(w, store, b)
@@ -115,7 +117,9 @@ func stream(w contentapi.Content_WriteClient, store blob.Store, b node.Blob) (at
 	for {
 		n, readErr := io.ReadFull(r, buffer)
 		if n > 0 {
-			at, err = exchange(w, &contentapi.WriteContentRequest{Action: contentapi.WriteAction_WRITE, Offset: at, Data: buffer[:n]})
+			at, err = exchange(w, &contentapi.WriteContentRequest{
+				Action: contentapi.WriteAction_WRITE, Offset: at, Data: buffer[:n],
+			})
 			if err != nil {
 				return at, err
 			}

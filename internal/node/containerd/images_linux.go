@@ -57,7 +57,9 @@ func (c Client) Unpacked(ctx context.Context, config string) (unpacked, synced b
 		if !ok {
 			continue
 		}
-		stat, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{Snapshotter: name, Key: chain})
+		stat, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{
+			Snapshotter: name, Key: chain,
+		})
 		if status.Code(err) != codes.NotFound {
 			return err == nil, name != snapshotter || stat.GetInfo().GetLabels()[syncedLabel] != "", err
 		}

@@ -40,7 +40,9 @@ func Layers(m machine.Machine, i *node.Image) ([]Layer, error) {
 func (c Client) LayerDir(ctx context.Context, chain string) (string, error) {
 	ctx, cancel := c.call(ctx)
 	defer cancel()
-	answer, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{Snapshotter: snapshotter, Key: chain})
+	answer, err := snapshotsapi.NewSnapshotsClient(c.conn).Stat(ctx, &snapshotsapi.StatSnapshotRequest{
+		Snapshotter: snapshotter, Key: chain,
+	})
 	if err != nil {
 		return "", fmt.Errorf("ask containerd for snapshot %s: %w", chain, err)
 	}

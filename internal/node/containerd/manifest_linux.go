@@ -32,7 +32,8 @@ func readContents(i *node.Image, decode func(d string, v any) error) (manifestIn
 	}
 	c.diffs = config.RootFS.DiffIDs
 	if len(c.diffs) != len(c.manifest.Layers) || len(c.diffs) == 0 {
-		return c, fmt.Errorf("its configuration tells of %d layers, its manifest of %d: build the bundle again", len(c.diffs), len(c.manifest.Layers))
+		return c, fmt.Errorf("its configuration tells of %d layers, its manifest of %d: build the bundle again",
+			len(c.diffs), len(c.manifest.Layers))
 	}
 	c.chains = identity.ChainIDs(slices.Clone(c.diffs)) // works in place
 	return c, nil

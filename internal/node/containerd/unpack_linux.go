@@ -46,7 +46,9 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 		labels[parentLabel] = l.parent
 	}
 	key := "extract-" + strconv.FormatInt(time.Now().UnixNano(), 10) + " " + l.chain.String()
-	prepared, err := snapshots.Prepare(ctx, &snapshotsapi.PrepareSnapshotRequest{Snapshotter: snapshotter, Key: key, Parent: l.parent, Labels: labels})
+	prepared, err := snapshots.Prepare(ctx, &snapshotsapi.PrepareSnapshotRequest{
+		Snapshotter: snapshotter, Key: key, Parent: l.parent, Labels: labels,
+	})
 	if status.Code(err) == codes.AlreadyExists {
 		return c.verify(ctx, m, l)
 	}
@@ -55,7 +57,9 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 	}
 	defer func() {
 		if err != nil {
-			_, removeErr := snapshots.Remove(context.WithoutCancel(ctx), &snapshotsapi.RemoveSnapshotRequest{Snapshotter: snapshotter, Key: key})
+			_, removeErr := snapshots.Remove(context.WithoutCancel(ctx), &snapshotsapi.RemoveSnapshotRequest{
+				Snapshotter: snapshotter, Key: key,
+			})
 			err = errors.Join(err, removeErr)
 		}
 	}()
@@ -68,7 +72,9 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 		return fmt.Errorf("layer %s holds %s, expected %s: build the bundle again", l.blob.Digest, got, l.diff)
 	}
 	labels[syncedLabel] = "true"
-	_, err = snapshots.Commit(ctx, &snapshotsapi.CommitSnapshotRequest{Snapshotter: snapshotter, Name: l.chain.String(), Key: key, Labels: labels})
+	_, err = snapshots.Commit(ctx, &snapshotsapi.CommitSnapshotRequest{
+		Snapshotter: snapshotter, Name: l.chain.String(), Key: key, Labels: labels,
+	})
 	if err != nil {
 		return err
 	}

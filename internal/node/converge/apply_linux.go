@@ -24,7 +24,10 @@ func apply(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 	done := 0
 	report := func(id node.ResourceID, a node.Action, reason string) {
 		done++
-		p.Emit(event.Event{Kind: event.Changed, Subject: string(id), Message: strings.TrimSuffix(string(a)+": "+reason, ": "), Done: int64(done), Total: int64(max(done, total))})
+		p.Emit(event.Event{
+			Kind: event.Changed, Subject: string(id), Message: strings.TrimSuffix(string(a)+": "+reason, ": "),
+			Done: int64(done), Total: int64(max(done, total)),
+		})
 	}
 	orphans := inv.Orphans(s)
 	if err := deleteOrphans(ctx, p, orphans, report, func(e *inventory.Entry) bool { return e.ID.Kind() != node.KindImage }); err != nil {
@@ -53,7 +56,9 @@ func batches(rs []node.Resource) (out [][]node.Resource) {
 }
 
 // applyBatch compares again, for what was applied before may have changed the outcome.
-func applyBatch(ctx context.Context, p *resource.Pass, batch []node.Resource, report func(node.ResourceID, node.Action, string)) error {
+func applyBatch(
+	ctx context.Context, p *resource.Pass, batch []node.Resource, report func(node.ResourceID, node.Action, string),
+) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
@@ -84,7 +89,10 @@ func applyBatch(ctx context.Context, p *resource.Pass, batch []node.Resource, re
 	return nil
 }
 
-func deleteOrphans(ctx context.Context, p *resource.Pass, orphans []*inventory.Entry, report func(node.ResourceID, node.Action, string), pick func(*inventory.Entry) bool) error {
+func deleteOrphans(
+	ctx context.Context, p *resource.Pass, orphans []*inventory.Entry,
+	report func(node.ResourceID, node.Action, string), pick func(*inventory.Entry) bool,
+) error {
 	deleted, reload := false, false
 	for _, e := range orphans {
 		if !pick(e) {

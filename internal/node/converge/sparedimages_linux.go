@@ -35,7 +35,8 @@ func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
 	}
 	spared := s.Spared
 	// The user's images stay spared, because an upgrade by hand asks no question.
-	s.Spared = slices.DeleteFunc(slices.Clone(spared), func(id node.ResourceID) bool { _, user := node.UserImage(id); return !user })
+	s.Spared = slices.DeleteFunc(slices.Clone(spared),
+		func(id node.ResourceID) bool { _, user := node.UserImage(id); return !user })
 	p := resource.NewPass(m, inv, s)
 	report := func(id node.ResourceID, a node.Action, reason string) {
 		p.Emit(event.Event{Kind: event.Changed, Subject: string(id), Message: string(a) + ": " + reason})

@@ -62,7 +62,9 @@ func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
 
 // withTrial starts etcd from a copy of the data and calls use. If etcd does not start, it calls broken, unless that is
 // nil, with the path of the copied database. The disk must have room times the size of the data free.
-func withTrial(ctx context.Context, m machine.Machine, room int64, use func(*trial) error, broken func(database string)) error {
+func withTrial(
+	ctx context.Context, m machine.Machine, room int64, use func(*trial) error, broken func(database string),
+) error {
 	return asOwner(m, func() error {
 		dir, err := scratch.New(m.Path(layout.Etcd), trialPrefix)
 		if err != nil {

@@ -28,7 +28,8 @@ func copyData(ctx context.Context, m machine.Machine, to string, room int64) err
 		return err
 	}
 	if need := room*size + 64<<20; disk.Free < need {
-		return fmt.Errorf("%s has %d MiB free, and %d MiB are needed beside the data: free some space there", layout.Etcd, disk.Free>>20, need>>20)
+		return fmt.Errorf("%s has %d MiB free, and %d MiB are needed beside the data: free some space there",
+			layout.Etcd, disk.Free>>20, need>>20)
 	}
 	for range copyTries {
 		if err := errors.Join(rmtree.RemoveAll(to), os.MkdirAll(filepath.Dir(to), 0o700)); err != nil {

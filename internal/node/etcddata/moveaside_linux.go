@@ -46,7 +46,10 @@ func PutAside(m machine.Machine, purge bool) error {
 			return err
 		}
 	}
-	m.Emit(event.Event{Kind: event.Warning, Subject: "etcd data", Message: "moved to " + to + ": delete it when the cluster is not wanted any more"})
+	m.Emit(event.Event{
+		Kind: event.Warning, Subject: "etcd data",
+		Message: "moved to " + to + ": delete it when the cluster is not wanted any more",
+	})
 	return nil
 }
 

@@ -63,7 +63,9 @@ func buildSingleMember(ctx context.Context, m machine.Machine, v node.EtcdRecove
 	if err := errors.Join(rmtree.RemoveAll(beside), os.MkdirAll(beside, 0o700)); err != nil { // of a run that was cut off
 		return err
 	}
-	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "copying it, and starting etcd from the copy alone"})
+	m.Emit(event.Event{
+		Kind: event.Progress, Subject: "etcd data", Message: "copying it, and starting etcd from the copy alone",
+	})
 	t, err := startTrial(ctx, m, beside, v.Member, 1)
 	if err != nil {
 		return err

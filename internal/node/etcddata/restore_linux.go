@@ -78,7 +78,8 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestore,
 		return fmt.Errorf("the snapshot arrived damaged: its sha256 is %s, not %s", got, s.SHA256)
 	}
 	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "restoring the snapshot"})
-	_, err = machine.Output(ctx, nil, m.Path(etcdutl), "snapshot", "restore", snapshot, "--data-dir="+data, "--name="+s.Member,
+	_, err = machine.Output(ctx, nil, m.Path(etcdutl), "snapshot", "restore", snapshot, "--data-dir="+data,
+		"--name="+s.Member,
 		"--initial-cluster="+s.Initial, "--initial-cluster-token="+s.Token, "--initial-advertise-peer-urls="+s.Peer,
 		"--bump-revision="+strconv.FormatInt(s.Revision, 10), "--mark-compacted")
 	if err != nil {

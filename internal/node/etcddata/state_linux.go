@@ -32,7 +32,8 @@ func State(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
 	}
 	ours := func(mark string) bool { return slices.Contains(made, mark) }
 	started := func(mark string) bool { // the etcd of earlier releases makes no record of its start
-		return ours(mark) && (m.Exists(layout.EtcdMember+"/"+mark+layout.EtcdStarted) || etcd.IsUsed(m.Path(layout.EtcdMember, "snap", "db")))
+		return ours(mark) && (m.Exists(layout.EtcdMember+"/"+mark+layout.EtcdStarted) ||
+			etcd.IsUsed(m.Path(layout.EtcdMember, "snap", "db")))
 	}
 	switch there := HasLog(m); {
 	case there && len(made) > 0 && len(marks) > 0 && !slices.ContainsFunc(marks, ours):

@@ -62,8 +62,10 @@ func startTrial(ctx context.Context, m machine.Machine, dir, name string, room i
 	defer log.Close() // the program has its own
 	client, peer := "unix://"+trialClient, "unix://"+trialPeer
 	// --snapshot-count=1 makes etcd take a raft snapshot at once, so later members get the database, not the old log.
-	t.cmd = exec.CommandContext(ctx, m.Path(etcdutl), "--name="+name, "--data-dir="+filepath.Join(dir, "data"), "--force-new-cluster", "--snapshot-count=1",
-		"--listen-client-urls="+client, "--advertise-client-urls="+client, "--listen-peer-urls="+peer, "--initial-advertise-peer-urls="+peer, "--initial-cluster="+name+"="+peer,
+	t.cmd = exec.CommandContext(ctx, m.Path(etcdutl), "--name="+name, "--data-dir="+filepath.Join(dir, "data"),
+		"--force-new-cluster", "--snapshot-count=1",
+		"--listen-client-urls="+client, "--advertise-client-urls="+client, "--listen-peer-urls="+peer,
+		"--initial-advertise-peer-urls="+peer, "--initial-cluster="+name+"="+peer,
 		"--log-level=warn", "--unsafe-no-fsync", "--quota-backend-bytes=-1") // none: what is there must have room
 	t.cmd.Args[0] = "etcd" // one program, which is what it is called
 	t.cmd.Dir, t.cmd.Env = dir, []string{"HOME=" + dir}
@@ -135,7 +137,8 @@ func (t *trial) exitError() error {
 func failure(log []byte) string {
 	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
 	at := slices.IndexFunc(lines, func(line string) bool {
-		return strings.HasPrefix(line, "panic: ") || strings.Contains(line, `"level":"panic"`) || strings.Contains(line, `"level":"fatal"`)
+		return strings.HasPrefix(line, "panic: ") || strings.Contains(line, `"level":"panic"`) ||
+			strings.Contains(line, `"level":"fatal"`)
 	})
 	if at < 0 {
 		at = len(lines) - 1

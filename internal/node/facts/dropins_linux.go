@@ -13,7 +13,8 @@ import (
 )
 
 // unitDirs are where systemd looks for drop-ins, what the owner wrote first.
-var unitDirs = [...]string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
+var unitDirs = [...]string{"/etc/systemd/system", "/run/systemd/system", "/usr/local/lib/systemd/system",
+	"/usr/lib/systemd/system", "/lib/systemd/system"}
 
 // overrides returns the names of the drop-ins that replace the unit's ExecStart, such as the one in kubeadm's package.
 // One that Slipway has masked still counts.

@@ -37,7 +37,8 @@ func scheduleFree(ctx context.Context, m machine.Machine, after time.Duration) e
 		return err
 	}
 	when := fmt.Sprintf("--on-active=%d", int(after/time.Second))
-	_, err = machine.Output(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+fillTimer, when, "rm", "-f", m.Path(node.BallastFile), m.Path(tmpfilesPath))
+	_, err = machine.Output(ctx, nil, "systemd-run", "--quiet", "--collect", "--unit="+fillTimer, when, "rm", "-f",
+		m.Path(node.BallastFile), m.Path(tmpfilesPath))
 	return err
 }
 

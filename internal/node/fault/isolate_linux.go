@@ -78,7 +78,8 @@ func deleteTables(c *nftables.Conn) error {
 func dropTraffic(s node.Sever, c *nftables.Conn) error {
 	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: IsolateTable})
 	set := &nftables.Set{Table: table, Name: "severed", KeyType: nftables.TypeNFProto, HasTimeout: true}
-	elements := []nftables.SetElement{{Key: []byte{unix.NFPROTO_IPV4}, Timeout: s.For}, {Key: []byte{unix.NFPROTO_IPV6}, Timeout: s.For}}
+	elements := []nftables.SetElement{{Key: []byte{unix.NFPROTO_IPV4}, Timeout: s.For},
+		{Key: []byte{unix.NFPROTO_IPV6}, Timeout: s.For}}
 	if err := c.AddSet(set, elements); err != nil {
 		return err
 	}
@@ -87,8 +88,12 @@ func dropTraffic(s node.Sever, c *nftables.Conn) error {
 		hook *nftables.ChainHook
 		link expr.MetaKey
 		out  bool
-	}{{"in", nftables.ChainHookPrerouting, expr.MetaKeyIIFNAME, false}, {"out", nftables.ChainHookPostrouting, expr.MetaKeyOIFNAME, true}} {
-		chain := c.AddChain(&nftables.Chain{Name: way.name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: way.hook, Priority: nftables.ChainPriorityRef(-310)})
+	}{{"in", nftables.ChainHookPrerouting, expr.MetaKeyIIFNAME, false}, {"out", nftables.ChainHookPostrouting,
+		expr.MetaKeyOIFNAME, true}} {
+		chain := c.AddChain(&nftables.Chain{
+			Name: way.name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: way.hook,
+			Priority: nftables.ChainPriorityRef(-310),
+		})
 		rule := func(matches []expr.Any, verdict expr.VerdictKind) {
 			c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: append(matches, &expr.Verdict{Kind: verdict})})
 		}
@@ -114,7 +119,10 @@ func dropARP(s node.Sever, c *nftables.Conn) error {
 		hook   nftables.ChainHook // https://elixir.bootlin.com/linux/v6.12/source/include/uapi/linux/netfilter_arp.h
 		offset uint32
 	}{{"in", 0, target}, {"out", 1, sender}} {
-		chain := c.AddChain(&nftables.Chain{Name: way.name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: &way.hook, Priority: nftables.ChainPriorityFilter})
+		chain := c.AddChain(&nftables.Chain{
+			Name: way.name, Table: table, Type: nftables.ChainTypeFilter, Hooknum: &way.hook,
+			Priority: nftables.ChainPriorityFilter,
+		})
 		c.AddRule(&nftables.Rule{Table: table, Chain: chain, Exprs: []expr.Any{
 			&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: way.offset, Len: 4},
 			&expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID},
@@ -145,7 +153,8 @@ func metaIs(key expr.MetaKey, data []byte) []expr.Any {
 }
 
 func payloadIs(base expr.PayloadBase, offset uint32, data []byte) []expr.Any {
-	return []expr.Any{&expr.Payload{DestRegister: 1, Base: base, Offset: offset, Len: uint32(len(data))}, &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data}}
+	return []expr.Any{&expr.Payload{DestRegister: 1, Base: base, Offset: offset, Len: uint32(len(data))},
+		&expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data}}
 }
 
 // linkName is the name of an interface as the kernel compares it.

@@ -15,7 +15,8 @@ import (
 // if there is none, or if the directory is missing.
 func FindWrongOwner(m machine.Machine, d *node.Data) (reason string, err error) {
 	err = walkOthers(m, d, func(_ *os.Root, name string, user, group int) error {
-		reason = fmt.Sprintf("%s belongs to %d:%d, want %d:%d", filepath.Join(filepath.Dir(d.Path), name), user, group, d.User, d.Group)
+		reason = fmt.Sprintf("%s belongs to %d:%d, want %d:%d", filepath.Join(filepath.Dir(d.Path), name), user, group,
+			d.User, d.Group)
 		return fs.SkipAll
 	})
 	return reason, err

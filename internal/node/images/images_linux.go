@@ -63,7 +63,9 @@ func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.HeldImage,
 		if strings.HasPrefix(ref, "sha256:") || strings.Contains(ref, "@sha256:") {
 			continue // the kubelet's other names of the same images
 		}
-		out = append(out, node.HeldImage{Ref: ref, Digest: all[ref].Digest, Pinned: all[ref].Pinned, Bundle: inv.Entry(node.KindImage.ID(ref)) != nil})
+		out = append(out, node.HeldImage{
+			Ref: ref, Digest: all[ref].Digest, Pinned: all[ref].Pinned, Bundle: inv.Entry(node.KindImage.ID(ref)) != nil,
+		})
 	}
 	return out, nil
 }
@@ -97,7 +99,8 @@ func Remove(ctx context.Context, m machine.Machine, refs []string) error {
 		if !slices.Contains(refs, i.Ref) {
 			continue
 		}
-		last := !slices.ContainsFunc(held, func(o node.HeldImage) bool { return o.Digest == i.Digest && !slices.Contains(refs, o.Ref) })
+		last := !slices.ContainsFunc(held,
+			func(o node.HeldImage) bool { return o.Digest == i.Digest && !slices.Contains(refs, o.Ref) })
 		if err := client.RemoveWithAliases(ctx, i.Ref, i.Digest, last); err != nil {
 			return fmt.Errorf("remove image %s: %w", i.Ref, err)
 		}

@@ -65,7 +65,8 @@ func Read(m machine.Machine) (*Inventory, error) {
 		return nil, fmt.Errorf("%s is damaged: %w; restore it, or remove it to have everything found there taken for Slipway's own", path, err)
 	}
 	if inv.Version > inventoryVersion {
-		return nil, fmt.Errorf("%s has version %d, this slipway knows %d: use the newer slipway that wrote it", path, inv.Version, inventoryVersion)
+		return nil, fmt.Errorf("%s has version %d, this slipway knows %d: use the newer slipway that wrote it", path,
+			inv.Version, inventoryVersion)
 	}
 	return inv, nil
 }

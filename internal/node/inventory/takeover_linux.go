@@ -99,7 +99,10 @@ func Inherit(m machine.Machine, f *Baseline) {
 			f.Places[place] = Empty
 		}
 	}
-	f.Links = slices.DeleteFunc(f.Links, func(name string) bool { return IsPodLink(name) || strings.HasPrefix(name, "veth") })
+	f.Links = slices.DeleteFunc(f.Links, func(name string) bool {
+		return IsPodLink(name) ||
+			strings.HasPrefix(name, "veth")
+	})
 }
 
 func dockerRuns(m machine.Machine) bool {

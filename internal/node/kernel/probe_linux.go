@@ -34,7 +34,9 @@ func (k Kernel) probe(module string) (works, known bool) {
 		}), true
 	case "vxlan":
 		return worksInNewNetNS(func() error {
-			return netlink.LinkAdd(&netlink.Vxlan{LinkAttrs: netlink.LinkAttrs{Name: "probe"}, VxlanId: 1, Port: layout.VXLANPort})
+			return netlink.LinkAdd(&netlink.Vxlan{
+				LinkAttrs: netlink.LinkAttrs{Name: "probe"}, VxlanId: 1, Port: layout.VXLANPort,
+			})
 		}), true
 	case "nf_tables":
 		return worksInNewNetNS(askNftables), true

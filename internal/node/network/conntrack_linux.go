@@ -27,5 +27,6 @@ type untranslated struct{ services netip.Prefix }
 func (u untranslated) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	tcp, isTCP := flow.ProtoInfo.(*netlink.ProtoInfoTCP)
 	to, ok := netip.AddrFromSlice(flow.Forward.DstIP.To4())
-	return isTCP && ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT && u.services.Contains(to) && flow.Reverse.SrcIP.Equal(flow.Forward.DstIP)
+	return isTCP && ok && tcp.State == nl.TCP_CONNTRACK_SYN_SENT && u.services.Contains(to) &&
+		flow.Reverse.SrcIP.Equal(flow.Forward.DstIP)
 }

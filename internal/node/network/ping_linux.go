@@ -37,7 +37,8 @@ var errSilent = errors.New("small packets are not answered")
 // fragmentation. On a healthy path it takes one round trip.
 func Ping(ctx context.Context, _ machine.Machine, ask node.Ping) (node.PingResult, error) {
 	if !ask.To.Is4() || ask.Size <= smallEcho || ask.Size > math.MaxUint16 {
-		return node.PingResult{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes", ask.To, ask.Size, smallEcho+1, math.MaxUint16)
+		return node.PingResult{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes",
+			ask.To, ask.Size, smallEcho+1, math.MaxUint16)
 	}
 	conn, err := (&net.ListenConfig{Control: neverFragment}).ListenPacket(ctx, "ip4:icmp", "0.0.0.0")
 	if err != nil {

@@ -37,7 +37,8 @@ func Yield(ctx context.Context, m machine.Machine, y node.Yield) error {
 		return !has, err
 	})
 	if err != nil {
-		return errors.Join(fmt.Errorf("the shared address %s has not moved to another machine: %w", y.Address, err), os.Remove(path))
+		return errors.Join(fmt.Errorf("the shared address %s has not moved to another machine: %w", y.Address, err),
+			os.Remove(path))
 	}
 	return nil
 }

@@ -28,7 +28,8 @@ func UnshareNetwork(t *testing.T) {
 // Tree returns a sorted listing of all files on the machine except /proc, with their modes and link targets.
 func Tree(t *testing.T, m machine.Machine) string {
 	t.Helper()
-	out, err := machine.Output(context.Background(), nil, "sh", "-c", `cd "$0" && find . -mindepth 1 -not -path './proc*' -printf '%p %m %l\n' | sort`, m.Root)
+	out, err := machine.Output(context.Background(), nil, "sh", "-c",
+		`cd "$0" && find . -mindepth 1 -not -path './proc*' -printf '%p %m %l\n' | sort`, m.Root)
 	if err != nil {
 		t.Fatal(err)
 	}

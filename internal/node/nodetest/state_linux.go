@@ -23,7 +23,9 @@ func State(rs ...node.Resource) node.State {
 
 // File returns a file resource with mode 0644 that belongs to the current user.
 func File(path, content string) node.Resource {
-	return node.Resource{File: &node.File{Path: path, Mode: 0o644, User: os.Getuid(), Group: os.Getgid(), Content: []byte(content)}}
+	return node.Resource{
+		File: &node.File{Path: path, Mode: 0o644, User: os.Getuid(), Group: os.Getgid(), Content: []byte(content)},
+	}
 }
 
 // Dir returns a directory resource with mode 0750 that belongs to the current user.

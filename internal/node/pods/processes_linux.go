@@ -88,7 +88,8 @@ func StaticPodProcesses(m machine.Machine, pods []string) ([]int, error) {
 				return nil, err
 			}
 			for _, pid := range pids {
-				if exe, err := os.Readlink(m.Path("/proc", strconv.Itoa(pid), "exe")); err == nil && !slices.Contains(pauses, exe) && !slices.Contains(out, pid) {
+				if exe, err := os.Readlink(m.Path("/proc", strconv.Itoa(pid), "exe")); err == nil &&
+					!slices.Contains(pauses, exe) && !slices.Contains(out, pid) {
 					out = append(out, pid)
 				}
 			}

@@ -71,7 +71,9 @@ func podsMissing(ctx context.Context, c containerd.Client, a node.Await) (found 
 		case is.now[name]:
 		case is.ended[name] != nil:
 			found.Ended[name] = int(is.ended[name].GetMetadata().GetAttempt()) + 1
-			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run: %s", name, describeExit(ctx, cri, is.ended[name].Id, found.Ended[name])))
+			found.Missing = append(found.Missing,
+				fmt.Sprintf("static pod %s does not run: %s", name,
+					describeExit(ctx, cri, is.ended[name].Id, found.Ended[name])))
 		default:
 			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run", name))
 		}

@@ -28,7 +28,8 @@ func Fetch(ctx context.Context, o Order, into blob.Store) error {
 	if err != nil {
 		return err
 	}
-	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: stallTimeout}, Config: config}).DialContext(ctx, "tcp", o.From.String())
+	conn, err := (&tls.Dialer{NetDialer: &net.Dialer{Timeout: stallTimeout}, Config: config}).DialContext(ctx, "tcp",
+		o.From.String())
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,9 @@ func NewKeys() (Keys, error) {
 	if err != nil {
 		return Keys{}, err
 	}
-	own := &x509.Certificate{DNSNames: []string{serverName}, NotBefore: time.Now().AddDate(0, 0, -1), NotAfter: time.Now().AddDate(0, 0, 7)}
+	own := &x509.Certificate{
+		DNSNames: []string{serverName}, NotBefore: time.Now().AddDate(0, 0, -1), NotAfter: time.Now().AddDate(0, 0, 7),
+	}
 	cert, err := x509.CreateCertificate(rand.Reader, own, own, public, private)
 	return Keys{cert, private, rand.Text()}, err
 }
@@ -50,7 +52,8 @@ func (k Keys) config() (*tls.Config, error) {
 	pool := x509.NewCertPool()
 	pool.AddCert(cert)
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, ServerName: serverName, RootCAs: pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
+		MinVersion: tls.VersionTLS13, ServerName: serverName, RootCAs: pool, ClientCAs: pool,
+		ClientAuth:   tls.RequireAndVerifyClientCert,
 		Certificates: []tls.Certificate{{Certificate: [][]byte{k.Cert}, PrivateKey: k.Key}},
 	}, nil
 }

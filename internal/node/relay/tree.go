@@ -109,7 +109,8 @@ func (t *Tree) next(m *Member, lacks []string, alone bool) (from *Member, some [
 			}
 			nobodyHas = slices.DeleteFunc(nobodyHas, has)
 		}
-		nobodyHas = slices.DeleteFunc(nobodyHas, func(d string) bool { return t.uploading[d] > 0 || !m.Seed && t.seeding > 0 })
+		nobodyHas = slices.DeleteFunc(nobodyHas,
+			func(d string) bool { return t.uploading[d] > 0 || !m.Seed && t.seeding > 0 })
 	}
 	if t.uploads >= maxUploads {
 		return nil, nil

@@ -87,7 +87,8 @@ func (a account) lacking(m machine.Machine) (out []string, err error) {
 		case !there:
 			out = append(out, part.kind)
 		case id != part.want:
-			return nil, fmt.Errorf("%s %s has number %d now, not %d: somebody has changed it, so plan again", part.kind, a.Name, id, part.want)
+			return nil, fmt.Errorf("%s %s has number %d now, not %d: somebody has changed it, so plan again", part.kind,
+				a.Name, id, part.want)
 		}
 	}
 	return out, nil
@@ -118,7 +119,8 @@ func (a account) apply(ctx context.Context, p *Pass) error {
 		err = shadow(ctx, p.Machine, "groupadd", "--system", "--gid", group, "--", a.Name)
 	}
 	if err == nil && slices.Contains(lacks, "user") {
-		err = shadow(ctx, p.Machine, "useradd", "--system", "--uid", user, "--gid", group, "--no-create-home", "--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin", "--", a.Name)
+		err = shadow(ctx, p.Machine, "useradd", "--system", "--uid", user, "--gid", group, "--no-create-home",
+			"--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin", "--", a.Name)
 	}
 	return err
 }

@@ -53,7 +53,10 @@ func (b binary) installFromImage(ctx context.Context, p *Pass, path string) erro
 		if !errors.Is(err, errWrongBytes) {
 			return err
 		}
-		p.Emit(event.Event{Kind: event.Warning, Subject: string(node.KindImage.ID(b.In.Ref)), Message: b.In.Path + " was changed: it is made anew"})
+		p.Emit(event.Event{
+			Kind: event.Warning, Subject: string(node.KindImage.ID(b.In.Ref)),
+			Message: b.In.Path + " was changed: it is made anew",
+		})
 		if err := b.extract(p, l.Digest, path); err != nil {
 			return fmt.Errorf("image %s is damaged on this machine (%w): remove it with `ctr -n k8s.io images rm --sync %s` and apply again",
 				b.In.Ref, err, b.In.Ref)
@@ -91,7 +94,8 @@ func (b binary) place(p *Pass, from *os.File, path string) (err error) {
 		return err
 	}
 	// The open file, not its name, which may be another file's by now.
-	err = unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(from.Fd())), unix.AT_FDCWD, tmp, unix.AT_SYMLINK_FOLLOW)
+	err = unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(from.Fd())), unix.AT_FDCWD, tmp,
+		unix.AT_SYMLINK_FOLLOW)
 	if errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EPERM) {
 		return files.Replace(path, b.Mode, b.user(p), func(w io.Writer) error { return b.copy(w, from) })
 	}

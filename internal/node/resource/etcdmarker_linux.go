@@ -44,7 +44,8 @@ func (p *Pass) checkMayCreate(f *node.File) error {
 	case err != nil:
 		return err
 	case there && len(marks) > 0:
-		return fmt.Errorf("the data in %s belongs to another etcd member, or to a restore that was not finished", layout.EtcdMember)
+		return fmt.Errorf("the data in %s belongs to another etcd member, or to a restore that was not finished",
+			layout.EtcdMember)
 	case !there && p.wasMade(f):
 		return errors.New(f.Once)
 	}

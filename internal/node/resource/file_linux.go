@@ -36,7 +36,9 @@ func (f file) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	case info.IsDir():
 		return nil, errors.New("is a directory: move it away")
 	case !info.Mode().IsRegular():
-		return &node.Change{Action: node.Update, Before: "a " + info.Mode().Type().String() + " file", After: p.showWanted(f.File)}, nil
+		return &node.Change{
+			Action: node.Update, Before: "a " + info.Mode().Type().String() + " file", After: p.showWanted(f.File),
+		}, nil
 	}
 	got, err := os.ReadFile(path)
 	if err != nil {

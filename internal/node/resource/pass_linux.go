@@ -67,7 +67,10 @@ type Pass struct {
 
 // NewPass returns a Pass for the state s on the machine m, whose inventory is inv.
 func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
-	p := &Pass{Machine: m, Inventory: inv, resources: map[node.ResourceID]node.Resource{}, differs: map[node.ResourceID]bool{}, taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster))}
+	p := &Pass{
+		Machine: m, Inventory: inv, resources: map[node.ResourceID]node.Resource{}, differs: map[node.ResourceID]bool{},
+		taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster)),
+	}
 	p.digestKey = s.DigestKey
 	for _, r := range s.Resources {
 		p.resources[r.ID()] = r

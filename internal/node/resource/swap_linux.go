@@ -52,7 +52,9 @@ func (s swap) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	case len(on) > 0:
 		return &node.Change{Action: node.Update, Before: "on: " + strings.Join(on, ", "), After: "off"}, nil
 	case listed:
-		return &node.Change{Action: node.Update, Before: "off", After: "off", Reason: "/etc/fstab turns it on again on boot"}, nil
+		return &node.Change{
+			Action: node.Update, Before: "off", After: "off", Reason: "/etc/fstab turns it on again on boot",
+		}, nil
 	}
 	return nil, nil
 }

@@ -88,7 +88,10 @@ func (s sysctl) apply(_ context.Context, p *Pass) error {
 				return fmt.Errorf("set it to %s: %w", s.Value, err)
 			}
 			p.Inventory.Entry(s.id()).Refused = s.Value
-			p.Emit(event.Event{Kind: event.Warning, Subject: string(s.id()), Message: "left alone, the kernel refuses " + s.Value + ": " + err.Error()})
+			p.Emit(event.Event{
+				Kind: event.Warning, Subject: string(s.id()),
+				Message: "left alone, the kernel refuses " + s.Value + ": " + err.Error(),
+			})
 			return nil
 		}
 	}

@@ -89,7 +89,8 @@ func (p *Pass) status(ctx context.Context, name string) (unitStatus, error) {
 		}
 		for name, s := range units {
 			// systemd tells of a changed file, but not of one that has come before it.
-			if _, ours := p.resources[node.KindFile.ID(layout.Units+"/"+name)]; ours && s.Load == "loaded" && s.Path != "" && s.Path != layout.Units+"/"+name {
+			if _, ours := p.resources[node.KindFile.ID(layout.Units+"/"+name)]; ours && s.Load == "loaded" &&
+				s.Path != "" && s.Path != layout.Units+"/"+name {
 				s.Stale = true
 				units[name] = s
 			}
@@ -114,7 +115,8 @@ const unitStartTimeout = 90 * time.Second
 func awaitActive(ctx context.Context, name string, startErr error) error {
 	deadline := time.Now().Add(unitStartTimeout)
 	for {
-		text, err := machine.Output(ctx, nil, "systemctl", "show", "--property=ActiveState,SubState,NRestarts,LoadState", "--", name)
+		text, err := machine.Output(ctx, nil, "systemctl", "show",
+			"--property=ActiveState,SubState,NRestarts,LoadState", "--", name)
 		if err != nil {
 			return err
 		}
@@ -141,7 +143,8 @@ func unitError(ctx context.Context, name string, s unitStatus, startErr error) e
 	if startErr != nil {
 		msg += ": " + startErr.Error()
 	}
-	journal, err := machine.Output(ctx, nil, "journalctl", "--no-pager", "--quiet", "--output=cat", "--lines=15", "--unit="+name)
+	journal, err := machine.Output(ctx, nil, "journalctl", "--no-pager", "--quiet", "--output=cat", "--lines=15",
+		"--unit="+name)
 	if err != nil {
 		return fmt.Errorf("%s; its journal cannot be read: %w", msg, err)
 	}

@@ -35,7 +35,9 @@ func (v volumesDir) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 	if err != nil || point == markedMount(p.Inventory, v.Path) && p.Exists(v.Path+"/"+layout.VolumesMark) {
 		return nil, err
 	}
-	return &node.Change{Action: node.Update, Reason: "volumes will be made only on the disk that is now mounted at " + point}, nil
+	return &node.Change{
+		Action: node.Update, Reason: "volumes will be made only on the disk that is now mounted at " + point,
+	}, nil
 }
 
 func (v volumesDir) apply(ctx context.Context, p *Pass) error {
@@ -86,7 +88,8 @@ func MissingDisk(m machine.Machine, inv *inventory.Inventory, dir string) (strin
 			len(f) > 3 && slices.Contains(strings.Split(f[3], ","), "noauto") {
 			continue
 		}
-		if want := resolve(m, machine.UnescapeMountPoint(f[1])); machine.Within(resolve(m, dir), want) && !machine.Within(point, want) {
+		if want := resolve(m, machine.UnescapeMountPoint(f[1])); machine.Within(resolve(m, dir), want) &&
+			!machine.Within(point, want) {
 			return want, nil
 		}
 	}

@@ -15,7 +15,8 @@ import (
 // certificates reads the files that programs really use. The operator's state directory may hold others.
 func certificates(_ context.Context, m machine.Machine) (ends map[string]time.Time, failed error) {
 	ends = map[string]time.Time{}
-	for _, pattern := range []string{layout.PKI + "/*.crt", layout.EtcdPKI + "/*.crt", layout.EtcdKeys + "/*.crt", layout.KubeletPKI + "/*-current.pem", layout.Kubernetes + "/*.conf"} {
+	for _, pattern := range []string{layout.PKI + "/*.crt", layout.EtcdPKI + "/*.crt", layout.EtcdKeys + "/*.crt",
+		layout.KubeletPKI + "/*-current.pem", layout.Kubernetes + "/*.conf"} {
 		found, err := filepath.Glob(m.Path(pattern))
 		failed = errors.Join(failed, err)
 		for _, file := range found {

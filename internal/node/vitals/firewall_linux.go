@@ -34,7 +34,8 @@ func readRuleset(_ context.Context, m machine.Machine) (found ruleset, failed er
 	}
 	found.noProxy = m.FirstLine("/proc/net/ip_tables_names") == "" // the old iptables may have them
 	for _, chain := range chains {
-		if chain.Table.Family == nftables.TableFamilyIPv4 && (chain.Table.Name == "kube-proxy" || chain.Name == "KUBE-SERVICES") {
+		if chain.Table.Family == nftables.TableFamilyIPv4 &&
+			(chain.Table.Name == "kube-proxy" || chain.Name == "KUBE-SERVICES") {
 			found.noProxy = false
 		}
 		if network.IsClusterTable(chain.Table.Name) || network.IsClusterChain(chain.Name) {

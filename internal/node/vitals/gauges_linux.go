@@ -23,14 +23,16 @@ func gauges(m machine.Machine, volumes string) (out []node.Gauge, failed error) 
 	out = []node.Gauge{
 		{Kind: node.Memory, Used: total - available, Total: total},
 		{Kind: node.PIDs, Used: number(threads), Total: min(sysctl("kernel/pid_max"), sysctl("kernel/threads-max"))},
-		{Kind: node.Conntrack, Used: sysctl("net/netfilter/nf_conntrack_count"), Total: sysctl("net/netfilter/nf_conntrack_max")},
+		{Kind: node.Conntrack, Used: sysctl("net/netfilter/nf_conntrack_count"),
+			Total: sysctl("net/netfilter/nf_conntrack_max")},
 	}
 	type mount struct {
 		device   uint64
 		readOnly bool
 	}
 	seen := map[mount]bool{}
-	for _, dir := range []string{"/var", layout.Containerd, layout.Kubelet, layout.Etcd, "/var/log", "/var/log/pods", "/var/lib/cni", "/run", cmp.Or(volumes, "/var")} {
+	for _, dir := range []string{"/var", layout.Containerd, layout.Kubelet, layout.Etcd, "/var/log", "/var/log/pods",
+		"/var/lib/cni", "/run", cmp.Or(volumes, "/var")} {
 		var disk unix.Statfs_t
 		var on unix.Stat_t
 		if err := cmp.Or(unix.Statfs(m.Path(dir), &disk), unix.Stat(m.Path(dir), &on)); err != nil {
@@ -41,7 +43,8 @@ func gauges(m machine.Machine, volumes string) (out []node.Gauge, failed error) 
 			seen[is] = true
 			used := int64(disk.Blocks-disk.Bfree) * disk.Bsize // as df counts: without what is reserved
 			out = append(out,
-				node.Gauge{Kind: node.DiskSpace, Path: dir, Used: used, Total: used + int64(disk.Bavail)*disk.Bsize, ReadOnly: is.readOnly},
+				node.Gauge{Kind: node.DiskSpace, Path: dir, Used: used, Total: used + int64(disk.Bavail)*disk.Bsize,
+					ReadOnly: is.readOnly},
 				node.Gauge{Kind: node.Inodes, Path: dir, Used: int64(disk.Files - disk.Ffree), Total: int64(disk.Files)})
 		}
 	}

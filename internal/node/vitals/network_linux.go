@@ -49,7 +49,8 @@ func cniTrouble(_ context.Context, m machine.Machine) (string, error) {
 	}
 	for _, p := range append(config.Plugins, config.plugin) {
 		if p.Type != "" && !m.Exists(layout.CNIPlugins+"/"+p.Type) && !m.Exists("/usr/lib/cni/"+p.Type) { // Debian's own containerd looks there
-			return fmt.Sprintf("the CNI configuration %s needs %s/%s, which is missing", file, layout.CNIPlugins, p.Type), nil
+			return fmt.Sprintf("the CNI configuration %s needs %s/%s, which is missing", file, layout.CNIPlugins,
+				p.Type), nil
 		}
 	}
 	return "", nil
@@ -73,7 +74,8 @@ func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {
 
 // proxyTrouble is "" also where no kube-proxy listens: only the API knows whether one should.
 func proxyTrouble(ctx context.Context, _ machine.Machine) (string, error) {
-	if err := askHealth(ctx, "http://"+layout.Loopback(layout.KubeProxyHealthPort)+"/livez"); err != nil && !errors.Is(err, unix.ECONNREFUSED) {
+	if err := askHealth(ctx, "http://"+layout.Loopback(layout.KubeProxyHealthPort)+"/livez"); err != nil &&
+		!errors.Is(err, unix.ECONNREFUSED) {
 		return err.Error(), nil
 	}
 	return "", nil
@@ -88,7 +90,9 @@ func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.Resol
 	}
 	for _, server := range servers[:min(3, len(servers))] {
 		if net.ParseIP(server).IsLoopback() {
-			return node.ResolverStatus{Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself"}, nil
+			return node.ResolverStatus{
+				Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself",
+			}, nil
 		}
 		if answersDNS(ctx, net.JoinHostPort(server, "53")) {
 			return node.ResolverStatus{}, nil

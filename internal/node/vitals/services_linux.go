@@ -32,7 +32,8 @@ func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 	})
 	both.Go(func() (err error) {
 		defer exit.OnPanic()
-		out[1], err = service(ctx, "kubelet", func() error { return askHealth(ctx, "http://"+layout.Loopback(layout.KubeletHealthPort)+"/healthz") })
+		out[1], err = service(ctx, "kubelet",
+			func() error { return askHealth(ctx, "http://"+layout.Loopback(layout.KubeletHealthPort)+"/healthz") })
 		return err
 	})
 	return out, both.Wait()
@@ -40,7 +41,8 @@ func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 
 func service(ctx context.Context, name string, answers func() error) (node.Program, error) {
 	p := node.Program{Name: name}
-	said, err := machine.Output(ctx, nil, "systemctl", "show", "--property=LoadState,ActiveState,SubState,Result,ExecMainStatus,DropInPaths", name)
+	said, err := machine.Output(ctx, nil, "systemctl", "show",
+		"--property=LoadState,ActiveState,SubState,Result,ExecMainStatus,DropInPaths", name)
 	if err != nil {
 		return p, err
 	}
@@ -60,7 +62,8 @@ func service(ctx context.Context, name string, answers func() error) (node.Progr
 			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
 		}
 	}
-	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30", "_SYSTEMD_UNIT="+name+".service")
+	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30",
+		"_SYSTEMD_UNIT="+name+".service")
 	p.Said = sanitize.LastError(said)
 	return p, err
 }
@@ -82,7 +85,8 @@ func askHealth(ctx context.Context, address string) error {
 		return nil
 	}
 	text, err := io.ReadAll(io.LimitReader(answer.Body, 16<<10))
-	failing := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return strings.HasPrefix(line, "[+]") })
+	failing := slices.DeleteFunc(strings.Split(string(text), "\n"),
+		func(line string) bool { return strings.HasPrefix(line, "[+]") })
 	return errors.Join(fmt.Errorf("%s: %s: %s", address, answer.Status, strings.Join(failing, " ")), err)
 }
 

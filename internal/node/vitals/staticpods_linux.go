@@ -47,9 +47,14 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) 
 		switch {
 		case err != nil:
 			name, _, _ := strings.Cut(entry.Name(), ".")
-			out[i] = node.Program{Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error()}
+			out[i] = node.Program{
+				Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error(),
+			}
 		case declared[pod.Name] != "":
-			out[i] = node.Program{Name: pod.Name, Trouble: node.TwoManifests, Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file}
+			out[i] = node.Program{
+				Name: pod.Name, Trouble: node.TwoManifests,
+				Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file,
+			}
 		default:
 			declared[pod.Name] = file
 			all.Go(func() {
@@ -81,7 +86,8 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 	case listed && c == nil:
 		p.Trouble, p.Detail = "does not run", "containerd has no container of it"
 	case c.GetState() == runtimeapi.ContainerState_CONTAINER_EXITED:
-		p.Trouble, p.Detail = "crashes", fmt.Sprintf("start %d ended with exit code %d (%s) %s", c.GetMetadata().GetAttempt()+1, c.ExitCode, c.Reason, c.Message)
+		p.Trouble, p.Detail = "crashes", fmt.Sprintf("start %d ended with exit code %d (%s) %s",
+			c.GetMetadata().GetAttempt()+1, c.ExitCode, c.Reason, c.Message)
 	case address != "":
 		if err := askHealth(ctx, address); errors.Is(err, context.DeadlineExceeded) {
 			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
@@ -114,7 +120,8 @@ func healthURL(pod *corev1.Pod) string {
 		get.Path = "/health"
 	}
 	port := strconv.Itoa(int(kube.PodPort(pod, get.Port)))
-	return strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP))) + "://" + net.JoinHostPort(get.Host, port) + get.Path
+	return strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP))) + "://" + net.JoinHostPort(get.Host,
+		port) + get.Path
 }
 
 // latestContainers are the newest containers of static pods, by name.
@@ -134,7 +141,8 @@ func latestContainers(ctx context.Context, m machine.Machine) (map[string]*runti
 	latest := map[string]*runtimeapi.ContainerStatus{}
 	for _, c := range all.Containers {
 		// The UID of a static pod is a hash, and that of any other a UUID.
-		if name := c.GetMetadata().GetName(); latest[name] == nil && !strings.Contains(c.Labels["io.kubernetes.pod.uid"], "-") {
+		if name := c.GetMetadata().GetName(); latest[name] == nil &&
+			!strings.Contains(c.Labels["io.kubernetes.pod.uid"], "-") {
 			answer, err := client.CRI().ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: c.Id})
 			if err != nil {
 				return nil, fmt.Errorf("ask containerd about %s: %w", name, err)

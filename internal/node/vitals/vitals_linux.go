@@ -42,7 +42,8 @@ func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 		start(ctx, m, "name", &v.Name, nodeName),
 		start(ctx, m, "services", &v.Services, services),
 		start(ctx, m, "static pods", &v.StaticPods, staticPods),
-		start(ctx, m, "disks and memory", &v.Gauges, func(context.Context, machine.Machine) ([]node.Gauge, error) { return gauges(m, volumes) }),
+		start(ctx, m, "disks and memory", &v.Gauges,
+			func(context.Context, machine.Machine) ([]node.Gauge, error) { return gauges(m, volumes) }),
 		start(ctx, m, "kernel messages", &v.Kernel, kernelMessages),
 		start(ctx, m, "certificates", &v.Certificates, certificates),
 		start(ctx, m, "changed files", &v.Drift, converge.Drift),
@@ -69,7 +70,9 @@ func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 }
 
 // start begins a check. finish waits for it as long as ctx lasts, and only then writes the result.
-func start[T any](ctx context.Context, m machine.Machine, name string, into *T, look func(context.Context, machine.Machine) (T, error)) (finish func() error) {
+func start[T any](
+	ctx context.Context, m machine.Machine, name string, into *T, look func(context.Context, machine.Machine) (T, error),
+) (finish func() error) {
 	var found T
 	var err error
 	ended, end := context.WithCancel(ctx)

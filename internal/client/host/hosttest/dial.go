@@ -81,7 +81,8 @@ func testDialDeadline(t *testing.T, h host.Host) {
 		t.Fatal(err)
 	}
 	var slow net.Error
-	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) || !errors.As(err, &slow) || !slow.Timeout() {
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) || !errors.As(err, &slow) ||
+		!slow.Timeout() {
 		t.Errorf("read: error %v, expected a timeout", err)
 	}
 	if err := conn.SetReadDeadline(time.Time{}); err != nil {

@@ -134,7 +134,8 @@ func serveSession(ctx context.Context, c ssh.NewChannel, forceCommand string) er
 		}{Signal: string(ssh.SIGKILL)})) // package host does not tell signals apart
 		return err
 	}
-	_, err = channel.SendRequest("exit-status", false, ssh.Marshal(struct{ Status uint32 }{uint32(cmd.ProcessState.ExitCode())}))
+	_, err = channel.SendRequest("exit-status", false,
+		ssh.Marshal(struct{ Status uint32 }{uint32(cmd.ProcessState.ExitCode())}))
 	return err
 }
 
