@@ -1,4 +1,5 @@
-// Package etcd looks at and cares for the members of a cluster's etcd.
+// Package etcd is a client for single etcd members: status, membership, snapshots, maintenance and a lock. It also
+// reads and edits the database files and logs of members that do not run.
 package etcd
 
 import (
@@ -16,15 +17,16 @@ import (
 	"google.golang.org/grpc"
 )
 
-// Access is how to reach one member.
+// Access holds the endpoint and the client credentials of one member.
 type Access struct {
 	Endpoint      string // https://10.0.0.11:2379
 	CA, Cert, Key []byte // PEM
-	Dial          func(ctx context.Context, network, address string) (net.Conn, error)
+	// Dial opens the connections. If it is nil, they are made directly from this machine.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// tls is how connections to the member are secured.
-func (a Access) tls() (*tls.Config, error) {
+// tlsConfig returns the TLS configuration for connections to the member.
+func (a Access) tlsConfig() (*tls.Config, error) {
 	pair, err := tls.X509KeyPair(a.Cert, a.Key)
 	if err != nil {
 		return nil, fmt.Errorf("etcd client certificate: %w", err)
@@ -41,14 +43,13 @@ func (a Access) dialer() func(ctx context.Context, network, address string) (net
 	if a.Dial != nil {
 		return a.Dial
 	}
-	return (&net.Dialer{Timeout: connectWithin}).DialContext
+	return (&net.Dialer{Timeout: dialTimeout}).DialContext
 }
 
-// How long one request may take. A member that is down takes no connections; one on a slow or busy machine does, and
-// answers late.
+// The timeouts of one request. A member that is down fails to connect. A slow or busy one connects, and answers late.
 const (
-	connectWithin = 3 * time.Second
-	answerWithin  = 10 * time.Second
+	dialTimeout    = 3 * time.Second
+	requestTimeout = 10 * time.Second
 )
 
 // Client talks to one member. Safe for concurrent use.
@@ -58,15 +59,16 @@ type Client struct {
 	dial     func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Connect prepares a client for one member. It does not wait for an answer. Tests intercept requests with options.
+// Connect returns a client for one member. It does not wait for the connection. Tests pass options to intercept
+// requests.
 func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
-	config, err := a.tls()
+	config, err := a.tlsConfig()
 	if err != nil {
 		return nil, err
 	}
 	a.Dial = a.dialer()
 	dialer := grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn, error) {
-		return a.Dial(ctx, "tcp", host(addr))
+		return a.Dial(ctx, "tcp", hostPort(addr))
 	})
 	api, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{a.Endpoint}, DialOptions: append([]grpc.DialOption{dialer}, options...), Logger: zap.NewNop(),
@@ -80,17 +82,18 @@ func Connect(a Access, options ...grpc.DialOption) (*Client, error) {
 	return &Client{api: api, endpoint: a.Endpoint, dial: a.Dial}, nil
 }
 
-// host is the host and port of a URL, or what it is given where that is none.
-func host(endpoint string) string {
+// hostPort returns the host and port of a URL, or endpoint itself if that is not a URL.
+func hostPort(endpoint string) string {
 	if u, err := url.Parse(endpoint); err == nil && u.Host != "" {
 		return u.Host
 	}
 	return endpoint
 }
 
-// listening is nil when the member takes connections. The client below would go on trying until its time is up.
-func (c *Client) listening(ctx context.Context) error {
-	conn, err := c.dial(ctx, "tcp", host(c.endpoint))
+// checkListening returns an error at once if the member refuses connections. The etcd client would retry until its
+// timeout.
+func (c *Client) checkListening(ctx context.Context) error {
+	conn, err := c.dial(ctx, "tcp", hostPort(c.endpoint))
 	if err != nil {
 		return fmt.Errorf("etcd %s: %w", c.endpoint, err)
 	}
@@ -99,3 +102,18 @@ func (c *Client) listening(ctx context.Context) error {
 
 // Close ends the connection.
 func (c *Client) Close() error { return c.api.Close() }
+
+// ConnectSocket returns a client for a member that listens on the Unix socket at path, without TLS. It does not wait
+// for the connection.
+func ConnectSocket(path string) (*Client, error) {
+	endpoint := "unix://" + path
+	api, err := clientv3.New(clientv3.Config{
+		Endpoints: []string{endpoint}, Logger: zap.NewNop(), BackoffWaitBetween: 100 * time.Millisecond,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("etcd client of %s: %w", endpoint, err)
+	}
+	return &Client{api: api, endpoint: endpoint, dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "unix", path)
+	}}, nil
+}

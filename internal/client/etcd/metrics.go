@@ -15,23 +15,25 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-// Metrics are a member's size, and the times of its writes: 99 of 100 took no longer, since it started.
+// Metrics holds a member's database size, and the 99th percentiles of its disk latency since it started.
 // https://etcd.io/docs/v3.6/metrics/#disk
 type Metrics struct {
-	Fsync       time.Duration // of the log, before a write is acknowledged
-	Commit      time.Duration // of the database
+	Fsync       time.Duration // syncing the write-ahead log
+	Commit      time.Duration // committing to the database
 	Size, Quota int64         // of the database, in bytes
 }
 
 const (
-	fsyncMetric  = "etcd_disk_wal_fsync_duration_seconds"
-	commitMetric = "etcd_disk_backend_commit_duration_seconds"
-	mostMetrics  = 8 << 20 // bytes
+	fsyncMetric    = "etcd_disk_wal_fsync_duration_seconds"
+	commitMetric   = "etcd_disk_backend_commit_duration_seconds"
+	maxMetricsSize = 8 << 20 // bytes
 )
 
-// FetchMetrics reads a member's metrics at an address that dial reaches, 127.0.0.1:2381 on its own machine.
-func FetchMetrics(ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (Metrics, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// FetchMetrics reads a member's Prometheus metrics over plain HTTP. It connects to address, a host and port, with dial.
+func FetchMetrics(
+	ctx context.Context, address string, dial func(ctx context.Context, network, address string) (net.Conn, error),
+) (Metrics, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/metrics", nil)
 	if err != nil {
@@ -46,7 +48,7 @@ func FetchMetrics(ctx context.Context, address string, dial func(ctx context.Con
 	if answer.StatusCode != http.StatusOK {
 		return Metrics{}, fmt.Errorf("etcd's metrics: %s", answer.Status)
 	}
-	return readMetrics(io.LimitReader(answer.Body, mostMetrics))
+	return readMetrics(io.LimitReader(answer.Body, maxMetricsSize))
 }
 
 func readMetrics(text io.Reader) (l Metrics, err error) {
@@ -55,7 +57,8 @@ func readMetrics(text io.Reader) (l Metrics, err error) {
 	if err != nil {
 		return l, fmt.Errorf("etcd's metrics: %w", err)
 	}
-	for name, into := range map[string]*int64{"etcd_mvcc_db_total_size_in_bytes": &l.Size, "etcd_server_quota_backend_bytes": &l.Quota} {
+	for name, into := range map[string]*int64{"etcd_mvcc_db_total_size_in_bytes": &l.Size,
+		"etcd_server_quota_backend_bytes": &l.Quota} {
 		for _, m := range families[name].GetMetric() {
 			*into = int64(m.GetGauge().GetValue())
 		}

@@ -15,16 +15,17 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Change is one object that the API holds otherwise than it should.
+// Change describes how one API object would be created, updated or deleted.
 type Change struct {
 	ID            string // "DaemonSet kube-system/kube-proxy"
 	Create        bool
 	Delete        bool
-	Before, After string   // YAML
-	HandedOver    []string // other tools that declare an object of the user's by now, and want it otherwise
+	Before, After string // YAML, with the values of Secrets hidden
+	// HandedOver names the other tools that also apply this object of a user's manifest, with different values.
+	HandedOver []string
 }
 
-// ID names an object for people.
+// ID returns the kind, namespace and name of o for messages, such as "DaemonSet kube-system/kube-proxy".
 func ID(o *unstructured.Unstructured) string {
 	if o.GetNamespace() == "" {
 		return o.GetKind() + " " + o.GetName()
@@ -32,7 +33,8 @@ func ID(o *unstructured.Unstructured) string {
 	return o.GetKind() + " " + o.GetNamespace() + "/" + o.GetName()
 }
 
-// Diff asks the server, by a dry run, what applying objects would change. Nothing is changed.
+// Diff returns the changes that [Client.Apply] would make for objects. It uses server-side dry runs and changes
+// nothing.
 func (c *Client) Diff(ctx context.Context, objects []*unstructured.Unstructured) ([]Change, error) {
 	found := make([]*Change, len(objects))
 	g, ctx := errgroup.WithContext(ctx)
@@ -68,7 +70,7 @@ func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Chang
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", ID(o), err)
 	}
-	would, err := c.wouldBe(ctx, live, o)
+	would, err := c.dryRun(ctx, live, o)
 	if err != nil {
 		return nil, err
 	}
@@ -76,17 +78,17 @@ func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Chang
 		return creation(o)
 	}
 	others := TakenBy(live)
-	strip(live)
-	strip(would)
+	stripServerFields(live)
+	stripServerFields(would)
 	if equality.Semantic.DeepEqual(live.Object, would.Object) {
 		return nil, nil
 	}
 	if len(others) > 0 {
-		if others, err = c.opposed(ctx, o, others); err != nil {
+		if others, err = c.conflictingManagers(ctx, o, others); err != nil {
 			return nil, err
 		}
 	}
-	before, after, err := texts(live, would)
+	before, after, err := renderDiff(live, would)
 	return &Change{ID: ID(o), Before: before, After: after, HandedOver: others}, err
 }
 
@@ -100,32 +102,35 @@ func (c *Client) complete(ctx context.Context, o *unstructured.Unstructured) (*u
 }
 
 func creation(o *unstructured.Unstructured) (*Change, error) {
-	_, after, err := texts(nil, o)
+	_, after, err := renderDiff(nil, o)
 	return &Change{ID: ID(o), Create: true, After: after}, err
 }
 
-// wouldBe is what live becomes. One that others made is claimed first, which no dry run can show together with applying.
-func (c *Client) wouldBe(ctx context.Context, live, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+// dryRun returns what live would become if o were applied. An object that others created is claimed first, and no dry
+// run can show both steps, so an update stands in for them.
+func (c *Client) dryRun(ctx context.Context, live, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	if c.kinds != nil || !foreign(live) {
 		return c.apply(ctx, o, metav1.DryRunAll)
 	}
-	would, err := c.resource(o).Update(ctx, replacement(live, o), metav1.UpdateOptions{FieldManager: FieldManager, DryRun: []string{metav1.DryRunAll}})
+	would, err := c.resource(o).Update(ctx, replacement(live, o), metav1.UpdateOptions{
+		FieldManager: FieldManager, DryRun: []string{metav1.DryRunAll},
+	})
 	if err != nil {
 		return nil, fmt.Errorf("%s, which others made, cannot become Slipway's: %w", ID(o), err)
 	}
 	return would, nil
 }
 
-// strip removes what the server keeps for itself and every write changes.
-func strip(o *unstructured.Unstructured) {
+// stripServerFields removes the status, and the metadata that changes with every write.
+func stripServerFields(o *unstructured.Unstructured) {
 	unstructured.RemoveNestedField(o.Object, "metadata", "managedFields")
 	unstructured.RemoveNestedField(o.Object, "metadata", "resourceVersion")
 	unstructured.RemoveNestedField(o.Object, "metadata", "generation")
 	unstructured.RemoveNestedField(o.Object, "status")
 }
 
-// Apply makes the API hold objects, in parallel. Idempotent. The server retries nothing, so a caller
-// that must outlast a server coming up calls again.
+// Apply creates or updates objects with forced server-side apply: Namespaces first, then the rest in parallel. It is
+// idempotent and does not retry.
 func (c *Client) Apply(ctx context.Context, objects []*unstructured.Unstructured) error {
 	var rest []*unstructured.Unstructured
 	for _, o := range objects {
@@ -151,26 +156,31 @@ func (c *Client) Apply(ctx context.Context, objects []*unstructured.Unstructured
 	return g.Wait()
 }
 
-func (c *Client) apply(ctx context.Context, o *unstructured.Unstructured, dryRun ...string) (*unstructured.Unstructured, error) {
-	got, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{FieldManager: c.manager(), Force: true, DryRun: dryRun})
+func (c *Client) apply(
+	ctx context.Context, o *unstructured.Unstructured, dryRun ...string,
+) (*unstructured.Unstructured, error) {
+	got, err := c.resource(o).Apply(ctx, o.GetName(), o, metav1.ApplyOptions{
+		FieldManager: c.manager(), Force: true, DryRun: dryRun,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("apply %s: %w", ID(o), err)
 	}
 	return got, nil
 }
 
-// Put makes the API hold o, and returns what it holds then.
+// Put applies o with forced server-side apply, and returns the resulting object.
 func (c *Client) Put(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	return c.apply(ctx, o)
 }
 
-// Try is nil if the API would take o as it is. Nothing is changed.
+// Try applies o as a server-side dry run, and returns the error if the API server rejects it.
 func (c *Client) Try(ctx context.Context, o *unstructured.Unstructured) error {
 	_, err := c.apply(ctx, o, metav1.DryRunAll)
 	return err
 }
 
-// resource finds the endpoint of o's kind. Those that we wrote have regular plurals.
+// resource returns the dynamic client for the kind and namespace of o. Slipway's own kinds have regular plurals, so
+// they need no discovery.
 func (c *Client) resource(o *unstructured.Unstructured) dynamic.ResourceInterface {
 	kind := o.GroupVersionKind()
 	plural, _ := meta.UnsafeGuessKindToResource(kind)

@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ReplaceDaemonPod deletes the pod that a DaemonSet of kube-system has on the node, if it is outdated. It is nil once the node has a current pod that
-// is Ready: call it until then.
+// ReplaceDaemonPod deletes the node's pod of the named DaemonSet in kube-system if the pod is outdated. It returns an
+// error until the node has a current pod that is Ready, so call it until it returns nil.
 func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error {
 	d, err := c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
@@ -26,7 +26,8 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 		return err
 	}
 	i := slices.IndexFunc(pods, func(p corev1.Pod) bool {
-		return metav1.IsControlledBy(&p, d) && p.DeletionTimestamp == nil && p.Status.Phase != corev1.PodFailed && p.Status.Phase != corev1.PodSucceeded
+		return metav1.IsControlledBy(&p, d) && p.DeletionTimestamp == nil && p.Status.Phase != corev1.PodFailed &&
+			p.Status.Phase != corev1.PodSucceeded
 	})
 	if i < 0 {
 		return fmt.Errorf("DaemonSet %s has no new pod here yet", name)
@@ -38,7 +39,7 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 		}
 		return fmt.Errorf("pod %s is being replaced", pod.Name)
 	}
-	if why := podTrouble(pod); why != "" {
+	if why := podNotReadyReason(pod); why != "" {
 		return fmt.Errorf("pod %s: %s", pod.Name, why)
 	}
 	return nil
@@ -46,7 +47,9 @@ func (c *Client) ReplaceDaemonPod(ctx context.Context, name, node string) error 
 
 // daemonRevision is the hash in the labels of d's current pods.
 func (c *Client) daemonRevision(ctx context.Context, d *appsv1.DaemonSet) (string, error) {
-	list, err := c.Typed.AppsV1().ControllerRevisions(d.Namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector)})
+	list, err := c.Typed.AppsV1().ControllerRevisions(d.Namespace).List(ctx, metav1.ListOptions{
+		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
+	})
 	if err != nil {
 		return "", err
 	}

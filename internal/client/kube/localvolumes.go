@@ -10,11 +10,12 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 )
 
-// TiedPod can run on one node only, because the volume of a claim is there.
-type TiedPod struct{ Namespace, Name, Claim, Node string }
+// LocalVolumePod is a pod that can run on only one node, because the volume of its claim is there.
+type LocalVolumePod struct{ Namespace, Name, Claim, Node string }
 
-// TiedPods reads the volumes, and returns those of pods that are tied to a node and have not ended, once for each claim.
-func (c *Client) TiedPods(ctx context.Context, pods []corev1.Pod) (tied []TiedPod, err error) {
+// TiedPods reads the volumes, and returns those of pods that a volume binds to one node, once for each such claim.
+// It omits terminated pods.
+func (c *Client) TiedPods(ctx context.Context, pods []corev1.Pod) (tied []LocalVolumePod, err error) {
 	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)
@@ -35,7 +36,7 @@ func (c *Client) TiedPods(ctx context.Context, pods []corev1.Pod) (tied []TiedPo
 			}
 			claim := v.PersistentVolumeClaim.ClaimName
 			if node := nodes[[2]string{p.Namespace, claim}]; node != "" {
-				tied = append(tied, TiedPod{p.Namespace, p.Name, claim, node})
+				tied = append(tied, LocalVolumePod{p.Namespace, p.Name, claim, node})
 			}
 		}
 	}

@@ -13,13 +13,15 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// IsWorkload reports whether Available waits for o.
+// IsWorkload reports whether o is a Deployment, a DaemonSet or a StatefulSet.
 func IsWorkload(o *unstructured.Unstructured) bool {
 	kind := o.GroupVersionKind()
-	return kind.Group == appsv1.GroupName && (kind.Kind == "Deployment" || kind.Kind == "DaemonSet" || kind.Kind == "StatefulSet")
+	return kind.Group == appsv1.GroupName &&
+		(kind.Kind == "Deployment" || kind.Kind == "DaemonSet" || kind.Kind == "StatefulSet")
 }
 
-// Available is nil when the workload o has as many available pods of its current version as it wants. The error says what is wrong with its pods.
+// Available returns nil if the workload o has all its replicas updated and available. Otherwise the error says what is
+// wrong with its pods. See [IsWorkload] for the kinds.
 func (c *Client) Available(ctx context.Context, o *unstructured.Unstructured) error {
 	apps, namespace, name := c.Typed.AppsV1(), o.GetNamespace(), o.GetName()
 	var selector *metav1.LabelSelector
@@ -69,9 +71,12 @@ func (c *Client) Available(ctx context.Context, o *unstructured.Unstructured) er
 	if has >= wants {
 		return nil
 	}
-	pods, err := c.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(selector)})
+	pods, err := c.Typed.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{
+		LabelSelector: metav1.FormatLabelSelector(selector),
+	})
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%d of %d pods are available; %s", has, wants, cmp.Or(why, few(podsInTrouble(pods.Items)), "the others are not there yet"))
+	return fmt.Errorf("%d of %d pods are available; %s", has, wants,
+		cmp.Or(why, summarize(notReadyPods(pods.Items)), "the others are not there yet"))
 }

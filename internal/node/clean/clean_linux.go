@@ -1,4 +1,4 @@
-// Package clean takes a cluster off a machine, and leaves it as it was found.
+// Package clean removes a cluster from a machine, and restores the machine to how Slipway found it.
 package clean
 
 import (
@@ -20,11 +20,12 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Clean leaves the machine as Converge found it: pods and units stopped, mounts, interfaces, packet
-// filter rules, cgroups and files gone, what was overwritten or set put back. Modules stay loaded.
-// etcd's data is moved aside unless c.Purge. It goes on past failures and joins them; what Slipway
-// knows of the machine is kept until all has gone well, so that it can be run again.
-// A machine that is in no cluster loses only what Slipway put into its home.
+// Clean removes the cluster from the machine. It stops pods and units, deletes mounts, interfaces, firewall rules,
+// cgroups and files, and restores what Slipway overwrote. Kernel modules stay loaded. etcd's data is moved aside unless
+// c.Purge is set.
+//
+// It locks the machine. The inventory is deleted only after everything else has succeeded, so a failed call can be
+// repeated. A machine that is in no cluster loses only the content of Slipway's home.
 func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	release, err := lock.Take(ctx, m)
 	if err != nil {
@@ -40,18 +41,21 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	}
 	if inv.Cluster != "" || len(inv.Entries) > 0 || c.Force {
 		if inv.Found == nil {
-			inv.Found = &inventory.Found{}
+			inv.Found = &inventory.Baseline{}
 		}
-		if err := takeApart(ctx, m, inv, c); err != nil {
+		if err := tearDown(ctx, m, inv, c); err != nil {
 			return err
 		}
 		// The inventory must not go before the files that it lists.
-		if err := syncPlaces(m, inventory.Places()...); err != nil {
+		if err := syncPlaces(m, inventory.ClusterPaths()...); err != nil {
 			return err
 		}
 	}
 	if _, err := os.Stat(m.Path(node.KeptDir(inv.Cluster))); inv.Cluster != "" && err == nil {
-		m.Emit(event.Event{Kind: event.Warning, Subject: "files of kubeadm", Message: "are kept in " + node.KeptDir(inv.Cluster) + ": delete them when the cluster is not wanted any more"})
+		m.Emit(event.Event{
+			Kind: event.Warning, Subject: "files of kubeadm",
+			Message: "are kept in " + node.KeptDir(inv.Cluster) + ": delete them when the cluster is not wanted any more",
+		})
 	}
 	if err := removeHome(m); err != nil {
 		return err
@@ -65,8 +69,8 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 	return nil
 }
 
-// takeApart goes from what runs to what it ran from.
-func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.Cleaning) error {
+// tearDown stops everything that runs, and then deletes the files that it ran from.
+func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.Cleaning) error {
 	p := resource.NewPass(m, inv, node.State{})
 	// Pods come back while the units run, and files are in use while pods do.
 	if err := step(p, "units", func() error {
@@ -85,14 +89,14 @@ func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory,
 		step(p, "packet filter", func() error { return removeRules(ctx, m) }),
 		step(p, "IP sets", func() error { return removeSets(ctx, m) }),
 		step(p, "cgroups", func() error { return removeCgroups(ctx, m) }),
-		step(p, "drills", func() error { return fault.EmptyIfFilled(ctx, m) }), // moving etcd's data may take some room
+		step(p, "drills", func() error { return fault.FreeDiskIfFilled(ctx, m) }), // moving etcd's data may take some room
 	)
 	// The steps that follow delete files, so etcd's data must be safe first.
 	if unsafe := step(p, "etcd data", func() error {
 		if err := etcddata.PutAside(m, c.Purge); err != nil {
 			return err
 		}
-		return etcddata.GiveAsideToRoot(m)
+		return etcddata.ChownAsideToRoot(m)
 	}); unsafe != nil {
 		return errors.Join(err, unsafe)
 	}
@@ -110,7 +114,7 @@ func takeApart(ctx context.Context, m machine.Machine, inv *inventory.Inventory,
 	)
 }
 
-// step tells what is done, and names it in errors.
+// step runs do, and emits an event if it succeeds. An error has the step's name.
 func step(p *resource.Pass, name string, do func() error) error {
 	if err := do(); err != nil {
 		return fmt.Errorf("clean %s: %w", name, err)
@@ -126,7 +130,7 @@ func releaseAll(ctx context.Context, p *resource.Pass, pick func(*inventory.Entr
 		if !pick(e) {
 			continue
 		}
-		if _, err := p.Release(ctx, e); err != nil {
+		if _, err := p.Remove(ctx, e); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", e.ID, err))
 		}
 	}

@@ -26,13 +26,13 @@ import (
 // contentDir is containerd's content store.
 const contentDir = layout.Containerd + "/io.containerd.content.v1.content"
 
-// ContentPath is where containerd keeps the blob.
+// ContentPath returns the path of the blob with that digest in containerd's content store.
 func ContentPath(m machine.Machine, digest string) string {
 	return m.Path(contentDir, "blobs/sha256", strings.TrimPrefix(digest, "sha256:"))
 }
 
-// Stored reports whether containerd's own store, looked at from outside, holds the blob.
-func Stored(m machine.Machine, digest string) bool {
+// HasBlob reports whether containerd's content store has a file for the blob. containerd need not run.
+func HasBlob(m machine.Machine, digest string) bool {
 	_, err := os.Stat(ContentPath(m, digest))
 	return err == nil
 }
@@ -63,9 +63,9 @@ func linkBlob(m machine.Machine, digest string) error {
 	return errors.Join(os.Rename(tmp, to), machine.Ignore(fs.ErrNotExist, os.Remove(tmp)))
 }
 
-// adopt makes the blob known to containerd under labels, which ctx's lease keeps until something refers to it. A
-// file that lies in the content store is taken as it is: containerd shares content between namespaces, and so asks for no
-// bytes where it has them. https://github.com/containerd/containerd/blob/v2.4.2/core/metadata/content.go
+// adopt registers the blob with containerd under labels. The lease of ctx protects it until an image refers to it.
+// containerd asks for no bytes if the file is in its content store already.
+// https://github.com/containerd/containerd/blob/v2.4.2/core/metadata/content.go
 func (c Client) adopt(ctx context.Context, store blob.Store, b node.Blob, labels map[string]string) error {
 	ctx, cancel := context.WithCancel(ctx) // ends the stream, whatever happens
 	defer cancel()
@@ -74,7 +74,9 @@ func (c Client) adopt(ctx context.Context, store blob.Store, b node.Blob, labels
 	if err != nil {
 		return err
 	}
-	request := &contentapi.WriteContentRequest{Action: contentapi.WriteAction_STAT, Ref: "slipway-" + b.Digest, Total: b.Size, Expected: b.Digest}
+	request := &contentapi.WriteContentRequest{
+		Action: contentapi.WriteAction_STAT, Ref: "slipway-" + b.Digest, Total: b.Size, Expected: b.Digest,
+	}
 	at, err := exchange(w, request)
 	if err == nil && at != b.Size {
 		at, err = stream(w, store, b)
@@ -115,7 +117,9 @@ func stream(w contentapi.Content_WriteClient, store blob.Store, b node.Blob) (at
 	for {
 		n, readErr := io.ReadFull(r, buffer)
 		if n > 0 {
-			at, err = exchange(w, &contentapi.WriteContentRequest{Action: contentapi.WriteAction_WRITE, Offset: at, Data: buffer[:n]})
+			at, err = exchange(w, &contentapi.WriteContentRequest{
+				Action: contentapi.WriteAction_WRITE, Offset: at, Data: buffer[:n],
+			})
 			if err != nil {
 				return at, err
 			}

@@ -22,13 +22,13 @@ import (
 type batch struct {
 	machine.Machine
 	Client
-	images  []contents
+	images  []manifestInfo
 	blobs   []node.Blob // each once
 	unpacks map[digest.Digest]func() error
 }
 
-// Import makes containerd hold and unpack the images. It does what `ctr images import` does, but no blob is copied on the way. Images
-// appear one by one, each once it is whole.
+// Import adds images to containerd from the machine's blob store, and unpacks and pins them. Unlike `ctr images
+// import`, it hard-links blobs where it can. Each image appears only once it is complete.
 func Import(ctx context.Context, m machine.Machine, images []*node.Image) error {
 	client, err := Dial(m)
 	if err != nil {
@@ -125,13 +125,13 @@ func (b *batch) make(ctx context.Context) error {
 					return fmt.Errorf("unpack %s: %w", i.Ref, err)
 				}
 			}
-			return b.name(ctx, i)
+			return b.createImage(ctx, i)
 		})
 	}
 	return work.Wait()
 }
 
-// plan lays out how each snapshot is made, once, by whoever asks first.
+// plan prepares one function per snapshot, which unpacks it on the first call.
 func (b *batch) plan(ctx context.Context) {
 	slots := make(chan struct{}, runtime.NumCPU()) // containerd unpacks one layer with about one processor
 	var lock sync.Mutex

@@ -46,7 +46,9 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 		labels[parentLabel] = l.parent
 	}
 	key := "extract-" + strconv.FormatInt(time.Now().UnixNano(), 10) + " " + l.chain.String()
-	prepared, err := snapshots.Prepare(ctx, &snapshotsapi.PrepareSnapshotRequest{Snapshotter: snapshotter, Key: key, Parent: l.parent, Labels: labels})
+	prepared, err := snapshots.Prepare(ctx, &snapshotsapi.PrepareSnapshotRequest{
+		Snapshotter: snapshotter, Key: key, Parent: l.parent, Labels: labels,
+	})
 	if status.Code(err) == codes.AlreadyExists {
 		return c.verify(ctx, m, l)
 	}
@@ -55,7 +57,9 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 	}
 	defer func() {
 		if err != nil {
-			_, removeErr := snapshots.Remove(context.WithoutCancel(ctx), &snapshotsapi.RemoveSnapshotRequest{Snapshotter: snapshotter, Key: key})
+			_, removeErr := snapshots.Remove(context.WithoutCancel(ctx), &snapshotsapi.RemoveSnapshotRequest{
+				Snapshotter: snapshotter, Key: key,
+			})
 			err = errors.Join(err, removeErr)
 		}
 	}()
@@ -68,15 +72,17 @@ func (c Client) unpack(ctx context.Context, m machine.Machine, l layer) (err err
 		return fmt.Errorf("layer %s holds %s, expected %s: build the bundle again", l.blob.Digest, got, l.diff)
 	}
 	labels[syncedLabel] = "true"
-	_, err = snapshots.Commit(ctx, &snapshotsapi.CommitSnapshotRequest{Snapshotter: snapshotter, Name: l.chain.String(), Key: key, Labels: labels})
+	_, err = snapshots.Commit(ctx, &snapshotsapi.CommitSnapshotRequest{
+		Snapshotter: snapshotter, Name: l.chain.String(), Key: key, Labels: labels,
+	})
 	if err != nil {
 		return err
 	}
 	return c.label(ctx, l.blob.Digest.String(), map[string]string{uncompressedLabel: l.diff.String()})
 }
 
-// name makes the image known to containerd, and so to the kubelet, now that all of it is there.
-func (c Client) name(ctx context.Context, i contents) error {
+// createImage creates the image record, which makes the complete image visible to the kubelet.
+func (c Client) createImage(ctx context.Context, i manifestInfo) error {
 	chain := i.chains[len(i.chains)-1].String()
 	if err := c.label(ctx, i.manifest.Config.Digest.String(), map[string]string{snapshotLabel + snapshotter: chain}); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Package converge makes a machine what a State says: Diff tells what differs, Converge mends it.
+// Package converge makes a machine match a [node.State]. [Diff] returns the differences, and [Converge] removes them.
 package converge
 
 import (
@@ -16,20 +16,22 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Converge makes the machine what s says: what is ours and no longer wanted goes, then the
-// resources are made in order, then everything is compared once more, and anything left is an
-// error. It locks the machine. It may be killed at any point: run again, it finishes.
-// A machine of another cluster gives [node.ErrForeign], and nothing is touched.
+// Converge changes the machine until it matches s. It deletes Slipway's resources that s no longer has, applies the
+// resources of s in order, and fails if a second diff still finds differences.
+//
+// It locks the machine. It can be killed at any point, and a second call finishes the work. It refuses a machine of
+// another cluster or node before changing anything.
 func Converge(ctx context.Context, m machine.Machine, s node.State) error {
 	if s.Part {
 		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)
 	}
-	return converge(ctx, m, s, nothing, func() error { return keepLast(m, s) })
+	return converge(ctx, m, s, nothing, func() error { return commitState(m, s) })
 }
 
 func nothing() error { return nil }
 
-// converge is Converge with what is remembered before the machine is touched, and when it is as s says.
+// converge is [Converge] with two hooks. before runs before the first change, and after runs once the machine matches
+// s.
 func converge(ctx context.Context, m machine.Machine, s node.State, before, after func() error) error {
 	if err := s.Validate(); err != nil {
 		return err
@@ -59,7 +61,7 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	if err := apply(ctx, m, inv, s, len(changes)); err != nil {
 		return err
 	}
-	if err := compareAgain(ctx, m, inv, s); err != nil {
+	if err := verify(ctx, m, inv, s); err != nil {
 		return err
 	}
 	if err := after(); err != nil {
@@ -68,17 +70,16 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	return dropBlobs(m, s)
 }
 
-// claim enters everything in the inventory before anything is touched, and forgets of every unit
-// the inputs that are about to change: a crash between here and the unit's restart leaves a unit
-// that the next run knows to restart.
+// claim enters all resources in the inventory before any is changed. It also forgets the inputs of units that are about
+// to change, so that the next run restarts those units after a crash.
 func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State, changes []node.Change) error {
 	p := resource.NewPass(m, inv, s)
 	inv.Cluster, inv.ClusterName, inv.Node = s.Cluster, cmp.Or(s.ClusterName, inv.ClusterName), s.Node
 	if inv.Found == nil {
-		inv.Found = inventory.Look(m)
+		inv.Found = inventory.RecordBaseline(m)
 		if s.TakeOver {
 			inventory.Inherit(m, inv.Found)
-			if err := inventory.KeepBelongings(m, s.Cluster); err != nil {
+			if err := inventory.BackUpKubeadmFiles(m, s.Cluster); err != nil {
 				return err
 			}
 		}
@@ -88,14 +89,14 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 		switch {
 		case e == nil:
 			e = &inventory.Entry{ID: r.ID()}
-			if err := p.Claim(ctx, r, e); err != nil {
+			if err := p.SaveOriginal(ctx, r, e); err != nil {
 				return err
 			}
 			inv.Entries = append(inv.Entries, e)
 		case e.Implied:
 			e.Implied = false
 		}
-		inv.NoteMade(m, r) // a run that was cut off may have made it
+		inv.MarkMade(m, r) // a run that was cut off may have made it
 	}
 	for _, c := range changes {
 		for _, e := range inv.Entries {
@@ -108,9 +109,9 @@ func claim(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s n
 // rewriteTime is more than a program takes to write a small file in place.
 const rewriteTime = time.Second
 
-// compareAgain compares once more. A program that was just started may write one of the files itself, with the same content, and the file is
-// empty for a moment: the kubelet does that with logind's settings. So what differs is looked at twice.
-func compareAgain(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) error {
+// verify diffs once more, and fails if anything differs twice. A program that has just started may rewrite a file
+// with the same content, which leaves it empty for a moment. The kubelet does that with logind's settings.
+func verify(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) error {
 	left, err := diff(ctx, m, inv, s)
 	if err == nil && len(left) > 0 {
 		select {

@@ -10,9 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Diff tells what differs between the machine and s: that it is Unfinished, orphans to delete, last made first,
-// then the resources of s in order. It changes nothing and takes no lock.
-// A machine of another cluster gives [node.ErrForeign].
+// Diff returns the changes that [Converge] would make for s: the [node.Unfinished] change if there is one, then
+// deletions, newest first, then the resources of s in order. It changes nothing and takes no lock. It refuses a machine
+// of another cluster or node.
 func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, error) {
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -30,7 +30,8 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 	}
 	if inv.Cluster != "" && inv.ClusterName == "" && s.ClusterName != "" {
 		changes = append(changes, node.Change{
-			ID: node.KindFile.ID(node.InventoryFile), Action: node.Update, Reason: "gets the cluster's name and a new format, which older releases of Slipway refuse",
+			ID: node.KindFile.ID(node.InventoryFile), Action: node.Update,
+			Reason: "gets the cluster's name and a new format, which older releases of Slipway refuse",
 		})
 	}
 	unfinished, err := unfinished(m, s)
@@ -39,8 +40,8 @@ func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, 
 
 func diff(ctx context.Context, m machine.Machine, inv *inventory.Inventory, s node.State) ([]node.Change, error) {
 	p := resource.NewPass(m, inv, s)
-	defer p.ForgetImages()
-	if applied, err := last(m); err == nil { // without it, the changes only hide more
+	defer p.ResetImages()
+	if applied, err := readLast(m); err == nil { // without it, the changes only hide more
 		p.Applied = applied.Resources
 	}
 	deletes, err := orphanChanges(p, s)
@@ -63,13 +64,13 @@ func orphanChanges(p *resource.Pass, s node.State) ([]node.Change, error) {
 		switch kind {
 		case node.KindDir:
 			// One that still holds something of somebody's stays.
-			if !e.Created || !p.IsEmpty(name) {
+			if !e.Created || !p.IsEmptyDir(name) {
 				continue
 			}
 		case node.KindFile:
 			b, err := os.ReadFile(p.Path(name))
 			if err == nil {
-				c.Before = p.ShowFound(&node.File{Path: name, Secret: e.Secret}, b)
+				c.Before = p.RedactFound(&node.File{Path: name, Secret: e.Secret}, b)
 			}
 		}
 		changes = append(changes, c)

@@ -14,15 +14,15 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// DeleteSparedImages deletes the images that the State which the machine last was as a whole has spared. It touches nothing else, and may be
-// called again. A machine that spared none, or was never whole, has nothing to settle.
+// DeleteSparedImages deletes the images in [node.State.Spared] of the last complete state, except those that the user
+// added. It locks the machine, and is idempotent.
 func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
 	release, err := lock.Take(ctx, m)
 	if err != nil {
 		return err
 	}
 	defer release()
-	s, err := last(m)
+	s, err := readLast(m)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(s.Spared) == 0 {
 		return nil
 	}
@@ -35,7 +35,8 @@ func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
 	}
 	spared := s.Spared
 	// The user's images stay spared, because an upgrade by hand asks no question.
-	s.Spared = slices.DeleteFunc(slices.Clone(spared), func(id node.ResourceID) bool { _, user := node.UserImage(id); return !user })
+	s.Spared = slices.DeleteFunc(slices.Clone(spared),
+		func(id node.ResourceID) bool { _, user := node.UserImage(id); return !user })
 	p := resource.NewPass(m, inv, s)
 	report := func(id node.ResourceID, a node.Action, reason string) {
 		p.Emit(event.Event{Kind: event.Changed, Subject: string(id), Message: string(a) + ": " + reason})

@@ -21,10 +21,11 @@ import (
 // recoveryPrefix begins the name of the directory in which a recovery works on its copy.
 const recoveryPrefix = "recover-"
 
-// Recover makes the member on this machine the only one of its cluster, with all that it has. Cluster and member stay who they are, and the
-// data says that the others were removed. It is made of a copy beside the data, which is then moved aside, never deleted, and changes
-// places with it. Data that came from the same recovery already is left as it is, since it may have served. etcd must not run. It may be
-// killed at any point: run again, it finishes.
+// Recover rewrites the machine's etcd data so that its member is the only one of the cluster. Cluster ID and member ID
+// stay the same. It works on a copy, and moves the old data aside. etcd must be stopped.
+//
+// It locks the machine. Data that the same recovery has made already is kept, because it may have served requests.
+// After an interruption, call it again.
 func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error {
 	if v.Abandon {
 		return deleteRecoveryCopies(ctx, m)
@@ -34,12 +35,13 @@ func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error 
 	}
 	beside := m.Path(layout.Etcd, recoveryPrefix+v.ID)
 	return replace(ctx, m, v.ID, beside, fmt.Sprintf("is that of the only member, at revision %d", v.Revision), func() error {
-		// The mark is written last: with it the copy is whole, and the data that it was made of may be moved aside already.
-		id, err := markIn(filepath.Join(beside, "data", "member"))
+		// The mark is written last: with it the copy is whole, and the data that it was made of may be moved aside
+		// already.
+		id, err := readOrigin(filepath.Join(beside, "data", "member"))
 		if err != nil || id == v.ID {
 			return err
 		}
-		return asOwner(m, func() error { return makeAlone(ctx, m, v, beside) })
+		return asOwner(m, func() error { return buildSingleMember(ctx, m, v, beside) })
 	})
 }
 
@@ -56,13 +58,15 @@ func deleteRecoveryCopies(ctx context.Context, m machine.Machine) error {
 	return err
 }
 
-// makeAlone makes the data in a directory beside, with the mark in it.
-func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, beside string) error {
+// buildSingleMember builds the recovered data in the directory beside, and marks it with the recovery's ID.
+func buildSingleMember(ctx context.Context, m machine.Machine, v node.EtcdRecovery, beside string) error {
 	if err := errors.Join(rmtree.RemoveAll(beside), os.MkdirAll(beside, 0o700)); err != nil { // of a run that was cut off
 		return err
 	}
-	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "copying it, and starting etcd from the copy alone"})
-	t, err := try(ctx, m, beside, v.Member, 1)
+	m.Emit(event.Event{
+		Kind: event.Progress, Subject: "etcd data", Message: "copying it, and starting etcd from the copy alone",
+	})
+	t, err := startTrial(ctx, m, beside, v.Member, 1)
 	if err != nil {
 		return err
 	}
@@ -72,20 +76,20 @@ func makeAlone(ctx context.Context, m machine.Machine, v node.EtcdRecovery, besi
 	if found, err := filepath.Glob(filepath.Join(t.member(), "snap", "*.snap")); err != nil || len(found) == 0 {
 		return errors.Join(fmt.Errorf("etcd kept no snapshot in %s: whoever joined later would get another revision", t.member()), err)
 	}
-	if err := etcd.Advance(t.database(), v.Revision); err != nil {
+	if err := etcd.BumpRevision(t.database(), v.Revision); err != nil {
 		return err
 	}
-	return seal(t.member(), v.ID)
+	return writeOrigin(t.member(), v.ID)
 }
 
-// seal makes the data last over a power loss, and then says in it where it came from.
-func seal(member, id string) error {
+// writeOrigin syncs the data to disk, and then records in it the ID of the operation that made it.
+func writeOrigin(member, id string) error {
 	if err := durable.SyncFS(member); err != nil {
 		return fmt.Errorf("write %s to its disk: %w", member, err)
 	}
-	text, err := json.Marshal(mark{id})
+	text, err := json.Marshal(originRecord{id})
 	if err != nil {
 		return err
 	}
-	return durable.WriteFile(filepath.Join(member, seedMark), text, 0o600)
+	return durable.WriteFile(filepath.Join(member, originFile), text, 0o600)
 }

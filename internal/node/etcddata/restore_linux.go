@@ -20,21 +20,23 @@ import (
 
 const (
 	etcdutl = layout.Programs + "/etcdutl"
-	// seedMark lies in the data itself, and so is there exactly when the data is. etcd looks at what it knows beside it only.
-	seedMark = "slipway-restore.json"
+	// originFile names the file inside the data that says which restore or recovery made it. etcd ignores the file.
+	originFile = "slipway-restore.json"
 )
 
-// Restore makes etcd's data on this machine out of a snapshot that is read from r. It is made beside the data that is there, which is
-// then moved aside, never deleted, and changes places with it. Data that came from the same restore already is left as it is,
-// since it may have served. etcd must not run. It may be killed at any point: run again, it finishes.
+// Restore replaces the machine's etcd data with the snapshot that it reads from r. It builds the new data first, and
+// then moves the old data aside. etcd must be stopped.
+//
+// It locks the machine. Data that the same restore has made already is kept, because it may have served requests. After
+// an interruption, call it again.
 func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Reader) error {
 	if !operationID.MatchString(s.ID) {
 		return fmt.Errorf("etcd-restore: %q is no name of a restore", s.ID)
 	}
 	beside := m.Path(layout.Etcd, "restore-"+s.ID)
 	return replace(ctx, m, s.ID, beside, "restored from the snapshot", func() error {
-		// What root makes here must not change under its hands, and etcd's user has the directory. Converging, without which etcd does not
-		// start, gives it back.
+		// Take the directory from etcd's user, who could otherwise change what root creates here. The next converge
+		// gives it back before etcd starts.
 		if err := os.MkdirAll(m.Path(layout.Etcd), 0o700); err != nil {
 			return err
 		}
@@ -76,7 +78,8 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestore,
 		return fmt.Errorf("the snapshot arrived damaged: its sha256 is %s, not %s", got, s.SHA256)
 	}
 	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "restoring the snapshot"})
-	_, err = machine.Output(ctx, nil, m.Path(etcdutl), "snapshot", "restore", snapshot, "--data-dir="+data, "--name="+s.Member,
+	_, err = machine.Output(ctx, nil, m.Path(etcdutl), "snapshot", "restore", snapshot, "--data-dir="+data,
+		"--name="+s.Member,
 		"--initial-cluster="+s.Initial, "--initial-cluster-token="+s.Token, "--initial-advertise-peer-urls="+s.Peer,
 		"--bump-revision="+strconv.FormatInt(s.Revision, 10), "--mark-compacted")
 	if err != nil {
@@ -86,5 +89,5 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestore,
 	if err := files.ReplaceOwn(filepath.Join(member, filepath.Base(s.Mark.Path)), s.Mark.Content); err != nil {
 		return err
 	}
-	return seal(member, s.ID)
+	return writeOrigin(member, s.ID)
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// belongings are what a cluster's own tool has made on a machine: what a cluster that is taken off leaves nothing of.
-// The kubelet's data is there only with what cannot be made again.
-var belongings = [...]string{
+// kubeadmFiles are the files that kubeadm has made on a machine. Of the kubelet's data they have only what cannot be
+// made again.
+var kubeadmFiles = [...]string{
 	"/etc/kubernetes",
 	"/etc/cni/net.d",
 	"/var/lib/kubelet/config.yaml",
@@ -38,14 +38,15 @@ var inherited = [...]string{
 	"/var/log/pods", "/var/log/containers", "/run/flannel", "/var/lib/containerd", "/run/containerd",
 }
 
-// TakenOver reports whether this machine was taken over with the cluster of that id.
+// TakenOver reports whether the machine was taken over from kubeadm into the cluster with that ID.
 func TakenOver(m machine.Machine, cluster string) bool {
 	_, err := os.Stat(m.Path(node.KeptDir(cluster)))
 	return err == nil
 }
 
-// KeepBelongings copies the belongings aside before the first of them is replaced, once: whole, or not at all.
-func KeepBelongings(m machine.Machine, cluster string) error {
+// BackUpKubeadmFiles copies kubeadm's configuration and certificates to [node.KeptDir], atomically. It does nothing if
+// the copy exists.
+func BackUpKubeadmFiles(m machine.Machine, cluster string) error {
 	to := node.KeptDir(cluster)
 	if TakenOver(m, cluster) {
 		return nil
@@ -57,7 +58,7 @@ func KeepBelongings(m machine.Machine, cluster string) error {
 	if err := durable.MkdirAll(m.Path(unfinished), 0o700); err != nil {
 		return err
 	}
-	for _, place := range belongings {
+	for _, place := range kubeadmFiles {
 		if err := keepTree(m, place, unfinished); err != nil {
 			return fmt.Errorf("keep %s in %s: %w", place, to, err)
 		}
@@ -89,15 +90,19 @@ func keepTree(m machine.Machine, place, to string) error {
 	})
 }
 
-// Inherit notes the machine as it was before the cluster that is taken over came.
-func Inherit(m machine.Machine, f *Found) {
+// Inherit edits f for a takeover, so that the directories and interfaces of kubeadm's cluster count as Slipway's and
+// are removed with the cluster. containerd's directories are exempt if Docker runs.
+func Inherit(m machine.Machine, f *Baseline) {
 	for _, place := range inherited {
 		shared := strings.HasSuffix(place, "/containerd") && dockerRuns(m)
 		if f.Places[place] == Used && !shared {
 			f.Places[place] = Empty
 		}
 	}
-	f.Links = slices.DeleteFunc(f.Links, func(name string) bool { return IsPodLink(name) || strings.HasPrefix(name, "veth") })
+	f.Links = slices.DeleteFunc(f.Links, func(name string) bool {
+		return IsPodLink(name) ||
+			strings.HasPrefix(name, "veth")
+	})
 }
 
 func dockerRuns(m machine.Machine) bool {
@@ -105,12 +110,14 @@ func dockerRuns(m machine.Machine) bool {
 	return err == nil
 }
 
-// IsInherited reports whether path is one of the places that the cluster which is taken over has filled.
+// IsInherited reports whether path is exactly one of the directories that kubeadm's cluster has filled, such as
+// /var/lib/kubelet.
 func IsInherited(path string) bool { return slices.Contains(inherited[:], path) }
 
-// Belongs reports whether path is one of the belongings, or below one, or what the kubelet wrote.
-func Belongs(path string) bool {
-	return slices.ContainsFunc(append(belongings[:], inherited[:]...), func(place string) bool {
+// IsKubeadmPath reports whether path is, or is below, one of the files and directories that kubeadm and its cluster
+// have made.
+func IsKubeadmPath(path string) bool {
+	return slices.ContainsFunc(append(kubeadmFiles[:], inherited[:]...), func(place string) bool {
 		return path == place || strings.HasPrefix(path, place+"/")
 	})
 }

@@ -1,4 +1,4 @@
-// Package kernel knows the running kernel: its modules, what works without any, and its parameters.
+// Package kernel detects the modules and features of the running kernel, and reads and writes its parameters (sysctls).
 package kernel
 
 import (
@@ -14,14 +14,15 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Kernel is the running kernel and its modules.
+// Kernel describes the running kernel. Its methods look up modules and features.
 type Kernel struct {
 	m       machine.Machine
-	Release string
-	Modular bool
+	Release string // as uname -r prints it
+	Modular bool   // it supports loadable modules
 }
 
-func Running(m machine.Machine) (Kernel, error) {
+// Current returns the kernel that the machine runs.
+func Current(m machine.Machine) (Kernel, error) {
 	var name unix.Utsname
 	if err := unix.Uname(&name); err != nil {
 		return Kernel{}, err
@@ -33,8 +34,8 @@ func Running(m machine.Machine) (Kernel, error) {
 	return Kernel{m: m, Release: unix.ByteSliceToString(name.Release[:]), Modular: err == nil}, nil
 }
 
-// Has reports whether what the module gives is there now: loaded, or built in. Without loadable
-// modules only using the thing tells; nothing could be done about it either way.
+// Has reports whether the module is loaded or built in. On a kernel without loadable modules it tries the feature, and
+// assumes true if it has no test for it.
 func (k Kernel) Has(module string) bool {
 	name := strings.ReplaceAll(module, "-", "_")
 	if _, err := os.Stat(k.m.Path("/sys/module", name)); err == nil {
@@ -56,8 +57,8 @@ func (k Kernel) BuiltIn(module string) bool { return k.listed("modules.builtin",
 // loadable reports whether modprobe would find the module.
 func (k Kernel) loadable(module string) bool { return k.Modular && k.listed("modules.dep", module) }
 
-// lists reports whether depmod has told of the running kernel's modules.
-func (k Kernel) lists() bool {
+// hasModuleList reports whether depmod has listed the modules of the running kernel.
+func (k Kernel) hasModuleList() bool {
 	_, err := os.Stat(k.m.Path("/lib/modules", k.Release, "modules.dep"))
 	return err == nil
 }

@@ -1,4 +1,5 @@
-// Package lock sees to it that one process at a time changes a machine, and no other operator's while an operation has it.
+// Package lock lets only one process change the machine at a time, and keeps other operators out while an operation has
+// claimed it.
 package lock
 
 import (
@@ -17,36 +18,36 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// lockPath is in a folder that is root's alone. In /run/lock every user of the machine could hold the lock for ever, or put a
-// symbolic link in its place, which root would then write through.
+// lockPath is in a directory that only root can use. In /run/lock any user could hold the lock forever, or plant a
+// symbolic link that root would write through.
 const lockPath = "/run/slipway/lock"
 
-// patience is how long a run waits for another: a run whose operator was killed ends by itself
-// when it next writes an event.
-const patience = time.Minute
+// waitTimeout is how long a process waits for the lock. A holder whose operator was killed exits when it next writes an
+// event.
+const waitTimeout = time.Minute
 
-// Take takes the machine for this process, unless another operator has it. While another process holds it, Take waits up to a minute. The
-// caller calls release when done.
+// Take locks the machine for this process, and waits up to a minute for another process to unlock it. It fails if
+// another operator's operation has claimed the machine. The caller must call release.
 func Take(ctx context.Context, m machine.Machine) (release func(), err error) {
-	return take(ctx, m, patience)
+	return acquire(ctx, m, waitTimeout)
 }
 
-func take(ctx context.Context, m machine.Machine, patience time.Duration) (release func(), err error) {
-	if release, err = seize(ctx, m, patience); err != nil {
+func acquire(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
+	if release, err = lockFile(ctx, m, timeout); err != nil {
 		return nil, err
 	}
-	if err := heed(m); err != nil {
+	if err := checkOperation(m); err != nil {
 		release()
 		return nil, err
 	}
 	return release, nil
 }
 
-// seize takes the machine for this process, whatever operation it keeps. While another process holds it, seize says so and waits, then
-// gives up with an error that names the other's pid.
-func seize(ctx context.Context, m machine.Machine, patience time.Duration) (release func(), err error) {
+// lockFile locks the machine for this process, whatever operation has claimed it. While another process holds the lock,
+// it emits an event and waits. After the timeout the error names that process.
+func lockFile(ctx context.Context, m machine.Machine, timeout time.Duration) (release func(), err error) {
 	path := m.Path(lockPath)
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(timeout)
 	for told := false; ; {
 		f, err := tryLock(path)
 		switch {
@@ -76,8 +77,8 @@ func seize(ctx context.Context, m machine.Machine, patience time.Duration) (rele
 	}
 }
 
-// tryLock locks path and writes the pid into it. EWOULDBLOCK means that another holds it, fs.ErrNotExist that the last holder has
-// removed it meanwhile.
+// tryLock locks path and writes the pid into it. EWOULDBLOCK means that another holds it, fs.ErrNotExist that the last
+// holder has removed it meanwhile.
 func tryLock(path string) (_ *os.File, err error) {
 	if err := ensurePrivate(filepath.Dir(path)); err != nil {
 		return nil, err
@@ -112,16 +113,16 @@ func tryLock(path string) (_ *os.File, err error) {
 	return f, err
 }
 
-// unlock removes the lock while it is still held, and its folder: nothing of ours is left on a machine that nobody changes. A folder
-// in which another process has made its own lock since is not empty, and stays.
+// unlock removes the lock file while it is still held, and then its directory, so that nothing is left behind. The
+// directory stays if another process has created its lock there.
 func unlock(f *os.File, path string) {
 	_ = os.Remove(path)
 	_ = unix.Rmdir(filepath.Dir(path))
 	_ = f.Close()
 }
 
-// ensurePrivate makes the folder, or checks that the one that is there belongs to this user and is open to nobody else. What is
-// wrong with one is not mended: nobody but root can have made it, and what is in it may be anybody's by now.
+// ensurePrivate creates dir, or checks that it belongs to this user and is closed to others. It does not repair an
+// existing one, whose content could be anyone's.
 func ensurePrivate(dir string) error {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		return err

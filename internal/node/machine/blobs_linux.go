@@ -11,15 +11,16 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// BlobsBeside is the blob store's name below layout.Containerd, where it lies there.
-const BlobsBeside = "slipway-blobs"
+// BlobsDirName is the name of the blob store's directory inside [layout.Containerd]. The store is there if containerd
+// has a mount of its own.
+const BlobsDirName = "slipway-blobs"
 
-// Blobs is the machine's blob store. It lies where its files can be linked into containerd's content store: in Slipway's home, or
-// where containerd's files have a mount of their own, on that.
+// Blobs returns the machine's blob store. It is on the same mount as containerd's content store, so that blobs can be
+// hard-linked there.
 func (m Machine) Blobs() blob.Store {
 	if home, err := mountOf(m.Path(layout.Home)); err == nil {
 		if runtime, err := mountOf(m.Path(layout.Containerd)); err == nil && runtime != home {
-			return blob.Store{Dir: m.Path(layout.Containerd, BlobsBeside)}
+			return blob.Store{Dir: m.Path(layout.Containerd, BlobsDirName)}
 		}
 	}
 	return blob.Store{Dir: m.Path(layout.Home, "blobs")}
@@ -31,7 +32,7 @@ type mount struct {
 	major, minor uint32
 }
 
-// mountOf is the mount that path lies on, or would.
+// mountOf returns the mount that holds path, or its nearest existing parent.
 func mountOf(path string) (mount, error) {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_MNT_ID, &st)

@@ -18,18 +18,19 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Offer tells a machine what to serve.
-type Offer struct {
+// ServeRequest asks a machine to run a relay server for its blobs or its slipway binary.
+type ServeRequest struct {
 	Keys    Keys       `json:"keys"`
-	Address netip.Addr `json:"address"`
-	Program bool       `json:"program"` // its own executable, without TLS; or else its blobs
+	Address netip.Addr `json:"address"` // to listen on
+	Program bool       `json:"program"` // serve the slipway binary, without TLS, instead of blobs
 	// Peers are the addresses of the cluster's machines. Other hosts cannot use up their connections.
 	Peers []netip.Addr `json:"peers"`
 }
 
-// Serve reads an Offer from in, and writes to out where it listens. It serves until in ends, so it never outlives the operator's connection.
+// Serve reads a [ServeRequest] from in, starts a relay server, and prints its port to out. It serves until in ends, so
+// it never outlives the operator's connection.
 func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
-	var o Offer
+	var o ServeRequest
 	if err := json.NewDecoder(in).Decode(&o); err != nil {
 		return err
 	}
@@ -62,7 +63,8 @@ func Serve(in io.Reader, out io.Writer, blobs blob.Store) error {
 	return err
 }
 
-// accept answers connections until l is closed. It closes those beyond their quota at once, so that they never fill the listener's queue.
+// accept answers connections until l is closed. It closes those beyond their quota at once, so that they never fill the
+// listener's queue.
 func accept(l net.Listener, q quotas, answer func(net.Conn) error) {
 	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
 		release, ok := q.acquire(conn.RemoteAddr().(*net.TCPAddr).AddrPort().Addr())
@@ -74,7 +76,7 @@ func accept(l net.Listener, q quotas, answer func(net.Conn) error) {
 			defer exit.OnPanic()
 			defer release()
 			defer conn.Close()
-			if conn.SetReadDeadline(time.Now().Add(silence)) == nil {
+			if conn.SetReadDeadline(time.Now().Add(stallTimeout)) == nil {
 				_ = answer(conn) // the receiver reports what it did not get
 			}
 		}(conn)

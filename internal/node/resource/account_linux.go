@@ -16,8 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// preferredID is what a new account's user and group get, or the next lower number that is free. It lies among those of system users, where
-// neither distributions (from 100 up) nor systemd (from 999 down) get to soon.
+// preferredID is the ID of a new user and group, unless it is taken: then the next free one below is used. It is far
+// from where distributions (from 100 up) and systemd (from 999 down) allocate.
 const preferredID = 379
 
 // accounts are the numbers in /etc/passwd or /etc/group, by name.
@@ -48,7 +48,8 @@ func usersAndGroups(m machine.Machine) (users, groups map[string]int, err error)
 	return users, groups, err
 }
 
-// FindAccount is the one of that name as it is, or as it can be made here.
+// FindAccount returns the user ID and the group ID of the named account. For a user or a group that does not exist, it
+// returns a free ID. It changes nothing.
 func FindAccount(m machine.Machine, name string) (node.Account, error) {
 	users, groups, err := usersAndGroups(m)
 	if err != nil {
@@ -86,7 +87,8 @@ func (a account) lacking(m machine.Machine) (out []string, err error) {
 		case !there:
 			out = append(out, part.kind)
 		case id != part.want:
-			return nil, fmt.Errorf("%s %s has number %d now, not %d: somebody has changed it, so plan again", part.kind, a.Name, id, part.want)
+			return nil, fmt.Errorf("%s %s has number %d now, not %d: somebody has changed it, so plan again", part.kind,
+				a.Name, id, part.want)
 		}
 	}
 	return out, nil
@@ -117,12 +119,13 @@ func (a account) apply(ctx context.Context, p *Pass) error {
 		err = shadow(ctx, p.Machine, "groupadd", "--system", "--gid", group, "--", a.Name)
 	}
 	if err == nil && slices.Contains(lacks, "user") {
-		err = shadow(ctx, p.Machine, "useradd", "--system", "--uid", user, "--gid", group, "--no-create-home", "--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin", "--", a.Name)
+		err = shadow(ctx, p.Machine, "useradd", "--system", "--uid", user, "--gid", group, "--no-create-home",
+			"--home-dir", "/nonexistent", "--shell", "/usr/sbin/nologin", "--", a.Name)
 	}
 	return err
 }
 
-// releaseAccount removes what is ours of it. The user may still run something, where a machine goes back to what it was before.
+// releaseAccount removes the user and the group if Slipway created them, even if the user still runs a process.
 func (p *Pass) releaseAccount(ctx context.Context, e *inventory.Entry, name string) error {
 	users, groups, err := usersAndGroups(p.Machine)
 	if err != nil {

@@ -24,10 +24,9 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// take puts the executable at path out of its image as it lies unpacked: as one more name of the same file, or where
-// links do not reach, as a copy. If somebody has changed the file, through whichever name, it is made anew for
-// both out of the layer that containerd keeps.
-func (b binary) take(ctx context.Context, p *Pass, path string) error {
+// installFromImage hard-links or copies the executable from its unpacked image to path. If the file was modified, it
+// extracts it again from the layer, and repairs the image too.
+func (b binary) installFromImage(ctx context.Context, p *Pass, path string) error {
 	layers, err := containerd.Layers(p.Machine, p.resources[node.KindImage.ID(b.In.Ref)].Image)
 	if err != nil {
 		return fmt.Errorf("image %s: %w", b.In.Ref, err)
@@ -54,12 +53,15 @@ func (b binary) take(ctx context.Context, p *Pass, path string) error {
 		if !errors.Is(err, errWrongBytes) {
 			return err
 		}
-		p.Emit(event.Event{Kind: event.Warning, Subject: string(node.KindImage.ID(b.In.Ref)), Message: b.In.Path + " was changed: it is made anew"})
+		p.Emit(event.Event{
+			Kind: event.Warning, Subject: string(node.KindImage.ID(b.In.Ref)),
+			Message: b.In.Path + " was changed: it is made anew",
+		})
 		if err := b.extract(p, l.Digest, path); err != nil {
 			return fmt.Errorf("image %s is damaged on this machine (%w): remove it with `ctr -n k8s.io images rm --sync %s` and apply again",
 				b.In.Ref, err, b.In.Ref)
 		}
-		return b.giveBack(p, path, filepath.Join(dir, b.In.Path))
+		return b.repairImageFile(p, path, filepath.Join(dir, b.In.Path))
 	}
 	return fmt.Errorf("image %s holds no %s: build the bundle again", b.In.Ref, b.In.Path)
 }
@@ -92,7 +94,8 @@ func (b binary) place(p *Pass, from *os.File, path string) (err error) {
 		return err
 	}
 	// The open file, not its name, which may be another file's by now.
-	err = unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(from.Fd())), unix.AT_FDCWD, tmp, unix.AT_SYMLINK_FOLLOW)
+	err = unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(from.Fd())), unix.AT_FDCWD, tmp,
+		unix.AT_SYMLINK_FOLLOW)
 	if errors.Is(err, unix.EXDEV) || errors.Is(err, unix.EPERM) {
 		return files.Replace(path, b.Mode, b.user(p), func(w io.Writer) error { return b.copy(w, from) })
 	}
@@ -133,8 +136,8 @@ func (b binary) extract(p *Pass, layer, path string) error {
 	}
 }
 
-// giveBack puts the file that was made anew at its place in the image.
-func (b binary) giveBack(p *Pass, path, place string) error {
+// repairImageFile replaces the damaged file at place in the image with the one at path.
+func (b binary) repairImageFile(p *Pass, path, place string) error {
 	p.imageRepair.Lock()
 	defer p.imageRepair.Unlock()
 	f, err := os.Open(path)

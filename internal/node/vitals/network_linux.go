@@ -49,7 +49,8 @@ func cniTrouble(_ context.Context, m machine.Machine) (string, error) {
 	}
 	for _, p := range append(config.Plugins, config.plugin) {
 		if p.Type != "" && !m.Exists(layout.CNIPlugins+"/"+p.Type) && !m.Exists("/usr/lib/cni/"+p.Type) { // Debian's own containerd looks there
-			return fmt.Sprintf("the CNI configuration %s needs %s/%s, which is missing", file, layout.CNIPlugins, p.Type), nil
+			return fmt.Sprintf("the CNI configuration %s needs %s/%s, which is missing", file, layout.CNIPlugins,
+				p.Type), nil
 		}
 	}
 	return "", nil
@@ -59,7 +60,7 @@ func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {
 	if !m.Exists(layout.KubeletConf) {
 		return "", nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := kube.ConnectAs(m.Path(layout.KubeletConf))
 	if err == nil {
@@ -73,25 +74,28 @@ func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {
 
 // proxyTrouble is "" also where no kube-proxy listens: only the API knows whether one should.
 func proxyTrouble(ctx context.Context, _ machine.Machine) (string, error) {
-	if err := askHealth(ctx, "http://"+layout.Loopback(layout.KubeProxyHealthPort)+"/livez"); err != nil && !errors.Is(err, unix.ECONNREFUSED) {
+	if err := askHealth(ctx, "http://"+layout.Loopback(layout.KubeProxyHealthPort)+"/livez"); err != nil &&
+		!errors.Is(err, unix.ECONNREFUSED) {
 		return err.Error(), nil
 	}
 	return "", nil
 }
 
 // resolverTrouble asks the nameservers that the cluster's DNS forwards to. Any answer of one of them will do.
-func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.Resolver, _ error) {
+func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.ResolverStatus, _ error) {
 	file := strings.Trim(cmp.Or(m.Field(layout.KubeletConfig, "resolvConf:"), "/etc/resolv.conf"), `"`)
 	servers, there := facts.Nameservers(m, file)
 	if !there && file != "" {
-		return node.Resolver{Unfit: file + " is missing"}, nil
+		return node.ResolverStatus{Unfit: file + " is missing"}, nil
 	}
 	for _, server := range servers[:min(3, len(servers))] {
 		if net.ParseIP(server).IsLoopback() {
-			return node.Resolver{Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself"}, nil
+			return node.ResolverStatus{
+				Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself",
+			}, nil
 		}
 		if answersDNS(ctx, net.JoinHostPort(server, "53")) {
-			return node.Resolver{}, nil
+			return node.ResolverStatus{}, nil
 		}
 		trouble.Silent = "no nameserver of " + file + " answers: " + strings.Join(servers, ", ")
 	}

@@ -20,7 +20,8 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// services asks systemd about containerd and the kubelet, and then the programs themselves: one that hangs is still active.
+// services asks systemd about containerd and the kubelet, and then the programs themselves: one that hangs is still
+// active.
 func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 	out := make([]node.Program, 2)
 	var both errgroup.Group
@@ -31,7 +32,8 @@ func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 	})
 	both.Go(func() (err error) {
 		defer exit.OnPanic()
-		out[1], err = service(ctx, "kubelet", func() error { return askHealth(ctx, "http://"+layout.Loopback(layout.KubeletHealthPort)+"/healthz") })
+		out[1], err = service(ctx, "kubelet",
+			func() error { return askHealth(ctx, "http://"+layout.Loopback(layout.KubeletHealthPort)+"/healthz") })
 		return err
 	})
 	return out, both.Wait()
@@ -39,7 +41,8 @@ func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 
 func service(ctx context.Context, name string, answers func() error) (node.Program, error) {
 	p := node.Program{Name: name}
-	said, err := machine.Output(ctx, nil, "systemctl", "show", "--property=LoadState,ActiveState,SubState,Result,ExecMainStatus,DropInPaths", name)
+	said, err := machine.Output(ctx, nil, "systemctl", "show",
+		"--property=LoadState,ActiveState,SubState,Result,ExecMainStatus,DropInPaths", name)
 	if err != nil {
 		return p, err
 	}
@@ -59,14 +62,15 @@ func service(ctx context.Context, name string, answers func() error) (node.Progr
 			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
 		}
 	}
-	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30", "_SYSTEMD_UNIT="+name+".service")
+	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30",
+		"_SYSTEMD_UNIT="+name+".service")
 	p.Said = sanitize.LastError(said)
 	return p, err
 }
 
 // askHealth does what the kubelet does for an HTTP probe. It sends no credentials, and so need not know the server.
 func askHealth(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -81,7 +85,8 @@ func askHealth(ctx context.Context, address string) error {
 		return nil
 	}
 	text, err := io.ReadAll(io.LimitReader(answer.Body, 16<<10))
-	failing := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return strings.HasPrefix(line, "[+]") })
+	failing := slices.DeleteFunc(strings.Split(string(text), "\n"),
+		func(line string) bool { return strings.HasPrefix(line, "[+]") })
 	return errors.Join(fmt.Errorf("%s: %s: %s", address, answer.Status, strings.Join(failing, " ")), err)
 }
 

@@ -28,8 +28,8 @@ import (
 	"github.com/slipway/slipway/internal/node/pods"
 )
 
-// lately is for how long a restart is worth telling.
-const lately = 5 * time.Minute
+// restartWindow is how long after a restart it is still reported.
+const restartWindow = 5 * time.Minute
 
 // staticPods checks the pod of every file that the kubelet reads, whatever its name ends in.
 func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) {
@@ -47,9 +47,14 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) 
 		switch {
 		case err != nil:
 			name, _, _ := strings.Cut(entry.Name(), ".")
-			out[i] = node.Program{Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error()}
+			out[i] = node.Program{
+				Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error(),
+			}
 		case declared[pod.Name] != "":
-			out[i] = node.Program{Name: pod.Name, Trouble: node.TwoManifests, Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file}
+			out[i] = node.Program{
+				Name: pod.Name, Trouble: node.TwoManifests,
+				Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file,
+			}
 		default:
 			declared[pod.Name] = file
 			all.Go(func() {
@@ -81,7 +86,8 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 	case listed && c == nil:
 		p.Trouble, p.Detail = "does not run", "containerd has no container of it"
 	case c.GetState() == runtimeapi.ContainerState_CONTAINER_EXITED:
-		p.Trouble, p.Detail = "crashes", fmt.Sprintf("start %d ended with exit code %d (%s) %s", c.GetMetadata().GetAttempt()+1, c.ExitCode, c.Reason, c.Message)
+		p.Trouble, p.Detail = "crashes", fmt.Sprintf("start %d ended with exit code %d (%s) %s",
+			c.GetMetadata().GetAttempt()+1, c.ExitCode, c.Reason, c.Message)
 	case address != "":
 		if err := askHealth(ctx, address); errors.Is(err, context.DeadlineExceeded) {
 			p.Trouble, p.Detail = "runs, but does not answer", err.Error()
@@ -89,7 +95,7 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 			p.Trouble, p.Detail = "is not healthy", err.Error()
 		}
 	}
-	if time.Since(time.Unix(0, c.GetCreatedAt())) < lately {
+	if time.Since(time.Unix(0, c.GetCreatedAt())) < restartWindow {
 		p.Restarts = int(c.GetMetadata().GetAttempt())
 	}
 	if c != nil && (p.Trouble != "" || p.Name == layout.Scheduler) { // which stays healthy when it may not do its work
@@ -114,19 +120,20 @@ func healthURL(pod *corev1.Pod) string {
 		get.Path = "/health"
 	}
 	port := strconv.Itoa(int(kube.PodPort(pod, get.Port)))
-	return strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP))) + "://" + net.JoinHostPort(get.Host, port) + get.Path
+	return strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP))) + "://" + net.JoinHostPort(get.Host,
+		port) + get.Path
 }
 
 // latestContainers are the newest containers of static pods, by name.
 func latestContainers(ctx context.Context, m machine.Machine) (map[string]*runtimeapi.ContainerStatus, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	client, err := containerd.Dial(m)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	all, err := client.Pods().ListContainers(ctx, &runtimeapi.ListContainersRequest{})
+	all, err := client.CRI().ListContainers(ctx, &runtimeapi.ListContainersRequest{})
 	if err != nil {
 		return nil, fmt.Errorf("ask containerd for its containers: %w", err)
 	}
@@ -134,8 +141,9 @@ func latestContainers(ctx context.Context, m machine.Machine) (map[string]*runti
 	latest := map[string]*runtimeapi.ContainerStatus{}
 	for _, c := range all.Containers {
 		// The UID of a static pod is a hash, and that of any other a UUID.
-		if name := c.GetMetadata().GetName(); latest[name] == nil && !strings.Contains(c.Labels["io.kubernetes.pod.uid"], "-") {
-			answer, err := client.Pods().ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: c.Id})
+		if name := c.GetMetadata().GetName(); latest[name] == nil &&
+			!strings.Contains(c.Labels["io.kubernetes.pod.uid"], "-") {
+			answer, err := client.CRI().ContainerStatus(ctx, &runtimeapi.ContainerStatusRequest{ContainerId: c.Id})
 			if err != nil {
 				return nil, fmt.Errorf("ask containerd about %s: %w", name, err)
 			}

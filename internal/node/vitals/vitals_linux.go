@@ -1,4 +1,5 @@
-// Package vitals finds out how a machine is doing. It changes nothing, and works on machines of kubeadm, too.
+// Package vitals collects the machine's report on its own health. It changes nothing, and also works on machines that
+// kubeadm made.
 package vitals
 
 import (
@@ -20,18 +21,18 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// A program that takes longer than answerWithin counts as hung. A check that takes longer than checkWithin is given up.
+// A program counts as hung after requestTimeout. A check is abandoned after checkTimeout.
 const (
-	answerWithin = 5 * time.Second
-	checkWithin  = 12 * time.Second
+	requestTimeout = 5 * time.Second
+	checkTimeout   = 12 * time.Second
 )
 
 var errHung = errors.New("no result")
 
-// Take runs all checks at once. One that fails or hangs, as on a dead disk, does not keep the others from their results.
-// volumes is the directory of local volumes; "" if it is not known.
+// Take runs all health checks of the machine in parallel, for at most 12 seconds. A check that fails or hangs is noted
+// in the result and does not affect the others. volumes is the directory of local volumes, or "".
 func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	v := node.Vitals{Time: time.Now()}
 	n := &v.Network
@@ -41,7 +42,8 @@ func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 		start(ctx, m, "name", &v.Name, nodeName),
 		start(ctx, m, "services", &v.Services, services),
 		start(ctx, m, "static pods", &v.StaticPods, staticPods),
-		start(ctx, m, "disks and memory", &v.Gauges, func(context.Context, machine.Machine) ([]node.Gauge, error) { return gauges(m, volumes) }),
+		start(ctx, m, "disks and memory", &v.Gauges,
+			func(context.Context, machine.Machine) ([]node.Gauge, error) { return gauges(m, volumes) }),
 		start(ctx, m, "kernel messages", &v.Kernel, kernelMessages),
 		start(ctx, m, "certificates", &v.Certificates, certificates),
 		start(ctx, m, "changed files", &v.Drift, converge.Drift),
@@ -63,12 +65,14 @@ func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 	if v.Fsync = member.Fsync; member.Quota > 0 {
 		v.Gauges = append(v.Gauges, node.Gauge{Kind: node.EtcdQuota, Used: member.Size, Total: member.Quota})
 	}
-	n.Firewall, n.NoProxyRules, n.NoForwarding = rules.drops, rules.noProxy, m.Line("/proc/sys/net/ipv4/ip_forward") == "0"
+	n.Firewall, n.NoProxyRules, n.NoForwarding = rules.drops, rules.noProxy, m.FirstLine("/proc/sys/net/ipv4/ip_forward") == "0"
 	return v
 }
 
 // start begins a check. finish waits for it as long as ctx lasts, and only then writes the result.
-func start[T any](ctx context.Context, m machine.Machine, name string, into *T, look func(context.Context, machine.Machine) (T, error)) (finish func() error) {
+func start[T any](
+	ctx context.Context, m machine.Machine, name string, into *T, look func(context.Context, machine.Machine) (T, error),
+) (finish func() error) {
 	var found T
 	var err error
 	ended, end := context.WithCancel(ctx)
@@ -81,7 +85,7 @@ func start[T any](ctx context.Context, m machine.Machine, name string, into *T, 
 	}()
 	return func() error {
 		if <-ended.Done(); !done.Load() {
-			return fmt.Errorf("%s: %w within %s", name, errHung, checkWithin)
+			return fmt.Errorf("%s: %w within %s", name, errHung, checkTimeout)
 		}
 		if *into = found; err != nil {
 			return fmt.Errorf("%s: %w", name, err)
@@ -103,7 +107,7 @@ func etcdMetrics(ctx context.Context, m machine.Machine) (etcd.Metrics, error) {
 	if !m.Exists(layout.Manifests + "/etcd.yaml") {
 		return etcd.Metrics{}, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return etcd.FetchMetrics(ctx, layout.Loopback(layout.EtcdMetricsPort), new(net.Dialer).DialContext)
 }

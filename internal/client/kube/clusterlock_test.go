@@ -1,0 +1,109 @@
+package kube
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	coordinationv1 "k8s.io/api/coordination/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/utils/ptr"
+)
+
+// TestLock: who comes second learns who is at work, and soon whether he lives; a lock that was released is free at once.
+func TestLock(t *testing.T) {
+	servers := []*Client{{Typed: fake.NewClientset()}}
+	ctx, end := context.WithCancel(t.Context())
+	had, ended := make(chan struct{}), make(chan error, 1)
+	first := Lock{Lease: "turn", Holder: "ann", Servers: servers, Note: func() string { return "restore" }, Taken: func(Taken) error { return nil }}
+	go func() { ended <- first.Keep(ctx, func() { close(had) }) }()
+	<-had
+	if who, err := servers[0].LockHolder(ctx, "turn"); err != nil || who == nil || who.Holder != "ann" || who.Note != "restore" {
+		t.Errorf("%+v, %v", who, err)
+	}
+
+	busy, told := errors.New("busy"), []Taken{}
+	second := Lock{Lease: "turn", Holder: "bob", Servers: servers, Taken: func(other Taken) error {
+		told = append(told, other)
+		if other.Lives {
+			return busy
+		}
+		return nil
+	}}
+	began := time.Now()
+	err := second.Take(ctx, func(context.Context) error { t.Error("two at once"); return nil })
+	if !errors.Is(err, busy) || len(told) != 2 || told[0].Lives || told[0].Note != "restore" || time.Since(began) > 20*time.Second {
+		t.Errorf("after %s: %v, %+v", time.Since(began), err, told)
+	}
+
+	end()
+	if err := <-ended; err != nil {
+		t.Error(err)
+	}
+	// One that ends while another looks on.
+	ctx, end = context.WithCancel(t.Context())
+	had = make(chan struct{})
+	go func() { ended <- first.Keep(ctx, func() { close(had) }) }()
+	<-had
+	third := Lock{Lease: "turn", Holder: "eve", Servers: servers, Taken: func(other Taken) error {
+		if other.Ended {
+			return busy
+		}
+		end()
+		return nil
+	}}
+	if err := third.Take(t.Context(), func(context.Context) error { return nil }); !errors.Is(err, busy) {
+		t.Errorf("%v", err)
+	}
+	<-ended
+	failed := errors.New("failed")
+	if err := second.Take(t.Context(), func(context.Context) error { return failed }); !errors.Is(err, failed) {
+		t.Errorf("%v", err)
+	}
+	if who, err := servers[0].LockHolder(t.Context(), "turn"); err != nil || who != nil {
+		t.Errorf("%+v, %v", who, err)
+	}
+}
+
+// TestSilence: a holder who could not renew his lock, since no API server answered, is not taken for dead.
+func TestSilence(t *testing.T) {
+	set, down := fake.NewClientset(), false
+	set.PrependReactor("*", "leases", func(clienttesting.Action) (bool, runtime.Object, error) {
+		return down, nil, errors.New("connection refused")
+	})
+	long := metav1.NewMicroTime(time.Now().Add(-time.Hour))
+	l := &leaseClient{lock: Lock{Holder: "bob", Servers: []*Client{{Typed: set}}, Taken: func(Taken) error { return nil }}, atWork: func() bool { return true }}
+	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "turn", Namespace: metav1.NamespaceSystem}, Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To("ann"), RenewTime: &long}}
+	if _, err := l.Create(t.Context(), lease, metav1.CreateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	renewed := func() time.Time {
+		t.Helper()
+		got, err := l.Get(t.Context(), "turn", metav1.GetOptions{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return got.Spec.RenewTime.Time
+	}
+	if at := renewed(); !at.Equal(long.Time) {
+		t.Errorf("renewed %s", at)
+	}
+	down = true
+	if _, err := l.Get(t.Context(), "turn", metav1.GetOptions{}); err == nil {
+		t.Error("it answers")
+	}
+	down = false
+	if at := renewed(); time.Since(at) > time.Minute {
+		t.Errorf("after a silence, renewed %s", at)
+	}
+	if at := renewed(); !at.Equal(long.Time) {
+		t.Errorf("and then, renewed %s", at)
+	}
+	if _, err := l.Update(t.Context(), &coordinationv1.Lease{}, metav1.UpdateOptions{}); err == nil {
+		t.Error("it was given back by one who is at work")
+	}
+}
