@@ -30,7 +30,7 @@ export CGO_ENABLED = 0
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)
 
-.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps lint check unit unit-build lab-test meanwhile test test-vm torture bench conformance fuzz clean
+.PHONY: up down build bundle bundles vulncheck release deps vm-deps lab-deps lint check unit unit-build lab-test node-test meanwhile test test-vm torture bench conformance fuzz clean
 
 build: $(SLIPWAY)
 
@@ -130,6 +130,9 @@ unit-build: deps $(GOVULNCHECK)
 VERBOSE ?= -v
 lab-test: bundle lab-deps $(NFPM)
 	go test -vet=off -tags lab -count=1 -parallel 2 -timeout 60m $(VERBOSE) -run '$(RUN)' ./test/...
+
+# These need one machine, and no cluster.
+node-test: bundle lab-deps
 	go test -vet=off -tags lab -count=1 -timeout 20m $(VERBOSE) -run '$(or $(RUN),^TestLab)' ./internal/node
 
 # Lab tests often wait for their clusters. The linter, the compiler and the unit tests use that time. For a quick answer, run make check.
@@ -140,6 +143,7 @@ test: bundle lab-deps
 meanwhile:
 	test/idle.sh env MAKEFLAGS= make lint unit-build KUBERNETES=$(KUBERNETES)
 	MAKEFLAGS= nice -n 5 make unit KUBERNETES=$(KUBERNETES) PARALLEL=$$(nproc)
+	MAKEFLAGS= make -o bundle node-test KUBERNETES=$(KUBERNETES)
 
 $(VM_BOX): $(addprefix test/vm/,box.sh packages.txt setup.sh syslinux.cfg) | vm-deps
 	test/vm/box.sh $@

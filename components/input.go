@@ -27,6 +27,8 @@ type Input struct {
 	// Unsealed makes API servers write Secrets unencrypted, while other API servers do not have the key yet. They can
 	// still read encrypted Secrets.
 	Unsealed bool
+	// TakingOver is set until the takeover of a cluster that kubeadm made has finished.
+	TakingOver bool
 
 	// Members holds the initial-cluster flags of the etcd members, by node name. See [Input.EtcdEntry].
 	Members map[string]EtcdEntry

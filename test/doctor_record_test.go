@@ -54,7 +54,7 @@ func (c *cluster) examine() (*diagnose.Evidence, error) {
 	if err != nil {
 		return nil, err
 	}
-	f, err := fleet.View(declared, event.Discard)
+	f, err := fleet.Open(declared, event.Discard, fleet.Options{ReadOnly: true})
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/check/status"
 )
@@ -40,7 +40,7 @@ func (c *cluster) imageRef(name string) string {
 		c.t.Fatal(err)
 	}
 	defer opened.Close()
-	return fleet.Payload(opened.Manifest()).Images[name].Ref
+	return desired.Payload(opened.Manifest()).Images[name].Ref
 }
 
 // webShop is a Deployment and its Service, which answers /health on port 80.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/bundle"
 )
 
@@ -97,7 +97,7 @@ spec:
     command: [bash, -c, %q]
     ports: [{name: http, containerPort: 8080}]
     readinessProbe: {tcpSocket: {port: http}, periodSeconds: 2, timeoutSeconds: 10}
-`, name, node, fleet.Payload(opened.Manifest()).Images["loadbalancer"].Ref, answering(name))
+`, name, node, desired.Payload(opened.Manifest()).Images["loadbalancer"].Ref, answering(name))
 }
 
 // answering are commands that answer every request on port 8080 with a word.

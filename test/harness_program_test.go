@@ -59,13 +59,16 @@ func (c *cluster) run(args ...string) result {
 	var out, errs bytes.Buffer
 	cmd := exec.CommandContext(ctx, c.binary, agreeing(args)...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = c.dir, &out, &errs
+	checkSteps := c.recordSteps(cmd)
 	start := time.Now()
 	err := cmd.Run()
 	var exit *exec.ExitError
 	if err != nil && !errors.As(err, &exit) {
 		c.t.Fatalf("slipway %s: %v", strings.Join(args, " "), err)
 	}
-	return result{out.String(), errs.String(), cmd.ProcessState.ExitCode(), time.Since(start)}
+	took := time.Since(start)
+	checkSteps()
+	return result{out.String(), errs.String(), cmd.ProcessState.ExitCode(), took}
 }
 
 // agreeing lets apply go on without asking, unless args say otherwise.

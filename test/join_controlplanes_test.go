@@ -1,11 +1,9 @@
-//go:build lab
+//go:build lab || torture
 
 package test
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -90,29 +88,6 @@ func (b *byHand) joinsAgain() {
 	if now := b.exec("cp-2", "bash", "-c", "sha256sum /etc/kubernetes/manifests/*"); now != manifests || b.voters("cp-2") != 3 {
 		b.t.Errorf("joining again changed what runs:\n%s", diff(manifests, now))
 	}
-}
-
-// rejoins lets a control plane leave the cluster, which was taken over by now, and join it again with what slipway makes on the
-// operator's machine; its first try is killed.
-func (b *byHand) rejoins() {
-	b.by("cp-3", 0, "as it was found", "reset --yes --purge")
-	b.unchanged("cp-3", "a reset")
-	file := filepath.Join(b.dir, "cluster.hcl")
-	printed := b.parseJoin(b.must("join-command", "--control-plane", "-f", file))
-	b.putFile("cp-3", "token", printed.token)
-	b.putFile("cp-3", "key", printed.key)
-	join := printed.withoutHash() + printed.hash + keyed
-	b.killedAfter("cp-3", time.Second+rand.N(20*time.Second), join)
-	b.answers("cp-1", 30*time.Second)
-	pasted := strings.Replace(printed.text, "<<EOF", "--bundle /opt/slipway.bundle 2>&1 <<EOF", 1)
-	if out := b.exec("cp-3", "sh", "-c", "cd /opt; ./"+pasted); !strings.Contains(out, "is a control plane of the cluster") {
-		b.t.Fatalf("the printed command said:\n%s", out)
-	}
-	if n := b.voters("cp-1"); n != 3 {
-		b.t.Errorf("cp-3 joined again, and there are %d voters, want 3", n)
-	}
-	b.must("apply", "-f", file)
-	b.want(0, "plan", "-f", file)
 }
 
 // losesHolder switches off the machine that holds the endpoint's address, and on again.

@@ -1,51 +1,142 @@
-// Package apply has the verbs that work from the cluster's file: plan, apply, rollback and destroy.
+// Package apply implements the commands that work from the cluster file: plan, apply, rollback and destroy.
+// plan.go observes and compares, order.go lists the steps, and apply.go runs them.
 package apply
 
 import (
 	"cmp"
 	"context"
-	"errors"
-	"slices"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/bootstrap/step/podnetwork"
+	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Run carries out p, which this Run's Plan gave, and waits until the cluster is whole. It may be
-// interrupted at any moment: planning and applying again finishes.
-// The error is [record.ErrChanged] if p is out of date by the time Run has the lock. Plan again with a new Apply then.
-func (r *Apply) Run(ctx context.Context, p *plan.Plan) (err error) {
-	if err := cmp.Or(r.GuardReverts(p), guardUnsavedKeys(r.Fleet)); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, fleet.KeepTimings(r.Fleet)) }()
-	for _, text := range p.Warnings { // whoever only plans shows the plan, with its warnings
-		r.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
-	}
-	left := slices.ContainsFunc(r.Machines, func(m *fleet.Machine) bool { return m.Facts.Operation != nil }) // to be forgotten
-	h := r.history
-	if p.Empty() && !r.TakingOver && r.Change == nil && !left && len(r.Forget) == 0 {
-		if len(h.reverts) > 0 { // an old file that makes no difference must not become the recorded one
-			return install.WaitReady(ctx, r.Fleet, "")
-		}
-		if h.log.Matches(h.inputs) && install.Settled(ctx, r.Fleet) == nil {
-			return r.confirm(ctx)
-		}
-	}
-	return lock.Alone(ctx, r.Fleet, node.ApplyVerb, func(ctx context.Context) error { return r.endRecord(ctx, r.carryOut(ctx)) })
+// Options are what people say of an apply, beside the file.
+type Options struct {
+	TakeOver bool     // a cluster of kubeadm's that runs on the machines is to become Slipway's
+	TakeBack bool     // the last change of version is to be undone, whatever version the file says
+	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
+	DataLost []string // control planes whose etcd data is missing and will not come back
+	// AllowReuse are names and addresses that control planes may get although a worker's certificate for them may be valid.
+	AllowReuse []string
+	// Overrule is the serial number of the cluster's record, if the operator agrees to [plan.Plan.Reverts].
+	Overrule string
+	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
+	Leaves []byte
+	// Manifests lets the user's own objects follow the file, too. Whoever sets it must have people agree to Risks.
+	Manifests  bool
+	SkipSilent bool // it may go on without machines that do not answer. Whoever sets it must ask for Incomplete
+	Looks      bool // only a plan is wanted: another operator at work is told of, and no reason to refuse
 }
 
-// confirm ends an apply that has nothing to do. It takes no lock, and waits for nothing.
+// Apply is one plan for a cluster, and its run. Call [Apply.Plan] once, and then [Apply.Run] if it is wanted.
+type Apply struct {
+	fleet   *fleet.Fleet
+	options Options
+
+	// Plan sets the other fields. The steps get what they need from them when they are made.
+	change      *journal.VersionChange // nil if the Kubernetes version stays
+	takingOver  bool                   // a takeover from kubeadm begins, or is unfinished
+	down        error                  // why no API server answers; nil if one does, or if none ever has
+	desired     *components.Input
+	members     *membership.Changes
+	removal     *membership.Removal
+	network     *podnetwork.Change   // nil if the network stays
+	manifests   *manifests.Manifests // nil if they are left alone
+	reuse       keys.ReuseGuard
+	policyRisks []string // NetworkPolicies that gain or lose their effect, and Services that an admission policy limits
+	history     history
+}
+
+// New returns an apply on f's cluster. It does no I/O.
+func New(f *fleet.Fleet, o Options) *Apply {
+	return &Apply{fleet: f, options: o, history: history{log: new(record.Log)}}
+}
+
+// Run runs the steps of p, which [Apply.Plan] has returned. It holds the cluster's lock if they change anything. The
+// caller must first ask the operator to confirm p.Risks. After an interruption, a new plan and run finish the work.
+//
+// The error is [record.ErrChanged] if p is out of date by the time Run has the lock. Plan again with a new Apply then.
+func (r *Apply) Run(ctx context.Context, p *plan.Plan) error {
+	if err := cmp.Or(r.GuardReverts(p), r.guardUnsavedKeys()); err != nil {
+		return err
+	}
+	for _, text := range p.Warnings {
+		fleet.Warn(r.fleet.Sink, text)
+	}
+	switch {
+	case len(p.Steps) == 0:
+		return r.confirm(ctx)
+	case r.onlyWaits(p):
+		return step.Run(ctx, r.fleet, p.Steps)
+	}
+	return lock.Alone(ctx, r.fleet, node.ApplyVerb, func(ctx context.Context) error {
+		if err := r.begin(ctx); err != nil {
+			return err
+		}
+		return r.endRecord(ctx, step.Run(ctx, r.fleet, p.Steps))
+	})
+}
+
+// begin runs after the lock was taken, and before the first step.
+func (r *Apply) begin(ctx context.Context) error {
+	if err := r.history.log.GuardUnchanged(ctx); err != nil {
+		return err
+	}
+	if !r.fleet.Bare() && !r.fleet.Operation().Leased.Load() { // no API server holds the lock, so the control planes must
+		if err := lock.KeepOnMachines(ctx, r.fleet); err != nil {
+			return err
+		}
+	}
+	return r.remember()
+}
+
+// confirm ends an apply that has no steps. It takes no lock, and waits for nothing.
 func (r *Apply) confirm(ctx context.Context) error {
-	if err := r.remember(ctx); err != nil {
+	if err := r.remember(); err != nil {
 		return err
 	}
 	if err := r.history.log.Acknowledge(); err != nil {
 		return err
 	}
 	return r.markApplied(ctx)
+}
+
+// remember saves in the state directory what is being applied, so that the next run knows of an interrupted one.
+func (r *Apply) remember() error {
+	if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
+		return err
+	}
+	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
+		return err
+	}
+	return r.rollout().BeginTakeBack()
+}
+
+// markApplied notes in the state directory that the cluster runs. If machines may join by themselves, it also updates
+// the declaration that they read.
+func (r *Apply) markApplied(ctx context.Context) error {
+	if r.fleet.Here != "" {
+		return nil
+	}
+	if err := r.fleet.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {
+		return err
+	}
+	return declaration.Update(ctx, r.fleet, r.desired)
+}
+
+func (r *Apply) rollout() *rollout.Rollout {
+	return &rollout.Rollout{Fleet: r.fleet, Change: r.change, Joining: r.members.Joining()}
 }

@@ -10,23 +10,23 @@ import (
 
 // ensureCerts chooses every node's certificates. It prefers those on the machines, then those of a saved plan.
 func (r *Apply) ensureCerts(ctx context.Context) error {
-	if r.Leaves != nil {
-		if err := r.Certs.OpenLeaves(r.Leaves); err != nil {
+	if r.options.Leaves != nil {
+		if err := r.fleet.Certs.OpenLeaves(r.options.Leaves); err != nil {
 			return fmt.Errorf("the saved plan cannot be applied: %w: plan again", err)
 		}
 	}
-	return keys.Ensure(ctx, r.Fleet)
+	return keys.Ensure(ctx, r.fleet)
 }
 
 // SealLeaves returns the certificates of the machines that the last Plan changes, encrypted with the cluster's keys.
 // A saved plan carries them, because planning does not save new certificates.
 func (r *Apply) SealLeaves() ([]byte, error) {
-	return r.Certs.SealLeaves(fleet.Names(fleet.Changed(r.Machines)))
+	return r.fleet.Certs.SealLeaves(fleet.Names(fleet.Changed(r.fleet.Machines)))
 }
 
 // guardUnsavedKeys refuses to create keys that would be lost if the run were interrupted.
-func guardUnsavedKeys(f *fleet.Fleet) error {
-	if f.Dir.KeysInMemory && (f.Bare() || f.TakingOver) {
+func (r *Apply) guardUnsavedKeys() error {
+	if r.fleet.Dir.KeysInMemory && (r.fleet.Bare() || r.takingOver) {
 		return fleet.FlagErrorf("keys-in-memory", "the first apply creates the cluster's keys, and must save them before the machines have them. Run it once without this flag")
 	}
 	return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/statedir"
@@ -53,7 +54,10 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 		if err := lock.KeepOnMachines(ctx, f); err != nil {
 			return err
 		}
-		return f.EachStage("destroy", reached, func(m *fleet.Machine, sink event.Sink) error { return m.Clean(ctx, how.Purge, sink) })
+		return step.Run(ctx, f, step.OnMachines(f, "destroy", "the cluster is taken off the machines", reached,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return m.Clean(ctx, how.Purge, sink)
+			}))
 	})
 	if err != nil {
 		return "", err
@@ -83,9 +87,10 @@ func leave(f *fleet.Fleet, skipped []*fleet.Machine) error {
 			left = append(left, statedir.Left{Node: m.Node, Cluster: id})
 		}
 	}
-	var err error
-	if f.Dir, err = statedir.Open(f.Cluster.StateDir); err != nil {
+	dir, err := statedir.Open(f.Cluster.StateDir)
+	if err != nil {
 		return err
 	}
-	return errors.Join(f.Dir.PutNodes(nil, left...), skippedError(names))
+	f.OnClose(dir.Close)
+	return errors.Join(dir.PutNodes(nil, left...), skippedError(names))
 }

@@ -86,25 +86,25 @@ func TestRefusingIsNotSilent(t *testing.T) {
 // that it is of, and no new cluster is made with it.
 func TestSkippedAreRemembered(t *testing.T) {
 	r := newApply(t)
-	id := r.Certs.ClusterID()
-	if err := r.Dir.Save(r.Certs); err != nil {
+	id := r.fleet.Certs.ClusterID()
+	if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
 		t.Fatal(err)
 	}
 	lost := config.Node{Name: "w-9", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.29")}
-	if err := r.Dir.PutNodes(append(r.Cluster.Nodes, lost)); err != nil {
+	if err := r.fleet.Dir.PutNodes(append(r.fleet.Cluster.Nodes, lost)); err != nil {
 		t.Fatal(err)
 	}
-	r.Machines = nil
-	all, err := everyMachine(r.Fleet)
+	r.fleet.Machines = nil
+	all, err := everyMachine(r.fleet)
 	if err != nil {
 		t.Fatal(err)
 	}
 	skipped := []*fleet.Machine{all[0], all[3]}
 	aside := filepath.Join(t.TempDir(), "aside")
-	if err := r.Dir.MoveAside(aside); err != nil {
+	if err := r.fleet.Dir.MoveAside(aside); err != nil {
 		t.Fatal(err)
 	}
-	err = leave(r.Fleet, skipped)
+	err = leave(r.fleet, skipped)
 	var told *exit.Error
 	if !errors.As(err, &told) || exit.Code(err) != exit.Machine || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
 		t.Errorf("%v", err)
@@ -113,15 +113,15 @@ func TestSkippedAreRemembered(t *testing.T) {
 		t.Error(err)
 	}
 
-	r.Machines, r.Certs = nil, nil
-	if _, err := r.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
+	r.fleet.Machines, r.fleet.Certs = nil, nil
+	if _, err := r.fleet.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		t.Errorf("the new state directory: %v", err)
 	}
-	if all, err = everyMachine(r.Fleet); err != nil {
+	if all, err = everyMachine(r.fleet); err != nil {
 		t.Fatal(err)
 	}
-	if len(r.Machines) != 3 || r.Machines[0].Left != id || r.Machines[1].Left != "" || len(all) != 4 || all[3].Left != id {
-		t.Errorf("%+v", r.Machines[0])
+	if len(r.fleet.Machines) != 3 || r.fleet.Machines[0].Left != id || r.fleet.Machines[1].Left != "" || len(all) != 4 || all[3].Left != id {
+		t.Errorf("%+v", r.fleet.Machines[0])
 	}
 	got := fleettest.Objections(t, r.guardFile())
 	if len(got) != 1 || !strings.HasPrefix(got[0], "Left by destroy: cp-1 (10.0.0.11) did not answer") || !strings.Contains(got[0], "run slipway destroy -f cluster.hcl") {

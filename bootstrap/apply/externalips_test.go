@@ -29,23 +29,23 @@ func TestDefaultExternalIPs(t *testing.T) {
 		"nothing is known":         {existing: true},
 	} {
 		r := newApply(t)
-		r.Cluster.Network = test.file
+		r.fleet.Cluster.Network = test.file
 		if test.existing {
-			r.Machines[0].Facts.Cluster = r.Certs.ClusterID()
+			r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
 		}
 		if test.applied != nil {
-			if err := r.Dir.Put(journal.AppliedFile, test.applied); err != nil {
+			if err := r.fleet.Dir.Put(journal.AppliedFile, test.applied); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := defaultExternalIPs(r.Fleet); err != nil || r.Cluster.Network.DenyExternalIPs != test.deny {
-			t.Errorf("%s: denied: %t, error: %v", name, r.Cluster.Network.DenyExternalIPs, err)
+		if err := defaultExternalIPs(r.fleet); err != nil || r.fleet.Cluster.Network.DenyExternalIPs != test.deny {
+			t.Errorf("%s: denied: %t, error: %v", name, r.fleet.Cluster.Network.DenyExternalIPs, err)
 		}
 	}
 }
 
 func TestExternalIPWarnings(t *testing.T) {
-	c := newApply(t).Cluster
+	c := newApply(t).fleet.Cluster
 	at := func(name string, a netip.Addr, ofNode bool) kube.ExternalIP {
 		return kube.ExternalIP{Service: "shop/" + name, Address: a, Ports: []string{"22/TCP"}, OfNode: ofNode}
 	}

@@ -4,10 +4,14 @@ import (
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/step/membership"
 )
 
-// newApply is an apply on New's cluster.
+// newApply returns an apply on the cluster of [fleettest.New], in which etcd's members stay as they are.
 func newApply(t *testing.T) *Apply {
 	t.Helper()
-	return New(fleettest.New(t), Options{})
+	r := New(fleettest.New(t), Options{})
+	r.members = membership.NoChanges(r.fleet, membership.Entries{})
+	r.removal = membership.NewRemoval(r.members, nil)
+	return r
 }

@@ -13,14 +13,14 @@ import (
 // the state directory only. It also finds out which change of version this is.
 func (r *Apply) guardFile() error {
 	var was journal.Applied
-	if _, err := r.Dir.Get(journal.AppliedFile, &was); err != nil {
+	if _, err := r.fleet.Dir.Get(journal.AppliedFile, &was); err != nil {
 		return err
 	}
 	version, err := r.aim(was.Kubernetes)
 	if err != nil {
 		return err
 	}
-	return guard(r.Fleet, was, version)
+	return guard(r.fleet, was, version)
 }
 
 // guard refuses all that is wrong with the file at once, with the objections that there are already.

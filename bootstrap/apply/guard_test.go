@@ -60,11 +60,11 @@ func TestGuardNodes(t *testing.T) {
 	} {
 		r := newApply(t)
 		if test.before != nil {
-			if err := r.Dir.PutNodes(test.before); err != nil {
+			if err := r.fleet.Dir.PutNodes(test.before); err != nil {
 				t.Fatal(err)
 			}
 		}
-		r.Cluster.Nodes = test.now
+		r.fleet.Cluster.Nodes = test.now
 		if diff := cmp.Diff(test.want, fleettest.Objections(t, r.guardFile())); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
@@ -77,13 +77,13 @@ func TestGuardApplied(t *testing.T) {
 	if err := r.guardFile(); err != nil {
 		t.Errorf("a first time: %v", err)
 	}
-	if err := r.removal.Remember(r.Applied()); err != nil {
+	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.guardFile(); err != nil {
 		t.Errorf("the same again: %v", err)
 	}
-	r.Cluster.Network.DNS, r.Cluster.Network.Services, r.Cluster.Kubernetes = "k8s.example.com", netip.MustParsePrefix("10.97.0.0/16"), versiontest.Previous()
+	r.fleet.Cluster.Network.DNS, r.fleet.Cluster.Network.Services, r.fleet.Cluster.Kubernetes = "k8s.example.com", netip.MustParsePrefix("10.97.0.0/16"), versiontest.Previous()
 	const tail = " Write what was applied; slipway destroy begins anew."
 	want := []string{
 		`Changed version: The cluster runs ` + kubeversion.Default() + `, and an apply goes up only. Write kubernetes = "` + kubeversion.Default() + `"; slipway rollback takes the last change of version back where what is stored by now allows it.`,
@@ -94,7 +94,7 @@ func TestGuardApplied(t *testing.T) {
 		t.Error(diff)
 	}
 	// Kept by a version that did not know of the domain.
-	if err := r.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: versiontest.Previous(), Pods: "10.244.0.0/16", Services: "10.97.0.0/16"}); err != nil {
+	if err := r.fleet.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: versiontest.Previous(), Pods: "10.244.0.0/16", Services: "10.97.0.0/16"}); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.guardFile(); err != nil {
@@ -120,12 +120,12 @@ func TestGuardShowsTheLine(t *testing.T) {
 		return c
 	}
 	r := newApply(t)
-	r.Cluster = write("10.0.0.21")
-	if err := r.removal.Remember(r.Applied()); err != nil {
+	r.fleet.Cluster = write("10.0.0.21")
+	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
-	r.Cluster = write("10.0.0.22")
-	r.Machines = nil
+	r.fleet.Cluster = write("10.0.0.22")
+	r.fleet.Machines = nil
 	_, err := r.Plan(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "cluster.hcl line 6") || !strings.Contains(err.Error(), `node "w-1" {`) || !strings.Contains(err.Error(), "Changed address") {
 		t.Errorf("%v", err)
@@ -135,10 +135,10 @@ func TestGuardShowsTheLine(t *testing.T) {
 // TestGuardFlags: the version that the cluster goes to must know the file's flags, whatever version it comes from.
 func TestGuardFlags(t *testing.T) {
 	r := newApply(t)
-	if err := r.removal.Remember(r.Applied()); err != nil {
+	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
-	r.Cluster.Flags = map[string]map[string]string{
+	r.fleet.Cluster.Flags = map[string]map[string]string{
 		"etcd":           {"quota-backend-byte": "1", "max-snapshots": "3", "config": "x"},
 		"kube-scheduler": {"no-such-flag": "1", "v": "4"},
 	}
@@ -153,14 +153,14 @@ func TestGuardFlags(t *testing.T) {
 	}
 	// On the way back they are judged by the version before.
 	begun := time.Now()
-	if err := r.Dir.Put(journal.VersionChangeFile, &journal.VersionChange{From: versiontest.Previous(), To: kubeversion.Default(), Begun: begun, Finished: begun}); err != nil {
+	if err := r.fleet.Dir.Put(journal.VersionChangeFile, &journal.VersionChange{From: versiontest.Previous(), To: kubeversion.Default(), Begun: begun, Finished: begun}); err != nil {
 		t.Fatal(err)
 	}
-	r.TakeBack = true
+	r.options.TakeBack = true
 	if diff := cmp.Diff(unknown(versiontest.Previous()), fleettest.Objections(t, r.guardFile())); diff != "" {
 		t.Error(diff)
 	}
-	warnings, err := fleet.FlagWarnings(r.Fleet)
+	warnings, err := fleet.FlagWarnings(r.fleet)
 	want := []string{
 		`--config of etcd of release 3.6 is deprecated: it has no effect`,
 		`--max-snapshots of etcd of release 3.6 is deprecated`,
@@ -169,16 +169,16 @@ func TestGuardFlags(t *testing.T) {
 	if diff := cmp.Diff(want, warnings); err != nil || diff != "" {
 		t.Errorf("%v: %s", err, diff)
 	}
-	r.Cluster.Kubernetes, r.Cluster.Flags = "1.1.0", map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
-	warnings, err = fleet.FlagWarnings(r.Fleet)
-	if refused, err := preflight.RefusedFlags(r.Cluster); err != nil || len(refused) > 0 {
+	r.fleet.Cluster.Kubernetes, r.fleet.Cluster.Flags = "1.1.0", map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
+	warnings, err = fleet.FlagWarnings(r.fleet)
+	if refused, err := preflight.RefusedFlags(r.fleet.Cluster); err != nil || len(refused) > 0 {
 		t.Errorf("a version without a table: %v, %v", refused, err)
 	}
 	if diff := cmp.Diff([]string{"the flags of kube-scheduler are not checked: which ones it takes in Kubernetes 1.1.0 is not known to this slipway"}, warnings); err != nil || diff != "" {
 		t.Errorf("%v: %s", err, diff)
 	}
-	r.Machines = r.Machines[1:]
-	if warnings, err := fleet.FlagWarnings(r.Fleet); err != nil || len(warnings) > 0 {
+	r.fleet.Machines = r.fleet.Machines[1:]
+	if warnings, err := fleet.FlagWarnings(r.fleet); err != nil || len(warnings) > 0 {
 		t.Errorf("on a worker alone: %q, %v", warnings, err)
 	}
 }
@@ -207,7 +207,7 @@ node "cp-1" {
 		t.Fatalf("a file that was right once is good enough to look at its cluster, and to destroy it: %v", err)
 	}
 	r := newApply(t)
-	r.Cluster = c
+	r.fleet.Cluster = c
 	err = r.guardFile()
 	want := []string{
 		`Protected flag: --disable-admission-plugins of kube-apiserver cannot be "NodeRestriction": only plugins that fill in defaults can be off: DefaultIngressClass, DefaultStorageClass, DefaultTolerationSeconds, PodTopologyLabels.`,
@@ -219,7 +219,7 @@ node "cp-1" {
 	if err != nil && !strings.Contains(err.Error(), "cluster.hcl line 5") {
 		t.Errorf("without its place: %v", err)
 	}
-	if told, err := fleet.FlagWarnings(r.Fleet); err != nil || len(told) != 1 || !strings.HasPrefix(told[0], file+" line 4: with AlwaysPullImages, new pods of kube-proxy") {
+	if told, err := fleet.FlagWarnings(r.fleet); err != nil || len(told) != 1 || !strings.HasPrefix(told[0], file+" line 4: with AlwaysPullImages, new pods of kube-proxy") {
 		t.Errorf("%q, %v", told, err)
 	}
 }

@@ -16,8 +16,8 @@ import (
 
 // guardEmpty refuses to make an empty cluster in the place of one that has run. It would have the same identity, and take the archives of the
 // one before for its own, which it deletes in time.
-func guardEmpty(f *fleet.Fleet) error {
-	if f.Here != "" || f.TakingOver || !f.Bare() {
+func guardEmpty(f *fleet.Fleet, takingOver bool) error {
+	if f.Here != "" || takingOver || !f.Bare() {
 		return nil
 	}
 	var served time.Time

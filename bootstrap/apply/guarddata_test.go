@@ -59,17 +59,17 @@ func TestGuardEmpty(t *testing.T) {
 	r := fleettest.New(t)
 	m := &fleet.Machine{Node: fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.11")}
 	r.Machines = []*fleet.Machine{m}
-	if err := guardEmpty(r); err != nil {
+	if err := guardEmpty(r, false); err != nil {
 		t.Errorf("a first install: %v", err)
 	}
 	if err := r.Dir.Put(journal.ServedFile, time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	if err := guardEmpty(r); err == nil || !strings.Contains(err.Error(), "cp-1: nothing of this cluster is left") {
+	if err := guardEmpty(r, false); err == nil || !strings.Contains(err.Error(), "cp-1: nothing of this cluster is left") {
 		t.Errorf("an empty cluster takes the place of one that ran: %v", err)
 	}
 	m.Facts.Cluster = r.Certs.ClusterID()
-	if err := guardEmpty(r); err != nil {
+	if err := guardEmpty(r, false); err != nil {
 		t.Errorf("a cluster that is there: %v", err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/components"
@@ -29,15 +30,15 @@ type history struct {
 
 // readRecord brings the state directory up to date with the cluster.
 func (r *Apply) readRecord(ctx context.Context) (err error) {
-	if r.history.log, err = record.Sync(ctx, r.Fleet); err != nil {
+	if r.history.log, err = record.Sync(ctx, r.fleet); err != nil {
 		return err
 	}
-	if !r.TakeBack {
+	if !r.options.TakeBack {
 		if err := r.history.log.GuardRelease(release.This().Version); err != nil {
 			return err
 		}
 	}
-	return recallVersion(ctx, r.Fleet, r.history.log.HasState())
+	return recallVersion(ctx, r.fleet, r.history.log.HasState())
 }
 
 // compareRecord adds to p who has applied since this state directory last did, and what p undoes of their work.
@@ -49,11 +50,11 @@ func (r *Apply) compareRecord(p *plan.Plan) (err error) {
 			return err
 		}
 	}
-	if h.inputs, err = record.NewInputs(r.Fleet, p.Spec, objects); err != nil {
+	if h.inputs, err = record.NewInputs(r.fleet, p.Spec, objects); err != nil {
 		return err
 	}
 	p.Serial = h.log.Last().Serial
-	if r.Here != "" { // init has no cluster file that could be old
+	if r.fleet.Here != "" { // init has no cluster file that could be old
 		return nil
 	}
 	if since := h.log.Since(); len(since) > 0 {
@@ -70,12 +71,12 @@ func (r *Apply) compareRecord(p *plan.Plan) (err error) {
 	if err != nil {
 		return err
 	}
-	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, r.TakeBack), unknown); !p.Empty() || r.Change != nil || len(r.Forget) > 0 || h.log.Unfinished() {
+	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, r.options.TakeBack), unknown); !p.Empty() || r.change != nil || len(r.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
 	}
-	if !r.TakeBack && len(fleet.Changed(r.Machines)) > 0 {
-		if h.olderBundle = h.log.OlderBundle(r.Bundle.Manifest()); h.olderBundle != "" {
+	if !r.options.TakeBack && len(fleet.Changed(r.fleet.Machines)) > 0 {
+		if h.olderBundle = h.log.OlderBundle(r.fleet.Bundle.Manifest()); h.olderBundle != "" {
 			p.Warnings = append(p.Warnings, h.olderBundle)
 		}
 	}
@@ -86,7 +87,7 @@ func (r *Apply) compareRecord(p *plan.Plan) (err error) {
 // nodes that were not applied from here, objects of manifests, or address pools.
 func (r *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
 	var recalled, removed []string
-	if _, err := r.Dir.Get(journal.RecalledFile, &recalled); err != nil || r.history.log.HasState() {
+	if _, err := r.fleet.Dir.Get(journal.RecalledFile, &recalled); err != nil || r.history.log.HasState() {
 		return nil, err
 	}
 	for _, n := range p.Nodes {
@@ -119,32 +120,38 @@ func (e *RevertError) Remedy() string {
 }
 
 // GuardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial number.
-func (o *Options) GuardReverts(p *plan.Plan) error {
-	if len(p.Reverts) == 0 || o.Overrule == strconv.FormatInt(p.Serial, 10) {
+func (r *Apply) GuardReverts(p *plan.Plan) error {
+	if len(p.Reverts) == 0 || r.options.Overrule == strconv.FormatInt(p.Serial, 10) {
 		return nil
 	}
 	return &RevertError{p}
 }
 
-// beginRecord records the run before it changes a machine. It first takes the snapshot of a change of version, so that
-// any operator can finish or roll back that change.
+// beginRecord records the run before it changes a machine. It then reserves the names and addresses of the file, and
+// checks that no worker has got a certificate for one of them since the plan was made.
 func (r *Apply) beginRecord(ctx context.Context) error {
-	if r.Down == nil {
-		if err := r.KeepSnapshot(ctx); err != nil {
+	// The first record ends the check of unknownRemovals, which has not seen the objects during an outage.
+	if r.down == nil || r.history.log.HasState() {
+		if err := r.history.log.Begin(ctx, r.command(), r.history.inputs); err != nil {
 			return err
 		}
-	} else if !r.history.log.HasState() {
-		return nil // the first record ends the check of unknownRemovals, which has not seen the objects yet
+		r.history.begun = true
 	}
-	command := "apply"
-	if r.TakeBack {
-		command = "rollback"
-	} else if r.Here != "" {
-		command = "init"
+	if err := declaration.AnnounceNodes(ctx, r.fleet); err != nil {
+		return err
 	}
-	err := r.history.log.Begin(ctx, command, r.history.inputs)
-	r.history.begun = err == nil
-	return err
+	return r.reuse.Recheck(ctx, r.fleet)
+}
+
+// command returns the name under which the run is recorded.
+func (r *Apply) command() string {
+	switch {
+	case r.options.TakeBack:
+		return "rollback"
+	case r.fleet.Here != "":
+		return "init"
+	}
+	return "apply"
 }
 
 // endRecord records how the run has ended, and returns its error. After an interruption it writes nothing: the lock may be lost.

@@ -9,10 +9,7 @@ import (
 
 // bringNetwork applies the manifests of a cluster whose pod network is the user's. It fails at once if there is no network after that.
 func (r *Apply) bringNetwork(ctx context.Context) error {
-	if r.Cluster.Network.HasFlannel() {
-		return nil
-	}
-	err := install.WaitRegistered(ctx, r.Fleet)
+	err := install.WaitRegistered(ctx, r.fleet)
 	if err != nil {
 		return err
 	}
@@ -20,7 +17,7 @@ func (r *Apply) bringNetwork(ctx context.Context) error {
 		err = r.manifests.PutAhead(ctx)
 	}
 	if err == nil {
-		err = install.RequireNetwork(ctx, r.Fleet)
+		err = install.RequireNetwork(ctx, r.fleet)
 	}
 	if errors.Is(err, install.ErrNoNetwork) { // the cluster serves, and people will put data into it
 		return errors.Join(err, r.markApplied(ctx))

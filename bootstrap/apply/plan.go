@@ -3,13 +3,14 @@ package apply
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/bootstrap/state/record"
-	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
@@ -18,48 +19,11 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Apply makes a cluster what its file says.
-type Apply struct {
-	*rollout.Rollout
-	*Options
-	skip        skipping
-	removal     *membership.Removal
-	manifests   *manifests.Manifests // nil if they are left alone
-	history     history
-	policyRisks []string // which NetworkPolicies gain or lose their effect, and which Services an admission policy limits
-	reuse       keys.ReuseGuard
-}
-
-// Options are what people say of an apply, beside the file.
-type Options struct {
-	TakeOver bool     // a cluster of kubeadm's that runs on the machines is to become Slipway's
-	TakeBack bool     // the last change of version is to be undone, whatever version the file says
-	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
-	DataLost []string // control planes whose etcd data is missing and will not come back
-	// AllowReuse are names and addresses that control planes may get although a worker's certificate for them may be valid.
-	AllowReuse []string
-	// Overrule is the serial number of the cluster's record, if the operator agrees to [plan.Plan.Reverts].
-	Overrule string
-	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
-	Leaves []byte
-	// Manifests lets the user's own objects follow the file, too. Whoever sets it must have people agree to Risks.
-	Manifests  bool
-	SkipSilent bool // it may go on without machines that do not answer. Whoever sets it must ask for Incomplete
-	Looks      bool // only a plan is wanted: another operator at work is told of, and no reason to refuse
-}
-
-// New is an apply on r's cluster.
-func New(r *fleet.Fleet, o Options) *Apply {
-	members := &membership.MemberChanges{Fleet: r}
-	a := &Apply{Rollout: &rollout.Rollout{MemberChanges: members}, Options: &o, removal: &membership.Removal{MemberChanges: members, Forget: o.Forget}}
-	a.skip, a.history.log = skipping{a}, new(record.Log)
-	return a
-}
-
-// Plan finds out what an apply would change. It changes nothing on a machine, except that it leaves
-// the slipway binary in /var/lib/slipway, which looks around there.
+// Plan observes the cluster, compares it with the cluster file, and returns the changes and the steps that make them.
+// It changes nothing on a machine, except that it leaves the slipway binary in /var/lib/slipway.
 func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
-	if err := errors.Join(journal.GuardRestore(r.Fleet), journal.GuardRecovery(r.Fleet)); err != nil {
+	f := r.fleet
+	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)); err != nil {
 		return nil, err
 	}
 	digest, err := r.readManifests()
@@ -72,115 +36,146 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := r.guardFile(); err != nil {
 		return nil, err
 	}
-	if err := r.OpenBundle(); err != nil {
+	if err := f.OpenBundle(); err != nil {
 		return nil, err
 	}
-	if err := r.skip.connect(ctx); err != nil {
+	if err := r.connect(ctx); err != nil {
 		return nil, err
 	}
-	if err := keys.Load(ctx, r.Fleet, r.TakeOver); err != nil {
+	if err := keys.Load(ctx, f, r.options.TakeOver); err != nil {
+		return nil, err
+	}
+	if err := r.observe(ctx); err != nil {
 		return nil, err
 	}
 	p := &plan.Plan{
-		Format: plan.FormatVersion, Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(),
-		Kubernetes: r.Cluster.Kubernetes, Spec: r.Certs.KeyedDigest(digest),
+		Format: plan.FormatVersion, Cluster: f.Cluster.Name, ID: f.Certs.ClusterID(),
+		Kubernetes: f.Cluster.Kubernetes, Spec: f.Certs.KeyedDigest(digest),
 	}
-	if r.Bundle.Manifest().Format < bundle.HardenedFormat {
-		p.Warnings = append(p.Warnings, "the bundle is older than some protections against workers and tenants: "+
-			"use a bundle of this release, or make one with slipway bundle build")
-	}
-	if err := r.observe(ctx, p); err != nil {
+	if err := r.compareMachines(ctx, p); err != nil {
 		return nil, err
 	}
-	if err := r.MayRollOut(ctx); err != nil {
+	if err := r.compareCluster(ctx, p); err != nil {
 		return nil, err
 	}
-	if err := r.removal.FindGone(ctx, p); err != nil {
-		return nil, err
-	}
-	if r.Down != nil {
-		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+r.Down.Error())
-	} else if err := compareAPI(ctx, r, p); err != nil {
-		return nil, err
-	}
-	if err := takeover.ReplacedObjects(ctx, r.Fleet, p); err != nil {
-		return nil, err
-	}
-	if r.Looks {
-		if text := lock.AtWork(ctx, r.Fleet); text != "" {
-			r.Sink.Emit(event.Event{Kind: event.Warning, Message: text + ": what it changes may be in this plan"})
+	if r.options.Looks {
+		if text := lock.AtWork(ctx, f); text != "" {
+			fleet.Warn(f.Sink, text+": what it changes may be in this plan")
 		}
 	}
-	r.PlanMembers(p)
-	if r.Change != nil || fleet.HasServed(r.Fleet) && !r.TakingOver {
-		if err := rollout.FindIdle(ctx, r.Rollout); err != nil {
-			return nil, err
+	if r.change != nil {
+		if p.From = r.change.From; r.change.Back {
+			p.From = r.change.To
 		}
-		err = r.AddStages(p)
 	}
-	if err := errors.Join(err, r.skip.guardSkipped(p), r.compareManifests(ctx, p)); err != nil {
-		return p, err
+	if fleet.HasServed(f) && !r.takingOver {
+		plan.SumUpPrograms(p)
 	}
-	return p, r.compareRecord(p)
+	p.Risks = r.risks(p)
+	if p.Steps, err = r.steps(ctx, p); err != nil {
+		return nil, err
+	}
+	return p, step.Estimate(f.Dir, p.Steps)
 }
 
-// observe fills in every machine's facts, wanted state and differences.
-func (r *Apply) observe(ctx context.Context, p *plan.Plan) (err error) {
-	if err := r.EachStage("facts", r.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Observe(ctx) }); err != nil {
+// observe reads the facts of the machines and the members of etcd. It refuses a cluster that must not be changed.
+func (r *Apply) observe(ctx context.Context) (err error) {
+	f := r.fleet
+	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Observe(ctx) }); err != nil {
 		return err
 	}
-	r.skip.dropSkipped()
-	if err := journal.GuardMachines(r.Fleet); err != nil {
+	f.Drop((*fleet.Machine).Skipped)
+	if err := journal.GuardMachines(f); err != nil {
 		return err
 	}
-	if err := takeover.Find(ctx, r.Fleet, r.TakeOver); err != nil {
+	if r.takingOver, err = takeover.Find(ctx, f, r.options.TakeOver); err != nil {
 		return err
 	}
 	if err := r.ensureCerts(ctx); err != nil {
 		return err
 	}
-	if err := rollout.FindOutage(ctx, r.Rollout); err != nil {
+	if r.down = rollout.FindOutage(ctx, f); ctx.Err() != nil {
+		return ctx.Err()
+	}
+	nodesUnknown, err := r.recall(ctx)
+	if err != nil {
 		return err
 	}
-	if err := r.recall(ctx); err != nil {
+	if err := defaultExternalIPs(f); err != nil {
 		return err
 	}
-	if err := defaultExternalIPs(r.Fleet); err != nil {
+	entries, err := membership.LoadEntries(ctx, f)
+	if err != nil {
 		return err
 	}
-	if err := membership.LoadEntries(ctx, r.Fleet); err != nil {
+	if err := lock.GuardFacts(f, r.options.Looks); err != nil {
 		return err
 	}
-	if err := lock.GuardFacts(r.Fleet, r.Looks); err != nil {
-		return err
-	}
-	down := r.Down != nil
-	if err := errors.Join(guardEmpty(r.Fleet), guardData(r.Fleet, r.DataLost, down), guardRecovered(ctx, r.Fleet, down)); err != nil {
+	down := r.down != nil
+	if err := errors.Join(guardEmpty(f, r.takingOver), guardData(f, r.options.DataLost, down), guardRecovered(ctx, f, down)); err != nil {
 		return err
 	}
 	if err := r.guardVersion(); err != nil {
 		return err
 	}
-	if err := r.CompareMembers(ctx); err != nil {
+	if r.members = membership.NoChanges(f, entries); f.Here == "" && !r.takingOver {
+		if r.members, err = membership.Compare(ctx, f, entries); err != nil {
+			return err
+		}
+	}
+	r.removal = membership.NewRemoval(r.members, r.options.Forget)
+	r.removal.AppliedUnknown = nodesUnknown
+	r.reuse, err = keys.GuardReuse(ctx, f, r.options.AllowReuse)
+	return err
+}
+
+// compareMachines computes the desired state, and adds to p how each declared machine differs from it.
+func (r *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
+	f := r.fleet
+	if p.Warnings, err = fleet.Preflight(f, f.Machines); err != nil {
 		return err
 	}
-	if r.reuse, err = keys.GuardReuse(ctx, r.Fleet, r.AllowReuse); err != nil {
+	if f.Bundle.Manifest().Format < bundle.HardenedFormat {
+		p.Warnings = slices.Insert(p.Warnings, 0, "the bundle is older than some protections against workers and tenants: "+
+			"use a bundle of this release, or make one with slipway bundle build")
+	}
+	if r.desired, err = desired.Read(f, r.members.Entries); err != nil {
 		return err
 	}
-	if err := fleet.Preflight(r.Fleet, p); err != nil {
+	r.desired.TakingOver = r.takingOver
+	if err := desired.CompareAll(ctx, f, r.desired); err != nil {
 		return err
 	}
-	if err := fleet.CompareAll(ctx, r.Fleet); err != nil {
-		return err
-	}
-	r.skip.dropSkipped()
-	if err := takeover.Guard(ctx, r.Fleet, p); err != nil {
-		return err
-	}
-	for _, m := range r.Machines {
+	f.Drop((*fleet.Machine).Skipped)
+	for _, m := range f.Machines {
 		p.Nodes = append(p.Nodes, plan.Node{
 			Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(), Changes: m.Changes,
 		})
 	}
-	return nil
+	if r.takingOver {
+		return takeover.Guard(ctx, f, p)
+	}
+	return r.rollout().MayRollOut(ctx, r.down)
+}
+
+// compareCluster adds to p the nodes that leave, and the changes of objects, of etcd's members and of the record.
+func (r *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
+	if err := r.removal.FindGone(ctx, p); err != nil {
+		return err
+	}
+	if r.down != nil {
+		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+r.down.Error())
+	} else if err := r.compareAPI(ctx, p); err != nil {
+		return err
+	}
+	if r.takingOver {
+		if err := takeover.ReplacedObjects(ctx, r.fleet, p); err != nil {
+			return err
+		}
+	}
+	r.members.PlanMembers(p)
+	if err := errors.Join(r.guardSkipped(p), r.compareManifests(ctx, p)); err != nil {
+		return err
+	}
+	return r.compareRecord(p)
 }

@@ -12,15 +12,15 @@ import (
 // comparePolicies finds the NetworkPolicies that this apply starts or stops to enforce. Helm charts often bring some that nobody has ever tried.
 func (r *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
 	r.policyRisks = nil
-	if len(p.Objects) == 0 || !fleet.HasServed(r.Fleet) {
+	if len(p.Objects) == 0 || !fleet.HasServed(r.fleet) {
 		return nil
 	}
-	client, err := r.AnyAPI(ctx)
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
 	enforced, err := client.DaemonSetHasFlag(ctx, components.PolicyDaemonSet, components.PolicyFlag)
-	if err != nil || enforced == r.Cluster.Network.EnforcesPolicies() {
+	if err != nil || enforced == r.fleet.Cluster.Network.EnforcesPolicies() {
 		return err
 	}
 	names, err := client.NetworkPolicies(ctx)

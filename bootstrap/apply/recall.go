@@ -15,32 +15,33 @@ import (
 )
 
 // recall reads the nodes and settings from a cluster that has no record, such as one that an earlier release made.
-// Otherwise nodes that the file does not declare would go unnoticed. Without an API server it waits for Apply to start one.
-func (r *Apply) recall(ctx context.Context) error {
-	known, err := r.Dir.Nodes()
-	if err != nil || r.Bare() || known != nil && (r.Here != "" || r.history.log.HasState()) {
-		return err
+// Otherwise nodes that the file does not declare would go unnoticed. unknown reports that nothing tells which nodes
+// were applied, because no API server answers.
+func (r *Apply) recall(ctx context.Context) (unknown bool, err error) {
+	f := r.fleet
+	known, err := f.Dir.Nodes()
+	if err != nil || f.Bare() || known != nil && (f.Here != "" || r.history.log.HasState()) {
+		return false, err
 	}
-	if err := recallApplied(ctx, r.Fleet); err != nil {
-		return err
+	if err := recallApplied(ctx, f); err != nil {
+		return false, err
 	}
-	client, err := r.AnyAPI(ctx)
+	client, err := f.AnyAPI(ctx)
 	if err != nil {
-		if r.removal.AppliedUnknown = known == nil; known == nil {
-			fleet.Warn(r.Sink, "which nodes were applied is not known, for the state directory is new and no API server answers: "+
+		if known == nil {
+			fleet.Warn(f.Sink, "which nodes were applied is not known, for the state directory is new and no API server answers: "+
 				"nodes taken out of the file meanwhile are noticed by the first plan after the cluster is up")
 		}
-		return nil
+		return known == nil, nil
 	}
-	nodes, err := recallNodes(ctx, r.Fleet, client)
+	nodes, err := recallNodes(ctx, f, client, r.takingOver)
 	if err != nil {
-		return err
+		return false, err
 	}
-	r.removal.AppliedUnknown = false
-	if err := rememberRecalled(r.Fleet, known, nodes); err != nil {
-		return err
+	if err := rememberRecalled(f, known, nodes); err != nil {
+		return false, err
 	}
-	return r.guardFile()
+	return false, r.guardFile()
 }
 
 // rememberRecalled adds those of found to the state directory that it does not know yet.
@@ -73,18 +74,16 @@ func rememberRecalled(f *fleet.Fleet, known, found []config.Node) error {
 // recallLate is recall once Apply has started the cluster. Nodes that it finds undeclared were in no plan that
 // anybody has seen, and so are left to the next.
 func (r *Apply) recallLate(ctx context.Context) error {
-	if !r.removal.AppliedUnknown {
-		return nil
-	}
-	if err := r.recall(ctx); err != nil || r.removal.AppliedUnknown {
+	if unknown, err := r.recall(ctx); err != nil || unknown {
 		return err
 	}
+	r.removal.AppliedUnknown = false
 	if err := r.removal.FindGone(ctx, &plan.Plan{}); err != nil {
 		return err
 	}
-	err := r.removal.Remember(r.Applied())
+	err := r.removal.Remember(r.rollout().Applied())
 	for _, m := range r.removal.Gone {
-		r.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "it is in the cluster, but not in the file: the next apply removes it"})
+		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "it is in the cluster, but not in the file: the next apply removes it"})
 	}
 	r.removal.Gone = nil
 	return err
@@ -92,9 +91,9 @@ func (r *Apply) recallLate(ctx context.Context) error {
 
 // recallNodes are the nodes that the API or the machines themselves say are this cluster's. How a machine
 // is reached that the file no longer declares is not known there: it is taken to be as for the others.
-func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) ([]config.Node, error) {
+func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client, takingOver bool) ([]config.Node, error) {
 	list := client.MadeNodes
-	if f.TakingOver { // all are Slipway's from now on, whoever made them
+	if takingOver { // all are Slipway's from now on, whoever made them
 		list = client.AllNodes
 	}
 	live, err := list(ctx)

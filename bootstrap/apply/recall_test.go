@@ -18,19 +18,19 @@ import (
 // TestRecall: a state directory made anew learns from the cluster which nodes there are.
 func TestRecall(t *testing.T) {
 	r := newApply(t)
-	r.Cluster.SSH = config.SSH{User: "debian", Port: 2222}
-	if err := r.recall(t.Context()); err != nil {
-		t.Fatal(err)
+	r.fleet.Cluster.SSH = config.SSH{User: "debian", Port: 2222}
+	if unknown, err := r.recall(t.Context()); err != nil || unknown {
+		t.Fatalf("unknown: %t, %v", unknown, err)
 	}
-	if nodes, err := r.Dir.Nodes(); nodes != nil || err != nil {
+	if nodes, err := r.fleet.Dir.Nodes(); nodes != nil || err != nil {
 		t.Fatalf("of bare machines: %v, %v", nodes, err)
 	}
-	for _, m := range []*fleet.Machine{r.Machines[0], r.Machines[2]} { // a balancer has no Node
-		m.Facts.Cluster, m.Facts.Node = r.Certs.ClusterID(), m.Node.Name
+	for _, m := range []*fleet.Machine{r.fleet.Machines[0], r.fleet.Machines[2]} { // a balancer has no Node
+		m.Facts.Cluster, m.Facts.Node = r.fleet.Certs.ClusterID(), m.Node.Name
 	}
-	fleettest.ServeNodes(t, r.Fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-1", "worker", "10.0.0.21"), fleettest.Registered("w-2", "worker", "10.0.0.22"))
-	if err := r.recall(t.Context()); err != nil {
-		t.Fatal(err)
+	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-1", "worker", "10.0.0.21"), fleettest.Registered("w-2", "worker", "10.0.0.22"))
+	if unknown, err := r.recall(t.Context()); err != nil || unknown {
+		t.Fatalf("unknown: %t, %v", unknown, err)
 	}
 	p := &plan.Plan{}
 	if err := r.removal.FindGone(t.Context(), p); err != nil || len(p.Nodes) != 1 || p.Nodes[0].Name != "w-2" || p.Nodes[0].Address != "10.0.0.22" || !p.Nodes[0].Removed {
@@ -39,7 +39,7 @@ func TestRecall(t *testing.T) {
 	if gone := r.removal.Gone[0].Node; gone.Role != config.Worker || gone.SSH.User != "debian" || gone.SSH.Port != 2222 {
 		t.Errorf("%+v", gone)
 	}
-	nodes, err := r.Dir.Nodes()
+	nodes, err := r.fleet.Dir.Nodes()
 	if err != nil || fleet.NodeNames(nodes) != "cp-1, lb-1, w-1, w-2" {
 		t.Errorf("%s, %v", fleet.NodeNames(nodes), err)
 	}
@@ -48,9 +48,10 @@ func TestRecall(t *testing.T) {
 // TestRecallGuards: what is recalled is guarded at once, for the guards knew nothing before.
 func TestRecallGuards(t *testing.T) {
 	r := newApply(t)
-	r.Machines[0].Facts.Cluster = r.Certs.ClusterID()
-	fleettest.ServeNodes(t, r.Fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("cp-2", "control-plane", "10.0.0.12"), fleettest.Registered("w-1", "worker", "10.0.0.29"))
-	got := fleettest.Objections(t, r.recall(t.Context()))
+	r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
+	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("cp-2", "control-plane", "10.0.0.12"), fleettest.Registered("w-1", "worker", "10.0.0.29"))
+	_, err := r.recall(t.Context())
+	got := fleettest.Objections(t, err)
 	if len(got) != 1 || !strings.HasPrefix(got[0], "Changed address: w-1 was applied as 10.0.0.29") {
 		t.Errorf("%q", got)
 	}
@@ -59,24 +60,26 @@ func TestRecallGuards(t *testing.T) {
 // TestRecallWithoutAPI: what cannot be known yet must not be written down as nothing, and is known later.
 func TestRecallWithoutAPI(t *testing.T) {
 	r, seen := newApply(t), &fleettest.Log{}
-	r.Sink = seen
-	r.Machines[0].Facts.Cluster = r.Certs.ClusterID()
-	r.Machines[0].Host = fleettest.Dialled{To: "127.0.0.1:1"}
-	if err := r.recall(t.Context()); err != nil {
+	r.fleet.Sink = seen
+	r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
+	r.fleet.Machines[0].Host = fleettest.Dialled{To: "127.0.0.1:1"}
+	unknown, err := r.recall(t.Context())
+	if err != nil || !unknown {
+		t.Fatalf("unknown: %t, %v", unknown, err)
+	}
+	r.removal.AppliedUnknown = unknown
+	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.removal.Remember(r.Applied()); err != nil {
-		t.Fatal(err)
-	}
-	if nodes, err := r.Dir.Nodes(); nodes != nil || err != nil {
+	if nodes, err := r.fleet.Dir.Nodes(); nodes != nil || err != nil {
 		t.Errorf("%v, %v", nodes, err)
 	}
-	r.Machines[0].Kube = nil
-	fleettest.ServeNodes(t, r.Fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-2", "worker", "10.0.0.22"))
+	r.fleet.Machines[0].Kube = nil
+	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-2", "worker", "10.0.0.22"))
 	if err := r.recallLate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	nodes, err := r.Dir.Nodes()
+	nodes, err := r.fleet.Dir.Nodes()
 	if err != nil || fleet.NodeNames(nodes) != "cp-1, lb-1, w-1, w-2" || len(r.removal.Gone) > 0 {
 		t.Errorf("%s, %d to go, %v", fleet.NodeNames(nodes), len(r.removal.Gone), err)
 	}

@@ -25,27 +25,27 @@ func TestVersionComesFromTheMachines(t *testing.T) {
 		"another's upgrade, new file": {"1.29.4", "1.30.3", []string{"1.30.3", "1.29.4"}, "", "1.29.4"},
 	} {
 		r := newApply(t)
-		r.Cluster.Kubernetes = c.cached
-		if err := r.removal.Remember(r.Applied()); err != nil {
+		r.fleet.Cluster.Kubernetes = c.cached
+		if err := r.removal.Remember(r.rollout().Applied()); err != nil {
 			t.Fatal(err)
 		}
-		r.Cluster.Kubernetes, r.Machines = c.file, nil
+		r.fleet.Cluster.Kubernetes, r.fleet.Machines = c.file, nil
 		for i, version := range c.running {
-			m := r.NewMachine(fleettest.Declare(fmt.Sprint("cp-", i+1), config.ControlPlane, fmt.Sprint("127.0.0.", i+101)))
+			m := r.fleet.NewMachine(fleettest.Declare(fmt.Sprint("cp-", i+1), config.ControlPlane, fmt.Sprint("127.0.0.", i+101)))
 			h := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 			h.Write(t, map[string]string{fleet.APIServerManifest: "spec: {containers: [{image: 'slipway.local/kube:v" + version + "'}]}"})
-			m.Host, m.Facts.Cluster = h, r.Certs.ClusterID()
-			r.Machines = append(r.Machines, m)
+			m.Host, m.Facts.Cluster = h, r.fleet.Certs.ClusterID()
+			r.fleet.Machines = append(r.fleet.Machines, m)
 		}
-		if err := recallVersion(t.Context(), r.Fleet, false); err != nil {
+		if err := recallVersion(t.Context(), r.fleet, false); err != nil {
 			t.Fatal(err)
 		}
 		err := r.guardFile()
 		if (err == nil) != (c.refusal == "") || err != nil && !strings.Contains(fmt.Sprint(fleettest.Objections(t, err)), c.refusal) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if (r.Change == nil) != (c.from == "") || r.Change != nil && r.Change.From != c.from {
-			t.Errorf("%s: %+v", name, r.Change)
+		if (r.change == nil) != (c.from == "") || r.change != nil && r.change.From != c.from {
+			t.Errorf("%s: %+v", name, r.change)
 		}
 	}
 }

@@ -2,19 +2,26 @@ package apply
 
 import (
 	"context"
+	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// rejoin restarts the kubelets of nodes that the API does not know, although they ran before and nothing on their
-// machines has changed: a kubelet registers itself when it starts, and not again after somebody deleted its Node.
-func (r *Apply) rejoin(ctx context.Context) error {
-	registered, err := fleet.Registered(ctx, r.Fleet)
-	if err != nil {
-		return err
-	}
-	return fleet.RestartKubelets(ctx, r.Fleet, unregistered(r.Fleet, registered), "its Node was deleted")
+// rejoinStep returns the step that restarts the kubelets whose Nodes somebody has deleted: a kubelet registers only
+// when it starts. If registered is nil, the step names all machines for which that could be so.
+func rejoinStep(f *fleet.Fleet, registered map[string]bool) []plan.Step {
+	machines := unregistered(f, registered)
+	return step.If(len(machines) > 0, step.New("rejoin", "the kubelet restarts if its Node is missing", func(ctx context.Context) error {
+		now, err := fleet.Registered(ctx, f)
+		if err != nil {
+			return err
+		}
+		missing := slices.DeleteFunc(machines, func(m *fleet.Machine) bool { return now[m.Node.Name] })
+		return fleet.RestartKubelets(ctx, f, missing, "its Node was deleted")
+	}, fleet.Names(machines)...))
 }
 
 // unregistered are the nodes that were in the cluster, are as they should be, and are not registered.

@@ -14,20 +14,23 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
+// RestartRisk begins the risk of a plan in which control planes get another version or other flags.
+const RestartRisk = "These control planes restart programs with another version or other flags, one machine at a time"
+
+// risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
 // with another image or other flags, changes of the network, and every deletion of an object, an add-on or an image
 // of the user's, and changes to objects that another tool has applied. Renewing certificates or repairing a machine is
 // no risk, so that a regular apply never has to ask.
-func (r *Apply) Risks(p *plan.Plan) []string {
+func (r *Apply) risks(p *plan.Plan) []string {
 	var leaving, replaced, dead, changing, images []string
 	for _, m := range r.removal.Gone {
 		if m.Left == "" { // the others have left before, and are only cleaned
 			leaving = append(leaving, m.Node.Name)
-		} else if r.Replaces {
+		} else if r.fleet.ReplacesOriginal {
 			replaced = append(replaced, m.Node.Name)
 		}
 	}
-	for _, n := range r.Cluster.ControlPlanes() {
+	for _, n := range r.fleet.Cluster.ControlPlanes() {
 		if slices.ContainsFunc(p.Programs, func(changed plan.Program) bool { return slices.Contains(changed.Nodes, n.Name) }) {
 			changing = append(changing, n.Name)
 		}
@@ -48,7 +51,7 @@ func (r *Apply) Risks(p *plan.Plan) []string {
 		risk("These machines do not answer. Make sure that they are off, because their volumes are detached "+
 			"and their pods start elsewhere", dead),
 		apiRisks(r, p),
-		risk("These control planes restart programs with another version or other flags, one machine at a time", changing),
+		risk(RestartRisk, changing),
 		risk("These images are no longer in the bundle, and are deleted from the nodes", images),
 	)
 	if r.history.olderBundle != "" {
@@ -78,7 +81,7 @@ func apiRisks(r *Apply, p *plan.Plan) (risks []string) {
 			retired = append(retired, o.ID)
 		}
 	}
-	risks = slices.Concat(risks, r.Network.Risks(), risk("The cluster file no longer asks for these objects. "+
+	risks = slices.Concat(risks, r.network.Risks(), risk("The cluster file no longer asks for these objects. "+
 		"They are deleted, with everything that is in them or belongs to them", retired))
 	return append(risks, r.policyRisks...)
 }

@@ -6,7 +6,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/membership"
-	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -46,8 +45,8 @@ func TestRisks(t *testing.T) {
 		"API servers get a flag": {plan: plan.Plan{Programs: []plan.Program{{Name: "kube-apiserver", Nodes: []string{"cp-1", "cp-2"}}}},
 			want: "These control planes restart programs with another version or other flags, one machine at a time: cp-1, cp-2"},
 	} {
-		r := &Apply{Rollout: &rollout.Rollout{MemberChanges: &membership.MemberChanges{Fleet: &fleet.Fleet{Cluster: cluster}}}, removal: &membership.Removal{Gone: c.gone}}
-		if got := strings.Join(r.Risks(&c.plan), "; "); got != c.want {
+		r := &Apply{fleet: &fleet.Fleet{Cluster: cluster}, removal: &membership.Removal{Gone: c.gone}}
+		if got := strings.Join(r.risks(&c.plan), "; "); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -35,10 +35,10 @@ func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
 		return nothingToRollBack(fmt.Sprintf("the cluster runs %s, and the last change was from %s to %s", was, j.From, j.To))
 	}
 	j.Back, j.Finished = true, time.Time{}
-	r.Change = j
-	c := *r.Cluster
+	r.change = j
+	c := *r.fleet.Cluster
 	c.Kubernetes, c.Bundle = j.From, bundleOf(c.Bundle, j.To, j.From)
-	r.Cluster = &c
+	r.fleet.Cluster = &c
 	return nil
 }
 

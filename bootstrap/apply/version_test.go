@@ -40,8 +40,8 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newApply(t)
-			r.Cluster.Kubernetes, r.TakeBack = test.now, test.takeBack
-			if err := r.Dir.Put(journal.VersionChangeFile, test.journal); err != nil {
+			r.fleet.Cluster.Kubernetes, r.options.TakeBack = test.now, test.takeBack
+			if err := r.fleet.Dir.Put(journal.VersionChangeFile, test.journal); err != nil {
 				t.Fatal(err)
 			}
 			refusals, err := r.aim(test.was)
@@ -58,16 +58,16 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 			if (test.refused == "") != (said == "") || !strings.Contains(said, test.refused) {
 				t.Fatalf("refused with %q, want %q", said, test.refused)
 			}
-			if (r.Change != nil) != (test.aim != "") || r.Change != nil && r.Cluster.Kubernetes != test.aim {
-				t.Errorf("it goes to %s with the journal %+v, want %q", r.Cluster.Kubernetes, r.Change, test.aim)
+			if (r.change != nil) != (test.aim != "") || r.change != nil && r.fleet.Cluster.Kubernetes != test.aim {
+				t.Errorf("it goes to %s with the journal %+v, want %q", r.fleet.Cluster.Kubernetes, r.change, test.aim)
 			}
 			if test.aim == "" {
 				return
 			}
-			if r.Back() != test.takeBack {
-				t.Errorf("it goes back: %t", r.Back())
+			if r.rollout().Back() != test.takeBack {
+				t.Errorf("it goes back: %t", r.rollout().Back())
 			}
-			if got := r.Applied().Kubernetes; got == r.Cluster.Kubernetes {
+			if got := r.rollout().Applied().Kubernetes; got == r.fleet.Cluster.Kubernetes {
 				t.Errorf("while it is under way the cluster counts as one of %s already", got)
 			}
 		})
@@ -89,19 +89,19 @@ func TestGuardVersion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newApply(t)
-			r.Cluster.Kubernetes, r.TakeOver, r.TakingOver = test.now, true, test.takingOver
-			for _, m := range r.Machines {
+			r.fleet.Cluster.Kubernetes, r.options.TakeOver, r.takingOver = test.now, true, test.takingOver
+			for _, m := range r.fleet.Machines {
 				m.Facts.Cluster, m.Taken = "", test.takingOver
 			}
 			if test.begun {
-				r.Machines[0].Facts.Cluster = r.Certs.ClusterID()
+				r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
 			}
 			if refusals, err := r.aim(test.was); err != nil || len(refusals) > 0 {
 				t.Fatalf("%v, %v", refusals, err)
 			}
 			err := r.guardVersion()
-			if test.refused == "" && (err != nil || r.Change != nil) || test.refused != "" && !strings.Contains(fmt.Sprint(err), test.refused) {
-				t.Errorf("change %v, error %v", r.Change, err)
+			if test.refused == "" && (err != nil || r.change != nil) || test.refused != "" && !strings.Contains(fmt.Sprint(err), test.refused) {
+				t.Errorf("change %v, error %v", r.change, err)
 			}
 		})
 	}
@@ -111,8 +111,8 @@ func TestEndOfLifeGetsNoNewCluster(t *testing.T) {
 	for _, minor := range kubeversion.Known() {
 		for _, exists := range []bool{false, true} {
 			r := newApply(t)
-			r.Cluster.Kubernetes = minor.Newest
-			for _, m := range r.Machines {
+			r.fleet.Cluster.Kubernetes = minor.Newest
+			for _, m := range r.fleet.Machines {
 				m.Facts.Cluster, m.Taken = "", exists
 			}
 			if err := r.guardVersion(); (err != nil) != (minor.EndOfLife && !exists) {

@@ -138,6 +138,9 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 	case "etcd-snapshot":
 		return s.w.snapshot(m.data.store)
 	default:
+		if !slices.Contains([]string{"claim", "release", "record"}, verb) { // the lock and the record are on all control planes
+			s.checkPlanned(m.name, verb)
+		}
 		err = s.step(Step{Name: m.name + " " + verb, Lock: verb == "claim" || verb == "release"}, func() (err error) {
 			answer, err = s.change(ctx, verb, env, in)
 			return err

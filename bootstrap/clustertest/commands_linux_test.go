@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,30 @@ func planAndRun(ctx context.Context, f *fleet.Fleet, options apply.Options) erro
 	return a.Incomplete()
 }
 
+// applyAsPlanned runs plan, and then apply. The test fails unless apply runs exactly the steps that plan has shown.
+func (f file) applyAsPlanned(t *testing.T, w *World) *Process {
+	t.Helper()
+	var shown, run []string
+	succeed(t, w, f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
+		p, err := apply.New(f, apply.Options{Manifests: true, SkipSilent: true, Looks: true}).Plan(ctx)
+		if err != nil {
+			return err
+		}
+		for _, s := range p.Steps {
+			shown = append(shown, fmt.Sprint(s.Name, s.Nodes, s.Does))
+		}
+		return nil
+	}))
+	p := w.Run(f.apply(t, w), Fault{})
+	for _, e := range p.PlanSteps {
+		run = append(run, fmt.Sprint(e.Subject, e.Nodes, e.Message))
+	}
+	if p.Err == nil && (len(run) == 0 || !slices.Equal(shown, run)) {
+		t.Errorf("plan has shown\n%s\nand apply has run\n%s", strings.Join(shown, "\n"), strings.Join(run, "\n"))
+	}
+	return p
+}
+
 // plan fails if anything is left to do.
 func (f file) plan(t *testing.T, w *World) Command {
 	return f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
@@ -91,7 +116,7 @@ func (f file) plan(t *testing.T, w *World) Command {
 		if err != nil {
 			return err
 		}
-		if !p.Empty() || len(p.Course) > 0 {
+		if !p.Empty() || len(p.Steps) > 0 {
 			return fmt.Errorf("the plan is not empty: %+v", p)
 		}
 		var change journal.VersionChange
@@ -116,10 +141,11 @@ func (f file) backup(t *testing.T, w *World) Command {
 func (f file) restore(t *testing.T, w *World) Command {
 	return withOutage(f.command(t, w, "restore", func(ctx context.Context, f *fleet.Fleet) error {
 		r := restore.New(f, restore.Options{Path: archivePath(w)})
-		if _, err := r.Plan(ctx); err != nil {
+		p, err := r.Plan(ctx)
+		if err != nil {
 			return err
 		}
-		return r.Run(ctx)
+		return r.Run(ctx, p)
 	}))
 }
 
@@ -180,7 +206,12 @@ func sweepApply(t *testing.T, prepare func(*testing.T, *World), to file, always 
 	Sweep(t, Scenario{
 		Prepare: prepare,
 		Always:  always,
-		Run:     func(t *testing.T, w *World, f Fault) *Process { return w.Run(to.apply(t, w), f) },
+		Run: func(t *testing.T, w *World, f Fault) *Process {
+			if f.Step == "" {
+				return to.applyAsPlanned(t, w)
+			}
+			return w.Run(to.apply(t, w), f)
+		},
 		Finish: func(t *testing.T, w *World, first *Process) {
 			if interrupted(t, first) {
 				succeed(t, w, to.apply(t, w))

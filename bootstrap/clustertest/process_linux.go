@@ -52,9 +52,10 @@ type Command struct {
 
 // Process is one run of a command. Read its fields after [World.Run] has returned.
 type Process struct {
-	Steps  []Step // that have had their effect
-	Struck bool   // by its fault
-	Err    error
+	Steps     []Step        // that have had their effect
+	PlanSteps []event.Event // the steps of its plan that it has begun
+	Struck    bool          // by its fault
+	Err       error
 
 	w          *World
 	command    Command
@@ -80,9 +81,9 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	w.settle()
 	p.needsLease = !c.Outage && slices.ContainsFunc(w.machines, w.servesAPI)
 	w.mu.Unlock()
-	f, err := fleet.Open(c.Cluster, event.Discard)
+	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.notePlanStep), fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
 	if p.Err = err; err == nil {
-		f.Connector, f.Binary, f.Timeout = connector{p}, agent.Known(strings.Repeat("0", 64)), 20*time.Second
+		f.Binary = agent.Known(strings.Repeat("0", 64))
 		p.Err = c.Do(ctx, f)
 		f.Close()
 	}
@@ -96,6 +97,22 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	p.dead = true
 	w.logf("%s has ended: %v", c.Name, p.Err)
 	return p
+}
+
+// notePlanStep is the sink of the process's events.
+func (p *Process) notePlanStep(e event.Event) {
+	if e.Kind == event.Step {
+		p.w.mu.Lock()
+		defer p.w.mu.Unlock()
+		p.PlanSteps = append(p.PlanSteps, e)
+	}
+}
+
+// checkPlanned reports a violation unless the current step of the plan names the machine that a request changes.
+func (p *Process) checkPlanned(machine, request string) {
+	if n := len(p.PlanSteps); n == 0 || !slices.Contains(p.PlanSteps[n-1].Nodes, machine) {
+		p.w.violate("%s %s is not part of a step of the plan that names %[1]s", machine, request)
+	}
 }
 
 // kill ends the process for the world. Its goroutines run on, but no request arrives, and the state directory is out of reach.

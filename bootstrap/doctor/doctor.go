@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/status"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/diagnose"
@@ -124,7 +125,11 @@ func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error 
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
-	objects, err := fleet.Objects(f)
+	in, err := desired.Read(f, nil)
+	if err != nil {
+		return err
+	}
+	objects, err := in.Objects()
 	if err == nil {
 		x.Drift, err = client.Diff(ctx, objects)
 	}

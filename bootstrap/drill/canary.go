@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -35,21 +36,21 @@ func canaryImage(ctx context.Context, client *kube.Client) (string, error) {
 // updateCanary is called for every event. As soon as all nodes have the new bundle's images, it gives the canary the new one: upgraded nodes
 // delete the old one.
 func (d *drilling) updateCanary(ctx context.Context, e event.Event) {
-	if e.Stage != "images" || e.Node != "" || e.Subject != "" || e.Kind != event.Done || d.Bundle == nil {
+	if e.Stage != "images" || e.Node != "" || e.Subject != "" || e.Kind != event.Done || d.fleet.Bundle == nil {
 		return
 	}
-	image := fleet.Payload(d.Bundle.Manifest()).Images[dnsDeployment].Ref
+	image := desired.Payload(d.fleet.Bundle.Manifest()).Images[dnsDeployment].Ref
 	if image == "" || image == d.canary.image {
 		return
 	}
 	d.watchers.Go(func() { // the sender of the event must not wait
 		defer exit.OnPanic()
-		client, err := d.AnyAPI(ctx)
+		client, err := d.fleet.AnyAPI(ctx)
 		if err == nil {
 			err = traffic.UseImage(ctx, client.Typed, image)
 		}
 		if err != nil {
-			d.Sink.Emit(event.Event{Kind: event.Warning, Message: "the canary keeps its old image, and may not start again on upgraded nodes: " + err.Error()})
+			d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: "the canary keeps its old image, and may not start again on upgraded nodes: " + err.Error()})
 		}
 	})
 }

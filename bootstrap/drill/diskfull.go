@@ -33,11 +33,11 @@ func DiskFull(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, e
 
 // chooseDisk chooses a follower: losing the leader is another drill.
 func chooseDisk(ctx context.Context, d *drilling) error {
-	leader, err := etcdLeader(ctx, d.Fleet)
+	leader, err := etcdLeader(ctx, d.fleet)
 	if err != nil {
 		return err
 	}
-	for _, m := range d.ControlPlanes() {
+	for _, m := range d.fleet.ControlPlanes() {
 		if m.Node.Name != d.Node && (d.Node != "" || m == leader) {
 			continue
 		}
@@ -49,7 +49,7 @@ func chooseDisk(ctx context.Context, d *drilling) error {
 		if !errors.Is(err, fleet.ErrUnfit) || d.Node != "" {
 			return err
 		}
-		d.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its disk is not filled: " + err.Error()})
+		d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its disk is not filled: " + err.Error()})
 	}
 	return fleet.Unfit("", "no control plane but etcd's leader has a file system of its own for "+layout.Etcd,
 		"mount one there that is only etcd's, up to 64 GiB: what else is on a shared one would suffer, and the kubelet would evict pods")
@@ -74,7 +74,7 @@ func guardDisk(ctx context.Context, m *fleet.Machine) error {
 }
 
 func fillDisk(ctx context.Context, d *drilling) error {
-	err := d.EachStage("fill", d.victims, func(m *fleet.Machine, _ event.Sink) error {
+	err := d.fleet.EachStage("fill", d.victims, func(m *fleet.Machine, _ event.Sink) error {
 		// If this program is killed, the machine frees the space by itself: always later than mendVictims would.
 		return m.Agent.Fill(ctx, node.Fill{For: fullWithin + d.For + 2*time.Minute})
 	})
@@ -84,14 +84,14 @@ func fillDisk(ctx context.Context, d *drilling) error {
 	d.rec.Broke("the disk of etcd's data was filled", false, fleet.Names(d.victims)...)
 	err = d.waitUntilFull(ctx)
 	if err == nil {
-		err = passTime(ctx, d.Fleet, "full", d.For)
+		err = passTime(ctx, d.fleet, "full", d.For)
 	}
 	return d.mendVictims(ctx, "empty", err)
 }
 
 // waitUntilFull waits until the victim's etcd has stopped for lack of space.
 func (d *drilling) waitUntilFull(ctx context.Context) error {
-	return d.EachStage("felt", d.victims, func(m *fleet.Machine, sink event.Sink) error {
+	return d.fleet.EachStage("felt", d.victims, func(m *fleet.Machine, sink event.Sink) error {
 		ctx, cancel := context.WithTimeout(ctx, fullWithin)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd stops for want of space", Node: m.Node.Name, Test: func(ctx context.Context) error {

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -46,16 +47,15 @@ func Upgrade(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, er
 	if err != nil {
 		return nil, err
 	}
-	if a.Change == nil {
+	if p.From == "" {
 		return nil, nothingToUpgrade(f.Cluster.Kubernetes)
 	}
-	others := *p
-	others.Programs = nil // the operator has agreed to the restarts
-	if risks := a.Risks(&others); len(risks) > 0 {
+	agreed := func(risk string) bool { return strings.HasPrefix(risk, apply.RestartRisk) }
+	if risks := slices.DeleteFunc(slices.Clone(p.Risks), agreed); len(risks) > 0 {
 		return nil, fmt.Errorf("the drill would do more than upgrade, so nothing was changed: %s. Apply these changes first",
 			strings.Join(risks, "; "))
 	}
-	about := report.Report{Drill: "upgrade", From: a.Change.From, To: a.Change.To}
+	about := report.Report{Drill: "upgrade", From: p.From, To: p.Kubernetes}
 	return underLoad(ctx, f, o, about, scenario{run: func(ctx context.Context, _ *drilling) error { return a.Run(ctx, p) }})
 }
 

@@ -82,7 +82,7 @@ func etcdLeader(ctx context.Context, f *fleet.Fleet) (*fleet.Machine, error) {
 // scenario so far: it is returned after mending.
 func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) error {
 	after := context.WithoutCancel(ctx)
-	mended := d.EachStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.Mend(after) })
+	mended := d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.Mend(after) })
 	d.rec.Mended()
 	if err := errors.Join(fault, mended); err != nil {
 		return err
@@ -92,8 +92,8 @@ func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) e
 
 // waitHealthy waits until these machines are healthy and their nodes Ready, and notes it in the report.
 func (d *drilling) waitHealthy(ctx context.Context, machines []*fleet.Machine) error {
-	err := d.EachStage("come back", machines, func(m *fleet.Machine, sink event.Sink) error {
-		ctx, cancel := d.Within(ctx)
+	err := d.fleet.EachStage("come back", machines, func(m *fleet.Machine, sink event.Sink) error {
+		ctx, cancel := d.fleet.Within(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, append(m.ReadyConditions(), wait.Condition{
 			Name: "the node is Ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.NodeReady(ctx) },

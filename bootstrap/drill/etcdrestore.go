@@ -20,34 +20,35 @@ func EtcdRestore(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report
 func restoreSnapshot(ctx context.Context, d *drilling) error {
 	// The member that gives the snapshot answers a linearizable read first: it has everything that was acknowledged until now.
 	kept := time.Now()
-	source := d.Beside(d.Sink)
+	source := d.fleet.Beside(d.fleet.Sink)
 	defer source.Disconnect()
 	taken, err := admin.Snapshot(ctx, source, admin.SnapshotOptions{})
 	if err != nil {
 		return err
 	}
-	if err := passTime(ctx, d.Fleet, "write on", d.For); err != nil {
+	if err := passTime(ctx, d.fleet, "write on", d.For); err != nil {
 		return err
 	}
-	target := d.Beside(event.SinkFunc(func(e event.Event) {
+	target := d.fleet.Beside(event.SinkFunc(func(e event.Event) {
 		switch {
 		case e.Node != "" || e.Subject != "":
 		case e.Stage == "stop" && e.Kind == event.Started:
-			d.rec.Broke("etcd went back to a snapshot", false, fleet.Names(d.ControlPlanes())...)
+			d.rec.Broke("etcd went back to a snapshot", false, fleet.Names(d.fleet.ControlPlanes())...)
 		case e.Stage == "stop-etcd" && e.Kind == event.Done:
 			d.api.Rewind(kept) // no API server answers now
 		}
-		d.Sink.Emit(e)
+		d.fleet.Sink.Emit(e)
 	}))
 	defer target.Disconnect()
 	restorer := restore.New(target, restore.Options{Path: taken.Path})
-	if _, err := restorer.Plan(ctx); err != nil {
+	p, err := restorer.Plan(ctx)
+	if err != nil {
 		return err
 	}
 	// An interruption from here on would leave the cluster half restored: finish first.
 	after := context.WithoutCancel(ctx)
-	if err := restorer.Run(after); err != nil {
+	if err := restorer.Run(after, p); err != nil {
 		return err
 	}
-	return d.waitHealthy(after, d.ControlPlanes())
+	return d.waitHealthy(after, d.fleet.ControlPlanes())
 }

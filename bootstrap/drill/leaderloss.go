@@ -12,12 +12,12 @@ import (
 func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	return drillEtcd(ctx, f, "leader-loss", 3, o, scenario{run: func(ctx context.Context, d *drilling) error {
 		// Looked up only now: the leader may have changed since the load began.
-		m, err := etcdLeader(ctx, d.Fleet)
+		m, err := etcdLeader(ctx, d.fleet)
 		if err != nil {
 			return err
 		}
 		only := []*fleet.Machine{m}
-		err = d.EachStage("kill", only, func(m *fleet.Machine, _ event.Sink) error {
+		err = d.fleet.EachStage("kill", only, func(m *fleet.Machine, _ event.Sink) error {
 			d.rec.Broke("etcd's leader was killed", false, m.Node.Name)
 			return m.Agent.Kill(ctx, "etcd")
 		})

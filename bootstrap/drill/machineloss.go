@@ -43,8 +43,8 @@ func chooseWorker(ctx context.Context, d *drilling) error {
 		return fleet.FlagErrorf("node", "the load goes through %s, since this machine does not reach the endpoint: name another",
 			d.Node)
 	}
-	d.victims = slices.DeleteFunc(slices.Clone(d.Machines), func(m *fleet.Machine) bool { return m.Node.Name != d.Node })
-	client, err := d.AnyAPI(ctx)
+	d.victims = slices.DeleteFunc(slices.Clone(d.fleet.Machines), func(m *fleet.Machine) bool { return m.Node.Name != d.Node })
+	client, err := d.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
@@ -52,12 +52,12 @@ func chooseWorker(ctx context.Context, d *drilling) error {
 	if err != nil {
 		return err
 	}
-	for _, m := range d.ControlPlanes() {
+	for _, m := range d.fleet.ControlPlanes() {
 		if err := m.Look(ctx); err != nil {
 			return err
 		}
 	}
-	if kube.Condition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable || fleet.IsCopy(d.Fleet) {
+	if kube.Condition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable || fleet.IsCopy(d.fleet) {
 		return fleet.Unfit(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC", "a drill breaks only what is whole: slipway status tells what is wrong")
 	}
 	_, err = power.Status(ctx, d.victims[0].Node)
@@ -67,7 +67,7 @@ func chooseWorker(ctx context.Context, d *drilling) error {
 func inService(n *corev1.Node) bool { return lost.Ready(n) == corev1.ConditionTrue && !lost.Is(n) }
 
 func cutPower(ctx context.Context, d *drilling) error {
-	client, err := d.AnyAPI(ctx)
+	client, err := d.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
@@ -118,13 +118,13 @@ func (d *drilling) victimServes(ctx context.Context, client *kube.Client) error 
 }
 
 func (d *drilling) switchVictim(ctx context.Context, stage string, to bmc.Power) error {
-	return d.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error { return power.Switch(ctx, d.Fleet, m.Node, to, sink) })
+	return d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error { return power.Switch(ctx, d.fleet, m.Node, to, sink) })
 }
 
 // await waits for one condition, in a stage of its own.
 func (d *drilling) await(ctx context.Context, stage, what string, test func(context.Context) error) error {
-	return d.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
-		ctx, cancel := d.Within(ctx)
+	return d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
+		ctx, cancel := d.fleet.Within(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: what, Node: m.Node.Name, Test: test})
 	})

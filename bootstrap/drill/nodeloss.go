@@ -33,13 +33,13 @@ func chooseNode(ctx context.Context, d *drilling) error {
 		return fleet.FlagErrorf("node", "%s is what the load goes through, since this machine does not reach the endpoint: name another",
 			via)
 	}
-	leader, err := etcdLeader(ctx, d.Fleet)
+	leader, err := etcdLeader(ctx, d.fleet)
 	if err != nil {
 		return err
 	}
 	var first *fleet.Machine
-	for _, m := range d.ControlPlanes() {
-		if m.Node.Name == via || d.Here == m.Node.Name {
+	for _, m := range d.fleet.ControlPlanes() {
+		if m.Node.Name == via || d.fleet.Here == m.Node.Name {
 			continue
 		}
 		if m.Node.Name == d.Node {
@@ -50,8 +50,8 @@ func chooseNode(ctx context.Context, d *drilling) error {
 			first = m
 		}
 	}
-	for _, m := range d.ControlPlanes() {
-		if m.Node.Name != via && d.Here != m.Node.Name && d.hasEndpoint(ctx, m) {
+	for _, m := range d.fleet.ControlPlanes() {
+		if m.Node.Name != via && d.fleet.Here != m.Node.Name && d.hasEndpoint(ctx, m) {
 			first = m
 		}
 	}
@@ -73,10 +73,10 @@ func (d *drilling) loadNode(ctx context.Context) string {
 
 // hasEndpoint reports whether m has the endpoint's address now.
 func (d *drilling) hasEndpoint(ctx context.Context, m *fleet.Machine) bool {
-	if d.Cluster.LoadBalancer.Kind != config.VIP || !d.Cluster.Endpoint.Addr().Is4() {
+	if d.fleet.Cluster.LoadBalancer.Kind != config.VIP || !d.fleet.Cluster.Endpoint.Addr().Is4() {
 		return false
 	}
-	return m.Host.Run(ctx, host.Command{Args: []string{"grep", "-qwF", d.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"}}) == nil
+	return m.Host.Run(ctx, host.Command{Args: []string{"grep", "-qwF", d.fleet.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"}}) == nil
 }
 
 // peer is the address that the SSH connection to m comes from, as m sees it, and the port on m.
@@ -105,21 +105,21 @@ func parsePeer(text string) (from netip.Addr, port uint16, err error) {
 }
 
 func cutOff(ctx context.Context, d *drilling) error {
-	err := d.EachStage("cut off", d.victims, func(m *fleet.Machine, _ event.Sink) error {
+	err := d.fleet.EachStage("cut off", d.victims, func(m *fleet.Machine, _ event.Sink) error {
 		from, port, err := peer(ctx, m)
 		if err != nil {
 			return err
 		}
 		// If this program is killed, the machine rejoins the network by itself.
 		s := node.Sever{Peer: from, Port: port, For: d.For + 30*time.Second}
-		if d.Cluster.LoadBalancer.Kind == config.VIP {
-			s.Address = d.Cluster.Endpoint.Addr()
+		if d.fleet.Cluster.LoadBalancer.Kind == config.VIP {
+			s.Address = d.fleet.Cluster.Endpoint.Addr()
 		}
 		d.rec.Broke("it was cut off the network", true, m.Node.Name)
 		return m.Agent.Sever(ctx, s)
 	})
 	if err == nil {
-		err = passTime(ctx, d.Fleet, "away", d.For)
+		err = passTime(ctx, d.fleet, "away", d.For)
 	}
 	return d.mendVictims(ctx, "plug in", err)
 }

@@ -32,14 +32,14 @@ func (d *drilling) startWatching(ctx context.Context) {
 	d.watchers.Go(func() {
 		defer exit.OnPanic()
 		if err := traffic.FollowNodes(ctx, d.access, d.rec); err != nil {
-			d.Sink.Emit(event.Event{Kind: event.Warning, Message: "nodes are not followed: " + err.Error()})
+			d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: "nodes are not followed: " + err.Error()})
 		}
 	})
-	if d.Cluster.LoadBalancer.Kind != config.VIP {
+	if d.fleet.Cluster.LoadBalancer.Kind != config.VIP {
 		return
 	}
 	holders := &holders{rec: d.rec, holds: map[string]bool{}}
-	for _, n := range d.Cluster.LoadBalancers() {
+	for _, n := range d.fleet.Cluster.LoadBalancers() {
 		i := slices.IndexFunc(d.connections, func(c *connection) bool { return c.m.Node.Name == n.Name })
 		d.watchers.Go(func() {
 			defer exit.OnPanic()
@@ -86,7 +86,7 @@ func (d *drilling) askLeader(ctx context.Context, c *connection, asked map[*conn
 	defer cancel()
 	client := asked[c]
 	if client == nil {
-		a := d.EtcdAccess(fleet.ClientURL(c.m.Node.Address), c.m.Node.Name)
+		a := d.fleet.EtcdAccess(fleet.ClientURL(c.m.Node.Address), c.m.Node.Name)
 		a.Dial = c.Dial
 		var err error
 		if client, err = etcd.Connect(a); err != nil {
@@ -137,8 +137,8 @@ const addressScript = `while :; do if grep -qwF "$0" "$1"; then echo 1; else ech
 
 // followAddress records whether one machine has the endpoint's address, until ctx ends.
 func (d *drilling) followAddress(ctx context.Context, c *connection, h *holders) {
-	address, table := d.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"
-	if a := d.Cluster.Endpoint.Addr(); a.Is6() {
+	address, table := d.fleet.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"
+	if a := d.fleet.Cluster.Endpoint.Addr(); a.Is6() {
 		address, table = fmt.Sprintf("%x", a.As16()), "/proc/net/if_inet6"
 	}
 	for ctx.Err() == nil {

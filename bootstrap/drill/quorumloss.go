@@ -27,7 +27,7 @@ func QuorumLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report,
 // chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its file: the lost members
 // join again by an apply, which would make those changes, too.
 func chooseMajority(ctx context.Context, d *drilling) error {
-	planner := d.Beside(d.Sink)
+	planner := d.fleet.Beside(d.fleet.Sink)
 	defer planner.Disconnect()
 	p, err := apply.New(planner, apply.Options{}).Plan(ctx)
 	if err != nil {
@@ -36,11 +36,11 @@ func chooseMajority(ctx context.Context, d *drilling) error {
 	if !p.Empty() {
 		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: slipway plan shows how they differ, slipway apply makes them agree")
 	}
-	leader, err := etcdLeader(ctx, d.Fleet)
+	leader, err := etcdLeader(ctx, d.fleet)
 	if err != nil {
 		return err
 	}
-	planes := d.ControlPlanes()
+	planes := d.fleet.ControlPlanes()
 	d.victims = []*fleet.Machine{leader}
 	for _, m := range slices.Backward(planes) {
 		if m != leader && len(d.victims) < len(planes)/2+1 {
@@ -56,14 +56,14 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 	aside := "drill-" + kept.UTC().Format("20060102T150405Z")
 	// An interruption from here on would leave the cluster without quorum: recover it first.
 	after := context.WithoutCancel(ctx)
-	err := d.EachStage("take away", d.victims, func(m *fleet.Machine, sink event.Sink) error {
+	err := d.fleet.EachStage("take away", d.victims, func(m *fleet.Machine, sink event.Sink) error {
 		if err := m.Agent.Kill(after, "etcd"); err != nil {
 			return err
 		}
 		if err := m.Agent.Halt(after, node.Halt{Pods: []string{"etcd", fleet.APIServerPod}, Aside: aside, Grace: fleet.StopGrace}, sink); err != nil {
 			return err
 		}
-		return admin.MoveDataAside(after, d.Fleet, m, sink)
+		return admin.MoveDataAside(after, d.fleet, m, sink)
 	})
 	if err != nil {
 		return err
@@ -75,12 +75,12 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 	if err := d.rejoin(after); err != nil {
 		return err
 	}
-	return d.waitHealthy(after, d.ControlPlanes())
+	return d.waitHealthy(after, d.fleet.ControlPlanes())
 }
 
 // recoverEtcd recovers etcd from a surviving member, as slipway etcd recover does.
 func (d *drilling) recoverEtcd(ctx context.Context) error {
-	f := d.Beside(d.Sink)
+	f := d.fleet.Beside(d.fleet.Sink)
 	defer f.Disconnect()
 	p, err := recovery.Plan(ctx, f, recovery.Options{})
 	if err != nil {
@@ -92,7 +92,7 @@ func (d *drilling) recoverEtcd(ctx context.Context) error {
 // rejoin lets the lost members join again, as slipway apply does.
 func (d *drilling) rejoin(ctx context.Context) error {
 	d.rec.Mended()
-	f := d.Beside(d.Sink)
+	f := d.fleet.Beside(d.fleet.Sink)
 	defer f.Disconnect()
 	a := apply.New(f, apply.Options{})
 	p, err := a.Plan(ctx)

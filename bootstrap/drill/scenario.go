@@ -26,7 +26,7 @@ type scenario struct {
 
 // drilling is a drill under way.
 type drilling struct {
-	*fleet.Fleet
+	fleet *fleet.Fleet
 	Options
 	scenario    scenario
 	victims     []*fleet.Machine // machines that the scenario breaks
@@ -45,7 +45,7 @@ const cleanUpTimeout = 3 * time.Minute
 // underLoad runs a scenario while clients send load, and reports what they saw. Once load has begun there is a report, also beside an error.
 // It removes its own objects from the cluster, also when it is interrupted.
 func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Report, s scenario) (*report.Report, error) {
-	d := &drilling{Fleet: f, Options: o, scenario: s}
+	d := &drilling{fleet: f, Options: o, scenario: s}
 	for _, m := range f.Machines {
 		d.connections = append(d.connections, &connection{m: m, connect: f.Dial})
 		about.Nodes = append(about.Nodes, report.Machine{Name: m.Node.Name, Role: string(m.Node.Role)})
@@ -102,10 +102,10 @@ func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Repo
 
 // prepare chooses the victims, lists the cluster's objects, and starts the canary in the drill's own namespace.
 func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
-	return d.Stage("prepare", func(sink event.Sink) error {
-		ctx, cancel := d.Within(ctx)
+	return d.fleet.Stage("prepare", func(sink event.Sink) error {
+		ctx, cancel := d.fleet.Within(ctx)
 		defer cancel()
-		client, err := d.AnyAPI(ctx)
+		client, err := d.fleet.AnyAPI(ctx)
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 		if d.canary.image, err = canaryImage(ctx, client); err != nil {
 			return err
 		}
-		d.canary.url, err = traffic.Settle(ctx, client.Typed, traffic.Canary{Image: d.canary.image, Replicas: traffic.CanaryReplicas, Anywhere: len(d.Cluster.Workers()) < 2, Not: d.avoidedNodes()})
+		d.canary.url, err = traffic.Settle(ctx, client.Typed, traffic.Canary{Image: d.canary.image, Replicas: traffic.CanaryReplicas, Anywhere: len(d.fleet.Cluster.Workers()) < 2, Not: d.avoidedNodes()})
 		if err != nil {
 			return err
 		}
@@ -148,12 +148,12 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 
 // cleanUp removes the objects that drills create in the cluster, also those of an earlier drill that was killed.
 func (d *drilling) cleanUp(ctx context.Context) error {
-	return d.Stage("clear", func(sink event.Sink) error {
+	return d.fleet.Stage("clear", func(sink event.Sink) error {
 		ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
 		defer cancel()
 		foreign := false
 		err := wait.Wait(ctx, sink, wait.Condition{Name: "nothing of a drill is in the cluster", Test: func(ctx context.Context) error {
-			client, err := d.AnyAPI(ctx)
+			client, err := d.fleet.AnyAPI(ctx)
 			if err != nil {
 				return err
 			}
@@ -175,7 +175,7 @@ func (d *drilling) calm(ctx context.Context, name string) error {
 	if d.Calm == 0 {
 		return nil
 	}
-	return passTime(ctx, d.Fleet, name, d.Calm)
+	return passTime(ctx, d.fleet, name, d.Calm)
 }
 
 // startLoad sends requests to the API and polls the canary, until ctx ends.

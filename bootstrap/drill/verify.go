@@ -3,6 +3,7 @@ package drill
 import (
 	"context"
 
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/drill/report"
@@ -17,8 +18,8 @@ type objects struct {
 
 // verify looks for all acknowledged writes and for the objects from before, and notes in the report what is missing.
 func (d *drilling) verify(ctx context.Context, about *report.Report) {
-	why := d.Stage("verify", func(event.Sink) error {
-		client, err := d.AnyAPI(ctx)
+	why := d.fleet.Stage("verify", func(event.Sink) error {
+		client, err := d.fleet.AnyAPI(ctx)
 		if err != nil {
 			return err
 		}
@@ -39,10 +40,10 @@ func (d *drilling) verify(ctx context.Context, about *report.Report) {
 
 // ownObjects lists the objects that an upgrade may change, by "Kind namespace/name". It is nil if the drill upgrades nothing.
 func (d *drilling) ownObjects() (map[string]bool, error) {
-	if d.Bundle == nil {
+	if d.fleet.Bundle == nil {
 		return nil, nil
 	}
-	objects, err := d.Input().Objects()
+	objects, err := desired.Input(d.fleet, nil).Objects()
 	if err != nil {
 		return nil, err
 	}

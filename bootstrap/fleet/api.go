@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/netip"
 
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -137,27 +136,4 @@ func (f *Fleet) Bare() bool {
 		}
 	}
 	return true
-}
-
-// NodeWishes is what the spec says of the nodes' objects.
-func (f *Fleet) NodeWishes() []kube.NodeWish {
-	in := f.Input()
-	var out []kube.NodeWish
-	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
-		wish := kube.NodeWish{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
-		for k, v := range m.Node.Labels {
-			wish.Labels[k] = v
-		}
-		wish.Labels[layout.RoleLabelPrefix+string(m.Node.Role)] = ""
-		if f.Cluster.Cloud == config.OwnCloud { // its controller sets these only once, and only on new Nodes
-			wish.ProviderID = components.ProviderID(f.Cluster, wish.Name)
-			for _, l := range config.CloudLabels() {
-				if value, ok := wish.Labels[l.Key]; ok {
-					wish.Labels[l.OldKey] = value
-				}
-			}
-		}
-		out = append(out, wish)
-	}
-	return out
 }

@@ -24,17 +24,3 @@ func BMCOf(n config.Node) (b bmc.BMC, err error) {
 	b.CA = string(ca)
 	return b, nil
 }
-
-// bmcs are those that the cloud controller needs, by node name. On a machine of the cluster there are none: the operator's files are not there.
-func bmcs(f *Fleet) (all map[string]bmc.BMC, err error) {
-	all = map[string]bmc.BMC{}
-	for _, n := range f.Cluster.Nodes {
-		if n.BMC == nil || n.Role == config.LoadBalancer || f.Here != "" {
-			continue
-		}
-		if all[n.Name], err = BMCOf(n); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
-}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -40,6 +41,37 @@ func (f *Fleet) Declare(nodes []config.Node) {
 		}
 		f.Machines = append(f.Machines, m)
 	}
+}
+
+// DeclareLocal makes the machine that this process runs on the fleet's only machine, as the node n.
+func (f *Fleet) DeclareLocal(n config.Node) *Machine {
+	m := f.NewMachine(n)
+	m.useLocal()
+	f.Machines = []*Machine{m}
+	return m
+}
+
+// DeclareLocalControlPlanes makes the declared control planes the fleet's machines, with the one that this process
+// runs on first, and returns that one. The others have only their API servers and etcd members.
+// It returns nil if this machine is not a declared control plane.
+func (f *Fleet) DeclareLocalControlPlanes() (self *Machine) {
+	f.Machines = nil
+	for _, n := range f.Cluster.ControlPlanes() {
+		m := f.NewMachine(n)
+		if n.Name == f.Here {
+			m.useLocal()
+			self, f.Machines = m, slices.Insert(f.Machines, 0, m)
+		} else {
+			m.Host = host.Beside(n.Name)
+			f.Machines = append(f.Machines, m)
+		}
+	}
+	return self
+}
+
+// Drop takes the machines for which unwanted returns true out of f.Machines. Their connections stay open.
+func (f *Fleet) Drop(unwanted func(*Machine) bool) {
+	f.Machines = slices.DeleteFunc(f.Machines, unwanted)
 }
 
 // connectAll connects to the machines that were not tried yet, and reads their owners.
@@ -173,15 +205,15 @@ func (m *Machine) run(ctx context.Context, c host.Command) error {
 	return m.Host.Run(ctx, c)
 }
 
-// UseThis makes m the very machine that this runs on.
-func (m *Machine) UseThis() { m.use(reported{host.NewLocal(), m.Node.Name, m.fleet.Sink}) }
+// useLocal connects m to the machine that this process runs on.
+func (m *Machine) useLocal() { m.use(reported{host.NewLocal(), m.Node.Name, m.fleet.Sink}) }
 
 // use makes h the way to m.
 func (m *Machine) use(h host.Host) {
 	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
 	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
-	if m.Node.Role == config.Worker {
-		m.Agent.Patience = m.fleet.WorkerPatience
+	if m.Node.Role == config.Worker && m.fleet.skipped.allowed { // one that hangs must not hold up the others
+		m.Agent.Patience = max(m.fleet.Patience(), time.Minute)
 	}
 	m.Agent.Owner = m.expectedOwner
 	m.Agent.Operation = func() node.Operation { return operationOn(m.fleet, m) }

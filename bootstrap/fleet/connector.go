@@ -20,11 +20,11 @@ type Connector interface {
 // ConnectEtcd returns a client of the member that a describes. The caller closes it.
 func (f *Fleet) ConnectEtcd(a etcd.Access) (*etcd.Client, error) { return f.connector().Etcd(a) }
 
-func (c *connections) connector() Connector {
-	if c.Connector != nil {
-		return c.Connector
+func (f *Fleet) connector() Connector {
+	if f.Connector != nil {
+		return f.Connector
 	}
-	return network{&c.ssh}
+	return network{&f.ssh}
 }
 
 // network is the Connector for real machines.

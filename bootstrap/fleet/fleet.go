@@ -1,5 +1,5 @@
-// Package fleet is the machines that a cluster's file declares, and the ways to them: SSH, the API servers and etcd's members.
-// It knows what a machine is and what it should be. It changes nothing but what one machine is told to do.
+// Package fleet connects to the machines of a cluster: over SSH, to their API servers and to their etcd members.
+// It observes machines and sends them requests. It does not decide what to change, or in which order.
 package fleet
 
 import (
@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -18,104 +17,85 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Fleet is the machines of one cluster while one command works on them. One goroutine uses it, but for what says otherwise. Close it.
+// Options configure a [Fleet]. The zero value locks the state directory and reaches all machines over SSH.
+type Options struct {
+	// Here is the name of the node that this process runs on, for commands that work without SSH. The other
+	// machines are then reached only through their API servers and etcd members.
+	Here string
+	// Timeout limits each wait. 0 means [DefaultTimeout].
+	Timeout time.Duration
+	// ReadOnly opens the state directory without locking it, so that another command may run at the same time.
+	ReadOnly bool
+	// KeysInMemory keeps the cluster's keys out of the state directory.
+	KeysInMemory bool
+	// BreakLock lets the command take the place of another operator's unfinished operation.
+	BreakLock bool
+	// ReplacesOriginal says that this restored copy has taken the place of its original for good.
+	ReplacesOriginal bool
+
+	// Connector opens connections. nil means SSH and TLS.
+	Connector Connector
+}
+
+// Fleet is the machines of one cluster and the connections to them, during one command. It is not safe for
+// concurrent use, unless a method says so. The caller must call [Fleet.Close].
 type Fleet struct {
 	Cluster *config.Cluster
 	Sink    event.Sink
-	Here    string        // name of the node that is this very machine; "" if all are reached over SSH
-	Timeout time.Duration // for each thing that is waited for; 0: five minutes
+	Options
 
 	// TrustedBundles starts as Cluster.TrustedBundles, and stays when a stored declaration replaces Cluster.
 	TrustedBundles []string
 
-	Binary agent.Binary
-	Bundle *bundle.Bundle
-	Dir    *statedir.Dir
-	Certs  *pki.Set
+	Binary agent.Binary   // the program that is sent to machines
+	Bundle *bundle.Bundle // nil until OpenBundle
+	Dir    *statedir.Dir  // nil if the command has no state directory
+	Certs  *pki.Set       // nil until the keys are loaded
 
-	Machines []*Machine // those that are declared
+	Machines []*Machine // the declared machines that the command works on
 	Former   []*Machine // control planes that were applied and are no longer declared
 
-	Work
-	connections
+	// KubeletAPI has the rights of this machine's kubelet. It is a worker's only client; nil elsewhere.
+	KubeletAPI *kube.Client
+
+	operation *Operation
+	skipped   skipped
+	ssh       host.Shared
+	peers     *agent.Peers
+	pinned    func() (*kube.Client, error) // the result of AnyAPI; nil if it searches
+	made      []*Machine                   // all that NewMachine has returned
+	closers   []func() error
 }
 
-// Work is what the command has found out and done so far, as far as others have to know it.
-type Work struct {
-	BreakLock  bool       // it ends what another operator has left unfinished
-	Copy       bool       // it restores the cluster, and the original may still run
-	Replaces   bool       // the operator says that the cluster has taken its original's place for good
-	TakingOver bool       // it takes over a cluster that kubeadm made, or goes on with that
-	Operation  *Operation // nil while it has no lock on the cluster
-	Snapshot   string     // of etcd, taken before anything was changed; "" for none
-
-	Entries map[string]components.EtcdEntry // how etcd members entered that were not there from the start, by node
-	Staying []config.Node                   // control planes that left the file and still run: the others' balancers know them until they are clean
-
-	SkipsWorkers bool // it goes on without workers that fall silent
-
-	skipped skipped
-	times   timings
-}
-
-// connections are those that Close ends.
-type connections struct {
-	Connector Connector // nil for SSH and TLS; set it before the first connection
-
-	KubeletAPI *kube.Client // a worker's only way to the cluster, with the rights of its own kubelet
-
-	WorkerPatience time.Duration // of the workers' agents that are made from now on
-
-	ssh    host.Shared
-	peers  *agent.Peers
-	pinned func() (*kube.Client, error) // what AnyAPI answers; nil if it searches
-	made   []*Machine                   // every machine that was ever spoken of
-	open   []func() error               // what else has to be closed
-}
-
-// OnClose lets Close end something, too.
-func (c *connections) OnClose(end func() error) { c.open = append(c.open, end) }
-
-// Open takes the cluster's state directory for this run alone, and opens its bundle.
-func Open(c *config.Cluster, sink event.Sink) (_ *Fleet, err error) {
-	r := &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink}
-	defer func() {
-		if err != nil {
-			r.Close()
-		}
-	}()
-	if r.Binary, err = agent.Self(); err != nil {
-		return nil, err
-	}
-	if r.Dir, err = statedir.Open(c.StateDir); err != nil {
-		return nil, err
-	}
-	return r, nil
-}
-
-// OpenHere is Open for a cluster of which the named node is this very machine.
-func OpenHere(node string) func(*config.Cluster, event.Sink) (*Fleet, error) {
-	return func(c *config.Cluster, sink event.Sink) (*Fleet, error) {
-		r, err := Open(c, sink)
-		if err == nil {
-			r.Here = node
-		}
-		return r, err
-	}
-}
-
-// View opens the cluster for looking only, also while another run is at work.
-func View(c *config.Cluster, sink event.Sink) (*Fleet, error) {
+// New returns a fleet without a state directory. It connects to nothing and does not open the bundle.
+func New(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	binary, err := agent.Self()
 	if err != nil {
 		return nil, err
 	}
-	dir, err := statedir.View(c.StateDir)
+	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Options: o, Binary: binary}, nil
+}
+
+// Open is like [New], but also opens the cluster's state directory. Unless o.ReadOnly is set, it fails while
+// another command has that directory.
+func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
+	f, err := New(c, sink, o)
 	if err != nil {
 		return nil, err
 	}
-	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Binary: binary, Dir: dir}, nil
+	if o.ReadOnly {
+		f.Dir, err = statedir.View(c.StateDir)
+	} else if f.Dir, err = statedir.Open(c.StateDir); err == nil {
+		f.Dir.KeysInMemory = o.KeysInMemory
+	}
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
 }
+
+// OnClose registers a function that [Fleet.Disconnect] calls. Its error is ignored.
+func (f *Fleet) OnClose(end func() error) { f.closers = append(f.closers, end) }
 
 // StoredCerts is the PKI as the state directory has it; the error is statedir.ErrEmpty where there is none.
 func (f *Fleet) StoredCerts() (*pki.Set, error) {
@@ -146,10 +126,7 @@ func (f *Fleet) OpenBundle() (err error) {
 // Beside is another run on the same cluster, under this one's lock, which tells sink what it does. It must be disconnected before this one
 // is closed.
 func (f *Fleet) Beside(sink event.Sink) *Fleet {
-	return &Fleet{
-		Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Here: f.Here, Timeout: f.Timeout, Binary: f.Binary, Dir: f.Dir,
-		connections: connections{Connector: f.Connector},
-	}
+	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options, Binary: f.Binary, Dir: f.Dir}
 }
 
 // Close ends connections and gives the state directory free.
@@ -162,7 +139,7 @@ func (f *Fleet) Close() {
 
 // Disconnect ends connections.
 func (f *Fleet) Disconnect() {
-	for _, end := range f.open {
+	for _, end := range f.closers {
 		_ = end() // every request has had its answer, and the files were only read
 	}
 	for _, m := range f.made {

@@ -29,18 +29,30 @@ func ReachFormer(ctx context.Context, f *Fleet) error {
 	return ReachSome(ctx, f, f.Former)
 }
 
-// FindFormer lists them.
+// FindFormer sets f.Former to the control planes that were applied and are no longer declared. It connects to none.
 func FindFormer(f *Fleet) error {
 	nodes, _, err := f.UndeclaredNodes()
-	if err != nil {
-		return err
-	}
+	f.DeclareFormer(slices.DeleteFunc(nodes, func(n config.Node) bool { return n.Role != config.ControlPlane }))
+	return err
+}
+
+// DeclareFormer sets f.Former to new machines for nodes.
+func (f *Fleet) DeclareFormer(nodes []config.Node) {
+	f.Former = nil
 	for _, n := range nodes {
-		if n.Role == config.ControlPlane {
-			f.Former = append(f.Former, f.NewMachine(n))
-		}
+		f.Former = append(f.Former, f.NewMachine(n))
 	}
-	return nil
+}
+
+// DropFormer takes the machines for which unwanted returns true out of f.Former, and disconnects from them.
+func (f *Fleet) DropFormer(unwanted func(*Machine) bool) {
+	f.Former = slices.DeleteFunc(f.Former, func(m *Machine) bool {
+		drop := unwanted(m)
+		if drop && m.Host != nil {
+			m.disconnect(nil)
+		}
+		return drop
+	})
 }
 
 // AllControlPlanes are all control planes that are declared, or were applied.

@@ -4,10 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/slipway/slipway/components"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/preflight"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
@@ -23,36 +20,14 @@ func Changed(machines []*Machine) []*Machine {
 	return out
 }
 
-// CompareAll is what machines differ by from what they are to be now.
-func CompareAll(ctx context.Context, f *Fleet) error {
-	in := f.Input()
-	return f.EachStage("diff", f.Machines, func(m *Machine, _ event.Sink) error { return m.compareWith(ctx, new(*in)) })
-}
-
-// Compare works out what m is to be, and how it differs.
-func (m *Machine) Compare(ctx context.Context) error {
-	return m.compareWith(ctx, m.fleet.Input())
-}
-
-// CompareJoined is compare on a machine of a cluster that is made by hand, whose workers' kubelets hold certificates of their own.
-func (m *Machine) CompareJoined(ctx context.Context) error {
-	in := m.fleet.Input()
-	in.Joined = m.Node.Role == config.Worker
-	return m.compareWith(ctx, in)
-}
-
-func (m *Machine) compareWith(ctx context.Context, in *components.Input) (err error) {
-	if m.State, err = m.fleet.StateOf(in, m.Node); err != nil {
-		return err
-	}
-	// One that was cut off is this cluster's already, and knows by itself whether it was another's before.
-	m.State.TakeOver = m.Taken || m.fleet.TakingOver && m.Facts.Cluster != ""
+// Diff sets m.State to wanted, and m.Changes to how the machine differs from it. It changes nothing on the machine.
+func (m *Machine) Diff(ctx context.Context, wanted node.State) error {
 	settled := m.settled
-	m.settled, m.Changes = "", nil
-	if digest, err := m.State.Digest(); err != nil || digest == settled {
-		return err
+	m.State, m.settled, m.Changes = wanted, "", nil
+	digest, err := wanted.Digest()
+	if err == nil && digest != settled {
+		m.Changes, err = m.Agent.Diff(ctx, wanted)
 	}
-	m.Changes, err = m.Agent.Diff(ctx, m.State)
 	return err
 }
 

@@ -33,10 +33,19 @@ func (o *Operation) Note() string {
 	return string(text)
 }
 
+// Operation returns the operation that holds the cluster's lock, or nil.
+func (f *Fleet) Operation() *Operation { return f.operation }
+
+// BeginOperation makes o part of every request that changes a machine, until end is called.
+func (f *Fleet) BeginOperation(o *Operation) (end func()) {
+	f.operation = o
+	return func() { f.operation = nil }
+}
+
 // operationOn is as part of what m is changed.
 func operationOn(f *Fleet, m *Machine) (o node.Operation) {
-	if f.Operation != nil {
-		o = f.Operation.Now()
+	if f.operation != nil {
+		o = f.operation.Now()
 		o.Kept = m.Kept
 	}
 	return o

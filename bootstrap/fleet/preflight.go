@@ -9,7 +9,6 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeflags"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 )
 
 // DraftName stands for the file in errors about what flags have made of it.
@@ -43,11 +42,11 @@ func FlagWarnings(r *Fleet) (out []string, err error) {
 	return out, nil
 }
 
-// Preflight stops at what forbids an apply, and puts warnings into the plan. Equal machines have equal
-// ones: each is told once, for all that it holds for.
-func Preflight(r *Fleet, p *plan.Plan) error {
+// Preflight checks the facts of the observed machines. The error lists all that forbids installing on them.
+// Each warning appears once, with the names of all machines that it is about.
+func Preflight(r *Fleet, observed []*Machine) (texts []string, err error) {
 	var machines []preflight.Machine
-	for _, m := range r.Machines {
+	for _, m := range observed {
 		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew, Needs: Needs(r, m), Taken: m.Taken})
 	}
 	var unfit []error
@@ -69,11 +68,10 @@ func Preflight(r *Fleet, p *plan.Plan) error {
 		about[text] = append(about[text], f.Node)
 	}
 	for _, text := range warnings {
-		p.Warnings = append(p.Warnings, strings.Join(about[text], ", ")+": "+text)
+		texts = append(texts, strings.Join(about[text], ", ")+": "+text)
 	}
 	old, err := FlagWarnings(r)
-	p.Warnings = append(p.Warnings, old...)
-	return errors.Join(append(unfit, err)...)
+	return append(texts, old...), errors.Join(append(unfit, err)...)
 }
 
 // Needs is the size of what the machine's role is sent, in bytes, on a machine that has none of it.

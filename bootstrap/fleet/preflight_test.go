@@ -9,29 +9,29 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
-	"github.com/slipway/slipway/internal/plan"
 )
 
 // TestPreflight: what forbids an apply is an error of its machine; what does not is a warning, told once.
 func TestPreflight(t *testing.T) {
-	r, p := fleettest.New(t), &plan.Plan{}
+	r := fleettest.New(t)
 	for _, m := range r.Machines {
 		m.Facts.Cgroup = 1
 	}
 	r.Machines[1].Facts.Swap = []string{"/swap"}
-	if err := fleet.Preflight(r, p); err != nil {
+	warnings, err := fleet.Preflight(r, r.Machines)
+	if err != nil {
 		t.Fatal(err)
 	}
 	want := []string{
 		"cp-1, w-1, lb-1: cgroup version 1 (boot with systemd.unified_cgroup_hierarchy=1; Kubernetes keeps version 1 alive but no longer improves it)",
 		"w-1: swap is on: /swap (apply turns it off and keeps it off over reboots; destroy turns it on again)",
 	}
-	if diff := cmp.Diff(want, p.Warnings); diff != "" {
+	if diff := cmp.Diff(want, warnings); diff != "" {
 		t.Error(diff)
 	}
 
 	r.Machines[0].Facts.Arch, r.Machines[1].Facts.DiskFree["/"] = "arm64", 0
-	err := fleet.Preflight(r, &plan.Plan{})
+	_, err = fleet.Preflight(r, r.Machines)
 	if !errors.Is(err, fleet.ErrUnfit) || err.Error() != "cp-1: architecture is arm64\nw-1: 0 MiB free below /, 512 MiB are needed" {
 		t.Errorf("%v", err)
 	}

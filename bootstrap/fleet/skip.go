@@ -13,9 +13,19 @@ import (
 
 // skipped are the machines that a run goes on without.
 type skipped struct {
-	mu  sync.Mutex
-	why map[string]error // by name
+	allowed bool // silent workers are skipped
+	mu      sync.Mutex
+	why     map[string]error // by name
 }
+
+// SkipSilentWorkers lets the command go on without workers that stop answering. Call it before connecting to them.
+func (f *Fleet) SkipSilentWorkers() { f.skipped.allowed = true }
+
+// RequireAllWorkers ends the effect of [Fleet.SkipSilentWorkers]. Workers that are skipped already stay so.
+func (f *Fleet) RequireAllWorkers() { f.skipped.allowed = false }
+
+// SkipsWorkers reports whether [Fleet.SkipSilentWorkers] is in effect.
+func (f *Fleet) SkipsWorkers() bool { return f.skipped.allowed }
 
 // Silent reports whether err says that a machine does not answer. A wrong host key or a refused login is no silence.
 func Silent(err error) bool {
@@ -42,7 +52,7 @@ func (m *Machine) Skipped() bool { return m.skipped.Load() }
 
 // skipIfSilent reports whether m is skipped because of err.
 func (m *Machine) skipIfSilent(err error) bool {
-	if m.fleet == nil || !m.fleet.SkipsWorkers || m.Node.Role != config.Worker || m.Host == nil {
+	if m.fleet == nil || !m.fleet.skipped.allowed || m.Node.Role != config.Worker || m.Host == nil {
 		return false
 	}
 	// The silence may be that of a control plane, through which the API is reached.

@@ -2,46 +2,51 @@ package fleet
 
 import (
 	"slices"
-	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// Stage runs one named part of the course and tells its beginning and end.
+// Stage calls do, and reports its beginning and its end as events of the named stage.
 func (f *Fleet) Stage(name string, do func(event.Sink) error) error {
-	if f.Operation != nil {
-		f.Operation.step.Store(&name)
+	if f.operation != nil {
+		f.operation.step.Store(&name)
 	}
-	sink, began := event.On(f.Sink, "", name), time.Now()
+	return report(event.On(f.Sink, "", name), do)
+}
+
+// EachStage calls do for all machines in parallel, as one stage. It leaves out skipped machines, and does nothing if
+// none is left. After [Fleet.SkipSilentWorkers], a worker that stops answering is skipped and causes no error.
+func (f *Fleet) EachStage(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
+	return f.eachStage(name, machines, true, do)
+}
+
+// EachStageStrict is like [Fleet.EachStage], but a worker that stops answering is an error.
+func (f *Fleet) EachStageStrict(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
+	return f.eachStage(name, machines, false, do)
+}
+
+func (f *Fleet) eachStage(name string, machines []*Machine, maySkip bool, do func(*Machine, event.Sink) error) error {
+	if machines = slices.DeleteFunc(slices.Clone(machines), (*Machine).Skipped); len(machines) == 0 {
+		return nil
+	}
+	return f.Stage(name, func(sink event.Sink) error {
+		return Each(machines, func(m *Machine) error {
+			err := report(event.On(sink, m.Node.Name, name), func(own event.Sink) error { return do(m, own) })
+			if maySkip && m.skipIfSilent(err) {
+				return nil
+			}
+			return err
+		})
+	})
+}
+
+// report calls do between the events Started and either Done or Failed.
+func report(sink event.Sink, do func(event.Sink) error) error {
 	sink.Emit(event.Event{Kind: event.Started})
 	if err := do(sink); err != nil {
 		sink.Emit(event.Event{Kind: event.Failed, Message: err.Error()})
 		return err
 	}
 	sink.Emit(event.Event{Kind: event.Done})
-	f.times.add(name, "", began)
 	return nil
-}
-
-// EachStage runs do on every machine in parallel as one stage, telling each machine's beginning and end.
-func (f *Fleet) EachStage(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
-	if machines = slices.DeleteFunc(slices.Clone(machines), (*Machine).Skipped); len(machines) == 0 {
-		return nil
-	}
-	return f.Stage(name, func(sink event.Sink) error {
-		return Each(machines, func(m *Machine) error {
-			own, began := event.On(sink, m.Node.Name, name), time.Now()
-			own.Emit(event.Event{Kind: event.Started, Time: time.Now()})
-			if err := do(m, own); err != nil {
-				own.Emit(event.Event{Kind: event.Failed, Message: err.Error()})
-				if m.skipIfSilent(err) {
-					return nil
-				}
-				return err
-			}
-			own.Emit(event.Event{Kind: event.Done})
-			f.times.add(name, m.Node.Name, began)
-			return nil
-		})
-	})
 }

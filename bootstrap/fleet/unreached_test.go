@@ -16,7 +16,7 @@ import (
 // TestNeverReached: requests to a machine without a connection fail with the reason, and it is not skipped.
 func TestNeverReached(t *testing.T) {
 	f := fleettest.New(t)
-	f.SkipsWorkers = true
+	f.SkipSilentWorkers()
 	silent := &host.UnreachableError{Host: "w-1", Phase: host.PhaseConnect, Err: errors.New("no route to host")}
 	plane, worker := f.Machines[0], f.Machines[1]
 	plane.Unreached = silent

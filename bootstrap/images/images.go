@@ -60,15 +60,13 @@ func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 		if err := fleet.ReachControlPlanes(ctx, f); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 			return err
 		}
-		f.Machines = nil
 	} else if err != nil {
 		return err
 	}
-	for _, n := range f.Cluster.Nodes {
-		if len(names) == 0 && n.Role != config.LoadBalancer || slices.Contains(names, n.Name) {
-			f.Machines = append(f.Machines, f.NewMachine(n))
-		}
-	}
+	f.Declare(nil) // the control planes that were reached get new connections
+	f.Declare(slices.DeleteFunc(slices.Clone(f.Cluster.Nodes), func(n config.Node) bool {
+		return n.Role == config.LoadBalancer || len(names) > 0 && !slices.Contains(names, n.Name)
+	}))
 	return f.EachStage("connect", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Reach(ctx) })
 }
 

@@ -29,7 +29,7 @@ func applied(t *testing.T) *fleet.Fleet {
 func TestViewOfNothing(t *testing.T) {
 	c := fleettest.New(t).Cluster
 	c.StateDir = filepath.Join(t.TempDir(), "none")
-	r, err := fleet.View(c, event.Discard)
+	r, err := fleet.Open(c, event.Discard, fleet.Options{ReadOnly: true})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,7 @@ func (s *suite) withImages(ctx context.Context, path, tests string, do func(vari
 	if err != nil {
 		return err
 	}
-	f, err := fleet.View(cluster, s.sink)
+	f, err := fleet.Open(cluster, s.sink, fleet.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}

@@ -24,7 +24,7 @@ func newApply() *cobra.Command {
 	var flags clusterFlags
 	var forget, dataLost, allowReuse []string
 	var overrule string
-	var takeOver, breakLock, replaces, yes, full bool
+	var takeOver, yes, full bool
 	cmd := &cobra.Command{
 		Use:   "apply [PLAN]",
 		Short: "Make the machines match the cluster file",
@@ -82,8 +82,8 @@ or a machine has changed since, or if somebody has applied since.`,
 				options.TakeOver, options.DataLost = takeOver || s.TakeOver, append(dataLost, s.DataLost...)
 				options.AllowReuse = append(allowReuse, s.AllowReuse...)
 				options.Overrule, options.Leaves = strconv.FormatInt(stored.Serial, 10), s.Leaves
-			} else if replaces {
-				if err := replaceOriginal(cmd, o, &flags, yes, breakLock); err != nil {
+			} else if flags.replacesOriginal {
+				if err := replaceOriginal(cmd, o, &flags, yes); err != nil {
 					return err
 				}
 			}
@@ -94,8 +94,7 @@ or a machine has changed since, or if somebody has applied since.`,
 			}
 			var feed live.Feed
 			for again := true; again; {
-				feed, err = follow(o, &flags, "apply", false, flags.open, func(r *fleet.Fleet) (err error) {
-					r.BreakLock, r.Replaces = breakLock, replaces
+				feed, err = follow(o, &flags, "apply", false, flags.options(), func(r *fleet.Fleet) (err error) {
 					a := apply.New(r, options)
 					if unchanged, err = applied(cmd.Context(), a, stored, may); err != nil {
 						return err
@@ -133,8 +132,8 @@ or a machine has changed since, or if somebody has applied since.`,
 	allowReuseFlag(cmd, &allowReuse)
 	dataLostFlag(cmd, &dataLost)
 	flags.completeNames(cmd, "data-lost", controlPlanes)
-	breakLockFlag(cmd, &breakLock)
-	replacesFlag(cmd, &replaces)
+	breakLockFlag(cmd, &flags.breakLock)
+	replacesFlag(cmd, &flags.replacesOriginal)
 	overruleFlag(cmd, &overrule)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&full, "full", false, "show every change of the plan before asking")
@@ -178,7 +177,7 @@ func applied(ctx context.Context, a *apply.Apply, stored *plan.Plan, may func(ri
 	if err := a.GuardReverts(p); err != nil {
 		return false, err
 	}
-	if risks := a.Risks(p); len(risks) > 0 && !may(risks) {
+	if risks := p.Risks; len(risks) > 0 && !may(risks) {
 		return false, &riskError{p, risks}
 	}
 	return p.Empty(), a.Run(ctx, p)
@@ -192,10 +191,10 @@ func incomplete(a *apply.Apply) error {
 }
 
 // replaceOriginal gives a restored copy the identity of its original, after a question.
-func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes, breakLock bool) error {
+func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes bool) error {
 	var name string
-	_, err := follow(o, flags, "apply", true, flags.open, func(r *fleet.Fleet) error {
-		name, r.BreakLock = r.Cluster.Name, breakLock
+	_, err := follow(o, flags, "apply", true, flags.options(), func(r *fleet.Fleet) error {
+		name = r.Cluster.Name
 		return apply.ReplaceOriginal(cmd.Context(), r, yes)
 	})
 	switch {
@@ -207,7 +206,7 @@ func replaceOriginal(cmd *cobra.Command, o *ui.Output, flags *clusterFlags, yes,
 	if err := agreed(cmd, name, "With --replaces-original, %v.\nType the cluster's name, %s, to go on: ", err, name); err != nil {
 		return err
 	}
-	return replaceOriginal(cmd, o, flags, true, breakLock)
+	return replaceOriginal(cmd, o, flags, true)
 }
 
 func replacesFlag(cmd *cobra.Command, replaces *bool) {

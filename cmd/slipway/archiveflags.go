@@ -58,11 +58,7 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 	if !needsCluster && len(f.identities) > 0 {
 		return coded(work(o))
 	}
-	open := viewHere
-	if f.exclusive {
-		open = aloneHere
-	}
-	return onClusterWith(cmd, &f.clusterFlags, open, func(r *fleet.Fleet) error {
+	return onClusterWith(cmd, &f.clusterFlags, !f.exclusive, func(r *fleet.Fleet) error {
 		f.reader.Fleet = r
 		return work(o)
 	})

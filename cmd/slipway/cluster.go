@@ -13,7 +13,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config"
@@ -23,14 +22,16 @@ import (
 
 // clusterFlags are those of every verb that reads the cluster's file.
 type clusterFlags struct {
-	file         string
-	named        func() bool // somebody chose the very file, and not one of that name in any folder
-	vars         map[string]string
-	varFiles     []string
-	trusted      trustFlag
-	timeout      time.Duration
-	keysInMemory bool
-	noSSHFiles   bool // SSH keys and known_hosts need not be there
+	file             string
+	named            func() bool // somebody chose the very file, and not one of that name in any folder
+	vars             map[string]string
+	varFiles         []string
+	trusted          trustFlag
+	timeout          time.Duration
+	keysInMemory     bool
+	breakLock        bool
+	replacesOriginal bool
+	noSSHFiles       bool // SSH keys and known_hosts need not be there
 }
 
 func (f *clusterFlags) add(cmd *cobra.Command) {
@@ -50,18 +51,14 @@ func (f *clusterFlags) addFile(cmd *cobra.Command) {
 	cmd.Args = pointToFile(cmd.Args)
 }
 
-// addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use f.open.
+// addKeysInMemory adds the flag of commands that would save the cluster's keys. They must use f.options.
 func (f *clusterFlags) addKeysInMemory(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&f.keysInMemory, "keys-in-memory", false, "read the cluster's keys from its control planes, and write none to the state directory")
 }
 
-// open is fleet.Open with the effect of --keys-in-memory.
-func (f *clusterFlags) open(c *config.Cluster, sink event.Sink) (*fleet.Fleet, error) {
-	r, err := fleet.Open(c, sink)
-	if err == nil {
-		r.Dir.KeysInMemory = f.keysInMemory
-	}
-	return r, err
+// options returns the options of a command that may change the cluster over SSH.
+func (f *clusterFlags) options() fleet.Options {
+	return fleet.Options{KeysInMemory: f.keysInMemory, BreakLock: f.breakLock, ReplacesOriginal: f.replacesOriginal}
 }
 
 func timeoutFlag(flags *pflag.FlagSet, timeout *time.Duration) {
@@ -106,32 +103,37 @@ func (f *clusterFlags) safe() error {
 	return nil // what else is wrong with it is told with the file
 }
 
-// opener is fleet.Open or fleet.View.
-type opener func(*config.Cluster, event.Sink) (*fleet.Fleet, error)
-
 // follow runs a verb's work on the cluster of the file under a live display, with its exit code by what went wrong.
-func follow(out *ui.Output, flags *clusterFlags, title string, query bool, open opener, work func(*fleet.Fleet) error) (live.Feed, error) {
+func follow(out *ui.Output, flags *clusterFlags, title string, query bool, options fleet.Options, work func(*fleet.Fleet) error) (live.Feed, error) {
 	c, err := flags.load()
 	if err != nil {
 		return nil, err
 	}
-	return followOn(out, c, flags.timeout, title, query, open, work)
+	return followOn(out, c, flags.timeout, title, query, options, work)
 }
 
 // followOn is follow for a cluster that was read already. The display is closed before anything else is written.
-func followOn(out *ui.Output, c *config.Cluster, timeout time.Duration, title string, query bool, open opener, work func(*fleet.Fleet) error) (live.Feed, error) {
+func followOn(out *ui.Output, c *config.Cluster, timeout time.Duration, title string, query bool, options fleet.Options, work func(*fleet.Fleet) error) (live.Feed, error) {
+	return followNodes(out, c, c.Nodes, timeout, title, query, options, work)
+}
+
+// followNodes is followOn with a display that shows only these nodes.
+func followNodes(
+	out *ui.Output, c *config.Cluster, nodes []config.Node, timeout time.Duration, title string, query bool,
+	options fleet.Options, work func(*fleet.Fleet) error,
+) (live.Feed, error) {
 	course := live.Course{Title: title + " " + c.Name, Query: query}
-	for _, n := range c.Nodes {
+	for _, n := range nodes {
 		course.Nodes = append(course.Nodes, n.Name)
 	}
 	feed := out.Follow(course)
 	defer feed.Close()
-	r, err := open(c, feed)
+	options.Timeout = timeout
+	r, err := fleet.Open(c, feed, options)
 	if err != nil {
 		return feed, err
 	}
 	defer r.Close()
-	r.Timeout = timeout
 	if _, err := journal.Inherit(r); err != nil {
 		return feed, err
 	}

@@ -13,7 +13,7 @@ import (
 
 func newDestroy() *cobra.Command {
 	var flags clusterFlags
-	var yes, breakLock bool
+	var yes bool
 	var how apply.Destruction
 	cmd := &cobra.Command{
 		Use:   "destroy",
@@ -44,7 +44,7 @@ network: they still have their certificates, and start their old programs again.
 			}
 			if !yes {
 				var targets []*fleet.Machine
-				_, err := followOn(o, c, flags.timeout, "destroy", true, fleet.Open, func(r *fleet.Fleet) (err error) {
+				_, err := followOn(o, c, flags.timeout, "destroy", true, fleet.Options{}, func(r *fleet.Fleet) (err error) {
 					targets, _, err = apply.FindTargets(cmd.Context(), r, how)
 					return err
 				})
@@ -57,8 +57,7 @@ network: they still have their certificates, and start their old programs again.
 				}
 			}
 			var moved string
-			feed, err := followOn(o, c, flags.timeout, "destroy", false, flags.open, func(r *fleet.Fleet) (err error) {
-				r.BreakLock = breakLock
+			feed, err := followOn(o, c, flags.timeout, "destroy", false, flags.options(), func(r *fleet.Fleet) (err error) {
 				moved, err = apply.Destroy(cmd.Context(), r, how)
 				return err
 			})
@@ -71,7 +70,7 @@ network: they still have their certificates, and start their old programs again.
 		},
 	}
 	flags.add(cmd)
-	breakLockFlag(cmd, &breakLock)
+	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
 	flags.addKeysInMemory(cmd)
 	cmd.Flags().BoolVar(&how.Purge, "purge", false, "delete etcd's data on the machines instead of moving it aside")

@@ -97,7 +97,7 @@ func (f *drillFlags) check() error {
 }
 
 // run has c drilled and shows the report, also that of a drill that ended early.
-func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, open opener, do func(*fleet.Fleet) (*report.Report, error)) (*report.Report, error) {
+func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, open fleet.Options, do func(*fleet.Fleet) (*report.Report, error)) (*report.Report, error) {
 	o, err := output(cmd)
 	if err != nil {
 		return nil, err

@@ -113,7 +113,7 @@ func newDrillEtcd(d etcdDrill) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, d.name, fleet.Open, func(r *fleet.Fleet) (*report.Report, error) { return d.do(cmd.Context(), r, flags.how) })
+			_, err = flags.run(cmd, c, d.name, fleet.Options{}, func(r *fleet.Fleet) (*report.Report, error) { return d.do(cmd.Context(), r, flags.how) })
 			return err
 		},
 	}

@@ -34,7 +34,7 @@ If it is interrupted, it switches the machine on first. If it is killed, run sli
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, cmd.Name(), fleet.Open, func(f *fleet.Fleet) (*report.Report, error) { return drill.MachineLoss(cmd.Context(), f, flags.how) })
+			_, err = flags.run(cmd, c, cmd.Name(), fleet.Options{}, func(f *fleet.Fleet) (*report.Report, error) { return drill.MachineLoss(cmd.Context(), f, flags.how) })
 			return err
 		},
 	}

@@ -47,7 +47,7 @@ or drill continues the upgrade.`,
 			if err != nil {
 				return err
 			}
-			report, err := flags.run(cmd, c, "upgrade", fleet.Open, func(r *fleet.Fleet) (*report.Report, error) { return drill.Upgrade(cmd.Context(), r, flags.how) })
+			report, err := flags.run(cmd, c, "upgrade", fleet.Options{}, func(r *fleet.Fleet) (*report.Report, error) { return drill.Upgrade(cmd.Context(), r, flags.how) })
 			if report == nil || report.Failure != "" || file.Kubernetes == to {
 				return err
 			}

@@ -35,7 +35,7 @@ Exit code 0 if every goal is met, 7 if one was missed.`,
 			if err != nil {
 				return err
 			}
-			_, err = flags.run(cmd, c, "watch", fleet.View, func(r *fleet.Fleet) (*report.Report, error) { return drill.Watch(cmd.Context(), r, flags.how, long) })
+			_, err = flags.run(cmd, c, "watch", fleet.Options{ReadOnly: true}, func(r *fleet.Fleet) (*report.Report, error) { return drill.Watch(cmd.Context(), r, flags.how, long) })
 			return err
 		},
 	}

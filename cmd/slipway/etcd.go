@@ -4,8 +4,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/ui"
 )
 
@@ -58,13 +56,9 @@ func onEtcd(cmd *cobra.Command, flags *clusterFlags, title string, view bool, wo
 	if err != nil {
 		return err
 	}
-	open := viewHere(here)
-	if !view {
-		open = aloneHere(here)
-	}
-	control := *c
-	control.Nodes = c.ControlPlanes() // the display shows no others: they have no part in this
-	_, err = followOn(o, &control, flags.timeout, "etcd "+title, true, func(_ *config.Cluster, sink event.Sink) (*fleet.Fleet, error) { return open(c, sink) }, work)
+	open := fleet.Options{Here: here, ReadOnly: view}
+	// The display shows only the control planes: the other nodes have no part in this.
+	_, err = followNodes(o, c, c.ControlPlanes(), flags.timeout, "etcd "+title, true, open, work)
 	return err
 }
 
@@ -83,15 +77,4 @@ func toldEtcd[T any](cmd *cobra.Command, flags *clusterFlags, title string, view
 		return err
 	}
 	return tell(o, done)
-}
-
-// aloneHere is fleet.Open on the machine that here names, or on none.
-func aloneHere(here string) opener {
-	return func(c *config.Cluster, sink event.Sink) (*fleet.Fleet, error) {
-		r, err := fleet.Open(c, sink)
-		if err == nil {
-			r.Here = here
-		}
-		return r, err
-	}
 }

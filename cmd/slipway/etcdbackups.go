@@ -74,7 +74,7 @@ The exit code is 0 even if some archives are damaged.`,
 			}
 			open := viewHere(here)
 			if replaces != "" {
-				open = aloneHere(here)
+				open = fleet.Options{Here: here}
 			}
 			_, err = followOn(o, c, flags.timeout, "backups", true, open, func(r *fleet.Fleet) (err error) {
 				if list, err = backup.List(cmd.Context(), r, whole); err != nil || replaces == "" {

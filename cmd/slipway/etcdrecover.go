@@ -18,7 +18,7 @@ import (
 
 func newEtcdRecover() *cobra.Command {
 	var flags clusterFlags
-	var yes, abandon, breakLock bool
+	var yes, abandon bool
 	var how recovery.Options
 	cmd := &cobra.Command{
 		Use:   "recover",
@@ -66,7 +66,7 @@ accepts connections.`,
 			if err != nil {
 				return err
 			}
-			open := opener(fleet.OpenHere(here))
+			open := fleet.Options{Here: here, BreakLock: flags.breakLock && !abandon}
 			follow := func(query bool, work func(*fleet.Fleet) error) (live.Feed, error) {
 				return followOn(o, c, flags.timeout, "etcd recover", query, open, work)
 			}
@@ -98,7 +98,6 @@ accepts connections.`,
 				if err != nil {
 					return err
 				}
-				r.BreakLock = breakLock
 				return recovery.Recover(cmd.Context(), r, now)
 			})
 			if err != nil {
@@ -110,7 +109,7 @@ accepts connections.`,
 		},
 	}
 	flags.add(cmd)
-	breakLockFlag(cmd, &breakLock)
+	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
 	cmd.Flags().BoolVar(&abandon, "abandon", false, "cancel an interrupted recovery because the lost machines have come back")
 	cmd.Flags().StringSliceVar(&how.Gone, "gone", nil, "control planes whose etcd data is lost for good, even if the machine answers; in a cluster made by hand: all other control planes")

@@ -10,7 +10,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -32,33 +31,24 @@ func (f *clusterFlags) which(cmd *cobra.Command) (c *config.Cluster, here string
 	return own, here, nil
 }
 
-// viewHere is fleet.View on the machine that here names, or on none.
-func viewHere(here string) opener {
-	return func(c *config.Cluster, sink event.Sink) (*fleet.Fleet, error) {
-		r, err := fleet.View(c, sink)
-		if err == nil {
-			r.Here = here
-		}
-		return r, err
-	}
-}
+// viewHere returns the options of a command that only reads, on the machine that here names, or on none.
+func viewHere(here string) fleet.Options { return fleet.Options{Here: here, ReadOnly: true} }
 
 // onCluster runs a short query on the cluster that -f names, or else on the one that this machine keeps.
 func onCluster(cmd *cobra.Command, flags *clusterFlags, work func(*fleet.Fleet) error) error {
-	return onClusterWith(cmd, flags, viewHere, work)
+	return onClusterWith(cmd, flags, true, work)
 }
 
-// onClusterWith is onCluster with viewHere or aloneHere as open.
-func onClusterWith(cmd *cobra.Command, flags *clusterFlags, open func(here string) opener, work func(*fleet.Fleet) error) error {
+// onClusterWith is onCluster for a command that locks the state directory, unless readOnly is set.
+func onClusterWith(cmd *cobra.Command, flags *clusterFlags, readOnly bool, work func(*fleet.Fleet) error) error {
 	c, here, err := flags.which(cmd)
 	if err != nil {
 		return err
 	}
-	r, err := open(here)(c, logOf(cmd).orDiscard())
+	r, err := fleet.Open(c, logOf(cmd).orDiscard(), fleet.Options{Here: here, ReadOnly: readOnly, Timeout: flags.timeout})
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	r.Timeout = flags.timeout
 	return coded(work(r))
 }

@@ -83,7 +83,7 @@ func confirmImageRemoval(cmd *cobra.Command, flags *clusterFlags, names, nodes [
 		return err
 	}
 	var cluster, list string
-	_, err = follow(o, flags, "image list", true, fleet.View, func(f *fleet.Fleet) error {
+	_, err = follow(o, flags, "image list", true, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) error {
 		held, err := images.Find(cmd.Context(), f, names, nodes)
 		for _, i := range held {
 			list += "  " + i.Ref + " on " + strings.Join(i.Nodes, ", ") + "\n"
@@ -104,7 +104,7 @@ func toldImages(cmd *cobra.Command, flags *clusterFlags, done string, work func(
 		return err
 	}
 	var refs []string
-	if _, err = follow(o, flags, "image", false, fleet.View, func(f *fleet.Fleet) (err error) {
+	if _, err = follow(o, flags, "image", false, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) (err error) {
 		refs, err = work(f)
 		return err
 	}); err != nil {
@@ -133,7 +133,7 @@ disk fills: it is from the cluster's bundle, or it was loaded.`,
 				return err
 			}
 			var held []images.Held
-			if _, err = follow(o, &flags, "image list", true, fleet.View, func(f *fleet.Fleet) (err error) {
+			if _, err = follow(o, &flags, "image list", true, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) (err error) {
 				held, err = images.List(cmd.Context(), f, nodes)
 				return err
 			}); err != nil {

@@ -78,7 +78,7 @@ run slipway reset.`,
 				warnOfAddresses(o, c.Nodes[0])
 			}
 			unchanged := false
-			feed, err := followOn(o, c, timeout, "init", false, fleet.OpenHere(c.Nodes[0].Name), func(r *fleet.Fleet) (err error) {
+			feed, err := followOn(o, c, timeout, "init", false, fleet.Options{Here: c.Nodes[0].Name}, func(r *fleet.Fleet) (err error) {
 				unchanged, err = applied(cmd.Context(), apply.New(r, apply.Options{}), nil, anyRisk)
 				return err
 			})
@@ -135,8 +135,8 @@ func warnOfAddresses(o *ui.Output, n config.Node) {
 // inviteOnce prints how other machines join the cluster that was begun on this one, unless that was done before: what it
 // printed then is still good.
 func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout time.Duration) error {
-	here := viewHere(c.Nodes[0].Name)
-	asked, err := here(c, event.Discard)
+	here := fleet.Options{Here: c.Nodes[0].Name, ReadOnly: true, Timeout: timeout}
+	asked, err := fleet.Open(c, event.Discard, here)
 	if err != nil {
 		return err
 	}
@@ -144,12 +144,11 @@ func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout tim
 	if opened, err := join.Opened(ctx, asked); err != nil || opened {
 		return err
 	}
-	r, err := here(c, event.Discard)
+	r, err := fleet.Open(c, event.Discard, here)
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	r.Timeout = timeout
 	several := c.LoadBalancer.Kind != config.Direct
 	t, err := join.CreateToken(ctx, r, join.TicketOptions{Description: "printed by slipway init", Lifetime: join.TokenLifetime, ControlPlane: several})
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/internal/ui/live"
 )
@@ -44,7 +43,7 @@ Resetting the last control plane destroys the cluster.`,
 				}
 			}
 			feed := o.Follow(live.Course{Title: "reset " + name})
-			err = coded(join.Reset(cmd.Context(), &fleet.Fleet{Sink: feed}, how))
+			err = coded(join.Reset(cmd.Context(), feed, how))
 			feed.Close()
 			if err != nil {
 				return err

@@ -19,7 +19,7 @@ import (
 
 func newRestore() *cobra.Command {
 	var flags clusterFlags
-	var yes, breakLock, replaces, abandon bool
+	var yes, abandon bool
 	var from restore.Options
 	var objects objectFlags
 	var here hereFlags
@@ -101,7 +101,6 @@ slipway restore and slipway etcd restore are the same command.`,
 			if !yes {
 				var p *restore.Plan
 				_, err := followOn(o, c, flags.timeout, "restore", true, open, func(r *fleet.Fleet) (err error) {
-					r.BreakLock, r.Replaces = breakLock, replaces
 					p, err = restore.New(r, from).Plan(cmd.Context())
 					return err
 				})
@@ -118,12 +117,11 @@ slipway restore and slipway etcd restore are the same command.`,
 			}
 			var p *restore.Plan
 			feed, err := followOn(o, c, flags.timeout, "restore", false, open, func(r *fleet.Fleet) (err error) {
-				r.BreakLock, r.Replaces = breakLock, replaces
 				back := restore.New(r, from)
 				if p, err = back.Plan(cmd.Context()); err != nil {
 					return err
 				}
-				return back.Run(cmd.Context())
+				return back.Run(cmd.Context(), p)
 			})
 			if err != nil {
 				return err
@@ -137,7 +135,7 @@ slipway restore and slipway etcd restore are the same command.`,
 				if here.on {
 					o.Note("That command needs a cluster file, which slipway export writes.")
 				}
-			} else if p.Copy && !replaces && (len(c.AddressPools) > 0 || c.HasBMCs()) {
+			} else if p.Copy && !flags.replacesOriginal && (len(c.AddressPools) > 0 || c.HasBMCs()) {
 				o.Note("The addresses of its Services are not announced and no BMC is used, since this may be a copy. Once it has taken the old cluster's place for good: slipway apply --replaces-original")
 			}
 			if c.Backup != nil {
@@ -147,8 +145,8 @@ slipway restore and slipway etcd restore are the same command.`,
 		},
 	}
 	flags.add(cmd)
-	breakLockFlag(cmd, &breakLock)
-	replacesFlag(cmd, &replaces)
+	breakLockFlag(cmd, &flags.breakLock)
+	replacesFlag(cmd, &flags.replacesOriginal)
 	overruleFlag(cmd, &from.Overrule)
 	flags.addKeysInMemory(cmd)
 	objects.add(cmd)
@@ -171,7 +169,7 @@ func abandonRestore(cmd *cobra.Command, o *ui.Output, flags *clusterFlags) error
 	if err != nil {
 		return err
 	}
-	if _, err := followOn(o, c, flags.timeout, "restore --abandon", false, fleet.OpenHere(here), func(r *fleet.Fleet) error { return restore.Abandon(cmd.Context(), r) }); err != nil {
+	if _, err := followOn(o, c, flags.timeout, "restore --abandon", false, fleet.Options{Here: here}, func(r *fleet.Fleet) error { return restore.Abandon(cmd.Context(), r) }); err != nil {
 		return err
 	}
 	o.Note("The restore is forgotten, and the cluster stays as it is. slipway plan shows whether it is as declared.")

@@ -33,7 +33,7 @@ func (h *hereFlags) add(cmd *cobra.Command) {
 }
 
 // target is the cluster of the file, or the one that this machine itself is to be alone, and how it is opened.
-func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*config.Cluster, opener, error) {
+func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*config.Cluster, fleet.Options, error) {
 	if !h.on && !cmd.Flags().Changed("file") {
 		_, _, err := declaration.Own()
 		h.on = err == nil || !errors.Is(err, fs.ErrNotExist)
@@ -41,34 +41,34 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	if !h.on {
 		for _, name := range []string{"node-name", "address", "kubernetes", "bundle"} {
 			if cmd.Flags().Changed(name) {
-				return nil, nil, &exitError{exit.Input, errors.New("--" + name + " is for a restore on this very machine, with --here; else the file says it")}
+				return nil, fleet.Options{}, &exitError{exit.Input, errors.New("--" + name + " is for a restore on this very machine, with --here; else the file says it")}
 			}
 		}
 		c, err := file.load()
 		if _, missing := os.Stat(file.file); err != nil && !cmd.Flags().Changed("file") && errors.Is(missing, fs.ErrNotExist) {
-			return nil, nil, &exitError{exit.Input, errors.New(file.file + " is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here")}
+			return nil, fleet.Options{}, &exitError{exit.Input, errors.New(file.file + " is not here: name the cluster's file with -f, or restore on this very machine, as the only control plane, with --here")}
 		}
-		return c, file.open, err
+		return c, file.options(), err
 	}
 	if err := needRoot("restore"); err != nil {
-		return nil, nil, err
+		return nil, fleet.Options{}, err
 	}
 	var err error
 	if h.Bundle, err = absolute(h.Bundle); err != nil {
-		return nil, nil, err
+		return nil, fleet.Options{}, err
 	}
 	h.Archive = from.Path
 	c, here, others, err := h.Cluster()
 	if err != nil {
-		return nil, nil, coded(err)
+		return nil, fleet.Options{}, coded(err)
 	}
 	remembered, err := declaration.TrustedBundles()
 	if err != nil {
-		return nil, nil, err
+		return nil, fleet.Options{}, err
 	}
 	c.TrustedBundles = file.trusted.plus(remembered)
 	from.Others = others
-	return c, opener(fleet.OpenHere(here)), nil
+	return c, fleet.Options{Here: here, BreakLock: file.breakLock, ReplacesOriginal: file.replacesOriginal}, nil
 }
 
 // note says how it goes on where other machines joined by themselves.

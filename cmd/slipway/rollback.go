@@ -13,7 +13,7 @@ import (
 
 func newRollback() *cobra.Command {
 	var flags clusterFlags
-	var yes, full, breakLock bool
+	var yes, full bool
 	var bundle, overrule string
 	cmd := &cobra.Command{
 		Use:   "rollback",
@@ -52,14 +52,13 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 			var p *plan.Plan
 			var from, to string
 			if !yes {
-				_, err = followOn(o, c, flags.timeout, "rollback", true, flags.open, func(r *fleet.Fleet) (err error) {
-					r.BreakLock = breakLock
+				_, err = followOn(o, c, flags.timeout, "rollback", true, flags.options(), func(r *fleet.Fleet) (err error) {
 					back := apply.New(r, apply.Options{TakeBack: true, Overrule: overrule})
 					p, err = back.Plan(cmd.Context())
 					if err != nil {
 						return err
 					}
-					from, to = back.TakesBack()
+					from, to = p.From, p.Kubernetes
 					return back.GuardReverts(p)
 				})
 				if err != nil {
@@ -72,14 +71,13 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 					return err
 				}
 			}
-			feed, err := followOn(o, c, flags.timeout, "rollback", false, flags.open, func(r *fleet.Fleet) error {
-				r.BreakLock = breakLock
+			feed, err := followOn(o, c, flags.timeout, "rollback", false, flags.options(), func(r *fleet.Fleet) error {
 				back := apply.New(r, apply.Options{TakeBack: true, Overrule: overrule})
 				p, err := back.Plan(cmd.Context())
 				if err != nil {
 					return err
 				}
-				from, to = back.TakesBack()
+				from, to = p.From, p.Kubernetes
 				return back.Run(cmd.Context(), p)
 			})
 			if err != nil {
@@ -91,7 +89,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 		},
 	}
 	flags.add(cmd)
-	breakLockFlag(cmd, &breakLock)
+	breakLockFlag(cmd, &flags.breakLock)
 	yesFlag(cmd, &yes)
 	overruleFlag(cmd, &overrule)
 	flags.addKeysInMemory(cmd)

@@ -100,11 +100,11 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 			o.Note("If you have to run this again, add: --from %s", past.Archive)
 		}
 		feed := o.Follow(live.Course{Title: "undelete", Query: true})
-		err = f.apply(ctx, p, client, feed)
+		snapshot, err := f.apply(ctx, p, client, feed)
 		if feed.Close(); err != nil {
 			return err
 		}
-		if snapshot := f.reader.Fleet.Snapshot; snapshot != "" {
+		if snapshot != "" {
 			o.Note("What the cluster held before is in %s", snapshot)
 		}
 		u.Objects, u.Applied = p.Recoveries(), true
@@ -120,8 +120,8 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 	return nil
 }
 
-// apply carries out p. With --overwrite it holds the cluster's lock, and takes a snapshot of etcd first.
-func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kube.Client, sink event.Sink) error {
+// apply carries out p. With --overwrite it holds the cluster's lock, takes a snapshot of etcd first, and returns its path.
+func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kube.Client, sink event.Sink) (snapshot string, err error) {
 	write := func(ctx context.Context) error {
 		if err := p.Apply(ctx, client, sink); err != nil {
 			return fmt.Errorf("%w: run it again to finish", err)
@@ -129,18 +129,19 @@ func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kub
 		return nil
 	}
 	if !f.overwrite {
-		return write(ctx)
+		return "", write(ctx)
 	}
 	r := f.reader.Fleet
 	defer func(was event.Sink) { r.Sink = was }(r.Sink)
 	r.Sink = sink
 	if err := fleet.Each(r.Machines, func(m *fleet.Machine) error { return m.Ask(ctx, node.Ask{}) }); err != nil {
-		return err
+		return "", err
 	}
-	return lock.Alone(ctx, r, "undelete", func(ctx context.Context) error {
-		if err := admin.RequireSnapshot(ctx, r, admin.BeforeUndelete); err != nil {
+	err = lock.Alone(ctx, r, "undelete", func(ctx context.Context) (err error) {
+		if snapshot, err = admin.RequireSnapshot(ctx, r, admin.BeforeUndelete); err != nil {
 			return err
 		}
 		return write(ctx)
 	})
+	return snapshot, err
 }

@@ -60,7 +60,7 @@ machine is unfit.`,
 			if p == nil {
 				err = showPossible(o, possible)
 			} else {
-				pending = len(p.Course) > 0
+				pending = len(p.Steps) > 0
 				err = o.Plan(p, full)
 			}
 			if err != nil || !pending {

@@ -1,5 +1,5 @@
-// Package plan holds what would be done, as data: which changes on which node, in which stages,
-// and nothing that could do them. A Plan can be printed, stored and compared.
+// Package plan describes what a command would do: the changes of each node and object, and the steps that make them.
+// A [Plan] can be printed, stored and compared. Only the process that made a plan can run its steps.
 package plan
 
 import (
@@ -25,7 +25,8 @@ type Plan struct {
 	Manifests  []Object  `json:"manifests,omitempty"` // of the user's manifests
 	From       string    `json:"from,omitempty"`      // version of Kubernetes that the cluster leaves
 	Programs   []Program `json:"programs,omitempty"`  // that run already, and whose image or flags change
-	Course     []Stage   `json:"course,omitempty"`    // of a change of version, in its order
+	Steps      []Step    `json:"course,omitempty"`    // what apply runs, in this order
+	Risks      []string  `json:"risks,omitempty"`     // what the operator must agree to first, as sentences
 	Members    []Member  `json:"members,omitempty"`   // what becomes of etcd's members, in its order
 	Skipped    []string  `json:"skipped,omitempty"`   // machines that do not answer
 	Warnings   []string  `json:"warnings,omitempty"`
@@ -58,14 +59,6 @@ type Member struct {
 	Does      string `json:"does"`
 	Voters    int    `json:"voters"`
 	Tolerates int    `json:"tolerates"` // failures of voters that etcd survives
-}
-
-// Stage is one step of a change of version, on one node or several at once.
-type Stage struct {
-	Name     string   `json:"name"`
-	Nodes    []string `json:"nodes,omitempty"`
-	Does     string   `json:"does"`
-	Estimate float64  `json:"estimateSeconds,omitempty"` // as measured before; 0: never measured
 }
 
 // Node is what would change on one machine.

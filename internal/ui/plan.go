@@ -50,7 +50,7 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 
 // course is the order of a change of version.
 func (w *planWriter) course(p *plan.Plan) {
-	if len(p.Course) == 0 {
+	if len(p.Steps) == 0 {
 		return
 	}
 	head := "In this order"
@@ -60,19 +60,19 @@ func (w *planWriter) course(p *plan.Plan) {
 	w.printf("\n%s\n", w.Bold.Render(head))
 	var whole time.Duration
 	var rows [][]string
-	for i, stage := range p.Course {
+	for i, stage := range p.Steps {
 		rows = append(rows, []string{fmt.Sprintf("%d.", i+1), stage.Name, look.Clean(strings.Join(stage.Nodes, ", ")), look.Clean(stage.Does), about(stage)})
 		whole += time.Duration(stage.Estimate * float64(time.Second))
 	}
-	w.WriteString(w.Table([]string{"", "stage", "nodes", "what", "takes"}, rows))
+	w.WriteString(w.Table([]string{"", "step", "nodes", "what", "takes"}, rows))
 	// A stage that never ran here may be the longest, so a sum without it would mislead.
-	if !slices.ContainsFunc(p.Course, func(s plan.Stage) bool { return s.Estimate == 0 }) {
+	if !slices.ContainsFunc(p.Steps, func(s plan.Step) bool { return s.Estimate == 0 }) {
 		w.printf("%s\n", w.Dim.Render("About "+whole.Round(time.Second).String()+" in all, as measured on this cluster."))
 	}
 }
 
 // about is how long a stage took when it was last measured.
-func about(s plan.Stage) string {
+func about(s plan.Step) string {
 	if s.Estimate == 0 {
 		return ""
 	}

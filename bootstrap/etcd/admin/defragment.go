@@ -44,36 +44,38 @@ func unhealthyError(name string, err error) error {
 
 // Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it has handed over its
 // leadership. It refuses unless all voters are healthy. If it is interrupted, it can be run again.
-func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) ([]status.Defragmented, error) {
+// snapshot is the path of the snapshot that was taken first, or "".
+func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) (done []status.Defragmented, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "defragment")
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	alarms, err := q.alarms(ctx)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	for _, a := range alarms {
 		if a.Kind == corrupt {
-			return nil, exit.New(exit.Failed, "alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is mended",
+			return nil, "", exit.New(exit.Failed, "alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is mended",
 				corruptRemedy)
 		}
 	}
 	return defragmentAll(ctx, f, q, how)
 }
 
-func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how DefragmentOptions) ([]status.Defragmented, error) {
+func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how DefragmentOptions) (done []status.Defragmented, snapshot string, err error) {
 	if err := q.allHealthy(); err != nil {
-		return nil, err
+		return nil, "", err
 	}
-	order, done := q.HealthyVoters(), []status.Defragmented{}
+	order := q.HealthyVoters()
+	done = []status.Defragmented{}
 	worth := func(e *Member) bool { return how.worthIt(e.seen.DBSize, e.seen.DBSizeInUse) }
 	if !how.NoSnapshot && slices.ContainsFunc(order, worth) { // it rewrites the only copy that a member has
-		if _, err := SnapshotFirstFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
-			return nil, err
+		if snapshot, err = SnapshotFirstFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
+			return nil, "", err
 		}
 	}
-	err := lock.Alone(ctx, f, "etcd defrag", func(ctx context.Context) error {
+	err = lock.Alone(ctx, f, "etcd defrag", func(ctx context.Context) error {
 		return f.Stage("defragment", func(sink event.Sink) error {
 			for _, e := range order {
 				one, err := defragmentOne(ctx, f, q, e, how, event.On(sink, e.name(), "defragment"))
@@ -85,7 +87,7 @@ func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how Defragme
 			return nil
 		})
 	})
-	return done, err
+	return done, snapshot, err
 }
 
 // allHealthy returns an error for each voter that is not healthy.

@@ -44,12 +44,9 @@ func (e *SnapshotError) Remedy() string {
 }
 
 // SnapshotFirst takes a snapshot of etcd before a risky change and returns its path in the state directory. before is one of the words
-// above. It is taken once per command: a second call returns the same path. If no member votes, it emits a warning and returns "". An
+// above. If no member votes, it emits a warning and returns "". An
 // error means that there is a quorum but no snapshot; nothing was changed yet.
 func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
-	if f.Snapshot != "" {
-		return f.Snapshot, nil
-	}
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
 	if err := ctx.Err(); err != nil {
 		return "", context.Cause(ctx)
@@ -62,16 +59,12 @@ func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path str
 }
 
 // RequireSnapshot is SnapshotFirst for a change that needs a quorum. If no member votes, it returns an error.
-func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) error {
-	if f.Snapshot != "" {
-		return nil
-	}
+func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
 	if len(q.HealthyVoters()) == 0 {
-		return fmt.Errorf("no member of etcd votes, so no snapshot could be taken, and nothing was changed: %w", why)
+		return "", fmt.Errorf("no member of etcd votes, so no snapshot could be taken, and nothing was changed: %w", why)
 	}
-	_, err := SnapshotFirstFrom(ctx, f, q, before, "")
-	return err
+	return SnapshotFirstFrom(ctx, f, q, before, "")
 }
 
 // ConnectMembers connects to the members on the given machines and checks whether they vote. The error says why some do not.
@@ -106,11 +99,8 @@ func (e *Member) CheckVote(ctx context.Context) error {
 
 // SnapshotFirstFrom is SnapshotFirst from members that are connected already. It then deletes the oldest of these snapshots. skip ends
 // the remedy of a *SnapshotError: how to go on without a snapshot.
-func SnapshotFirstFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, skip string) (string, error) {
-	if f.Snapshot != "" {
-		return f.Snapshot, nil
-	}
-	err := f.Stage("snapshot", func(sink event.Sink) error {
+func SnapshotFirstFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, skip string) (saved string, err error) {
+	err = f.Stage("snapshot", func(sink event.Sink) error {
 		path, err := fleet.KeptPath(f, "", "snapshots", SnapshotName(time.Now(), before), false)
 		if err != nil {
 			return err
@@ -120,9 +110,9 @@ func SnapshotFirstFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, 
 			return &SnapshotError{filepath.Dir(path), err, skip}
 		}
 		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot", Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
-		f.Snapshot = path
+		saved = path
 		deleteOlder(f, path, sink)
 		return nil
 	})
-	return f.Snapshot, err
+	return saved, err
 }

@@ -16,25 +16,25 @@ import (
 // RecoverSpace makes an etcd that ran out of space accept writes again. It takes a snapshot unless noSnapshot is set, compacts the
 // history, defragments the members one by one, clears the alarms and tries a write. If it is interrupted, it can be run again. See
 // https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota
-func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) ([]status.Defragmented, error) {
+// snapshot is the path of the snapshot that was taken first, or "".
+func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []status.Defragmented, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "recover space")
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if err := q.allHealthy(); err != nil { // or members could not be defragmented, after history is gone
-		return nil, err
+		return nil, "", err
 	}
 	if !noSnapshot {
-		if _, err := SnapshotFirstFrom(ctx, f, q, beforeSpace, noSnapshotHint); err != nil {
-			return nil, err
+		if snapshot, err = SnapshotFirstFrom(ctx, f, q, beforeSpace, noSnapshotHint); err != nil {
+			return nil, "", err
 		}
 	}
-	var done []status.Defragmented
 	err = lock.Alone(ctx, f, "etcd alarm recover", func(ctx context.Context) (err error) {
 		done, err = makeRoom(ctx, f, q)
 		return err
 	})
-	return done, err
+	return done, snapshot, err
 }
 
 func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.Defragmented, error) {
@@ -42,7 +42,7 @@ func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.Defragm
 	if err != nil {
 		return nil, err
 	}
-	done, err := defragmentAll(ctx, f, q, DefragmentOptions{All: true, NoSnapshot: true})
+	done, _, err := defragmentAll(ctx, f, q, DefragmentOptions{All: true, NoSnapshot: true})
 	if err != nil {
 		return done, err
 	}

@@ -58,7 +58,7 @@ func TestEtcdVerbs(t *testing.T) {
 		t.Errorf("left behind: %v", left)
 	}
 
-	if done, err := Defragment(ctx, l.On(), DefragmentOptions{Threshold: 0.3, Least: 100 << 20}); err != nil || len(done) != 3 || done[0].Skipped == "" {
+	if done, _, err := Defragment(ctx, l.On(), DefragmentOptions{Threshold: 0.3, Least: 100 << 20}); err != nil || len(done) != 3 || done[0].Skipped == "" {
 		t.Errorf("not worth it, and done: %+v, %v", done, err)
 	}
 	if kept := takenBefore(l, beforeDefrag); len(kept) > 0 {
@@ -83,7 +83,7 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 	if alarms, err := Alarms(ctx, l.On()); err != nil || len(alarms) == 0 || alarms[0].Kind != nospace {
 		t.Fatalf("%+v, %v", alarms, err)
 	}
-	done, err := RecoverSpace(ctx, l.On(), false)
+	done, snapshot, err := RecoverSpace(ctx, l.On(), false)
 	if err != nil || len(done) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
@@ -95,7 +95,9 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 	if alarms, err := Alarms(ctx, l.On()); err != nil || len(alarms) != 0 {
 		t.Errorf("%+v, %v", alarms, err)
 	}
-	keptOne(l, beforeSpace)
+	if want := keptOne(l, beforeSpace); snapshot != want {
+		t.Errorf("got snapshot %q, want %q", snapshot, want)
+	}
 	if kept := takenBefore(l, beforeDefrag); len(kept) > 0 {
 		t.Errorf("one act took two snapshots: %v", kept)
 	}
@@ -118,7 +120,7 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	}
 	l.Stop("cp-3")
 	doubtsOf(ctx, l, "cp-3")
-	if _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); exit.Node(err) != "cp-3" || !strings.Contains(err.Error(), "member is not healthy") {
+	if _, _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); exit.Node(err) != "cp-3" || !strings.Contains(err.Error(), "member is not healthy") {
 		t.Errorf("defragmented without cp-3: %v", err)
 	}
 	// Those that remain would be two voters of which one is healthy.
@@ -147,8 +149,8 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	}
 	for name, do := range map[string]func() error{
 		"remove":  func() error { _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-2"}); return err },
-		"defrag":  func() error { _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); return err },
-		"recover": func() error { _, err := RecoverSpace(ctx, l.On(), false); return err },
+		"defrag":  func() error { _, _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); return err },
+		"recover": func() error { _, _, err := RecoverSpace(ctx, l.On(), false); return err },
 		"alarms":  func() error { _, err := Alarms(ctx, l.On()); return err },
 	} {
 		if err := do(); exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), "1 of 2 members answer, and 2 must") {

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/store"
 	"github.com/slipway/slipway/internal/statedir"
@@ -70,7 +71,7 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 	if b == nil {
 		return list, nil
 	}
-	f.Machines = slices.DeleteFunc(f.Machines, (*fleet.Machine).Elsewhere)
+	f.Drop((*fleet.Machine).Elsewhere)
 	var mu sync.Mutex
 	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told in the list
 		var found []schedule.Listed
@@ -109,7 +110,7 @@ func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, whole bool
 // bucket is the object store of the backup block.
 func bucket(f *fleet.Fleet) (store.Store, error) {
 	s3 := f.Cluster.Backup.S3
-	known, err := f.ObjectStore()
+	known, err := desired.ObjectStore(f.Cluster)
 	if err != nil {
 		return nil, err
 	}

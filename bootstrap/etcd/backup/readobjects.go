@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -110,7 +109,7 @@ func Reach(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	}
 	unreached := fleet.Unreached(f)
-	if f.Machines = slices.DeleteFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) == 0 {
+	if f.Drop(func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) == 0 {
 		return unreached
 	}
 	if err != nil {

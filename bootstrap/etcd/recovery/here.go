@@ -29,11 +29,7 @@ func reachHere(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) erro
 			return err
 		}
 		others, err := othersHere(ctx, f, self, kept)
-		for _, n := range others {
-			if n.Address != self.Node.Address {
-				f.Former = append(f.Former, f.NewMachine(n))
-			}
-		}
+		f.DeclareFormer(slices.DeleteFunc(others, func(n config.Node) bool { return n.Address == self.Node.Address }))
 		return err
 	})
 }

@@ -37,14 +37,14 @@ func (how Options) patience() time.Duration {
 // Plan checks whether etcd has lost its quorum for good, and chooses the member to recover from. It changes nothing. An unfinished
 // recovery is returned with GoesOn set.
 func Plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
-	p, err := plan(ctx, f, how)
+	p, err := findSurvivor(ctx, f, how)
 	if err != nil {
 		return nil, err
 	}
 	return p, guardHere(ctx, f, p, how.Gone)
 }
 
-func plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
+func findSurvivor(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
 	kept, begun, err := openRecovery(ctx, f, how.Gone)
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
@@ -19,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // Recover makes a cluster from the one surviving member that Plan chose. It keeps a snapshot of the survivor's data, stops the other
@@ -26,53 +28,52 @@ import (
 // server there. The cluster keeps its identity. Its data says that the others were removed, so an old member that starts again learns
 // this and stops. If it is interrupted, it continues when it is run again.
 func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return lock.Alone(ctx, f, "etcd recover", func(ctx context.Context) error { return recoverFrom(ctx, f, p) })
+	return lock.Alone(ctx, f, "etcd recover", func(ctx context.Context) error {
+		if err := lock.KeepOnMachines(ctx, f); err != nil {
+			return err
+		}
+		return step.Run(ctx, f, Steps(f, p))
+	})
 }
 
-func recoverFrom(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	if err := lock.KeepOnMachines(ctx, f); err != nil {
-		return err
-	}
-	m := planeOf(f, p.Survivor)
-	if err := keepSurvivor(ctx, f, m, p); err != nil {
-		return err
-	}
-	if err := guardLost(ctx, f, p); err != nil {
-		return err
-	}
-	if err := keepManifests(ctx, f, m, p); err != nil {
-		return err
-	}
-	var others []*fleet.Machine
-	for _, o := range f.AllControlPlanes() {
-		if o != m && o.Host != nil && o.Facts.Cluster == f.Certs.ClusterID() {
-			others = append(others, o)
-		}
-	}
-	err := f.EachStage("fence", others, func(o *fleet.Machine, sink event.Sink) error { return admin.MoveDataAside(ctx, f, o, sink) })
-	if err != nil {
-		return err
-	}
-	only := []*fleet.Machine{m}
-	if err := f.EachStage("stop", only, func(m *fleet.Machine, sink event.Sink) error {
-		return m.StopPods(ctx, sink, fleet.APIServerPod, "etcd")
-	}); err != nil {
-		return err
-	}
-	if err := f.EachStage("recover", only, func(m *fleet.Machine, sink event.Sink) error { return makeOnly(ctx, f, m, p, sink) }); err != nil {
-		return err
-	}
-	if err := f.EachStage("start", only, func(m *fleet.Machine, sink event.Sink) error { return startAlone(ctx, f, m, p, sink) }); err != nil {
-		return err
-	}
-	return finishRecovery(ctx, f, p)
+// Steps returns the steps of the recovery p, in their order. [Plan] must have returned p for the same fleet.
+func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
+	survivor := planeOf(f, p.Survivor)
+	only := []*fleet.Machine{survivor}
+	others := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
+		return m == survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
+	})
+	return slices.Concat(
+		step.If(!p.GoesOn, slices.Concat(
+			step.New("snapshot", "its data is copied to the state directory",
+				func(ctx context.Context) error { return keepSurvivor(ctx, f, survivor, p) }, p.Survivor),
+			step.New("quorum", "the lost members are looked for once more",
+				func(ctx context.Context) error { return guardLost(ctx, f, p) }),
+			step.New("journal", "the recovery is noted; other commands are refused until it ends",
+				func(ctx context.Context) error { return keepManifests(ctx, f, survivor, p) }),
+		)),
+		step.OnMachines(f, "fence", "etcd and API server stop, and the data is moved aside", others,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return admin.MoveDataAside(ctx, f, m, sink)
+			}),
+		step.OnMachines(f, "stop", "etcd and API server stop", only,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return m.StopPods(ctx, sink, fleet.APIServerPod, "etcd")
+			}),
+		step.OnMachines(f, "recover", "its member becomes the only one", only,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return makeOnly(ctx, f, m, p, sink)
+			}),
+		step.OnMachines(f, "start", "etcd and API server start", only,
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+				return startAlone(ctx, f, m, p, sink)
+			}),
+		step.New("finish", "the recovery is recorded", func(ctx context.Context) error { return finishRecovery(ctx, f, p) }),
+	)
 }
 
 // guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken minutes.
 func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	if p.GoesOn { // without a snapshot
-		return nil
-	}
 	return f.Stage("quorum", func(event.Sink) error {
 		if _, err := guardLeader(ctx, f); err != nil {
 			return err
@@ -93,9 +94,6 @@ func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 
 // keepManifests records the recovery together with the survivor's manifests, before they are removed.
 func keepManifests(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
-	if p.GoesOn {
-		return nil
-	}
 	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
 	if err != nil {
 		return fleet.NodeError(m.Node.Name, err)
@@ -160,18 +158,18 @@ func waitAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event
 
 // finishRecovery deletes the entries of the other members, which will join as new ones, and the record of the recovery.
 func finishRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	if _, err := f.Dir.Get(journal.MembersFile, &f.Entries); err != nil {
+	entries := membership.Entries{}
+	if _, err := f.Dir.Get(journal.MembersFile, &entries); err != nil {
 		return err
 	}
-	kept, known := f.Entries[p.Survivor]
-	f.Entries = map[string]components.EtcdEntry{}
-	if known {
-		f.Entries[p.Survivor] = kept
+	kept := membership.Entries{}
+	if entry, known := entries[p.Survivor]; known {
+		kept[p.Survivor] = entry
 	}
-	if err := membership.SaveEntries(f); err != nil {
+	if err := membership.SaveEntries(f.Dir, kept); err != nil {
 		return err
 	}
-	if err := record.Amend(ctx, f, nil, "etcd recover", record.Amendment{Members: f.Entries}); err != nil {
+	if err := record.Amend(ctx, f, nil, "etcd recover", record.Amendment{Members: kept}); err != nil {
 		fleet.Warn(f.Sink, err.Error()) // the cluster serves, and an unfinished recovery would block its repair
 	}
 	return f.Dir.Drop(journal.RecoveryFile)

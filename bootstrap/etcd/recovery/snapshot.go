@@ -14,9 +14,6 @@ import (
 // keepSurvivor saves a snapshot of the survivor's data in the state directory. If that fails, the recovery goes on: the data itself is
 // kept on the survivor, too.
 func keepSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
-	if p.GoesOn {
-		return nil
-	}
 	return f.Stage("snapshot", func(sink event.Sink) error {
 		path, err := fleet.KeptPath(f, "", "snapshots", admin.SnapshotName(time.Now(), admin.BeforeRecover), false)
 		if err != nil {

@@ -103,7 +103,11 @@ func TestHalfRecovered(t *testing.T) {
 	if err := finishRecovery(t.Context(), r, p); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(map[string]components.EtcdEntry{"cp-1": first}, r.Entries); diff != "" {
+	var entries map[string]components.EtcdEntry
+	if _, err := r.Dir.Get(journal.MembersFile, &entries); err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff(map[string]components.EtcdEntry{"cp-1": first}, entries); diff != "" {
 		t.Error(diff)
 	}
 	if err := journal.GuardRecovery(r); err != nil {

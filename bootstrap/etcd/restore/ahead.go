@@ -7,20 +7,23 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// sendAhead sends machines what they will need while the cluster still runs, so that it stands still for a shorter time.
-func sendAhead(ctx context.Context, f *fleet.Fleet) error {
+// aheadSteps returns the steps that give machines what they will need while the cluster still runs. They shorten the outage.
+func aheadSteps(f *fleet.Fleet) []plan.Step {
 	changed := fleet.Changed(f.Machines)
-	if err := install.Send(ctx, f, changed); err != nil {
-		return err
-	}
 	ready := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool { return m.Node.Role == config.Worker && m.Facts.Cluster == "" })
-	return install.TakeImages(ctx, f, ready, ahead)
+	return slices.Concat(
+		install.SendStep(f, changed),
+		step.If(len(ready) > 0, step.New("images", "images and etcd's tools are installed, which disturbs nothing",
+			func(ctx context.Context) error { return install.TakeImages(ctx, f, ready, ahead) }, fleet.Names(ready)...)),
+	)
 }
 
 // ahead is the part of m's State that can be installed without disturbing anything. On a machine in use, these are images and etcd's tools,

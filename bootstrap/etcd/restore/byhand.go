@@ -57,7 +57,7 @@ func keepHere(f *fleet.Fleet, journaled bool) error {
 
 // archivedPlanes lists the control planes in the archive: its etcd members, and those that its cluster file declares.
 func (r *Restore) archivedPlanes() ([]config.Node, error) {
-	archived, err := r.source.cluster(r.Cluster.Kubernetes)
+	archived, err := r.source.cluster(r.fleet.Cluster.Kubernetes)
 	if err != nil || archived == nil {
 		return r.source.members, err
 	}
@@ -66,10 +66,10 @@ func (r *Restore) archivedPlanes() ([]config.Node, error) {
 
 // wasHere reports whether the control plane of that name is this machine, or had its address.
 func (r *Restore) wasHere(name string) (bool, error) {
-	if r.Declares(name) {
+	if r.fleet.Declares(name) {
 		return true, nil
 	}
 	archived, err := r.archivedPlanes()
-	self := r.Cluster.Nodes[0].Address
+	self := r.fleet.Cluster.Nodes[0].Address
 	return slices.ContainsFunc(archived, func(n config.Node) bool { return n.Name == name && n.Address == self }), err
 }

@@ -17,22 +17,22 @@ import (
 // control planes that still have them. It issues what new machines lack, and saves nothing yet.
 func (r *Restore) findCerts(ctx context.Context) (err error) {
 	known := true
-	r.Certs, err = r.StoredCerts()
+	r.fleet.Certs, err = r.fleet.StoredCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
-		r.Certs, known, err = r.lostCerts(ctx)
+		r.fleet.Certs, known, err = r.lostCerts(ctx)
 	} else if err == nil {
-		err = guardSameKeys(r.source, r.Certs, r.Dir.Path())
+		err = guardSameKeys(r.source, r.fleet.Certs, r.fleet.Dir.Path())
 	}
 	if err != nil {
 		return err
 	}
-	if err := guardCluster(r.source, r.Certs); err != nil {
+	if err := guardCluster(r.source, r.fleet.Certs); err != nil {
 		return err
 	}
 	if err := r.guardSigned(known); err != nil {
 		return err
 	}
-	_, err = r.Certs.Ensure(r.Cluster, time.Now())
+	_, err = r.fleet.Certs.Ensure(r.fleet.Cluster, time.Now())
 	return err
 }
 
@@ -40,7 +40,7 @@ func (r *Restore) findCerts(ctx context.Context) (err error) {
 // authority: one that only the archive has may be forged.
 func (r *Restore) lostCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
 	s := r.source
-	found, err := fleet.FetchKeys(ctx, r.Fleet, false)
+	found, err := fleet.FetchKeys(ctx, r.fleet, false)
 	switch {
 	case s.secrets != nil: // damaged keys on the machines are replaced
 		if certs, err = pki.Rebuild(map[string]map[string][]byte{s.node: s.secrets}); err != nil {
@@ -49,7 +49,7 @@ func (r *Restore) lostCerts(ctx context.Context) (certs *pki.Set, known bool, er
 	case err != nil:
 		return nil, false, err
 	case found == nil && s.name == "":
-		return nil, false, exit.New(exit.Input, r.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
+		return nil, false, exit.New(exit.Input, r.fleet.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
 			"restore an archive, or bring the state directory back")
 	case found == nil:
 		return nil, false, exit.New(exit.Input, "the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
@@ -63,7 +63,7 @@ func (r *Restore) lostCerts(ctx context.Context) (certs *pki.Set, known bool, er
 			"restore another one, and find out who can write to where it lay")
 	}
 	id := s.id
-	if known && !r.Bare() || id == "" { // the machines may be a copy, or another cluster
+	if known && !r.fleet.Bare() || id == "" { // the machines may be a copy, or another cluster
 		id = found.ClusterID()
 	}
 	return certs, known, certs.SetClusterID(id)

@@ -32,23 +32,16 @@ func (r *Restore) findFormer(ctx context.Context) error {
 	if err := r.guardGone(candidates); err != nil {
 		return err
 	}
-	for _, n := range candidates {
-		r.Former = append(r.Former, r.NewMachine(n))
-	}
-	if err := r.EachStage("former", r.Former, func(m *fleet.Machine, _ event.Sink) error { return r.judgeFormer(ctx, m) }); err != nil {
+	r.fleet.DeclareFormer(candidates)
+	if err := r.fleet.EachStage("former", r.fleet.Former, func(m *fleet.Machine, _ event.Sink) error { return r.judgeFormer(ctx, m) }); err != nil {
 		return err
 	}
-	r.Former = slices.DeleteFunc(r.Former, func(f *fleet.Machine) bool {
-		other := f.Host != nil && f.Facts.Cluster != r.Certs.ClusterID() // it was reset, or is in another cluster by now
-		if other {
-			_ = f.Host.Close() // nothing was written that could be lost
-			f.Host = nil
-		}
-		return other
+	r.fleet.DropFormer(func(m *fleet.Machine) bool { // it was reset, or is in another cluster by now
+		return m.Host != nil && m.Facts.Cluster != r.fleet.Certs.ClusterID()
 	})
 	j := &r.journal
 	j.Former = nil
-	for _, f := range r.Former {
+	for _, f := range r.fleet.Former {
 		j.Former = append(j.Former, journal.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
 	}
 	return nil
@@ -57,12 +50,12 @@ func (r *Restore) findFormer(ctx context.Context) error {
 // formerCandidates lists nodes that may be former machines. It knows them from the state directory, or if that is empty from the archive; from
 // etcd members that still answer; and from etcd manifests on the machines.
 func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
-	known, err := r.Dir.Nodes()
+	known, err := r.fleet.Dir.Nodes()
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case r.Here != "": // a machine of a cluster made by hand may know nothing of the others
+	case r.fleet.Here != "": // a machine of a cluster made by hand may know nothing of the others
 		archived, err := r.archivedPlanes()
 		if err != nil {
 			return nil, err
@@ -74,9 +67,9 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 	var out []config.Node
 	add := func(n config.Node) {
 		at := func(o config.Node) bool { return o.Address == n.Address }
-		if (n.Role == config.ControlPlane || r.Declares(n.Name)) && !slices.ContainsFunc(r.Cluster.Nodes, at) && !slices.ContainsFunc(out, at) {
+		if (n.Role == config.ControlPlane || r.fleet.Declares(n.Name)) && !slices.ContainsFunc(r.fleet.Cluster.Nodes, at) && !slices.ContainsFunc(out, at) {
 			if n.SSH.User == "" {
-				n.SSH = r.Cluster.SSH
+				n.SSH = r.fleet.Cluster.SSH
 			}
 			out = append(out, n)
 		}
@@ -87,11 +80,11 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 	for _, n := range known { // with their latest names
 		add(n)
 	}
-	for _, m := range r.ControlPlanes() {
-		if m.Facts.Cluster != r.Certs.ClusterID() {
+	for _, m := range r.fleet.ControlPlanes() {
+		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {
 			continue
 		}
-		live, err := knownMembers(ctx, r.Fleet, m)
+		live, err := knownMembers(ctx, r.fleet, m)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +102,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 		if slices.ContainsFunc(candidates, func(n config.Node) bool { return n.Name == name }) {
 			continue
 		}
-		if r.Here != "" {
+		if r.fleet.Here != "" {
 			if here, err := r.wasHere(name); err != nil {
 				return err
 			} else if here {
@@ -118,7 +111,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 			}
 		}
 		why := "no control plane of that name was part of the cluster"
-		if r.Declares(name) {
+		if r.fleet.Declares(name) {
 			why = "it is in the file, at the address that it had: take its block out, or give it its new address"
 		}
 		return exit.New(exit.Input, "--gone "+name+": "+why,
@@ -133,8 +126,8 @@ func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 	refuse := func(what, remedy string) error {
 		return fleet.Unfit(m.Node.Name, what, remedy)
 	}
-	if r.Here != "" {
-		return judgeHere(ctx, r.Fleet, m, confirmed)
+	if r.fleet.Here != "" {
+		return judgeHere(ctx, r.fleet, m, confirmed)
 	}
 	if m.Unreached = m.ReachAny(ctx); ctx.Err() != nil {
 		return ctx.Err()
@@ -145,7 +138,7 @@ func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
 					"To rehearse, use a network from which the original cannot be reached, and name its control planes with --gone")
 		}
-		if m.Facts.Cluster != r.Certs.ClusterID() {
+		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {
 			return nil
 		}
 		m.Node.Name = m.Facts.Node // an archive may know it by an earlier name
@@ -154,7 +147,7 @@ func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 		}
 		return nil
 	}
-	if port := fleet.Listens(ctx, r.Fleet, m.Node.Address); port != 0 {
+	if port := fleet.Listens(ctx, r.fleet, m.Node.Address); port != 0 {
 		return refuse(fmt.Sprintf("it still answers at %s, port %d, and cannot be stopped: %v", m.Node.Address, port, m.Unreached), "two clusters must not run side by side: make it reachable by SSH, or power it off")
 	}
 	if !confirmed {
@@ -167,29 +160,31 @@ func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 // maybeCopy reports whether the original may run on beside the restored cluster. It cannot if this restore stops all of its control planes. That others
 // are dead, only the user says, and whoever tests an archive says it too.
 func (r *Restore) maybeCopy() bool {
-	stops := func(m *fleet.Machine) bool { return m.Host != nil && m.Facts.Cluster == r.Certs.ClusterID() }
-	return !slices.ContainsFunc(slices.Concat(r.ControlPlanes(), r.Former), stops) || slices.ContainsFunc(r.Former, func(m *fleet.Machine) bool { return m.Host == nil })
+	stops := func(m *fleet.Machine) bool {
+		return m.Host != nil && m.Facts.Cluster == r.fleet.Certs.ClusterID()
+	}
+	return !slices.ContainsFunc(slices.Concat(r.fleet.ControlPlanes(), r.fleet.Former), stops) || slices.ContainsFunc(r.fleet.Former, func(m *fleet.Machine) bool { return m.Host == nil })
 }
 
 // cleanFormer cleans former machines that answer. It records the others, and the next apply that reaches one cleans it. A cluster made by hand
 // has no apply: there the user runs slipway reset on them.
 func (r *Restore) cleanFormer(ctx context.Context) error {
 	var reached []*fleet.Machine
-	for _, f := range r.Former {
+	for _, f := range r.fleet.Former {
 		if f.Host != nil {
 			reached = append(reached, f)
 			continue
 		}
-		known := slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.Node.Name == f.Node.Name && m.Left != "" })
-		if r.Here == "" && !r.Declares(f.Node.Name) && !known {
-			left := r.NewMachine(f.Node)
-			left.Left, left.Unreached = cmp.Or(r.copyOf, r.Certs.ClusterID()), f.Unreached
-			r.Gone = append(r.Gone, left)
+		known := slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Node.Name == f.Node.Name && m.Left != "" })
+		if r.fleet.Here == "" && !r.fleet.Declares(f.Node.Name) && !known {
+			left := r.fleet.NewMachine(f.Node)
+			left.Left, left.Unreached = cmp.Or(r.copyOf, r.fleet.Certs.ClusterID()), f.Unreached
+			r.removal.Gone = append(r.removal.Gone, left)
 		}
 		if r.copyOf != "" {
 			continue
 		}
-		r.Sink.Emit(event.Event{Kind: event.Warning, Node: f.Node.Name, Message: fmt.Sprintf("its machine at %s does not answer and could not be cleaned: it has its certificates still; keep it off the network, or install it anew", f.Node.Address)})
+		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: f.Node.Name, Message: fmt.Sprintf("its machine at %s does not answer and could not be cleaned: it has its certificates still; keep it off the network, or install it anew", f.Node.Address)})
 	}
-	return r.EachStage("clean", reached, func(m *fleet.Machine, sink event.Sink) error { return m.Clean(ctx, false, sink) })
+	return r.fleet.EachStage("clean", reached, func(m *fleet.Machine, sink event.Sink) error { return m.Clean(ctx, false, sink) })
 }

@@ -26,17 +26,17 @@ func TestMaybeCopy(t *testing.T) {
 		r := New(fleettest.New(t), Options{})
 		ours := func(cluster string) string {
 			if cluster == "ours" {
-				return r.Certs.ClusterID()
+				return r.fleet.Certs.ClusterID()
 			}
 			return cluster
 		}
-		r.Machines[0].Host, r.Machines[0].Facts = host.NewLocal(), node.Facts{Cluster: ours(test.was)}
+		r.fleet.Machines[0].Host, r.fleet.Machines[0].Facts = host.NewLocal(), node.Facts{Cluster: ours(test.was)}
 		for _, answers := range test.former {
 			m := &fleet.Machine{}
 			if answers {
 				m.Host, m.Facts = host.NewLocal(), node.Facts{Cluster: ours("ours")}
 			}
-			r.Former = append(r.Former, m)
+			r.fleet.Former = append(r.fleet.Former, m)
 		}
 		if got := r.maybeCopy(); got != test.want {
 			t.Errorf("%s: %t", name, got)

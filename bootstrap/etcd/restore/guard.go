@@ -29,8 +29,8 @@ func (r *Restore) guardInputs() error {
 		return exit.New(exit.Input, s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
 			"find out who can write to where it lies, and copy it to where nobody else can")
 	}
-	if s.name != "" && s.name != r.Cluster.Name {
-		return exit.New(exit.Input, fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.Cluster.Name),
+	if s.name != "" && s.name != r.fleet.Cluster.Name {
+		return exit.New(exit.Input, fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.fleet.Cluster.Name),
 			"restore it with the file and the state directory of its own cluster")
 	}
 	if ahead := time.Until(s.taken); ahead > preflight.MaxSkew {
@@ -38,7 +38,7 @@ func (r *Restore) guardInputs() error {
 			"set the clock right: certificates and leases go by it")
 	}
 	var taking journal.TakeOver
-	if _, err := r.Dir.Get(journal.TakeOverFile, &taking); err != nil {
+	if _, err := r.fleet.Dir.Get(journal.TakeOverFile, &taking); err != nil {
 		return err
 	}
 	if taking.Unfinished {
@@ -51,42 +51,42 @@ func (r *Restore) guardInputs() error {
 // guardSpec refuses a cluster file that does not fit the restored data.
 func (r *Restore) guardSpec() error {
 	var was journal.Applied
-	found, err := r.Dir.Get(journal.AppliedFile, &was)
+	found, err := r.fleet.Dir.Get(journal.AppliedFile, &was)
 	if err != nil {
 		return err
 	}
 	s := r.source
-	archived, err := s.cluster(r.Cluster.Kubernetes)
+	archived, err := s.cluster(r.fleet.Cluster.Kubernetes)
 	if err != nil {
 		return err
 	}
-	if r.Here != "" && archived != nil && shared(r.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
+	if r.fleet.Here != "" && archived != nil && shared(r.fleet.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
 		return exit.New(exit.Input, s.path+" changed while it was read",
 			"copy it to where nobody else can write, and restore it from there")
 	}
 	if !found && archived != nil {
 		was = journal.Wished(archived)
 	}
-	if r.Here == "" {
-		r.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+	if r.fleet.Here == "" {
+		r.fleet.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
 	}
-	objections, err := journal.GuardSkipped(r.Fleet)
+	objections, err := journal.GuardSkipped(r.fleet)
 	if err != nil {
 		return err
 	}
-	objections = append(append(objections, journal.GuardFamily(r.Fleet)...), journal.GuardApplied(r.Fleet, was)...)
-	before, err := r.Dir.Nodes()
+	objections = append(append(objections, journal.GuardFamily(r.fleet)...), journal.GuardApplied(r.fleet, was)...)
+	before, err := r.fleet.Dir.Nodes()
 	if err != nil {
 		return err
 	}
-	for _, n := range r.Cluster.Nodes {
+	for _, n := range r.fleet.Cluster.Nodes {
 		for _, old := range before {
 			if n.Address == old.Address && n.Role != old.Role {
 				objections = append(objections, journal.Objection(n, "Changed role", "The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.", n.Address, old.Name, old.Role, old.Role))
 			}
 		}
 	}
-	return r.Cluster.Refuse(objections...)
+	return r.fleet.Cluster.Refuse(objections...)
 }
 
 // guardVersions refuses data that the bundle's Kubernetes or etcd could not read, or would read differently.
@@ -153,14 +153,14 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 // live asks a running cluster how much data it holds; nil if no etcd answers. It refuses a cluster that something else is changing or
 // looks after.
 func (r *Restore) live(ctx context.Context) (*Live, error) {
-	if client, err := r.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces { // else the restored cluster itself may answer
-		if err := guardServing(ctx, r.Fleet, client); err != nil {
+	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces { // else the restored cluster itself may answer
+		if err := guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err
 		}
 	}
 	var out *Live
-	for _, m := range r.ControlPlanes() {
-		if m.Facts.Cluster != r.Certs.ClusterID() {
+	for _, m := range r.fleet.ControlPlanes() {
+		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {
 			continue
 		}
 		client, err := m.Etcd()
@@ -202,17 +202,17 @@ func guardVersionChange(f *fleet.Fleet) error {
 
 // findGoneWorkers adds workers to r.Gone that the file no longer declares.
 func (r *Restore) findGoneWorkers() error {
-	nodes, left, err := r.UndeclaredNodes()
+	nodes, left, err := r.fleet.UndeclaredNodes()
 	if err != nil {
 		return err
 	}
 	for _, n := range nodes {
 		if n.Role != config.ControlPlane {
-			m := r.NewMachine(n)
+			m := r.fleet.NewMachine(n)
 			m.Left = r.copyOf // a copy neither drains nor cleans it
-			r.Gone = append(r.Gone, m)
+			r.removal.Gone = append(r.removal.Gone, m)
 		}
 	}
-	r.AddLeft(left)
+	r.removal.AddLeft(left)
 	return nil
 }

@@ -225,7 +225,7 @@ func TestRestoreHereExchanged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		on := New(&fleet.Fleet{Cluster: c, Here: here, Sink: r.Sink, Dir: r.Dir}, Options{})
+		on := New(&fleet.Fleet{Cluster: c, Options: fleet.Options{Here: here}, Sink: r.Sink, Dir: r.Dir}, Options{})
 		on.source = s
 		if err := on.guardInputs(); want != "" {
 			fleettest.Says(t, err, want)

@@ -20,7 +20,7 @@ type history struct {
 
 // readRecord brings the state directory up to date with the cluster, so that the restore knows all its machines.
 func (r *Restore) readRecord(ctx context.Context) error {
-	log, err := record.Read(ctx, r.Fleet)
+	log, err := record.Read(ctx, r.fleet)
 	if err != nil {
 		return err
 	}
@@ -29,11 +29,11 @@ func (r *Restore) readRecord(ctx context.Context) error {
 			return err
 		}
 	}
-	inputs, err := record.NewInputs(r.Fleet, "", nil)
+	inputs, err := record.NewInputs(r.fleet, "", nil)
 	if err != nil {
 		return err
 	}
-	r.history = history{fleet: r.Fleet, log: log, inputs: inputs}
+	r.history = history{fleet: r.fleet, log: log, inputs: inputs}
 	if r.journal.Unfinished() {
 		return nil
 	}

@@ -13,38 +13,38 @@ import (
 // The cluster keeps its ID if the file declares one of its control planes, or if the operator says that it is replaced.
 // It refuses control planes of other clusters.
 func (r *Restore) chooseIdentity() error {
-	if err := fleet.GuardOwners(r.ControlPlanes()); err != nil {
+	if err := fleet.GuardOwners(r.fleet.ControlPlanes()); err != nil {
 		return err
 	}
-	id := r.Certs.ClusterID()
+	id := r.fleet.Certs.ClusterID()
 	var begun journal.NewCopy
-	if _, err := r.Dir.Get(journal.NewCopyFile, &begun); err != nil {
+	if _, err := r.fleet.Dir.Get(journal.NewCopyFile, &begun); err != nil {
 		return err
 	}
-	r.inPlace = slices.ContainsFunc(r.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster == id })
+	r.inPlace = slices.ContainsFunc(r.fleet.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.Cluster == id })
 	switch {
-	case r.Replaces && r.inPlace && node.IsCopyID(id):
+	case r.fleet.ReplacesOriginal && r.inPlace && node.IsCopyID(id):
 		return exit.New(exit.Input, "the machines are a restored copy already, and a restore does not change that",
 			"restore without --replaces-original, and then run slipway apply --replaces-original")
-	case r.Replaces:
+	case r.fleet.ReplacesOriginal:
 		id = node.OriginalID(id)
 	case begun.ID == id:
 		r.copyOf, r.inPlace = begun.Of, false
 	case !r.inPlace:
 		r.copyOf, id = id, node.NewCopyID(id)
 	}
-	if r.Dir.KeysInMemory && !r.inPlace {
+	if r.fleet.Dir.KeysInMemory && !r.inPlace {
 		return fleet.FlagErrorf("keys-in-memory", "a restore on new machines must save the keys before the machines have them. Run it without this flag")
 	}
-	return r.Certs.SetClusterID(id)
+	return r.fleet.Certs.SetClusterID(id)
 }
 
 // saveIdentity saves the keys and the ID that chooseIdentity has chosen.
 func (r *Restore) saveIdentity() error {
 	if r.copyOf != "" {
-		if err := r.Dir.Put(journal.NewCopyFile, journal.NewCopy{ID: r.Certs.ClusterID(), Of: r.copyOf}); err != nil {
+		if err := r.fleet.Dir.Put(journal.NewCopyFile, journal.NewCopy{ID: r.fleet.Certs.ClusterID(), Of: r.copyOf}); err != nil {
 			return err
 		}
 	}
-	return r.Dir.Save(r.Certs)
+	return r.fleet.Dir.Save(r.fleet.Certs)
 }

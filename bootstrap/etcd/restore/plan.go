@@ -9,9 +9,11 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -55,6 +57,8 @@ type Plan struct {
 	Leaving  []string  `json:"leaving,omitempty"` // undeclared workers and load balancers, which are removed and cleaned
 	Copy     bool      `json:"copy,omitempty"`    // the original may run on
 	Warnings []string  `json:"warnings,omitempty"`
+
+	Steps []plan.Step `json:"steps"` // what Run does, in this order
 }
 
 // Live is how much data the running cluster holds.
@@ -71,7 +75,9 @@ func (p *Plan) RestoredSince() bool {
 
 // Restore is one restore: Plan first, then Run. Its former machines are those that must be stopped.
 type Restore struct {
-	*membership.Removal
+	fleet    *fleet.Fleet
+	removal  *membership.Removal // of undeclared workers and load balancers
+	desired  *components.Input
 	options  Options
 	source   *source
 	journal  journal.Restore
@@ -85,7 +91,7 @@ type Restore struct {
 
 // New prepares a restore of f's cluster. It does not open the archive yet.
 func New(f *fleet.Fleet, options Options) *Restore {
-	return &Restore{Removal: &membership.Removal{MemberChanges: &membership.MemberChanges{Fleet: f}}, options: options}
+	return &Restore{fleet: f, options: options}
 }
 
 // Plan finds out what a restore would do, and refuses one that would fail. It stops and changes nothing; it only
@@ -95,26 +101,26 @@ func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.source, err = openSource(path, r.options.Identities, maxSnapshotSize(r.Fleet)); err != nil {
+	if r.source, err = openSource(path, r.options.Identities, maxSnapshotSize(r.fleet)); err != nil {
 		return nil, err
 	}
-	r.OnClose(r.source.close)
+	r.fleet.OnClose(r.source.close)
 	if r.options.Name != "" {
 		r.source.path = r.options.Name
 	}
 	if err := errors.Join(r.guardInputs(), r.resume()); err != nil {
 		return nil, err
 	}
-	if err := r.OpenBundle(); err != nil {
+	if err := r.fleet.OpenBundle(); err != nil {
 		return nil, err
 	}
-	if err := guardVersions(r.Fleet, r.source); err != nil {
+	if err := guardVersions(r.fleet, r.source); err != nil {
 		return nil, err
 	}
-	if err := r.Connect(ctx); err != nil {
+	if err := r.fleet.Connect(ctx); err != nil {
 		return nil, err
 	}
-	if err := fleet.GuardOwners(r.ControlPlanes()); err != nil { // by name, since the ID is not known yet
+	if err := fleet.GuardOwners(r.fleet.ControlPlanes()); err != nil { // by name, since the ID is not known yet
 		return nil, err
 	}
 	if err := r.findCerts(ctx); err != nil {
@@ -142,20 +148,20 @@ func maxSnapshotSize(f *fleet.Fleet) int64 {
 // examine inspects the machines, and works out what changes on them.
 func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	s, j := r.source, &r.journal
-	if err := r.EachStage("facts", r.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {
+	if err := r.fleet.EachStage("facts", r.fleet.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(lock.GuardFacts(r.Fleet, false), journal.GuardMachines(r.Fleet)); err != nil {
+	if err := errors.Join(lock.GuardFacts(r.fleet, false), journal.GuardMachines(r.fleet)); err != nil {
 		return nil, err
 	}
-	if err := keys.Ensure(ctx, r.Fleet); err != nil {
+	if err := keys.Ensure(ctx, r.fleet); err != nil {
 		return nil, err
 	}
-	found := &plan.Plan{}
-	if err := errors.Join(fleet.Preflight(r.Fleet, found), guardDiskSpace(r.Fleet, s.size)); err != nil {
+	warnings, err := fleet.Preflight(r.fleet, r.fleet.Machines)
+	if err := errors.Join(err, guardDiskSpace(r.fleet, s.size)); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(guardSeeded(ctx, r.Fleet, j), r.findFormer(ctx)); err != nil {
+	if err := errors.Join(guardSeeded(ctx, r.fleet, j), r.findFormer(ctx)); err != nil {
 		return nil, err
 	}
 	live, err := r.live(ctx)
@@ -163,42 +169,51 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	setRevisions(j, s.revision, live, time.Now())
-	r.Entries = restoredMembers(r.Fleet, j)
+	entries := restoredMembers(r.fleet, j)
+	r.removal = membership.NewRemoval(membership.NoChanges(r.fleet, entries), nil)
 	if j.Begun.IsZero() {
 		j.Copy = r.maybeCopy()
 	}
-	r.Copy = j.Copy
-	if err := fleet.CompareAll(ctx, r.Fleet); err != nil {
+	for _, m := range r.fleet.ControlPlanes() { // all decisions treat the cluster as the copy that it will be
+		m.Facts.Copy = m.Facts.Copy || j.Copy
+	}
+	if r.desired, err = desired.Read(r.fleet, entries); err != nil {
+		return nil, err
+	}
+	if err := desired.CompareAll(ctx, r.fleet, r.desired); err != nil {
 		return nil, err
 	}
 	p := &Plan{
-		Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(), File: s.path, Sum: s.fileSum, Taken: s.taken, Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
-		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy, Warnings: found.Warnings,
+		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Sum: s.fileSum, Taken: s.taken, Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
+		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy, Warnings: warnings,
 	}
 	if r.misnamed != "" {
 		p.Warnings = append(p.Warnings, r.misnamed)
 	}
-	for _, m := range r.Machines {
+	for _, m := range r.fleet.Machines {
 		if m.Node.Role == config.ControlPlane {
 			p.Data = append(p.Data, m.Node.Name)
 		} else if len(m.Changes) > 0 {
 			p.Changed = append(p.Changed, m.Node.Name)
 		}
 	}
-	for _, f := range r.Former {
+	for _, f := range r.fleet.Former {
 		if f.Host != nil {
 			p.Stopped = append(p.Stopped, nameAndAddress(f))
 		} else {
 			p.Gone = append(p.Gone, nameAndAddress(f))
 		}
 	}
-	err = r.findGoneWorkers()
-	for _, m := range r.Gone {
+	if err := r.findGoneWorkers(); err != nil {
+		return nil, err
+	}
+	for _, m := range r.removal.Gone {
 		if m.Left == "" {
 			p.Leaving = append(p.Leaving, nameAndAddress(m))
 		}
 	}
-	return p, err
+	p.Steps = r.steps()
+	return p, step.Estimate(r.fleet.Dir, p.Steps)
 }
 
 // restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also stands in the manifests,

@@ -37,23 +37,23 @@ func TestRestoreRefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, guardVersions(r.Fleet, r.source), "is of Kubernetes "+versiontest.Previous()+", and the file says "+kubeversion.Default())
+	fleettest.Says(t, guardVersions(r.fleet, r.source), "is of Kubernetes "+versiontest.Previous()+", and the file says "+kubeversion.Default())
 	r, _ = opened(t, nil)
-	if err := guardVersions(r.Fleet, r.source); err != nil { // another patch release
+	if err := guardVersions(r.fleet, r.source); err != nil { // another patch release
 		t.Error(err)
 	}
 
 	r, _ = opened(t, func(c *archive.Contents) { c.Manifest.Cluster.ID = strings.Repeat("ab", 16) })
-	if err := r.Dir.Save(r.Certs); err != nil {
+	if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
 		t.Fatal(err)
 	}
 	fleettest.Says(t, r.findCerts(context.Background()), "another cluster of that name")
 
 	r, _ = opened(t, nil)
-	if err := r.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()}); err != nil {
+	if err := r.fleet.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, guardServing(t.Context(), r.Fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
+	fleettest.Says(t, guardServing(t.Context(), r.fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
 
 	r, _ = opened(t, func(c *archive.Contents) {
 		c.Spec = []byte(strings.ReplaceAll(string(c.Spec), "10.244.0.0/16", "10.200.0.0/16"))
@@ -66,15 +66,15 @@ func TestRestoreKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	id, key := r.Certs.ClusterID(), string(r.Certs.EncryptionKey)
-	r.options.CAHash = r.Certs.CAHash()
+	id, key := r.fleet.Certs.ClusterID(), string(r.fleet.Certs.EncryptionKey)
+	r.options.CAHash = r.fleet.Certs.CAHash()
 	if err := r.findCerts(context.Background()); err != nil { // the state directory is empty
 		t.Fatal(err)
 	}
-	if r.Certs.ClusterID() != id || string(r.Certs.EncryptionKey) != key || len(r.Certs.Node("w-1")) == 0 {
+	if r.fleet.Certs.ClusterID() != id || string(r.fleet.Certs.EncryptionKey) != key || len(r.fleet.Certs.Node("w-1")) == 0 {
 		t.Error("the keys in the archive were not taken")
 	}
-	set, secrets := r.Certs, r.source.secrets
+	set, secrets := r.fleet.Certs, r.source.secrets
 	r.source.secrets = nil
 	fleettest.Says(t, r.findCerts(context.Background()), "sealed")
 
@@ -85,7 +85,7 @@ func TestRestoreKeys(t *testing.T) {
 	}
 
 	// Another cluster of the same authority, with another key to its Secrets.
-	if err := r.Dir.Save(set); err != nil {
+	if err := r.fleet.Dir.Save(set); err != nil {
 		t.Fatal(err)
 	}
 	other := []byte("resources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: [{name: a, secret: " + base64.StdEncoding.EncodeToString(make([]byte, 32)) + "}]}\n")
@@ -97,9 +97,9 @@ func TestRestoreKeys(t *testing.T) {
 // TestRestoredMembers: all of them are there from the start, in a membership of its own.
 func TestRestoredMembers(t *testing.T) {
 	r, _ := opened(t, nil)
-	r.Entries = restoredMembers(r.Fleet, &r.journal)
-	want := components.EtcdEntry{Initial: "cp-1=https://10.0.0.11:2380", Token: r.Certs.ClusterID() + "-" + r.journal.ID}
-	if got := r.Entries["cp-1"]; got != want {
+	entries := restoredMembers(r.fleet, &r.journal)
+	want := components.EtcdEntry{Initial: "cp-1=https://10.0.0.11:2380", Token: r.fleet.Certs.ClusterID() + "-" + r.journal.ID}
+	if got := entries["cp-1"]; got != want {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }
@@ -120,7 +120,7 @@ func TestFormer(t *testing.T) {
 	if got := names(); !slices.Equal(got, []string{"cp-0=10.0.0.10"}) { // by the archive
 		t.Errorf("%q", got)
 	}
-	err := r.Dir.PutNodes([]config.Node{fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.9"), fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("w-1", config.Worker, "10.0.0.22"), fleettest.Declare("w-2", config.Worker, "10.0.0.23")})
+	err := r.fleet.Dir.PutNodes([]config.Node{fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.9"), fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("w-1", config.Worker, "10.0.0.22"), fleettest.Declare("w-2", config.Worker, "10.0.0.23")})
 	if err != nil {
 		t.Fatal(err)
 	}

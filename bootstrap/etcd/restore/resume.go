@@ -15,29 +15,29 @@ import (
 // resume reads the journal of an unfinished restore, or starts a new one. It refuses to go on with other data or another cluster file.
 func (r *Restore) resume() error {
 	j, s := &r.journal, r.source
-	if _, err := r.Dir.Get(journal.RestoreFile, j); err != nil {
+	if _, err := r.fleet.Dir.Get(journal.RestoreFile, j); err != nil {
 		return err
 	}
-	members := (&components.Input{Cluster: r.Cluster}).EtcdEntry(config.Node{}).Initial
+	members := (&components.Input{Cluster: r.fleet.Cluster}).EtcdEntry(config.Node{}).Initial
 	if j.Unfinished() && !r.options.Anew {
 		var other string
 		switch {
 		case j.SHA256 != s.sum:
 			other = "of other data than that of " + s.path
-		case j.Kubernetes != r.Cluster.Kubernetes:
-			other = "to Kubernetes " + j.Kubernetes + ", and the file says " + r.Cluster.Kubernetes
+		case j.Kubernetes != r.fleet.Cluster.Kubernetes:
+			other = "to Kubernetes " + j.Kubernetes + ", and the file says " + r.fleet.Cluster.Kubernetes
 		case j.Members != members:
 			other = "on " + j.Members + ", and the control planes in the file are others"
 		default:
 			return nil
 		}
 		return exit.New(exit.Input, j.HalfWay()+", "+other,
-			journal.RestoreRemedy(r.Fleet, j)+", with what was declared as it was; to begin anew with what is given now, add --anew")
+			journal.RestoreRemedy(r.fleet, j)+", with what was declared as it was; to begin anew with what is given now, add --anew")
 	}
 	r.replaces = j.Unfinished()
 	now := time.Now().UTC()
-	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken, Kubernetes: r.Cluster.Kubernetes,
-		Members: members, Former: j.Pending(r.Here != ""), Base: j.Base}
+	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken, Kubernetes: r.fleet.Cluster.Kubernetes,
+		Members: members, Former: j.Pending(r.fleet.Here != ""), Base: j.Base}
 	return nil
 }
 

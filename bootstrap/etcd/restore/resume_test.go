@@ -29,7 +29,7 @@ func TestRestoreRevisions(t *testing.T) {
 		"restored once, and went on": {journal.Restore{Begun: time.Now(), Finished: time.Now(), Base: journal.LeastBump}, &Live{Revision: journal.LeastBump + 77}, time.Time{}, 2*journal.LeastBump + 77},
 	} {
 		r, _ := opened(t, nil)
-		if err := errors.Join(r.Dir.Put(journal.RestoreFile, c.before), r.resume()); err != nil {
+		if err := errors.Join(r.fleet.Dir.Put(journal.RestoreFile, c.before), r.resume()); err != nil {
 			t.Fatal(err)
 		}
 		setRevisions(&r.journal, r.source.revision, c.live, c.at)
@@ -43,7 +43,7 @@ func TestRestoreResumes(t *testing.T) {
 	r, _ := opened(t, nil)
 	j := r.journal
 	j.Begun, j.Bump, j.Base, j.HasData = time.Now().UTC().Truncate(time.Second), 7, 4007, true
-	if err := r.Dir.Put(journal.RestoreFile, j); err != nil {
+	if err := r.fleet.Dir.Put(journal.RestoreFile, j); err != nil {
 		t.Fatal(err)
 	}
 	err := r.resume()
@@ -51,12 +51,12 @@ func TestRestoreResumes(t *testing.T) {
 	if err != nil || !cmp.Equal(r.journal, j) {
 		t.Errorf("%v, %+v", err, r.journal)
 	}
-	fleettest.Says(t, journal.GuardRestore(r.Fleet), "is unfinished")
+	fleettest.Says(t, journal.GuardRestore(r.fleet), "is unfinished")
 	r.source.sum = "another"
 	fleettest.Says(t, r.resume(), "is unfinished, of other data than that of")
 	r.source.sum = j.SHA256
 	j.Members = "cp-9=https://10.0.0.19:2380"
-	if err := r.Dir.Put(journal.RestoreFile, j); err != nil {
+	if err := r.fleet.Dir.Put(journal.RestoreFile, j); err != nil {
 		t.Fatal(err)
 	}
 	fleettest.Says(t, r.resume(), "the control planes in the file are others")

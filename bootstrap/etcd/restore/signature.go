@@ -14,7 +14,7 @@ import (
 // one there, with an authority of his own. known reports whether the authority was read from the state directory or from a machine.
 // If only the archive has it, the user must give its hash.
 func (r *Restore) guardSigned(known bool) error {
-	s, options, hash := r.source, r.options, r.Certs.CAHash()
+	s, options, hash := r.source, r.options, r.fleet.Certs.CAHash()
 	if options.CAHash != "" && options.CAHash != hash {
 		return exit.New(exit.Input, fmt.Sprintf("the authority of %s is another than --ca-hash says", s.path),
 			"do not restore it, unless the hash is mistyped: it is of another cluster, or somebody made it up")
@@ -24,7 +24,7 @@ func (r *Restore) guardSigned(known bool) error {
 	case s.signedBy != "" && s.signedBy != hash:
 		return exit.New(exit.Input, s.path+" is signed, and not by the authority of its cluster: somebody made it up",
 			"restore another one, and find out who can write to where it lay")
-	case r.signed, options.Trust, inside(filepath.Join(r.Dir.Path(), "snapshots"), options.Path):
+	case r.signed, options.Trust, inside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
 	case s.signedBy == "":
 		return exit.New(exit.Input, fmt.Sprintf("nothing proves who made %s: it bears no signature. Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
 			"restore one that is signed; or say that you know where this one comes from, such as an earlier Slipway or your own etcdctl: --trust-archive")
@@ -48,7 +48,7 @@ func (r *Restore) guardMisnamed() error {
 	if !options.Trust {
 		return exit.New(exit.Input, misnamed, "look at the plan, without --yes; or say that it is the one that you want: --trust-archive")
 	}
-	r.Sink.Emit(event.Event{Kind: event.Warning, Message: misnamed})
+	r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: misnamed})
 	return nil
 }
 

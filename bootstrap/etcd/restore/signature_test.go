@@ -19,22 +19,22 @@ import (
 func TestRestoreBelieves(t *testing.T) {
 	stored := func(t *testing.T, r *Restore) {
 		t.Helper()
-		if err := r.Dir.Save(r.Certs); err != nil {
+		if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
 			t.Fatal(err)
 		}
 	}
 	held := func(t *testing.T, r *Restore) { // by a control plane
 		t.Helper()
 		files := map[string]string{}
-		for path, text := range fleettest.LastingFiles(r.Certs) {
+		for path, text := range fleettest.LastingFiles(r.fleet.Certs) {
 			files[path] = string(text)
 		}
-		r.Machines[0].Host.(fleettest.Files).Write(t, files)
+		r.fleet.Machines[0].Host.(fleettest.Files).Write(t, files)
 	}
 	unsigned := func(t *testing.T, r *Restore) {
 		t.Helper()
 		path := archivetest.Unsigned(t, r.options.Path, nil)
-		s, err := openSource(path, nil, maxSnapshotSize(r.Fleet))
+		s, err := openSource(path, nil, maxSnapshotSize(r.fleet))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +43,7 @@ func TestRestoreBelieves(t *testing.T) {
 	}
 	in := func(t *testing.T, r *Restore, folder string) {
 		t.Helper()
-		path := filepath.Join(r.Dir.Path(), folder, "a.slipway")
+		path := filepath.Join(r.fleet.Dir.Path(), folder, "a.slipway")
 		text, err := os.ReadFile(r.options.Path)
 		if err == nil {
 			err = os.MkdirAll(filepath.Dir(path), 0o700)
@@ -59,7 +59,7 @@ func TestRestoreBelieves(t *testing.T) {
 	kept := func(t *testing.T, r *Restore) { t.Helper(); in(t, r, "snapshots") }
 	copied := func(t *testing.T, r *Restore) { t.Helper(); in(t, r, "backups") }
 	sealed := func(_ *testing.T, r *Restore) { r.source.secrets = nil }
-	hash := func(_ *testing.T, r *Restore) { r.options.CAHash = r.Certs.CAHash() }
+	hash := func(_ *testing.T, r *Restore) { r.options.CAHash = r.fleet.Certs.CAHash() }
 	wrong := func(_ *testing.T, r *Restore) { r.options.CAHash = "sha256:" + strings.Repeat("0", 64) }
 	trust := func(_ *testing.T, r *Restore) { r.options.Trust = true }
 	type steps = []func(*testing.T, *Restore)
@@ -87,15 +87,15 @@ func TestRestoreBelieves(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			id := r.Certs.ClusterID()
+			id := r.fleet.Certs.ClusterID()
 			for _, step := range c.given {
 				step(t, r)
 			}
 			err = r.findCerts(t.Context())
 			if c.want != "" {
 				fleettest.Says(t, err, c.want)
-			} else if err != nil || r.Certs.ClusterID() != id {
-				t.Errorf("%s: %v", r.Certs.ClusterID(), err)
+			} else if err != nil || r.fleet.Certs.ClusterID() != id {
+				t.Errorf("%s: %v", r.fleet.Certs.ClusterID(), err)
 			}
 		})
 	}
@@ -122,8 +122,8 @@ func TestRestoreTakesWhatWasShown(t *testing.T) {
 		t.Error(err)
 	}
 	agreed := r.options
-	agreed.Path, _ = fleettest.NewArchive(t, r.Fleet, nil) // of the same snapshot, with other keys beside it
-	_, err = New(r.Fleet, agreed).Plan(t.Context())
+	agreed.Path, _ = fleettest.NewArchive(t, r.fleet, nil) // of the same snapshot, with other keys beside it
+	_, err = New(r.fleet, agreed).Plan(t.Context())
 	fleettest.Says(t, err, "not the file any more that you agreed to restore")
 }
 
@@ -134,12 +134,12 @@ func TestRestoreOfAnotherTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	sink := &fleettest.Log{}
-	r.Sink, r.options.CAHash = sink, r.Certs.CAHash()
-	r.source.path = schedule.FileName(r.Cluster.Name, time.Now().AddDate(0, 0, 1), "")
+	r.fleet.Sink, r.options.CAHash = sink, r.fleet.Certs.CAHash()
+	r.source.path = schedule.FileName(r.fleet.Cluster.Name, time.Now().AddDate(0, 0, 1), "")
 	if err := r.findCerts(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, r.Run(t.Context()), "is called as one of another time")
+	fleettest.Says(t, r.Run(t.Context(), &Plan{}), "is called as one of another time")
 	r.options.Agreed = r.source.fileSum
 	if err := r.guardMisnamed(); err != nil || len(sink.Events) > 0 {
 		t.Errorf("%v, %v", err, sink.Events)

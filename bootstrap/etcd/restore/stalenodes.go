@@ -16,37 +16,36 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// settle makes the restored data and the real machines agree. It deletes Nodes whose machines are gone, and registers machines whose Node is not in
-// the data. Then it waits until all components have read the restored data.
-func (r *Restore) settle(ctx context.Context) error {
-	client, err := r.AnyAPI(ctx)
+// reconcileNodes deletes the Nodes whose machines are gone, and registers the machines whose Node is not in the
+// restored data.
+func (r *Restore) reconcileNodes(ctx context.Context) error {
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	warnOfReuse(ctx, r.Fleet, client)
+	warnOfReuse(ctx, r.fleet, client)
 	if err := dropStale(ctx, r, client); err != nil {
 		return err
 	}
-	if err := registerAnew(ctx, r.Fleet, client); err != nil {
+	return registerAnew(ctx, r.fleet, client)
+}
+
+// waitReady waits until the cluster is ready, and all components have read the restored data.
+func (r *Restore) waitReady(ctx context.Context) error {
+	if err := install.WaitRegistered(ctx, r.fleet); err != nil {
 		return err
 	}
-	if err := r.RemoveGone(ctx); err != nil {
-		return err
-	}
-	if err := install.WaitRegistered(ctx, r.Fleet); err != nil {
-		return err
-	}
-	if err := install.RequireNetwork(ctx, r.Fleet); errors.Is(err, install.ErrNoNetwork) {
+	if err := install.RequireNetwork(ctx, r.fleet); errors.Is(err, install.ErrNoNetwork) {
 		// The restore must end: until then, the apply that would bring a network is refused.
-		r.Sink.Emit(event.Event{Kind: event.Warning, Message: err.Error() + ": " + exit.Remedy(err)})
+		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: err.Error() + ": " + exit.Remedy(err)})
 		return nil
 	} else if err != nil {
 		return err
 	}
-	if err := install.WaitReady(ctx, r.Fleet, r.Here); err != nil {
+	if err := install.WaitReady(ctx, r.fleet, r.desired, r.fleet.Here); err != nil {
 		return err
 	}
-	return waitRelisted(ctx, r.Fleet, r.journal.Base)
+	return waitRelisted(ctx, r.fleet, r.journal.Base)
 }
 
 // warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It refuses nothing:
@@ -70,22 +69,22 @@ func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*f
 		return nil, err
 	}
 	for _, n := range nodes {
-		gone := slices.IndexFunc(r.Gone, func(m *fleet.Machine) bool { return m.Node.Name == n.Name })
+		gone := slices.IndexFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Node.Name == n.Name })
 		var isStale bool
 		switch {
-		case r.Declares(n.Name):
-		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 && fleet.OfOriginal(r.Fleet, r.Gone[gone].Left):
+		case r.fleet.Declares(n.Name):
+		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 && fleet.OfOriginal(r.fleet, r.removal.Gone[gone].Left):
 			isStale = true
-		case r.Here != "": // such a restore waits for no worker
+		case r.fleet.Here != "": // such a restore waits for no worker
 		case r.copyOf != "": // every worker belongs to the original
 			isStale = true
 		case gone >= 0: // RemoveGone takes out those that have not left yet
-			isStale = r.Gone[gone].Left != ""
+			isStale = r.removal.Gone[gone].Left != ""
 		default: // the control planes' record lacks a worker that was removed after the archive was taken
 			isStale = r.inPlace && slices.ContainsFunc(applied, func(a kube.MadeNode) bool { return a.Name == n.Name })
 		}
 		if isStale {
-			stale = append(stale, r.NewMachine(config.Node{Name: n.Name, Role: config.ControlPlane}))
+			stale = append(stale, r.fleet.NewMachine(config.Node{Name: n.Name, Role: config.ControlPlane}))
 		}
 	}
 	return stale, nil
@@ -97,11 +96,11 @@ func dropStale(ctx context.Context, r *Restore, client *kube.Client) error {
 	if err != nil {
 		return err
 	}
-	return r.EachStage("stale-nodes", stale, func(m *fleet.Machine, sink event.Sink) error {
+	return r.fleet.EachStage("stale-nodes", stale, func(m *fleet.Machine, sink event.Sink) error {
 		if err := client.DeleteNode(ctx, m.Node.Name); err != nil {
 			return err
 		}
-		ctx, cancel := r.Within(ctx)
+		ctx, cancel := r.fleet.Within(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, fleet.PodsDropped(client, m.Node.Name)) // DaemonSets create pods on it until the Node is gone
 	})

@@ -16,22 +16,22 @@ import (
 // TestDropStale restores data with undeclared Nodes. apply has made w-2, and w-3 has joined by itself.
 func TestDropStale(t *testing.T) {
 	goneWorker := func(r *Restore, left string) {
-		m := r.NewMachine(fleettest.Declare("w-2", config.Worker, "10.0.0.22"))
+		m := r.fleet.NewMachine(fleettest.Declare("w-2", config.Worker, "10.0.0.22"))
 		m.Left = left
-		r.Gone = append(r.Gone, m)
+		r.removal.Gone = append(r.removal.Gone, m)
 	}
 	for name, test := range map[string]struct {
 		change func(*Restore)
 		stay   []string
 	}{
 		"w-2 was removed since":       {func(r *Restore) { r.inPlace = true }, []string{"w-3"}},
-		"w-2 was dead when removed":   {func(r *Restore) { goneWorker(r, r.Certs.ClusterID()) }, []string{"w-3"}},
+		"w-2 was dead when removed":   {func(r *Restore) { goneWorker(r, r.fleet.Certs.ClusterID()) }, []string{"w-3"}},
 		"this restore removes w-2":    {func(r *Restore) { r.inPlace = true; goneWorker(r, "") }, []string{"w-2", "w-3"}},
 		"new machines have no record": {func(*Restore) {}, []string{"w-2", "w-3"}},
-		"by hand":                     {func(r *Restore) { r.inPlace, r.Here = true, "cp-1" }, []string{"w-2", "w-3"}},
+		"by hand":                     {func(r *Restore) { r.inPlace, r.fleet.Here = true, "cp-1" }, []string{"w-2", "w-3"}},
 		"a copy from an empty folder": {func(r *Restore) {
-			r.copyOf = r.Certs.ClusterID()
-			if err := r.Certs.SetClusterID(node.NewCopyID(r.copyOf)); err != nil {
+			r.copyOf = r.fleet.Certs.ClusterID()
+			if err := r.fleet.Certs.SetClusterID(node.NewCopyID(r.copyOf)); err != nil {
 				t.Fatal(err)
 			}
 		}, nil},

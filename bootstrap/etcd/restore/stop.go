@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // stopGrace is how long a kubelet may take to end static pods. API servers finish open requests for up to half a minute.
@@ -22,24 +24,16 @@ var (
 	balancerPods = []string{"keepalived", "haproxy"}
 )
 
-// stopCluster stops these control planes and all former machines: first everything that writes to etcd, then etcd.
-func (r *Restore) stopCluster(ctx context.Context, planes []*fleet.Machine) error {
-	if err := r.stopPods(ctx, "stop", planes, clientPods, balancerPods); err != nil {
-		return err
-	}
-	return r.stopPods(ctx, "stop-etcd", planes, etcdPod, nil)
-}
-
-// stopPods stops static pods on these control planes and on former machines. On former machines it also stops formerOnly and the kubelet,
+// stopStep returns the step that stops static pods on these control planes and on former machines. On former machines it also stops formerOnly and the kubelet,
 // which would go on as a node that another machine may be by now.
-func (r *Restore) stopPods(ctx context.Context, stage string, planes []*fleet.Machine, pods, formerOnly []string) error {
+func (r *Restore) stopStep(name, does string, planes []*fleet.Machine, pods, formerOnly []string) []plan.Step {
 	machines, former := slices.Clone(planes), map[*fleet.Machine]bool{}
-	for _, m := range r.Former {
+	for _, m := range r.fleet.Former {
 		if m.Host != nil {
 			machines, former[m] = append(machines, m), true
 		}
 	}
-	return r.EachStage(stage, machines, func(m *fleet.Machine, sink event.Sink) error {
+	return step.OnMachines(r.fleet, name, does, machines, func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 		h := node.Halt{Pods: pods, Aside: "restore-" + r.journal.ID, Grace: stopGrace}
 		if former[m] {
 			h.Pods, h.Kubelet = append(slices.Clone(pods), formerOnly...), true

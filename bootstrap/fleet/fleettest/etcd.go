@@ -163,7 +163,7 @@ func (l *EtcdLab) On() *fleet.Fleet {
 	if err != nil {
 		l.T.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.Known(strings.Repeat("0", 64)), Here: "cp-1", Timeout: 20 * time.Second}
+	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.Known(strings.Repeat("0", 64)), Options: fleet.Options{Here: "cp-1", Timeout: 20 * time.Second}}
 	l.T.Cleanup(r.Close)
 	return r
 }

@@ -43,10 +43,8 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if f.Cluster, err = withControlPlane(c, n); err != nil {
 		return err
 	}
-	m := f.NewMachine(n)
-	m.UseThis()
+	m := f.DeclareLocal(n)
 	m.Skew = -found.Skew
-	f.Machines = []*fleet.Machine{m}
 	if err := guardNotWorker(n); err != nil {
 		return err
 	}

@@ -5,18 +5,15 @@ import (
 	"errors"
 	"fmt"
 
-	"golang.org/x/sync/errgroup"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/install"
-	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -63,7 +60,7 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 		ctx, cancel := f.Within(ctx)
 		defer cancel()
 		all := append(m.ReadyConditions(), install.Joined(f, m.Node.Name, f.NodesReady))
-		for _, wish := range f.NodeWishes() {
+		for _, wish := range desired.Nodes(f) {
 			all = append(all, wait.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error { return api.SetNode(ctx, wish) }})
 		}
 		if e := f.EndpointCondition(); e != nil {
@@ -94,32 +91,4 @@ func declareControlPlane(ctx context.Context, client kubernetes.Interface, n con
 		c.Nodes = before.Nodes
 		return nil
 	}))
-}
-
-// startMember adds this machine's etcd member as a learner, starts the machine, and promotes the member when it has caught up. The API server is ready
-// only then, so both happen at the same time.
-func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	var id uint64
-	err := f.Stage("etcd", func(event.Sink) (err error) {
-		id, err = addMember(ctx, f, m)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	if m.State, err = f.StateOf(f.Input(), m.Node); err != nil {
-		return err
-	}
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		defer exit.OnPanic()
-		return install.Converge(ctx, f, f.Machines)
-	})
-	g.Go(func() error {
-		defer exit.OnPanic()
-		return f.Stage("vote", func(sink event.Sink) error {
-			return membership.Promote(ctx, f, m, id, sink, func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return quorumClient(ctx, f, m.Node) })
-		})
-	})
-	return g.Wait()
 }

@@ -16,15 +16,14 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -52,12 +51,11 @@ type Options struct {
 // moment: joining again finishes, also with another token. What the user can fix has the exit code [exit.Input] or [exit.Machine], and
 // comes before anything has changed.
 func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration) error {
-	r := &fleet.Fleet{TrustedBundles: j.TrustedBundles, Sink: sink, Timeout: timeout}
-	defer r.Close()
-	var err error
-	if r.Binary, err = agent.Self(); err != nil {
+	r, err := fleet.New(&config.Cluster{TrustedBundles: j.TrustedBundles}, sink, fleet.Options{Timeout: timeout})
+	if err != nil {
 		return err
 	}
+	defer r.Close()
 	var found *kube.Discovery
 	err = r.Stage("discover", func(sink event.Sink) (err error) {
 		found, err = discover(ctx, r, j, sink)
@@ -99,9 +97,7 @@ func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration
 // joinWorker makes the machine a worker. Every check comes before the first change.
 func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, found *kube.Discovery) error {
 	n := f.Cluster.Nodes[len(f.Cluster.Nodes)-1]
-	m := f.NewMachine(n)
-	m.UseThis()
-	f.Machines = []*fleet.Machine{m}
+	m := f.DeclareLocal(n)
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
@@ -141,7 +137,6 @@ func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface
 
 // inspect inspects and checks the machine, and works out what will change on it.
 func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) error {
-	var p plan.Plan
 	err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) })
 	if err != nil {
 		return err
@@ -149,13 +144,19 @@ func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kuber
 	if err := guardName(ctx, f, m, client); err != nil {
 		return err
 	}
-	if err := fleet.Preflight(f, &p); err != nil {
+	warnings, err := fleet.Preflight(f, f.Machines)
+	if err != nil {
 		return err
 	}
-	for _, text := range p.Warnings {
+	for _, text := range warnings {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
 	}
-	return m.CompareJoined(ctx)
+	in, err := desired.Read(f, nil)
+	if err != nil {
+		return err
+	}
+	in.Joined = m.Node.Role == config.Worker
+	return desired.Compare(ctx, in, m)
 }
 
 // claim records the cluster on the machine before anything else is written there, so that reset knows how the machine was.

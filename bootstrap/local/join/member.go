@@ -7,9 +7,10 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/step/membership"
-	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
@@ -33,7 +34,7 @@ func quorumClient(ctx context.Context, f *fleet.Fleet, self config.Node) (*etcd.
 }
 
 // snapshotPeers saves a snapshot of etcd on this machine before its own member is added. If no other member votes, there is nothing to save, and
-// addMember reports the fault.
+// guardMember reports the fault.
 func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	if fleet.Exists(layout.EtcdWAL) { // it is one of them already
 		return nil
@@ -56,37 +57,52 @@ func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 	return err
 }
 
-// addMember adds this machine's etcd member as a learner, or finds it if it is there, and saves the membership that it starts with.
-func addMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (id uint64, err error) {
+// startMember adds this machine's etcd member as a learner, starts the machine, and promotes the member when it has
+// caught up.
+func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	connect := func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return quorumClient(ctx, f, m.Node) }
+	var id uint64
+	err := f.Stage("etcd", func(sink event.Sink) error {
+		entries, err := guardMember(ctx, f, m)
+		if err != nil {
+			return err
+		}
+		in, err := desired.Read(f, entries)
+		if err == nil {
+			id, err = membership.AddLearner(ctx, f, in, m, connect, sink)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return f.EachStage("machines", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+		_, err := membership.StartAndPromote(ctx, f, m, id, connect, sink)
+		return err
+	})
+}
+
+// guardMember refuses a machine whose etcd data and membership disagree. If its member has run, it returns the entries
+// that the machine has. Otherwise there are none.
+func guardMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (membership.Entries, error) {
 	client, members, err := quorumClient(ctx, f, m.Node)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	defer client.Close()
 	member, known := admin.FindMember(members, m.Node)
-	data, err := fleet.HasEtcdData(ctx, m)
-	if err != nil {
-		return 0, err
-	}
-	if known && member.Client != "" && !data { // it would vote without knowing what it has acknowledged
-		return 0, fleet.Unfit(m.Node.Name, "its etcd member has run before, and the data is missing", admin.MountHint+
+	switch data, err := fleet.HasEtcdData(ctx, m); {
+	case err != nil:
+		return nil, err
+	case known && member.Client != "" && !data: // it would vote without knowing what it has acknowledged
+		return nil, fleet.Unfit(m.Node.Name, "its etcd member has run before, and the data is missing", admin.MountHint+
 			"If it is lost for good, run slipway etcd remove "+m.Node.Name+" on another control plane. "+
 			"Then run slipway reset --force here, and join again")
+	case !known && data:
+		return nil, fleet.Unfit(m.Node.Name, layout.EtcdMember+" is of a member that was removed from etcd, and cannot be used again",
+			"slipway reset, then join again")
+	case data:
+		return membership.LoadEntries(ctx, f)
 	}
-	if !known && data {
-		return 0, fleet.Unfit(m.Node.Name, layout.EtcdMember+" is of a member that was removed from etcd, and cannot be used again", "slipway reset, then join again")
-	}
-	self, members, err := client.AddLearner(ctx, components.PeerURL(m.Node))
-	if err != nil {
-		return 0, err
-	}
-	if f.Entries = nil; data { // it has run: how it entered must not change any more
-		if err := membership.LoadEntries(ctx, f); err != nil {
-			return 0, err
-		}
-	}
-	if _, recalled := f.Entries[m.Node.Name]; !recalled {
-		f.Entries = map[string]components.EtcdEntry{m.Node.Name: membership.NewEntry(f, m.Node, members)}
-	}
-	return self.ID, membership.SaveEntries(f)
+	return membership.Entries{}, nil
 }

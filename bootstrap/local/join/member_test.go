@@ -17,7 +17,7 @@ func TestAMemberWithoutItsLogDoesNotJoinAgain(t *testing.T) {
 	disk := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 	disk.Write(t, map[string]string{layout.EtcdWAL + "/0.tmp": ""})
 	m.Host = disk
-	_, err := addMember(t.Context(), f, m)
+	err := startMember(t.Context(), f, m)
 	if err == nil {
 		t.Fatal("it joins")
 	}

@@ -21,7 +21,6 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -37,13 +36,13 @@ type ResetOptions struct {
 
 // Reset removes this machine from its cluster: its etcd member, its Node, and everything that was installed on it. Run again, it finishes what was
 // interrupted.
-func Reset(ctx context.Context, f *fleet.Fleet, how ResetOptions) error {
-	var err error
-	if f.Binary, err = agent.Self(); err != nil {
+func Reset(ctx context.Context, sink event.Sink, how ResetOptions) error {
+	f, err := fleet.New(new(config.Cluster), sink, fleet.Options{})
+	if err != nil {
 		return err
 	}
-	m := f.NewMachine(config.Node{})
-	m.UseThis()
+	defer f.Close()
+	m := f.DeclareLocal(config.Node{})
 	if m.Facts, err = m.Agent.Facts(ctx, node.Ask{}); err != nil {
 		return err
 	}
@@ -54,7 +53,6 @@ func Reset(ctx context.Context, f *fleet.Fleet, how ResetOptions) error {
 		m.Agent.Operation = func() node.Operation { return *o }
 	}
 	m.Node.Name, f.Here, m.Left = m.Facts.Node, m.Facts.Node, m.Facts.Cluster // on the machine itself, any owner is meant
-	f.Machines = []*fleet.Machine{m}
 	if err := identify(ctx, f, m); err != nil {
 		return err
 	}

@@ -2,13 +2,13 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
@@ -42,52 +42,25 @@ func (r *Upgrade) Apply(ctx context.Context, to string) (u Progress, err error) 
 	if err != nil {
 		return u, err
 	}
-	if c := r.change; c != nil && c.To == to && c.By != r.Here {
+	if c := r.declared; c != nil && c.To == to && c.By != r.fleet.Here {
 		return u, exit.New(exit.Input, c.String(), "on this machine, go on with: slipway upgrade node")
 	}
 	if err := r.chooseTarget(to); err != nil {
 		return u, err
 	}
-	if r.Change == nil {
+	if r.change == nil {
 		return Progress{Version: to, Finished: true}, nil
 	}
-	defer func() { err = errors.Join(err, fleet.KeepTimings(r.Fleet)) }()
-	first := r.Change.Begun.IsZero()
-	if err := prepare(ctx, r.Fleet); err != nil {
+	if err := prepare(ctx, r.fleet); err != nil {
 		return u, err
 	}
-	if first {
-		if err := rollout.Judge(ctx, r.Fleet, append(r.Guards(), r.guardSameVersion)...); err != nil {
+	if r.change.Begun.IsZero() {
+		if err := rollout.Judge(ctx, r.fleet, append(r.rollout().Guards(), r.guardSameVersion)...); err != nil {
 			return u, err
 		}
 	}
-	if err := r.KeepSnapshot(ctx); err != nil {
-		return u, err
-	}
-	if err := sendAhead(ctx, r.Fleet); err != nil {
-		return u, err
-	}
-	err = inTurn(ctx, r.Fleet, func(ctx context.Context) error {
-		if heard {
-			if err := r.declareHere(ctx); err != nil {
-				return err
-			}
-		}
-		err := r.changeHere(ctx)
-		if failed := new(rollout.RolloutError); errors.As(err, &failed) && failed.Back == nil {
-			return errors.Join(err, r.withdraw(ctx))
-		}
-		return err
-	})
-	if err != nil {
-		return u, err
-	}
-	if !heard {
-		if err := r.declareLate(ctx); err != nil {
-			return u, err
-		}
-	}
-	return r.recordChanged(ctx)
+	err = step.Run(ctx, r.fleet, r.applySteps(heard, &u))
+	return u, err
 }
 
 // Node upgrades this control plane to the version of the unfinished upgrade.
@@ -99,11 +72,10 @@ func (r *Upgrade) Node(ctx context.Context) (u Progress, err error) {
 	if err := r.chooseTarget(""); err != nil {
 		return u, err
 	}
-	if r.Change == nil {
-		return Progress{Version: r.Cluster.Kubernetes, Finished: true}, nil
+	if r.change == nil {
+		return Progress{Version: r.fleet.Cluster.Kubernetes, Finished: true}, nil
 	}
-	defer func() { err = errors.Join(err, fleet.KeepTimings(r.Fleet)) }()
-	if err := prepare(ctx, r.Fleet); err != nil {
+	if err := prepare(ctx, r.fleet); err != nil {
 		return u, err
 	}
 	before, err := r.journal()
@@ -111,30 +83,22 @@ func (r *Upgrade) Node(ctx context.Context) (u Progress, err error) {
 		return u, err
 	}
 	// An interrupted upgrade of this machine may continue without checks: they could fail on what it is about to repair.
-	if goesOn := before.Unfinished() && before.To == r.Change.To; heard && !goesOn && len(r.Machines[0].Changes) > 0 {
-		if err := rollout.Judge(ctx, r.Fleet, r.GuardMembers, r.GuardSkew, r.GuardCertificates, r.GuardDisk); err != nil {
+	if goesOn := before.Unfinished() && before.To == r.change.To; heard && !goesOn && len(r.fleet.Machines[0].Changes) > 0 {
+		if err := rollout.Judge(ctx, r.fleet, r.rollout().GuardMembers, r.rollout().GuardSkew, r.rollout().GuardCertificates, r.rollout().GuardDisk); err != nil {
 			return u, err
 		}
 	}
-	if err := r.Dir.Put(journal.VersionChangeFile, r.Change); err != nil {
+	if err := r.fleet.Dir.Put(journal.VersionChangeFile, r.change); err != nil {
 		return u, err
 	}
-	if err := sendAhead(ctx, r.Fleet); err != nil {
-		return u, err
-	}
-	if err := inTurn(ctx, r.Fleet, r.changeHere); err != nil {
-		return u, err
-	}
-	return r.recordChanged(ctx)
+	err = step.Run(ctx, r.fleet, r.nodeSteps(&u))
+	return u, err
 }
 
 // prepare opens the bundle and finds out what will change here. It saves the certificates and the etcd membership, which this machine could
 // lose otherwise.
 func prepare(ctx context.Context, f *fleet.Fleet) error {
-	if err := f.OpenBundle(); err != nil {
-		return err
-	}
-	warnings, err := examine(ctx, f)
+	in, warnings, err := compareSelf(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -144,36 +108,27 @@ func prepare(ctx context.Context, f *fleet.Fleet) error {
 	if err := f.Dir.Save(f.Certs); err != nil {
 		return err
 	}
-	return membership.SaveEntries(f)
-}
-
-// sendAhead copies to this machine what it lacks, and imports images. That disturbs nothing.
-func sendAhead(ctx context.Context, f *fleet.Fleet) error {
-	here := fleet.Changed(f.Machines[:1])
-	if err := install.Send(ctx, f, here); err != nil {
-		return err
-	}
-	return install.FetchAhead(ctx, f, here)
+	return membership.SaveEntries(f.Dir, in.Members)
 }
 
 // changeHere upgrades this machine, and waits until it is healthy enough for the next one to be upgraded.
 func (r *Upgrade) changeHere(ctx context.Context) error {
-	here := r.Machines[0]
-	gate, err := install.Before(ctx, r.Fleet, here, event.Discard) // faults are reported when the machine is changed
+	here := r.fleet.Machines[0]
+	gate, err := install.Before(ctx, r.fleet, here, event.Discard) // faults are reported when the machine is changed
 	if err != nil {
 		return err
 	}
 	if len(here.Changes) > 0 {
-		err := r.EachStage("control-planes", []*fleet.Machine{here}, func(m *fleet.Machine, sink event.Sink) error { return r.RollControlPlane(ctx, m, sink) })
+		err := r.fleet.EachStage("control-planes", []*fleet.Machine{here}, func(m *fleet.Machine, sink event.Sink) error { return r.rollout().RollControlPlane(ctx, m, sink) })
 		if err != nil {
 			return err
 		}
 	}
-	return r.Stage("ready", func(sink event.Sink) error {
-		ctx, cancel := r.Within(ctx)
+	return r.fleet.Stage("ready", func(sink event.Sink) error {
+		ctx, cancel := r.fleet.Within(ctx)
 		defer cancel()
 		all := append(here.ReadyConditions(), gate.Conditions()...)
-		if e := r.EndpointCondition(); e != nil {
+		if e := r.fleet.EndpointCondition(); e != nil {
 			all = append(all, *e)
 		}
 		return wait.Wait(ctx, sink, all...)
@@ -182,25 +137,25 @@ func (r *Upgrade) changeHere(ctx context.Context) error {
 
 // recordChanged records that this machine has the new version, and finishes the upgrade if it was the last. It returns the progress.
 func (r *Upgrade) recordChanged(ctx context.Context) (u Progress, err error) {
-	j := *r.Change
+	j := *r.change
 	j.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := declaration.SaveHere(r.Fleet); err != nil {
+	if err := declaration.SaveHere(r.fleet); err != nil {
 		return u, err
 	}
-	if err := r.Dir.Put(journal.AppliedFile, journal.Wished(r.Cluster)); err != nil {
+	if err := r.fleet.Dir.Put(journal.AppliedFile, journal.Wished(r.fleet.Cluster)); err != nil {
 		return u, err
 	}
-	if err := r.Dir.Put(journal.VersionChangeFile, &j); err != nil {
+	if err := r.fleet.Dir.Put(journal.VersionChangeFile, &j); err != nil {
 		return u, err
 	}
-	client, err := r.AnyAPI(ctx)
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return u, err
 	}
-	if u, err = outdated(ctx, r.Fleet, client, r.Change.To); err != nil {
+	if u, err = outdated(ctx, r.fleet, client, r.change.To); err != nil {
 		return u, err
 	}
-	u.Changed = len(r.Machines[0].Changes) > 0
+	u.Changed = len(r.fleet.Machines[0].Changes) > 0
 	if len(u.ControlPlanes)+len(u.Workers) > 0 {
 		return u, nil
 	}

@@ -29,15 +29,15 @@ func (r *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interfa
 	if err := declaration.GuardFromFile(kept); err != nil {
 		return err
 	}
-	c, err := declaration.FromConfigMap(kept, r.Cluster.Bundle)
+	c, err := declaration.FromConfigMap(kept, r.fleet.Cluster.Bundle)
 	if err != nil {
 		return err
 	}
-	if r.change, err = declaration.ReadUpgrade(kept); err != nil {
+	if r.declared, err = declaration.ReadUpgrade(kept); err != nil {
 		return err
 	}
-	c.StateDir, c.File = r.Cluster.StateDir, r.Cluster.File
-	r.Cluster, r.opened = c, true
+	c.StateDir, c.File = r.fleet.Cluster.StateDir, r.fleet.Cluster.File
+	r.fleet.Cluster, r.opened = c, true
 	return nil
 }
 
@@ -46,12 +46,12 @@ func (r *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 	if !r.opened {
 		return nil
 	}
-	j := r.Change
+	j := r.change
 	return declaration.Edit(ctx, client.Typed, func(c *config.Cluster, kept *corev1.ConfigMap) error {
 		switch other, err := declaration.ReadUpgrade(kept); {
 		case err != nil:
 			return err
-		case other != nil && other.To == j.To && other.By == r.Here:
+		case other != nil && other.To == j.To && other.By == r.fleet.Here:
 			return nil
 		case other != nil:
 			return exit.New(exit.Input, other.String()+", since this run began",
@@ -60,7 +60,7 @@ func (r *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 			return exit.New(exit.Input, fmt.Sprintf("the cluster is of %s by now, not %s", c.Kubernetes, j.From),
 				"slipway upgrade plan shows what is possible")
 		}
-		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: r.Here, Begun: j.Begun, Snapshot: j.Snapshot})
+		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: r.fleet.Here, Begun: j.Begun, Snapshot: j.Snapshot})
 		if err != nil {
 			return err
 		}
@@ -84,23 +84,23 @@ func (r *Upgrade) endUpgrade(ctx context.Context, client *kube.Client, version s
 
 // declareLate declares the upgrade after this machine was changed, because no API server was ready before.
 func (r *Upgrade) declareLate(ctx context.Context) error {
-	client, err := r.AnyAPI(ctx)
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
 	if err := r.readDeclaration(ctx, client.Typed); err != nil {
 		return err
 	}
-	c := *r.Cluster
-	c.Kubernetes = r.Change.To
-	r.Cluster = &c
+	c := *r.fleet.Cluster
+	c.Kubernetes = r.change.To
+	r.fleet.Cluster = &c
 	return r.declareHere(ctx)
 }
 
 // declareHere is declare as a stage, with the first API server that answers.
 func (r *Upgrade) declareHere(ctx context.Context) error {
-	return r.Stage("declare", func(event.Sink) error {
-		client, err := r.AnyAPI(ctx)
+	return r.fleet.Stage("declare", func(event.Sink) error {
+		client, err := r.fleet.AnyAPI(ctx)
 		if err != nil {
 			return err
 		}
@@ -110,21 +110,21 @@ func (r *Upgrade) declareHere(ctx context.Context) error {
 
 // withdraw removes the upgrade from the declaration if no API server has the new version: then nothing was changed.
 func (r *Upgrade) withdraw(ctx context.Context) error {
-	at, silent := serverVersions(ctx, r.Fleet)
+	at, silent := serverVersions(ctx, r.fleet)
 	for _, v := range at {
-		if v != r.Change.From {
+		if v != r.change.From {
 			return nil
 		}
 	}
 	if len(silent) > 0 {
 		return nil // a silent one may have the new version
 	}
-	client, err := r.AnyAPI(ctx)
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	if err := r.endUpgrade(ctx, client, r.Change.From); err != nil {
+	if err := r.endUpgrade(ctx, client, r.change.From); err != nil {
 		return err
 	}
-	return r.Dir.Drop(journal.VersionChangeFile)
+	return r.fleet.Dir.Drop(journal.VersionChangeFile)
 }

@@ -16,8 +16,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -40,17 +42,17 @@ func (r *Upgrade) Finish(ctx context.Context) (u Progress, err error) {
 	if err := r.chooseTarget(""); err != nil {
 		return u, err
 	}
-	if r.Change == nil {
-		return Progress{Version: r.Cluster.Kubernetes, Finished: true}, nil
+	if r.change == nil {
+		return Progress{Version: r.fleet.Cluster.Kubernetes, Finished: true}, nil
 	}
-	if err := r.OpenBundle(); err != nil {
+	if err := r.fleet.OpenBundle(); err != nil {
 		return u, err
 	}
-	client, err := r.AnyAPI(ctx)
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return u, err
 	}
-	if u, err = outdated(ctx, r.Fleet, client, r.Change.To); err != nil {
+	if u, err = outdated(ctx, r.fleet, client, r.change.To); err != nil {
 		return u, err
 	}
 	if left := append(slices.Clone(u.ControlPlanes), u.Workers...); len(left) > 0 {
@@ -63,46 +65,50 @@ func (r *Upgrade) Finish(ctx context.Context) (u Progress, err error) {
 
 // finish does the work of Finish after its checks.
 func (r *Upgrade) finish(ctx context.Context, client *kube.Client) error {
-	objects, err := r.allObjects(ctx, client)
+	in, err := desired.Read(r.fleet, nil)
+	if err != nil {
+		return err
+	}
+	objects, err := r.allObjects(ctx, in, client)
 	if err != nil {
 		return err
 	}
 	objects = slices.DeleteFunc(objects, install.Late)
-	err = r.Stage("objects", func(sink event.Sink) error {
-		ctx, cancel := r.Within(ctx)
+	err = r.fleet.Stage("objects", func(sink event.Sink) error {
+		ctx, cancel := r.fleet.Within(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: "the API holds the cluster's objects", Test: func(ctx context.Context) error {
-			return install.PutObjects(ctx, client, r.Input(), objects)
+			return install.PutObjects(ctx, client, in, objects)
 		}})
 	})
 	if err != nil {
 		return err
 	}
-	if err := install.WaitSystem(ctx, r.Fleet); err != nil {
+	if err := install.WaitSystem(ctx, r.fleet, in); err != nil {
 		return err
 	}
 	if err := r.deleteSparedImages(ctx, client); err != nil {
 		return err
 	}
-	if err := record.Amend(ctx, r.Fleet, client, "upgrade", record.Amendment{Kubernetes: r.Change.To}); err != nil {
+	if err := record.Amend(ctx, r.fleet, client, "upgrade", record.Amendment{Kubernetes: r.change.To}); err != nil {
 		return err
 	}
-	return r.endUpgrade(ctx, client, r.Change.To)
+	return r.endUpgrade(ctx, client, r.change.To)
 }
 
 // allObjects lists the cluster's objects for all nodes that it has, with those that machines need to join.
-func (r *Upgrade) allObjects(ctx context.Context, client *kube.Client) ([]*unstructured.Unstructured, error) {
+func (r *Upgrade) allObjects(ctx context.Context, in *components.Input, client *kube.Client) ([]*unstructured.Unstructured, error) {
 	live, err := client.LiveNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c := *r.Cluster
+	c := *r.fleet.Cluster
 	c.Nodes = slices.Clone(c.Nodes)
 	for _, l := range live {
 		if slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Name == l.Name }) {
 			continue
 		}
-		n, err := join.DeclaredNode(r.Fleet, l)
+		n, err := join.DeclaredNode(r.fleet, l)
 		if err != nil {
 			return nil, err
 		}
@@ -117,7 +123,7 @@ func (r *Upgrade) allObjects(ctx context.Context, client *kube.Client) ([]*unstr
 	if err == nil && strings.Contains(kept.Data["Corefile"], "forward ") {
 		resolvers = []string{"as it was"}
 	}
-	in := r.Input()
+	in = new(*in)
 	in.Cluster, in.Facts = &c, map[string]node.Facts{}
 	for _, n := range c.Nodes {
 		in.Facts[n.Name] = node.Facts{Resolvers: resolvers}
@@ -136,8 +142,8 @@ func (r *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) e
 	if err != nil {
 		return err
 	}
-	self := r.Machines[0]
-	return r.Stage("settle", func(sink event.Sink) error {
+	self := r.fleet.Machines[0]
+	return r.fleet.Stage("settle", func(sink event.Sink) error {
 		own := event.On(sink, self.Node.Name, "settle")
 		var g sync.WaitGroup
 		for name := range names {
@@ -159,14 +165,14 @@ func (r *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) e
 
 // deleteImagesOn deletes old images on another node, by slipway in a pod that runs once.
 func (r *Upgrade) deleteImagesOn(ctx context.Context, client *kube.Client, name string, sink event.Sink) error {
-	ctx, cancel := r.Within(ctx)
+	ctx, cancel := r.fleet.Within(ctx)
 	defer cancel()
-	program, err := r.Machines[0].Agent.Path()
+	program, err := r.fleet.Machines[0].Agent.Path()
 	if err != nil {
 		return err
 	}
 	_, err = join.RunOnce(ctx, client, kube.OneShot{
-		Name: "slipway-settle-" + name, Node: name, Image: bundle.Reference("kube", r.Change.To),
+		Name: "slipway-settle-" + name, Node: name, Image: bundle.Reference("kube", r.change.To),
 		Command: []string{path.Join(kube.HostMount, program), "node", "delete-images-in-pod", "--root", kube.HostMount},
 	}, "it gives up the images of the version before", program, sink)
 	return err

@@ -6,8 +6,10 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -42,14 +44,14 @@ func (r *Upgrade) Possible(ctx context.Context) (u Versions, err error) {
 	if err != nil {
 		return u, err
 	}
-	u.From = r.Cluster.Kubernetes
+	u.From = r.fleet.Cluster.Kubernetes
 	switch {
-	case r.change != nil:
-		u.From, u.UnderWay = r.change.From, r.change.To
+	case r.declared != nil:
+		u.From, u.UnderWay = r.declared.From, r.declared.To
 	case j.Unfinished() && !r.opened:
 		u.From, u.UnderWay = j.From, j.To
 	}
-	bundles, err := bundle.List(".", r.Binary.Path)
+	bundles, err := bundle.List(".", r.fleet.Binary.Path)
 	if err != nil {
 		return u, err
 	}
@@ -81,43 +83,42 @@ func (r *Upgrade) Plan(ctx context.Context, to string) (p *plan.Plan, err error)
 	if err := r.chooseTarget(to); err != nil {
 		return nil, err
 	}
-	p = &plan.Plan{Format: plan.FormatVersion, Cluster: r.Cluster.Name, ID: r.Certs.ClusterID(), Kubernetes: r.Cluster.Kubernetes}
-	p.Spec = r.Certs.KeyedDigest(r.Cluster.Digest())
-	m := r.Machines[0]
+	p = &plan.Plan{Format: plan.FormatVersion, Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), Kubernetes: r.fleet.Cluster.Kubernetes}
+	p.Spec = r.fleet.Certs.KeyedDigest(r.fleet.Cluster.Digest())
+	m := r.fleet.Machines[0]
 	p.Nodes = []plan.Node{{Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String()}}
-	if r.Change == nil {
+	if r.change == nil {
 		return p, nil
 	}
-	p.From = r.Change.From
-	if err := r.OpenBundle(); err != nil {
+	p.From = r.change.From
+	in, warnings, err := compareSelf(ctx, r.fleet)
+	if err != nil {
 		return nil, err
 	}
-	if p.Warnings, err = examine(ctx, r.Fleet); err != nil {
-		return nil, err
-	}
+	p.Warnings = warnings
 	p.Nodes[0].Changes = m.Changes
-	if r.Change.Begun.IsZero() {
-		if err := rollout.Judge(ctx, r.Fleet, append(r.Guards(), r.guardSameVersion)...); err != nil {
+	if r.change.Begun.IsZero() {
+		if err := rollout.Judge(ctx, r.fleet, append(r.rollout().Guards(), r.guardSameVersion)...); err != nil {
 			return nil, err
 		}
 	}
-	return p, r.addSteps(ctx, p)
+	return p, r.addSteps(ctx, in, p)
 }
 
 // addSteps adds to p what happens here, and which command to run on which machine afterwards.
-func (r *Upgrade) addSteps(ctx context.Context, p *plan.Plan) error {
-	client, err := r.AnyAPI(ctx)
+func (r *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Plan) error {
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	left, err := outdated(ctx, r.Fleet, client, r.Change.To)
+	left, err := outdated(ctx, r.fleet, client, r.change.To)
 	if err != nil {
 		return err
 	}
-	if err := install.RequireCRDs(ctx, r.Fleet, client); err != nil {
+	if err := install.RequireCRDs(ctx, r.fleet, in, client); err != nil {
 		return err
 	}
-	objects, err := r.allObjects(ctx, client)
+	objects, err := r.allObjects(ctx, in, client)
 	if err != nil {
 		return err
 	}
@@ -126,26 +127,18 @@ func (r *Upgrade) addSteps(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	install.TellObjects(p, changes)
-	add, err := rollout.Adding(r.Fleet, p)
-	if err != nil {
-		return err
+	switch {
+	case len(r.fleet.Machines[0].Changes) == 0 && !r.change.Begun.IsZero(): // this machine is done
+	case r.declared == nil || r.declared.By == r.fleet.Here:
+		p.Steps = r.applySteps(true, new(Progress))
+	default:
+		p.Steps = r.nodeSteps(new(Progress))
 	}
-	m := r.Machines[0]
-	verb := "here: slipway upgrade node"
-	if r.change == nil || r.change.By == r.Here {
-		verb = "here: slipway upgrade apply " + r.Change.To
-	}
-	if r.Change.Snapshot == "" && r.change == nil {
-		add("snapshot", verb+": etcd's data, to "+r.Dir.Path()+"/snapshots", r.Here)
-	}
-	if slices.ContainsFunc(m.Changes, install.IsImage) {
-		add("images", "taken in ahead of time, which disturbs nothing", r.Here)
-	}
-	if len(m.Changes) > 0 {
-		add("control-planes", verb+": "+rollout.Disturbs(m.Changes), r.Here)
+	add := func(name, does string, nodes ...string) {
+		p.Steps = append(p.Steps, step.New(name, does, nil, nodes...)...)
 	}
 	for _, name := range left.ControlPlanes {
-		if name != r.Here {
+		if name != r.fleet.Here {
 			add("control-planes", "there: slipway upgrade node", name)
 		}
 	}
@@ -158,5 +151,5 @@ func (r *Upgrade) addSteps(ctx context.Context, p *plan.Plan) error {
 	}
 	add("addons", text)
 	plan.SumUpPrograms(p)
-	return nil
+	return step.Estimate(r.fleet.Dir, p.Steps)
 }

@@ -61,12 +61,12 @@ func outdated(ctx context.Context, f *fleet.Fleet, client *kube.Client, version 
 
 // guardSameVersion refuses a new upgrade while a machine lacks the version of the one before.
 func (r *Upgrade) guardSameVersion(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
-	u, err := outdated(ctx, r.Fleet, client, r.Change.From)
+	u, err := outdated(ctx, r.fleet, client, r.change.From)
 	if err != nil {
 		return err
 	}
 	for _, name := range append(u.ControlPlanes, u.Workers...) {
-		refuse(name, fmt.Sprintf("it does not run Kubernetes %s, which the cluster is of", r.Change.From),
+		refuse(name, fmt.Sprintf("it does not run Kubernetes %s, which the cluster is of", r.change.From),
 			"slipway upgrade node on it, with the bundle of that version; or take it out: slipway reset")
 	}
 	return nil

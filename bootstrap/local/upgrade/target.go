@@ -52,17 +52,17 @@ func (r *Upgrade) chooseTarget(to string) error {
 	if err != nil {
 		return err
 	}
-	from := r.Cluster.Kubernetes
-	switch c := r.change; {
+	from := r.fleet.Cluster.Kubernetes
+	switch c := r.declared; {
 	case c != nil && to != "" && to != c.To:
 		return exit.New(exit.Input, c.String(), "finish it first: slipway upgrade plan shows what is left of it")
 	case c != nil:
-		r.Change = &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
+		r.change = &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 		if j.From == c.From && j.To == c.To && j.Begun.Equal(c.Begun) {
-			r.Change.Forms = j.Forms
+			r.change.Forms = j.Forms
 		}
 	case j.Unfinished() && !r.opened && (to == "" || to == j.To):
-		r.Change = &j
+		r.change = &j
 	case j.Unfinished() && !r.opened && from != j.From:
 		return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", j.From, j.To),
 			"finish it first: slipway upgrade apply "+j.To)
@@ -72,13 +72,13 @@ func (r *Upgrade) chooseTarget(to string) error {
 		if err := guardHop(from, to); err != nil {
 			return err
 		}
-		r.Change = &journal.VersionChange{From: from, To: to}
+		r.change = &journal.VersionChange{From: from, To: to}
 	}
-	c := *r.Cluster
-	c.Kubernetes = r.Change.To
-	r.Cluster = &c
-	if r.Change.Unfinished() { // a check could fail on what this command is about to repair
+	c := *r.fleet.Cluster
+	c.Kubernetes = r.change.To
+	r.fleet.Cluster = &c
+	if r.change.Unfinished() { // a check could fail on what this command is about to repair
 		return nil
 	}
-	return guardFlags(r.Fleet)
+	return guardFlags(r.fleet)
 }

@@ -52,8 +52,8 @@ func TestGuardHop(t *testing.T) {
 // begin begins an upgrade in the cluster that client leads to.
 func begin(t *testing.T, client *kube.Client, c declaration.Upgrade) {
 	t.Helper()
-	r := New(&fleet.Fleet{Here: c.By})
-	r.opened, r.Change = true, &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
+	r := New(&fleet.Fleet{Options: fleet.Options{Here: c.By}})
+	r.opened, r.change = true, &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 	if err := r.declare(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func handRun(t *testing.T, here string) *Upgrade {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = dir.Close() })
-	return New(&fleet.Fleet{Cluster: fleettest.Begun(t, "10.0.0.100:6443"), Here: here, Dir: dir})
+	return New(&fleet.Fleet{Cluster: fleettest.Begun(t, "10.0.0.100:6443"), Options: fleet.Options{Here: here}, Dir: dir})
 }
 
 // TestChange: a change is the cluster's from the first machine on, is declared once, and ends with the version that there is then.
@@ -79,17 +79,17 @@ func TestChange(t *testing.T) {
 	if err := r.readDeclaration(t.Context(), client.Typed); err != nil {
 		t.Fatal(err)
 	}
-	if r.Cluster.Kubernetes != newest || r.change == nil || *r.change != (declaration.Upgrade{From: previous, To: newest, By: "cp-1", Begun: now, Snapshot: "/s.db"}) || !r.opened {
-		t.Errorf("%s, %+v", r.Cluster.Kubernetes, r.change)
+	if r.fleet.Cluster.Kubernetes != newest || r.declared == nil || *r.declared != (declaration.Upgrade{From: previous, To: newest, By: "cp-1", Begun: now, Snapshot: "/s.db"}) || !r.opened {
+		t.Errorf("%s, %+v", r.fleet.Cluster.Kubernetes, r.declared)
 	}
-	if err := r.chooseTarget(newest); err != nil || r.Change.Snapshot != "/s.db" || r.Change.From != previous {
-		t.Errorf("gone on with: %+v, %v", r.Change, err)
+	if err := r.chooseTarget(newest); err != nil || r.change.Snapshot != "/s.db" || r.change.From != previous {
+		t.Errorf("gone on with: %+v, %v", r.change, err)
 	}
 	if err := r.declare(t.Context(), client); err != nil {
 		t.Errorf("declared again: %v", err)
 	}
 	other := handRun(t, "cp-2")
-	other.opened, other.Change = true, &journal.VersionChange{From: previous, To: newest}
+	other.opened, other.change = true, &journal.VersionChange{From: previous, To: newest}
 	if err := other.declare(t.Context(), client); err == nil || !strings.Contains(err.Error(), "begun on cp-1, since this run began") {
 		t.Errorf("two began at once: %v", err)
 	}
@@ -105,11 +105,11 @@ func TestChange(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := handRun(t, "cp-1")
-	if err := again.readDeclaration(t.Context(), client.Typed); err != nil || again.change != nil || again.Cluster.Kubernetes != previous {
-		t.Errorf("withdrawn: %s, %+v, %v", again.Cluster.Kubernetes, again.change, err)
+	if err := again.readDeclaration(t.Context(), client.Typed); err != nil || again.change != nil || again.fleet.Cluster.Kubernetes != previous {
+		t.Errorf("withdrawn: %s, %+v, %v", again.fleet.Cluster.Kubernetes, again.change, err)
 	}
-	if err := again.chooseTarget(""); err != nil || again.Change != nil {
-		t.Errorf("no change is under way: %+v, %v", again.Change, err)
+	if err := again.chooseTarget(""); err != nil || again.change != nil {
+		t.Errorf("no change is under way: %+v, %v", again.change, err)
 	}
 }
 
@@ -126,7 +126,7 @@ func TestSpareImages(t *testing.T) {
 }
 
 func TestHereFirst(t *testing.T) {
-	r := &fleet.Fleet{Here: "cp-2"}
+	r := &fleet.Fleet{Options: fleet.Options{Here: "cp-2"}}
 	var names []string
 	for _, n := range hereFirst(r, []config.Node{{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3"}}) {
 		names = append(names, n.Name)
@@ -139,15 +139,15 @@ func TestHereFirst(t *testing.T) {
 // TestChooseTargetRefusesFlags: what the cluster was begun with must be known to the version to come, and a change that is unfinished goes on.
 func TestChooseTargetRefusesFlags(t *testing.T) {
 	r := handRun(t, "cp-1")
-	r.Cluster.Kubernetes = versiontest.Previous()
-	r.Cluster.Flags = map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
+	r.fleet.Cluster.Kubernetes = versiontest.Previous()
+	r.fleet.Cluster.Flags = map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
 	refused := new(hclfile.Error)
 	if err := r.chooseTarget(kubeversion.Default()); !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(strings.Join(strings.Fields(err.Error()), " "), "of Kubernetes "+kubeversion.Default()+" has no flag --no-such-flag. slipway export writes") {
 		t.Errorf("%v", err)
 	}
 	r = handRun(t, "cp-1")
-	r.Cluster.Flags = map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
-	r.change = &declaration.Upgrade{From: versiontest.Previous(), To: kubeversion.Default(), By: "cp-1", Begun: time.Now()}
+	r.fleet.Cluster.Flags = map[string]map[string]string{"kube-scheduler": {"no-such-flag": "1"}}
+	r.declared = &declaration.Upgrade{From: versiontest.Previous(), To: kubeversion.Default(), By: "cp-1", Begun: time.Now()}
 	if err := r.chooseTarget(""); err != nil {
 		t.Errorf("half way: %v", err)
 	}

@@ -17,12 +17,12 @@ import (
 	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/rollout"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -32,47 +32,45 @@ import (
 // Worker upgrades the machine that it runs on, the named worker of c, to the declared version. It needs only the rights of the machine's
 // own kubelet: to cordon the node, evict its pods, and uncordon it. Interrupted, it is finished by running it again.
 func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink, timeout time.Duration) (u Progress, err error) {
-	r := New(&fleet.Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Timeout: timeout, Here: name})
-	defer r.Close()
-	if r.Binary, err = agent.Self(); err != nil {
+	f, err := fleet.New(c, sink, fleet.Options{Here: name, Timeout: timeout})
+	if err != nil {
 		return u, err
 	}
-	i := slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })
-	m := r.NewMachine(c.Nodes[i])
-	m.UseThis()
-	r.Machines = []*fleet.Machine{m}
-	if err := useKubeletRights(ctx, r.Fleet, m); err != nil {
+	defer f.Close()
+	r := New(f)
+	m := f.DeclareLocal(c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })])
+	if err := useKubeletRights(ctx, r.fleet, m); err != nil {
 		return u, err
 	}
-	if err := r.readDeclaration(ctx, r.KubeletAPI.Typed); err != nil {
+	if err := r.readDeclaration(ctx, r.fleet.KubeletAPI.Typed); err != nil {
 		return u, err
 	}
-	live, err := r.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	live, err := r.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return u, fmt.Errorf("read this machine's Node: %w", err)
 	}
 	from := strings.TrimPrefix(live.Status.NodeInfo.KubeletVersion, "v")
-	u.Version = r.Cluster.Kubernetes
-	if r.change == nil && !kubeversion.Older(from, u.Version) {
+	u.Version = r.fleet.Cluster.Kubernetes
+	if r.declared == nil && !kubeversion.Older(from, u.Version) {
 		u.Finished = true
 		return u, nil
 	}
-	r.Change = &journal.VersionChange{From: from, To: r.Cluster.Kubernetes, Begun: time.Now()}
+	r.change = &journal.VersionChange{From: from, To: r.fleet.Cluster.Kubernetes, Begun: time.Now()}
 	if err := r.guardControlPlanes(ctx); err != nil {
 		return u, err
 	}
-	grown := *r.Cluster
-	grown.Nodes = append(slices.Clone(r.Cluster.Nodes), m.Node)
-	if r.Cluster, err = declaration.Complete(&grown); err != nil {
+	grown := *r.fleet.Cluster
+	grown.Nodes = append(slices.Clone(r.fleet.Cluster.Nodes), m.Node)
+	if r.fleet.Cluster, err = declaration.Complete(&grown); err != nil {
 		return u, err
 	}
 	if u.Changed, err = r.changeWorker(ctx, m); err != nil {
 		return u, err
 	}
-	if err := declaration.SaveHere(r.Fleet); err != nil {
+	if err := declaration.SaveHere(r.fleet); err != nil {
 		return u, err
 	}
-	if live, err = r.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
+	if live, err = r.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
 		u.Cordoned = live.Spec.Unschedulable
 	}
 	return u, err
@@ -112,15 +110,15 @@ func (r *Upgrade) guardControlPlanes(ctx context.Context) error {
 		return err
 	}
 	behind := map[string]error{}
-	for _, n := range r.Cluster.ControlPlanes() {
+	for _, n := range r.fleet.Cluster.ControlPlanes() {
 		client, err := kube.Connect(kube.Access{
-			Server: fleet.ApiURL(n.Address), CA: r.Certs.CA(pki.Kubernetes).Cert, Cert: pair, Key: pair,
+			Server: fleet.ApiURL(n.Address), CA: r.fleet.Certs.CA(pki.Kubernetes).Cert, Cert: pair, Key: pair,
 		})
 		if err != nil {
 			return err
 		}
 		at, err := client.Version(ctx)
-		if err == nil && kubeversion.Older(at, r.Change.To) {
+		if err == nil && kubeversion.Older(at, r.change.To) {
 			err = fmt.Errorf("its API server is of %s", at)
 		}
 		if err != nil {
@@ -134,30 +132,27 @@ func (r *Upgrade) guardControlPlanes(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(behind)) {
 		reasons = append(reasons, fleet.NodeError(name, behind[name]))
 	}
-	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", r.Change.To, errors.Join(reasons...)),
+	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", r.change.To, errors.Join(reasons...)),
 		"slipway upgrade node on "+fleet.List(slices.Sorted(maps.Keys(behind)))+" first")
 }
 
 // changeWorker upgrades the worker as slipway apply would: images first, then it is drained, changed and awaited. If it fails, it is put back.
 func (r *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed bool, err error) {
-	if err := r.OpenBundle(); err != nil {
-		return false, err
-	}
-	warnings, err := examine(ctx, r.Fleet)
+	_, warnings, err := compareSelf(ctx, r.fleet)
 	if err != nil {
 		return false, err
 	}
 	for _, text := range warnings {
-		r.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
+		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
 	}
 	if len(m.Changes) == 0 { // an interrupted upgrade may have left it cordoned
-		return false, r.KubeletAPI.Uncordon(ctx, m.Node.Name)
+		return false, r.fleet.KubeletAPI.Uncordon(ctx, m.Node.Name)
 	}
-	if err := rollout.Judge(ctx, r.Fleet, r.GuardDisk, r.GuardBarePods); err != nil {
+	if err := rollout.Judge(ctx, r.fleet, r.rollout().GuardDisk, r.rollout().GuardBarePods); err != nil {
 		return false, err
 	}
-	if err := sendAhead(ctx, r.Fleet); err != nil {
-		return false, err
-	}
-	return true, r.EachStage("workers", r.Machines, func(m *fleet.Machine, sink event.Sink) error { return r.RollWorker(ctx, m, sink) })
+	return true, step.Run(ctx, r.fleet, slices.Concat(
+		aheadSteps(r.fleet),
+		step.OnMachines(r.fleet, "workers", "drained, changed, Ready again, uncordoned", r.fleet.Machines, r.rollout().RollWorker),
+	))
 }

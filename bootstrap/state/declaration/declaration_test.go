@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -78,7 +79,7 @@ func TestApplyMarksTheCluster(t *testing.T) {
 	}
 	closed := fleettest.New(t)
 	closed.Cluster, closed.KubeletAPI = c, &kube.Client{Typed: fake.NewClientset()}
-	if err := Update(t.Context(), closed); err != nil {
+	if err := Update(t.Context(), closed, desired.Input(closed, nil)); err != nil {
 		t.Errorf("a cluster that nobody can join: %v", err)
 	}
 }

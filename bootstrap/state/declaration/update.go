@@ -19,7 +19,7 @@ import (
 
 // Update writes the cluster as it is after an apply or a restore into its declaration, with the machines that joined. It also notes whether
 // a cluster file elsewhere looks after the cluster. It does nothing if the cluster is not open for joining.
-func Update(ctx context.Context, f *fleet.Fleet) error {
+func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
@@ -42,7 +42,7 @@ func Update(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil {
 		return err
 	}
-	in := f.Input()
+	in = new(*in)
 	in.Cluster = whole
 	objects, err := JoinObjects(in, true)
 	if err != nil {

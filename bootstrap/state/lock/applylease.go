@@ -46,7 +46,7 @@ func takeOverApply(ctx context.Context, f *fleet.Fleet, other node.Operation) er
 	for end := time.Now().Add(node.ApplyTimeout + renewInterval); ; {
 		err := KeepOnMachines(ctx, f)
 		if err == nil {
-			f.Operation.Unfinished = true
+			f.Operation().Unfinished = true
 		}
 		if !errors.Is(err, ErrHeld) || time.Now().After(end) {
 			return err

@@ -47,18 +47,18 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 		switch {
 		case o == nil:
 		case planes[i].Kept:
-			if f.Operation != nil && (o.Verb == apply || o.Verb == destroy) {
-				f.Operation.Unfinished = true
+			if f.Operation() != nil && (o.Verb == apply || o.Verb == destroy) {
+				f.Operation().Unfinished = true
 			}
-		case !f.BreakLock && o.Verb == apply && mayFinishApply(f.Operation):
+		case !f.BreakLock && o.Verb == apply && mayFinishApply(f.Operation()):
 			return takeOverApply(ctx, f, *o)
 		case !f.BreakLock:
 			return HalfWayBy(*o)
 		default:
 			f.Sink.Emit(event.Event{Kind: event.Warning, Message: "this run takes the place of " + sanitize.Line(o.String())})
 			err := KeepOnMachines(ctx, f)
-			if err == nil && f.Operation != nil {
-				f.Operation.Unfinished = true
+			if err == nil && f.Operation() != nil {
+				f.Operation().Unfinished = true
 			}
 			return err
 		}
@@ -68,10 +68,10 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 
 // KeepOnMachines lets the control planes keep this run's operation, before the API cannot tell of it any more.
 func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
-	if f.Operation == nil {
+	if f.Operation() == nil {
 		return nil
 	}
-	claim := node.Claim{Operation: f.Operation.Now(), Break: f.BreakLock}
+	claim := node.Claim{Operation: f.Operation().Now(), Break: f.BreakLock}
 	err := fleet.Each(ownPlanes(f), func(m *fleet.Machine) error {
 		claimed, err := m.Agent.Claim(ctx, claim)
 		m.Kept = m.Kept || claimed.Kept
@@ -83,10 +83,10 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil {
 		return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, false))
 	}
-	if !f.Operation.OnMachines.Swap(true) && f.Operation.Verb == apply {
+	if !f.Operation().OnMachines.Swap(true) && f.Operation().Verb == apply {
 		renewOnMachines(ctx, ownPlanes(f))
 	}
-	f.Operation.Unfinished = f.Operation.Unfinished || f.Operation.Verb == destroy
+	f.Operation().Unfinished = f.Operation().Unfinished || f.Operation().Verb == destroy
 	return nil
 }
 
@@ -96,8 +96,8 @@ const apply, destroy = node.ApplyVerb, "destroy"
 // forgetOnMachines lets the control planes forget it, unless something is unfinished that only this operator can finish. done is whether
 // this run came to its end.
 func forgetOnMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
-	whole := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation.Verb)
-	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation.Unfinished && !whole {
+	whole := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Verb)
+	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !whole {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -105,7 +105,7 @@ func forgetOnMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
 	kept := slices.DeleteFunc(ownPlanes(f), func(m *fleet.Machine) bool { return !m.Kept })
 	return fleet.Each(kept, func(m *fleet.Machine) error {
 		m.Kept = false
-		return m.Agent.Release(ctx, f.Operation.Operation)
+		return m.Agent.Release(ctx, f.Operation().Operation)
 	})
 }
 

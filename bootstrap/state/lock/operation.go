@@ -21,7 +21,7 @@ import (
 // machine comes through here, when it knows the cluster's machines and before it changes anything. What interrupts it half way stays known on
 // the control planes: the same operator can go on, and another with BreakLock.
 func Alone(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Context) error) error {
-	if f.Operation != nil || f.Certs.ClusterID() == "" {
+	if f.Operation() != nil || f.Certs.ClusterID() == "" {
 		return do(ctx)
 	}
 	if err := nameOperator(f); err != nil {
@@ -39,8 +39,7 @@ func Alone(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Con
 		return err
 	}
 	defer release()
-	f.Operation = o
-	defer func() { f.Operation = nil }()
+	defer f.BeginOperation(o)()
 	if err := GuardKept(ctx, f); err != nil {
 		return err
 	}

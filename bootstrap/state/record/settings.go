@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/pki"
 )
@@ -43,7 +44,7 @@ func NewInputs(f *fleet.Fleet, digest string, objects map[string][]byte) (Inputs
 	for id, text := range objects {
 		in.add(f.Certs, objectPrefix+id, text)
 	}
-	credentials, err := fleet.Credentials(f)
+	credentials, err := desired.Credentials(f)
 	for name, text := range credentials {
 		in.add(f.Certs, name, text)
 	}

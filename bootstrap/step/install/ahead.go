@@ -6,25 +6,36 @@ import (
 	"sync"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// FetchAhead lets machines that are in a cluster take in the images that they will need: that is what takes long, and restarts nothing. Where
-// containerd does not run yet, such as on a worker whose first apply was killed, images come with everything else.
-func FetchAhead(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
-	var lacking []*fleet.Machine
-	for _, m := range machines {
-		if m.Facts.Cluster != "" && !startsContainerd(m.Changes) && slices.ContainsFunc(m.Changes, IsImage) {
-			lacking = append(lacking, m)
-		}
-	}
-	return TakeImages(ctx, f, lacking, func(m *fleet.Machine) node.State {
-		ahead := Part(m.State)
-		ahead.Resources = slices.DeleteFunc(slices.Clone(ahead.Resources), func(res node.Resource) bool { return res.Image == nil })
-		return ahead
+// SendStep returns the step that copies to machines the programs and images that they lack. There is none if they lack
+// nothing.
+func SendStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
+	lacking := slices.DeleteFunc(slices.Clone(machines), func(m *fleet.Machine) bool {
+		return !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return len(c.Blobs) > 0 })
 	})
+	return step.If(len(lacking) > 0, step.New("payload", "programs and images are copied, which disturbs nothing",
+		func(ctx context.Context) error { return Send(ctx, f, lacking) }, fleet.Names(lacking)...))
+}
+
+// ImagesStep returns the step that unpacks new images ahead of a change, on those machines that are in a cluster.
+// Unpacking takes long, and restarts nothing. Where containerd does not run yet, images come with the other changes.
+func ImagesStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
+	lacking := slices.DeleteFunc(slices.Clone(machines), func(m *fleet.Machine) bool {
+		return m.Facts.Cluster == "" || startsContainerd(m.Changes) || !slices.ContainsFunc(m.Changes, IsImage)
+	})
+	imagesOnly := func(m *fleet.Machine) node.State {
+		s := Part(m.State)
+		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.Image == nil })
+		return s
+	}
+	return step.If(len(lacking) > 0, step.New("images", "unpacked ahead of time, which disturbs nothing",
+		func(ctx context.Context) error { return TakeImages(ctx, f, lacking, imagesOnly) }, fleet.Names(lacking)...))
 }
 
 // TakeImages converges machines to what of their States can be had ahead. Images take processors and disks, so control planes and balancers

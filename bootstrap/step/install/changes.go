@@ -68,3 +68,23 @@ func WithoutPods(s node.State) node.State {
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.File != nil && path.Dir(r.File.Path) == layout.Manifests })
 	return s
 }
+
+// Disturbs is what of changes is felt: static pods and units that restart.
+func Disturbs(changes []node.Change) string {
+	var what []string
+	for _, c := range changes {
+		switch {
+		case c.ID.StaticPod() != "":
+			what = append(what, c.ID.StaticPod())
+		case c.ID.Kind() == node.KindUnit && !IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start):
+			what = append(what, strings.TrimSuffix(c.ID.Name(), ".service"))
+		}
+	}
+	if len(what) == 0 && node.IsUnfinished(changes) {
+		return "changed already by a run that was cut off, looked at again"
+	}
+	if len(what) == 0 {
+		return "nothing restarts"
+	}
+	return "restarts " + strings.Join(what, ", ")
+}

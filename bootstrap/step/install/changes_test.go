@@ -27,3 +27,31 @@ func TestStartsContainerd(t *testing.T) {
 		t.Error("the kubelet's unit was taken for containerd's")
 	}
 }
+
+func TestPodsBeforeTheKubelet(t *testing.T) {
+	pods := node.Change{ID: "file /etc/kubernetes/manifests/etcd.yaml", Action: node.Update}
+	restart := node.Change{ID: "unit kubelet.service", Action: node.Restart}
+	for name, test := range map[string]struct {
+		changes        []node.Change
+		pods, restarts bool
+	}{
+		"nothing":           {nil, false, false},
+		"a pod":             {[]node.Change{pods}, true, false},
+		"the kubelet":       {[]node.Change{restart}, false, true},
+		"both":              {[]node.Change{restart, pods}, true, true},
+		"a stopped kubelet": {[]node.Change{pods, {ID: "unit kubelet.service", Action: node.Start}}, true, false}, // there is none under which they could change
+		"what is like them": {[]node.Change{{ID: "file /etc/kubernetes/manifests.yaml"}, {ID: "unit containerd.service", Action: node.Restart}}, false, false},
+	} {
+		if got := ChangesPods(test.changes); got != test.pods {
+			t.Errorf("%s: pods change: %t", name, got)
+		}
+		if got := RestartsKubelet(test.changes); got != test.restarts {
+			t.Errorf("%s: the kubelet restarts: %t", name, got)
+		}
+	}
+	whole := node.State{Resources: []node.Resource{{Unit: &node.Unit{Name: "containerd.service"}}, {Unit: &node.Unit{Name: "kubelet.service"}}, {File: &node.File{Path: "/etc/a"}}}}
+	part := WithoutKubelet(whole)
+	if !part.Part || len(part.Resources) != 2 || whole.Part || len(whole.Resources) != 3 {
+		t.Errorf("a part of %v: %v", whole, part)
+	}
+}

@@ -8,13 +8,14 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // RequireCRDs returns an error if the address pools need a CRD that neither the bundle nor the cluster has. Bundles of
 // format 2 have none. client is nil for a cluster that does not exist yet. RequireCRDs changes nothing.
-func RequireCRDs(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
-	for _, crd := range f.Input().UnbundledCRDs() {
+func RequireCRDs(ctx context.Context, f *fleet.Fleet, in *components.Input, client *kube.Client) error {
+	for _, crd := range in.UnbundledCRDs() {
 		if client != nil {
 			live, err := client.Get(ctx, crd)
 			if err != nil && !apierrors.IsNotFound(err) {

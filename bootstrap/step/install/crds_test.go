@@ -10,6 +10,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -17,11 +18,11 @@ import (
 func TestRequireCRDsWithABundleThatHasNone(t *testing.T) {
 	const tooOld, own = "slipway bundle build --kubernetes", `"labels": {"app.kubernetes.io/managed-by": "slipway"}`
 	f := fleettest.New(t)
-	if err := RequireCRDs(t.Context(), f, nil); err != nil {
+	if err := RequireCRDs(t.Context(), f, desired.Input(f, nil), nil); err != nil {
 		t.Errorf("without a pool: %v", err)
 	}
 	f.Cluster.AddressPools = []config.AddressPool{{Name: "public"}}
-	if err := RequireCRDs(t.Context(), f, nil); err == nil || !strings.Contains(err.Error(), tooOld) {
+	if err := RequireCRDs(t.Context(), f, desired.Input(f, nil), nil); err == nil || !strings.Contains(err.Error(), tooOld) {
 		t.Errorf("a new cluster: %v", err)
 	}
 	for name, c := range map[string]struct {
@@ -44,7 +45,7 @@ func TestRequireCRDsWithABundleThatHasNone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		err = RequireCRDs(t.Context(), f, client)
+		err = RequireCRDs(t.Context(), f, desired.Input(f, nil), client)
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}

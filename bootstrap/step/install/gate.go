@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -21,7 +22,7 @@ const patience = 10 * time.Second
 
 // Gate is how a node was before its change. It has to come back to that, and not to more.
 type Gate struct {
-	*fleet.Fleet
+	fleet     *fleet.Fleet
 	m         *fleet.Machine
 	notReady  bool
 	workloads []string // of kube-system, which did not run on it
@@ -32,7 +33,7 @@ type Gate struct {
 // Before finds out how m's node is. What is broken already is told, and not waited for behind the change: nothing could tell whether
 // the change did it.
 func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) (*Gate, error) {
-	g := &Gate{Fleet: f, m: m}
+	g := &Gate{fleet: f, m: m}
 	short, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var workloads []string
@@ -74,23 +75,24 @@ func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Si
 }
 
 // StrictGate returns a Gate that excuses nothing. Use it if the node was changed before anybody could look at it.
-func StrictGate(f *fleet.Fleet, m *fleet.Machine) *Gate { return &Gate{Fleet: f, m: m} }
+func StrictGate(f *fleet.Fleet, m *fleet.Machine) *Gate { return &Gate{fleet: f, m: m} }
 
-// Pass waits until the node is as well as it was before its change, at its version. A node of another version tells of that itself, and its
-// pods were drained.
-func (g *Gate) Pass(ctx context.Context, sameVersion bool, sink event.Sink) error {
+// Pass waits at most for timeout until the node is as healthy as before its change, and has the declared version.
+// Set kubeletRestarted if the kubelet has restarted without a new version: Pass then also waits until it has renewed
+// its lease and its pods are Ready again.
+func (g *Gate) Pass(ctx context.Context, timeout time.Duration, kubeletRestarted bool, sink event.Sink) error {
 	if g.notReady {
 		return nil
 	}
 	conditions := g.Conditions()
-	if sameVersion && (g.TakingOver || RestartsKubelet(g.m.Changes)) {
+	if kubeletRestarted {
 		more, err := g.kubeletConditions(ctx)
 		if err != nil {
 			return err
 		}
 		conditions = append(conditions, more...)
 	}
-	ctx, cancel := GateWithin(ctx, g.Fleet)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return wait.Wait(ctx, sink, conditions...)
 }
@@ -99,18 +101,20 @@ func (g *Gate) Pass(ctx context.Context, sameVersion bool, sink event.Sink) erro
 func (g *Gate) Conditions() []wait.Condition {
 	name := g.m.Node.Name
 	out := []wait.Condition{
-		{Name: "the node is Ready at its version", Node: name, Test: asking(g.Fleet, func(ctx context.Context, c *kube.Client) error { return c.NodeRuns(ctx, name, g.Cluster.Kubernetes) })},
+		{Name: "the node is Ready at its version", Node: name, Test: asking(g.fleet, func(ctx context.Context, c *kube.Client) error {
+			return c.NodeRuns(ctx, name, g.fleet.Cluster.Kubernetes)
+		})},
 		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error { _, err := g.systemRuns(ctx); return err }},
 	}
 	if !g.services {
-		out = append(out, wait.Condition{Name: "Services answer through it", Node: name, Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.Fleet, g.m) }})
+		out = append(out, wait.Condition{Name: "Services answer through it", Node: name, Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.fleet, g.m) }})
 	}
 	return out
 }
 
 // kubeletConditions hold when a kubelet that was just started again tells of itself, and keeps the pods that it found.
 func (g *Gate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) {
-	client, err := g.AnyAPI(ctx)
+	client, err := g.fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +122,7 @@ func (g *Gate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) 
 	if err != nil {
 		return nil, err
 	}
-	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.m.Node.Name, Test: asking(g.Fleet, func(ctx context.Context, c *kube.Client) error {
+	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.m.Node.Name, Test: asking(g.fleet, func(ctx context.Context, c *kube.Client) error {
 		now, err := c.Renewed(ctx, g.m.Node.Name)
 		if err == nil && !now.After(before) {
 			err = errors.New("it has not renewed its lease yet")
@@ -128,7 +132,7 @@ func (g *Gate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) 
 	if g.pods == nil {
 		return out, nil
 	}
-	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.m.Node.Name, Test: asking(g.Fleet, g.pods.Again)}), nil
+	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.m.Node.Name, Test: asking(g.fleet, g.pods.Again)}), nil
 }
 
 // asking is a test that asks an API server that is ready, which may be another each time.
@@ -144,7 +148,7 @@ func asking(f *fleet.Fleet, what func(context.Context, *kube.Client) error) func
 
 // systemRuns is nil when kube-system runs on the node, but for what was broken before. It also returns the workloads in trouble.
 func (g *Gate) systemRuns(ctx context.Context) ([]string, error) {
-	client, err := g.AnyAPI(ctx)
+	client, err := g.fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +160,7 @@ func (g *Gate) systemRuns(ctx context.Context) ([]string, error) {
 func ServicesAnswer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	h := m.Host // a cancelled lookup may dial after the fleet is closed
 	resolver := net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return h.Dial(ctx, "tcp", net.JoinHostPort(f.Input().DNSAddress().String(), "53"))
+		return h.Dial(ctx, "tcp", net.JoinHostPort((&components.Input{Cluster: f.Cluster}).DNSAddress().String(), "53"))
 	}}
 	name := "kubernetes.default.svc." + f.Cluster.Network.DNS + "."
 	if _, err := resolver.LookupNetIP(ctx, "ip4", name); err != nil {

@@ -4,21 +4,48 @@ package install
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // errMachines ends the waiting for a cluster whose machines failed: their own errors say why.
 var errMachines = errors.New("no longer waited for, since a machine failed")
 
-// Install makes a cluster of machines where nothing serves yet. What everybody waits for comes first: control planes and
+// Steps returns the steps that make a cluster of machines where nothing serves yet.
+func Steps(f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
+	return slices.Concat(
+		SendStep(f, machines), // to all first: a machine can pass files on only until it has used them
+		step.New("install", "control planes and load balancers start at once; then the cluster's objects, then workers",
+			func(ctx context.Context) error { return Install(ctx, f, in, machines) }, fleet.Names(machines)...),
+	)
+}
+
+// ObjectsStep returns the step that waits for the control planes of a cluster that serves, and applies its objects.
+func ObjectsStep(f *fleet.Fleet, in *components.Input) []plan.Step {
+	return step.New("objects", "the cluster's objects are applied", func(ctx context.Context) error {
+		return startCluster(ctx, f, in, closed(), make(chan struct{}))
+	})
+}
+
+// closed returns a closed channel, for a wait whose time runs from now.
+func closed() <-chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}
+
+// Install needs [Send] first. It makes a cluster of machines where nothing serves yet. What everybody waits for comes first: control planes and
 // balancers. Workers are prepared while those start. Their kubelets follow when the API holds the cluster's objects: one that starts before
 // has nothing to join, and waits longer after each attempt.
-func Install(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
+func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) error {
 	var first, workers []*fleet.Machine
 	for _, m := range machines {
 		if m.Node.Role == config.Worker {
@@ -26,9 +53,6 @@ func Install(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) err
 		} else {
 			first = append(first, m)
 		}
-	}
-	if err := Send(ctx, f, machines); err != nil { // to all: a machine can pass files on only until it has used them
-		return err
 	}
 	whole := ctx // preparing a worker is not ended by a failure elsewhere
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -45,7 +69,7 @@ func Install(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) err
 	})
 	wg.Go(func() {
 		defer exit.OnPanic()
-		if startFailed = StartCluster(ctx, f, converged, serves); startFailed != nil {
+		if startFailed = startCluster(ctx, f, in, converged, serves); startFailed != nil {
 			cancel(errMachines)
 		}
 	})
@@ -105,10 +129,10 @@ func startWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine)
 	})
 }
 
-// StartCluster waits for the whole control plane and, as soon as one API server is ready, gives it the
+// startCluster waits for the whole control plane and, as soon as one API server is ready, gives it the
 // cluster's objects: the others need not be waited for. The time for either runs from converged. When the API holds
 // them, serves is closed.
-func StartCluster(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}, serves chan<- struct{}) error {
+func startCluster(ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}, serves chan<- struct{}) error {
 	var up, objects error
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -117,7 +141,7 @@ func StartCluster(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}
 	})
 	wg.Go(func() {
 		defer exit.OnPanic()
-		if objects = applyObjects(ctx, f, converged); objects == nil {
+		if objects = applyObjects(ctx, f, in, converged); objects == nil {
 			close(serves)
 		}
 	})

@@ -19,7 +19,7 @@ func Late(o *unstructured.Unstructured) bool {
 }
 
 // applyLate gives the API its late objects once that runs, or at least what is of it on the named node.
-func applyLate(ctx context.Context, f *fleet.Fleet, on string) error {
+func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on string) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
@@ -27,16 +27,16 @@ func applyLate(ctx context.Context, f *fleet.Fleet, on string) error {
 	if on != "" {
 		_, err = client.SystemRunsOn(ctx, on)
 	} else {
-		err = systemReady(ctx, f, client)
+		err = systemReady(ctx, f, in, client)
 	}
 	if err != nil {
 		return err
 	}
-	objects, err := fleet.Objects(f)
+	objects, err := in.Objects()
 	if err != nil {
 		return err
 	}
-	if err := RequireCRDs(ctx, f, client); err != nil {
+	if err := RequireCRDs(ctx, f, in, client); err != nil {
 		return err
 	}
 	// If MetalLB's controller finds no pool, it takes the addresses of all Services away. So pools come before it, and old ones go when the new ones are there.
@@ -47,7 +47,7 @@ func applyLate(ctx context.Context, f *fleet.Fleet, on string) error {
 	if err := client.Apply(ctx, workloads); err != nil {
 		return err
 	}
-	return client.Retire(ctx, slices.DeleteFunc(f.Input().Retired(), func(o *unstructured.Unstructured) bool { return !Late(o) }))
+	return client.Retire(ctx, slices.DeleteFunc(in.Retired(), func(o *unstructured.Unstructured) bool { return !Late(o) }))
 }
 
 // lateOnes are the late objects, and those that they need: a MetalLB that is just being deleted may have taken its namespace and kinds away again.

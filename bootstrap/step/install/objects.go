@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -16,8 +17,8 @@ import (
 
 // ObserveObjects adds to p what the cluster's API holds otherwise than it should: everything,
 // if the cluster has never served. Otherwise it needs an API server.
-func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
-	objects, err := fleet.Objects(f)
+func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p *plan.Plan) error {
+	objects, err := in.Objects()
 	if err != nil {
 		return err
 	}
@@ -26,19 +27,19 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		for _, o := range objects {
 			p.Objects = append(p.Objects, plan.Object{ID: kube.ID(o), Action: node.Create})
 		}
-		return RequireCRDs(ctx, f, nil)
+		return RequireCRDs(ctx, f, in, nil)
 	}
 	if err != nil {
 		return err
 	}
-	if err := RequireCRDs(ctx, f, client); err != nil {
+	if err := RequireCRDs(ctx, f, in, client); err != nil {
 		return err
 	}
 	changes, err := client.Diff(ctx, objects)
 	if err != nil {
 		return err
 	}
-	retired, err := client.DiffRetired(ctx, f.Input().Retired())
+	retired, err := client.DiffRetired(ctx, in.Retired())
 	if err != nil {
 		return err
 	}
@@ -49,7 +50,7 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if fleet.IsCopy(f) && f.Cluster.HasBMCs() {
 		p.Warnings = append(p.Warnings, "the cluster uses no BMC: it was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
 	}
-	nodes, err := client.DiffNodes(ctx, f.NodeWishes())
+	nodes, err := client.DiffNodes(ctx, desired.Nodes(f))
 	TellObjects(p, append(changes, nodes...))
 	return err
 }
@@ -82,28 +83,28 @@ func PutObjects(ctx context.Context, client *kube.Client, in *components.Input, 
 }
 
 // applyObjects gives the API its objects, again until it takes them: a fresh server installs its own roles first.
-func applyObjects(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}) error {
-	objects, err := fleet.Objects(f)
+func applyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}) error {
+	objects, err := in.Objects()
 	if err != nil {
 		return err
 	}
 	objects = slices.DeleteFunc(objects, Late)
-	return WaitStage(ctx, f, "objects", converged, wait.Condition{
+	return waitStageAfter(ctx, f, "objects", converged, wait.Condition{
 		Name: "the API holds the cluster's objects",
 		Test: func(ctx context.Context) error {
 			client, err := f.AnyAPI(ctx)
 			if err != nil {
 				return err
 			}
-			return PutObjects(ctx, client, f.Input(), objects)
+			return PutObjects(ctx, client, in, objects)
 		},
 	})
 }
 
 // systemReady is nil when all that Slipway has in kube-system runs. What users run there must not keep a cluster from being changed; status
 // tells of it.
-func systemReady(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
-	objects, err := fleet.Objects(f)
+func systemReady(ctx context.Context, f *fleet.Fleet, in *components.Input, client *kube.Client) error {
+	objects, err := in.Objects()
 	if err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
@@ -52,11 +51,7 @@ func WaitRegistered(ctx context.Context, f *fleet.Fleet) error {
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		conditions = append(conditions, Joined(f, m.Node.Name, m.NodeReady))
 	}
-	return f.Stage("nodes", func(sink event.Sink) error {
-		ctx, cancel := f.Within(ctx)
-		defer cancel()
-		return wait.Wait(ctx, sink, conditions...)
-	})
+	return WaitStage(ctx, f, "nodes", conditions...)
 }
 
 // Joined holds when Slipway has done its part for a node: it is Ready, or lacks the pod network that the user brings.

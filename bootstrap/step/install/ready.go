@@ -1,10 +1,14 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -12,10 +16,10 @@ import (
 
 // WaitReady waits until every node is Ready and labelled, what Slipway has in kube-system runs, at least on the named node, and the endpoint
 // answers. What makes these true, it does.
-func WaitReady(ctx context.Context, f *fleet.Fleet, on string) error {
+func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on string) error {
 	conditions := []wait.Condition{
 		{Name: "every node is Ready", Test: f.NodesReady},
-		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, on) }},
+		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, in, on) }},
 	}
 	return f.Stage("ready", func(sink event.Sink) error {
 		ctx, cancel := f.Within(ctx)
@@ -31,7 +35,7 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, on string) error {
 // setUp are the conditions of a ready cluster that need no pod network.
 func setUp(f *fleet.Fleet) (conditions []wait.Condition) {
 	conditions = append(conditions, wait.Condition{Name: "labels and taints are set", Test: asking(f, func(ctx context.Context, client *kube.Client) error {
-		return client.SetNodes(ctx, f.NodeWishes())
+		return client.SetNodes(ctx, desired.Nodes(f))
 	})})
 	if e := f.EndpointCondition(); e != nil {
 		conditions = append(conditions, *e)
@@ -40,12 +44,12 @@ func setUp(f *fleet.Fleet) (conditions []wait.Condition) {
 }
 
 // Settled is nil when a cluster that is as declared also runs. It changes nothing.
-func Settled(ctx context.Context, f *fleet.Fleet) error {
+func Settled(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.NodesReady(ctx), systemReady(ctx, f, client)); err != nil {
+	if err := errors.Join(f.NodesReady(ctx), systemReady(ctx, f, in, client)); err != nil {
 		return err
 	}
 	for _, m := range f.ControlPlanes() { // the API may still show the pods of a dead member as ready
@@ -67,11 +71,16 @@ func controlPlaneUp(ctx context.Context, f *fleet.Fleet, converged <-chan struct
 	for _, m := range f.ControlPlanes() {
 		all = append(all, m.ReadyConditions()...)
 	}
-	return WaitStage(ctx, f, "control-plane", converged, all...)
+	return waitStageAfter(ctx, f, "control-plane", converged, all...)
 }
 
-// WaitStage waits for conditions as one stage, no longer than the run's timeout after since.
-func WaitStage(ctx context.Context, f *fleet.Fleet, name string, since <-chan struct{}, conditions ...wait.Condition) error {
+// WaitStage waits for conditions as one stage, at most for the fleet's timeout.
+func WaitStage(ctx context.Context, f *fleet.Fleet, name string, conditions ...wait.Condition) error {
+	return waitStageAfter(ctx, f, name, closed(), conditions...)
+}
+
+// waitStageAfter waits for conditions as one stage, no longer than the run's timeout after since.
+func waitStageAfter(ctx context.Context, f *fleet.Fleet, name string, since <-chan struct{}, conditions ...wait.Condition) error {
 	return f.Stage(name, func(sink event.Sink) error {
 		ctx, cancel := fleet.WithinAfter(ctx, f, since)
 		defer cancel()
@@ -95,23 +104,15 @@ func WaitWhole(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event
 	return wait.Wait(ctx, sink, m.ReadyConditions()...)
 }
 
-// GateWithin bounds the waiting for one node that was changed, so that one which does not come through is soon put back.
-func GateWithin(ctx context.Context, f *fleet.Fleet) (context.Context, context.CancelFunc) {
-	long := f.Cluster.Upgrade.GateTimeout
-	switch {
-	case f.TakingOver:
-		long = f.Patience()
-	case f.Timeout > 0:
-		long = min(long, f.Timeout)
-	}
-	return context.WithTimeout(ctx, long)
+// GateTimeout returns how long a changed node may take to become healthy before it is reverted.
+func GateTimeout(f *fleet.Fleet) time.Duration {
+	return min(f.Cluster.Upgrade.GateTimeout, cmp.Or(f.Timeout, f.Cluster.Upgrade.GateTimeout))
 }
 
 // WaitSystem waits until what the API holds for kube-system runs as it should.
-func WaitSystem(ctx context.Context, f *fleet.Fleet) error {
-	return f.Stage("addons", func(sink event.Sink) error {
-		ctx, cancel := f.Within(ctx)
-		defer cancel()
-		return wait.Wait(ctx, sink, wait.Condition{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, "") }})
+func WaitSystem(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+	return WaitStage(ctx, f, "addons", wait.Condition{
+		Name: "every pod of kube-system runs",
+		Test: func(ctx context.Context) error { return applyLate(ctx, f, in, "") },
 	})
 }

@@ -13,26 +13,26 @@ import (
 )
 
 // WaitControlPlane waits until m's control plane runs as its State says, and is whole.
-func WaitControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	if err := WaitStaticPods(ctx, f, m, sink); err != nil { // first, or else what still runs from before would answer
+func WaitControlPlane(ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink) error {
+	if err := WaitStaticPods(ctx, m, timeout, sink); err != nil { // first, or else what still runs from before would answer
 		return err
 	}
-	return waitWithPods(ctx, f, m, sink, m.ReadyConditions()...)
+	return waitWithPods(ctx, m, timeout, sink, m.ReadyConditions()...)
 }
 
 // WaitStaticPods waits until m's static pods run as its State says.
-func WaitStaticPods(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	return waitWithPods(ctx, f, m, sink, wait.Condition{Name: "static pods run as wanted", Node: m.Node.Name, Test: func(context.Context) error { return nil }})
+func WaitStaticPods(ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink) error {
+	return waitWithPods(ctx, m, timeout, sink, wait.Condition{Name: "static pods run as wanted", Node: m.Node.Name, Test: func(context.Context) error { return nil }})
 }
 
 // waitWithPods waits until conditions hold while m's static pods run as its State says, no longer than there is hope: a pod that ends
 // again and again will not come up by waiting, though it may be caught running.
-func waitWithPods(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, conditions ...wait.Condition) error {
+func waitWithPods(ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink, conditions ...wait.Condition) error {
 	pods, err := fleet.StaticPods(m.State)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := GateWithin(ctx, f)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	run := func(ctx context.Context) error {
 		found, err := m.Agent.Await(ctx, node.Await{Annotation: components.InputsAnnotation, Pods: pods, Patience: podPatience})

@@ -17,7 +17,7 @@ func (m *Manifests) PutAhead(ctx context.Context) error {
 	if client == nil {
 		return err
 	}
-	return m.Stage("pod-network", func(sink event.Sink) error {
+	return m.fleet.Stage("pod-network", func(sink event.Sink) error {
 		failed := m.putWithNetwork(ctx, client, sink)
 		if failed == nil || ctx.Err() != nil || errors.Is(failed, install.ErrNoNetwork) {
 			return failed
@@ -35,7 +35,7 @@ func (m *Manifests) putWithNetwork(ctx context.Context, client *kube.Client, sin
 	if err := m.put(ctx, client, sink, workloadWave); err != nil {
 		return err
 	}
-	if err := install.RequireNetwork(ctx, m.Fleet); err != nil {
+	if err := install.RequireNetwork(ctx, m.fleet); err != nil {
 		return err
 	}
 	return m.put(ctx, client, sink, lastWave)

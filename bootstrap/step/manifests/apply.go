@@ -26,7 +26,7 @@ func (m *Manifests) Apply(ctx context.Context) error {
 	if client == nil {
 		return err
 	}
-	return m.Stage("manifests", func(sink event.Sink) error {
+	return m.fleet.Stage("manifests", func(sink event.Sink) error {
 		if err := m.carryOut(ctx, client, sink); err != nil && ctx.Err() == nil {
 			return &Error{err}
 		} else if err != nil {
@@ -36,12 +36,15 @@ func (m *Manifests) Apply(ctx context.Context) error {
 	})
 }
 
+// Pending reports whether [Manifests.Apply] may have work to do. It is true if the objects were not compared yet.
+func (m *Manifests) Pending() bool { return m.pending || !m.compared }
+
 // begin returns a client if there is something to do.
 func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
-	if m.compared && !m.pending {
+	if !m.Pending() {
 		return nil, nil
 	}
-	client, err := m.AnyAPI(ctx)
+	client, err := m.fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +112,7 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 		return risky
 	})
 	for _, text := range p.Warnings {
-		m.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
+		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
 	}
 	return err
 }
@@ -156,7 +159,7 @@ func (m *Manifests) waitAvailable(ctx context.Context, client *kube.Client, sink
 			},
 		}
 	}
-	ctx, cancel := m.Within(ctx)
+	ctx, cancel := m.fleet.Within(ctx)
 	defer cancel()
 	err := wait.Wait(ctx, sink, conditions...)
 	for i, o := range workloads {

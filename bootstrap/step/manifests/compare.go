@@ -24,11 +24,11 @@ import (
 // Compare adds to p what the API holds otherwise than the manifests say. An object that the API would refuse is told of in a warning: it does
 // not keep the rest of the plan from being carried out.
 func (m *Manifests) Compare(ctx context.Context, p *plan.Plan) error {
-	client, err := m.AnyAPI(ctx)
+	client, err := m.fleet.AnyAPI(ctx)
 	if err == nil {
 		return m.compare(ctx, client.ForUsers(), p)
 	}
-	if fleet.HasServed(m.Fleet) {
+	if fleet.HasServed(m.fleet) {
 		return err
 	}
 	m.compared, m.pending, m.changed = true, len(m.objects) > 0, m.objects

@@ -49,7 +49,7 @@ func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink ev
 				return err
 			}})
 		}
-		within, cancel := m.Within(ctx)
+		within, cancel := m.fleet.Within(ctx)
 		failures = errors.Join(failures, wait.Wait(within, sink, conditions...))
 		cancel()
 		for _, l := range tried {

@@ -21,7 +21,7 @@ import (
 
 // Manifests are the user's objects during one apply.
 type Manifests struct {
-	*fleet.Fleet
+	fleet    *fleet.Fleet
 	objects  []usermanifest.Object
 	compared bool                  // with what the API holds; what follows is known then
 	pending  bool                  // there is something to do
@@ -64,7 +64,7 @@ func newManifests(f *fleet.Fleet, objects []usermanifest.Object) *Manifests {
 	for _, o := range objects {
 		mark(o.Unstructured)
 	}
-	return &Manifests{Fleet: f, objects: objects, applied: map[string]bool{}, owned: ownership{uids: map[string]types.UID{}}}
+	return &Manifests{fleet: f, objects: objects, applied: map[string]bool{}, owned: ownership{uids: map[string]types.UID{}}}
 }
 
 // mark gives o the label of the set. Labels of other types, such as numbers, stay for the API to refuse.
@@ -94,10 +94,10 @@ func (m *Manifests) Texts() (map[string][]byte, error) {
 // Digest is that of the cluster file, and of the manifests if there are any: a stored plan knows them by it.
 func (m *Manifests) Digest() (string, error) {
 	if len(m.objects) == 0 {
-		return m.Cluster.Digest(), nil
+		return m.fleet.Cluster.Digest(), nil
 	}
 	h := sha256.New()
-	fmt.Fprintln(h, m.Cluster.Digest())
+	fmt.Fprintln(h, m.fleet.Cluster.Digest())
 	for _, o := range m.objects {
 		text, err := json.Marshal(o.Object)
 		if err != nil {

@@ -39,7 +39,7 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 		attempts[i].Object = o
 	}
 	began := time.Now()
-	within, cancel := m.Within(ctx)
+	within, cancel := m.fleet.Within(ctx)
 	defer cancel()
 	err := wait.Wait(within, sink, wait.Condition{
 		Name: fmt.Sprintf("the API holds %d objects of the manifests, from %s on", len(objects), kube.ID(objects[0].Unstructured)),

@@ -2,6 +2,7 @@
 package membership
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
@@ -11,39 +12,40 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// MemberChanges compares etcd's members with the control planes that the file declares, and makes the members match them.
+// Changes compares etcd's members with the control planes that the file declares, and makes the members match them.
 // The control planes that leave are Fleet.Former.
-type MemberChanges struct {
-	*fleet.Fleet
-	Members   []etcd.Member
+type Changes struct {
+	fleet     *fleet.Fleet
+	Entries   Entries
+	Members   []etcd.Member     // nil if no member votes
 	Healthy   map[string]bool   // by peer URL: members that answer and vote
 	joining   map[string]string // by node name: declared control planes without a vote, and how each joins
 	staleData map[string]bool   // by node name: those of joining that still have the data of a removed member
 	lostData  []etcd.Member     // members of declared control planes whose data is gone
 }
 
-// Joins reports whether m is a declared control plane whose etcd member has no vote yet.
-func (c *MemberChanges) Joins(m *fleet.Machine) bool { return c.JoinsNode(m.Node.Name) }
+// NoChanges returns Changes for a command that leaves etcd's members as they are.
+func NoChanges(f *fleet.Fleet, entries Entries) *Changes { return &Changes{fleet: f, Entries: entries} }
 
-// JoinsNode is Joins by the name of the node.
-func (c *MemberChanges) JoinsNode(name string) bool {
-	_, yes := c.joining[name]
-	return yes
-}
+// Joining returns the names of the declared control planes whose etcd members have no vote yet.
+func (c *Changes) Joining() []string { return slices.Sorted(maps.Keys(c.joining)) }
+
+// Joins reports whether m is a declared control plane whose etcd member has no vote yet.
+func (c *Changes) Joins(m *fleet.Machine) bool { return c.joining[m.Node.Name] != "" }
 
 // memberOf returns the member at the address of n.
-func (c *MemberChanges) memberOf(n config.Node) (etcd.Member, bool) {
+func (c *Changes) memberOf(n config.Node) (etcd.Member, bool) {
 	return admin.FindMember(c.Members, n)
 }
 
 // dead reports whether the member of a control plane that leaves does not vote. Such a member can only be removed.
-func (c *MemberChanges) dead(m *fleet.Machine) bool { return !c.Healthy[components.PeerURL(m.Node)] }
+func (c *Changes) dead(m *fleet.Machine) bool { return !c.Healthy[components.PeerURL(m.Node)] }
 
 // StillRunning returns the control planes that are no longer declared and still run. The load balancers keep them as backends until
 // they are cleaned.
-func (c *MemberChanges) StillRunning() (out []config.Node) {
-	for _, m := range c.Former {
-		if m.Host != nil && m.Facts.Cluster == c.Certs.ClusterID() {
+func (c *Changes) StillRunning() (out []config.Node) {
+	for _, m := range c.fleet.Former {
+		if m.Host != nil && m.Facts.Cluster == c.fleet.Certs.ClusterID() {
 			out = append(out, m.Node)
 		}
 	}
@@ -51,21 +53,21 @@ func (c *MemberChanges) StillRunning() (out []config.Node) {
 }
 
 // formerMachine returns the machine of a node that is no longer declared. A former control plane has one already; its connection is reused.
-func (c *MemberChanges) formerMachine(n config.Node) *fleet.Machine {
-	for _, m := range c.Former {
+func (c *Changes) formerMachine(n config.Node) *fleet.Machine {
+	for _, m := range c.fleet.Former {
 		if m.Node.Name == n.Name {
 			return m
 		}
 	}
-	return c.NewMachine(n)
+	return c.fleet.NewMachine(n)
 }
 
 // needed reports whether any control plane joins or leaves.
-func (c *MemberChanges) needed() bool { return len(c.joining)+len(c.lostData)+len(c.Former) > 0 }
+func (c *Changes) needed() bool { return len(c.joining)+len(c.lostData)+len(c.fleet.Former) > 0 }
 
 // ChangesMembers reports whether etcd's membership itself changes. It does not when a control plane leaves whose member was removed
 // before.
-func (c *MemberChanges) ChangesMembers() bool {
+func (c *Changes) ChangesMembers() bool {
 	known := func(m *fleet.Machine) bool { _, known := c.memberOf(m.Node); return known }
-	return c.Members != nil && (len(c.joining)+len(c.lostData) > 0 || slices.ContainsFunc(c.Former, known))
+	return c.Members != nil && (len(c.joining)+len(c.lostData) > 0 || slices.ContainsFunc(c.fleet.Former, known))
 }

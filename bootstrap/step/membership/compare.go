@@ -17,33 +17,34 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// CompareMembers compares etcd's members with the declared control planes: which join, which leave, and which have lost their data.
-// It changes nothing on the machines. If no cluster serves, there is nothing to compare. If etcd has lost its quorum, it returns an error.
-func (c *MemberChanges) CompareMembers(ctx context.Context) error {
-	*c = MemberChanges{Fleet: c.Fleet}
-	c.Former = nil
-	if c.Here != "" || c.TakingOver {
-		return nil
-	}
-	if err := fleet.ReachFormer(ctx, c.Fleet); err != nil {
+// Compare connects to the former control planes, and compares etcd's members with the declared ones: which join,
+// which leave, and which have lost their data. It adds to entries those that the changes need, and changes no machine.
+// There are no changes if no cluster serves. It returns an error if etcd has lost its quorum.
+func Compare(ctx context.Context, f *fleet.Fleet, entries Entries) (*Changes, error) {
+	c := NoChanges(f, entries)
+	return c, c.compare(ctx)
+}
+
+func (c *Changes) compare(ctx context.Context) error {
+	if err := fleet.ReachFormer(ctx, c.fleet); err != nil {
 		return err
 	}
-	if c.Bare() && len(c.Former) > 0 {
-		return fleet.Unfit(c.Former[0].Node.Name, "it is out of the file, and no control plane that is in it was ever part of this cluster: all of its data would be left behind",
+	if c.fleet.Bare() && len(c.fleet.Former) > 0 {
+		return fleet.Unfit(c.fleet.Former[0].Node.Name, "it is out of the file, and no control plane that is in it was ever part of this cluster: all of its data would be left behind",
 			"put it back into the file, apply, and take it out when the others have joined")
 	}
-	if c.Bare() {
+	if c.fleet.Bare() {
 		return nil
 	}
-	if err := admin.Guard(ctx, c.Fleet, admin.ElectionTimeout); err != nil {
+	if err := admin.Guard(ctx, c.fleet, admin.ElectionTimeout); err != nil {
 		return err
 	}
-	client, members, err := votingClient(ctx, c.Fleet)
+	client, members, err := votingClient(ctx, c.fleet)
 	if err != nil {
-		if len(c.Former) > 0 {
-			return fleet.Unfit(c.Former[0].Node.Name, "it is out of the file, and of the control planes that are in it none is at work: "+err.Error(), "put it back into the file and apply, which mends what can be mended")
+		if len(c.fleet.Former) > 0 {
+			return fleet.Unfit(c.fleet.Former[0].Node.Name, "it is out of the file, and of the control planes that are in it none is at work: "+err.Error(), "put it back into the file and apply, which mends what can be mended")
 		}
-		return guardNewcomers(ctx, c.Fleet, err) // this apply repairs the machines, and the next one compares the members
+		return guardNewcomers(ctx, c.fleet, err) // this apply repairs the machines, and the next one compares the members
 	}
 	c.Members = members
 	if err := client.Close(); err != nil {
@@ -67,9 +68,9 @@ func (c *MemberChanges) CompareMembers(ctx context.Context) error {
 
 // guardUnknownVoters refuses a voter that neither the file nor the record knows. The load balancers would not know its
 // machine either, and two machines would hold the endpoint.
-func (c *MemberChanges) guardUnknownVoters() error {
-	known := slices.Clone(c.Cluster.Nodes)
-	for _, m := range c.Former {
+func (c *Changes) guardUnknownVoters() error {
+	known := slices.Clone(c.fleet.Cluster.Nodes)
+	for _, m := range c.fleet.Former {
 		known = append(known, m.Node)
 	}
 	var unknown []error
@@ -79,16 +80,16 @@ func (c *MemberChanges) guardUnknownVoters() error {
 		}
 		unknown = append(unknown, fleet.Unfit(sanitize.Line(member.Name),
 			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it", sanitize.Line(member.Peer)),
-			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: slipway etcd remove %x -f %s", member.ID, c.Cluster.File)))
+			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: slipway etcd remove %x -f %s", member.ID, c.fleet.Cluster.File)))
 	}
 	return errors.Join(unknown...)
 }
 
 // findHealthy asks all members at the same time whether they vote.
-func (c *MemberChanges) findHealthy(ctx context.Context) error {
+func (c *Changes) findHealthy(ctx context.Context) error {
 	var mu sync.Mutex
 	healthy := map[string]bool{}
-	err := fleet.Each(c.AllControlPlanes(), func(m *fleet.Machine) error {
+	err := fleet.Each(c.fleet.AllControlPlanes(), func(m *fleet.Machine) error {
 		if m.Host != nil && c.votes(ctx, m) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -102,8 +103,8 @@ func (c *MemberChanges) findHealthy(ctx context.Context) error {
 
 // votes reports whether m's member votes. A member that leaves without a vote is removed without drain or
 // hand-over, so one failed request does not decide that.
-func (c *MemberChanges) votes(ctx context.Context, m *fleet.Machine) bool {
-	if _, member := c.memberOf(m.Node); member && slices.Contains(c.Former, m) {
+func (c *Changes) votes(ctx context.Context, m *fleet.Machine) bool {
+	if _, member := c.memberOf(m.Node); member && slices.Contains(c.fleet.Former, m) {
 		return fleet.Outage(ctx, m.Voting) == nil
 	}
 	return m.Voting(ctx) == nil
@@ -133,9 +134,9 @@ func votingClient(ctx context.Context, f *fleet.Fleet) (*etcd.Client, []etcd.Mem
 
 // findJoining finds the declared control planes without a vote, and the reason for each. It skips a voter that has never started: the
 // member only has to start.
-func (c *MemberChanges) findJoining(ctx context.Context) error {
+func (c *Changes) findJoining(ctx context.Context) error {
 	c.joining, c.staleData = map[string]string{}, map[string]bool{}
-	for _, m := range c.ControlPlanes() {
+	for _, m := range c.fleet.ControlPlanes() {
 		member, known := c.memberOf(m.Node)
 		if known && (c.Healthy[member.Peer] || member.Client == "" && !member.Learner) {
 			continue
@@ -171,16 +172,16 @@ func (c *MemberChanges) findJoining(ctx context.Context) error {
 }
 
 // PlanMembers adds the changes of etcd's members to p, step by step, and a warning if fault tolerance goes down.
-func (c *MemberChanges) PlanMembers(p *plan.Plan) {
+func (c *Changes) PlanMembers(p *plan.Plan) {
 	if c.Members == nil || !c.needed() {
 		return
 	}
-	steps := c.Steps(c.ControlPlanes())
+	steps := c.order(c.fleet.ControlPlanes())
 	for _, s := range steps {
 		if s.tolerates < 0 {
-			p.Warnings = append(p.Warnings, s.Name+": it cannot leave as things are, since the other voters that answer are no majority; what is wrong with them is mended first")
+			p.Warnings = append(p.Warnings, s.machine.Node.Name+": it cannot leave as things are, since the other voters that answer are no majority; what is wrong with them is mended first")
 		}
-		p.Members = append(p.Members, plan.Member{Node: s.Name, Does: s.does, Voters: s.voters, Tolerates: s.tolerates})
+		p.Members = append(p.Members, plan.Member{Node: s.machine.Node.Name, Does: s.does, Voters: s.voters, Tolerates: s.tolerates})
 	}
 	p.Warnings = append(p.Warnings, c.warnings(steps)...)
 }

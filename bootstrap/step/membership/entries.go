@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -12,35 +14,38 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 )
 
-// An entry holds the settings with which an etcd member first started: --initial-cluster, its state and its token. etcd ignores them
-// later, but a changed manifest would restart the member. So each member keeps its entry.
+// Entries holds, by node name, the settings with which each etcd member first started: --initial-cluster, its state
+// and its token. etcd ignores them later, but a changed manifest would restart the member. A member that follows the
+// defaults needs no entry.
+type Entries = map[string]components.EtcdEntry
 
-// LoadEntries loads the entries into f.Entries. Once the cluster has served, the manifests on the machines win over the
-// state directory: another operator may have added members. A member that follows the defaults needs no entry.
-func LoadEntries(ctx context.Context, f *fleet.Fleet) error {
-	found, err := f.Dir.Get(journal.MembersFile, &f.Entries)
+// LoadEntries returns the entries, and updates them in the state directory. Once the cluster has served, the manifests
+// on the machines take precedence: another operator may have added members. Without an error the map is not nil.
+func LoadEntries(ctx context.Context, f *fleet.Fleet) (entries Entries, err error) {
+	found, err := f.Dir.Get(journal.MembersFile, &entries)
+	if entries == nil {
+		entries = Entries{}
+	}
 	if err != nil || f.Bare() || found && !fleet.HasServed(f) {
-		return err
+		return entries, err
 	}
-	if f.Entries == nil {
-		f.Entries = map[string]components.EtcdEntry{}
-	}
-	in := components.Input{Cluster: f.Cluster, Members: f.Entries}
+	in := components.Input{Cluster: f.Cluster, Members: entries}
 	for _, m := range f.ControlPlanes() {
 		if m.Facts.Cluster != f.Certs.ClusterID() && !m.Taken {
 			continue
 		}
 		was, there, err := ReadEntry(ctx, f, m)
 		if err != nil {
-			return fleet.NodeError(m.Node.Name, err)
+			return nil, fleet.NodeError(m.Node.Name, err)
 		}
 		if there && was != in.EtcdEntry(m.Node) {
-			f.Entries[m.Node.Name] = was
+			entries[m.Node.Name] = was
 		}
 	}
-	return SaveEntries(f)
+	return entries, SaveEntries(f.Dir, entries)
 }
 
 // ReadEntry reads the entry of m's member from the manifest on the machine. there is false if there is no manifest or it cannot be
@@ -61,36 +66,30 @@ func ReadEntry(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (was compo
 	return was, was.Initial != "", nil
 }
 
-// SaveEntries writes f.Entries to the state directory. A new cluster gets an empty list, so that LoadEntries does not ask the machines.
-func SaveEntries(f *fleet.Fleet) error {
-	if f.Entries == nil {
-		f.Entries = map[string]components.EtcdEntry{}
-	}
-	return f.Dir.Put(journal.MembersFile, f.Entries)
+// SaveEntries writes entries to the state directory. Even an empty map saves [LoadEntries] from asking new machines.
+func SaveEntries(dir *statedir.Dir, entries Entries) error {
+	return dir.Put(journal.MembersFile, entries)
 }
 
 // keepFirstEntries adds an entry for each member that has none, before the declared control planes change: the defaults follow from
 // them, and would change, too.
-func (c *MemberChanges) keepFirstEntries(ctx context.Context) error {
-	before, err := c.Dir.Nodes()
+func (c *Changes) keepFirstEntries(ctx context.Context) error {
+	before, err := c.fleet.Dir.Nodes()
 	if err != nil {
 		return err
 	}
 	was := slices.DeleteFunc(before, func(n config.Node) bool { return n.Role != config.ControlPlane })
-	now := c.Cluster.ControlPlanes()
+	now := c.fleet.Cluster.ControlPlanes()
 	same := slices.EqualFunc(was, now, func(a, b config.Node) bool { return a.Name == b.Name && a.Address == b.Address })
-	if c.Entries == nil {
-		c.Entries = map[string]components.EtcdEntry{}
-	}
 	if same && !c.needed() {
 		return nil
 	}
 	old := components.Input{Cluster: &config.Cluster{Nodes: was}}
-	for _, m := range c.ControlPlanes() {
-		if _, recorded := c.Entries[m.Node.Name]; recorded || c.Joins(m) || m.Facts.Cluster != c.Certs.ClusterID() {
+	for _, m := range c.fleet.ControlPlanes() {
+		if _, recorded := c.Entries[m.Node.Name]; recorded || c.Joins(m) || m.Facts.Cluster != c.fleet.Certs.ClusterID() {
 			continue
 		}
-		found, there, err := ReadEntry(ctx, c.Fleet, m)
+		found, there, err := ReadEntry(ctx, c.fleet, m)
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}
@@ -104,11 +103,11 @@ func (c *MemberChanges) keepFirstEntries(ctx context.Context) error {
 
 // planEntries adds the expected entries of the members that will join, so that the plan shows their manifests. addLearner replaces
 // each with the real one.
-func (c *MemberChanges) planEntries() {
+func (c *Changes) planEntries() {
 	members := slices.DeleteFunc(slices.Clone(c.Members), func(m etcd.Member) bool {
-		return slices.Contains(c.lostData, m) || slices.ContainsFunc(c.Former, func(g *fleet.Machine) bool { return components.PeerURL(g.Node) == m.Peer && c.dead(g) })
+		return slices.Contains(c.lostData, m) || slices.ContainsFunc(c.fleet.Former, func(g *fleet.Machine) bool { return components.PeerURL(g.Node) == m.Peer && c.dead(g) })
 	})
-	for _, m := range c.ControlPlanes() {
+	for _, m := range c.fleet.ControlPlanes() {
 		if !c.Joins(m) {
 			continue
 		}
@@ -118,7 +117,7 @@ func (c *MemberChanges) planEntries() {
 		} else if !known {
 			members = append(members, self)
 		}
-		c.Entries[m.Node.Name] = NewEntry(c.Fleet, m.Node, members)
+		c.Entries[m.Node.Name] = NewEntry(c.fleet, m.Node, members)
 	}
 }
 
@@ -129,4 +128,19 @@ func initialCluster(self config.Node, others map[string]string) string {
 		list = append(list, name+"="+others[name])
 	}
 	return strings.Join(append(list, self.Name+"="+components.PeerURL(self)), ",")
+}
+
+// NewEntry returns the settings with which n's member joins the given members. etcd compares their number and URLs with its own list.
+// A member that has not started yet has no name there, so it gets one here.
+func NewEntry(f *fleet.Fleet, n config.Node, members []etcd.Member) components.EtcdEntry {
+	out, others := components.EtcdEntry{Existing: true}, map[string]string{}
+	for _, member := range members {
+		if member.Peer == components.PeerURL(n) {
+			out.Token = fmt.Sprintf("%s-%x", f.Certs.ClusterID(), member.ID)
+			continue
+		}
+		others[cmp.Or(member.Name, fmt.Sprintf("member-%x", member.ID))] = member.Peer
+	}
+	out.Initial = initialCluster(n, others)
+	return out
 }

@@ -18,7 +18,7 @@ func (r *Removal) checkForget(nodes []config.Node, left []statedir.Left) error {
 	for _, name := range r.Forget {
 		known := slices.ContainsFunc(nodes, func(n config.Node) bool { return n.Name == name }) ||
 			slices.ContainsFunc(left, func(n statedir.Left) bool { return n.Name == name })
-		if r.Declares(name) {
+		if r.fleet.Declares(name) {
 			return exit.Errorf(exit.Input, "forget %s: it is in the file: take its block out first", name)
 		}
 		if !known {

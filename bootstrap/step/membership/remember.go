@@ -17,10 +17,10 @@ func (r *Removal) Remember(was journal.Applied) error {
 	if err := r.rememberNodes(); err != nil {
 		return err
 	}
-	if err := r.Dir.Put(journal.AppliedFile, was); err != nil {
+	if err := r.fleet.Dir.Put(journal.AppliedFile, was); err != nil {
 		return err
 	}
-	return SaveEntries(r.Fleet)
+	return SaveEntries(r.fleet.Dir, r.members.Entries)
 }
 
 // rememberNodes records the declared nodes, and the removed ones until their machines are cleaned or forgotten.
@@ -28,12 +28,12 @@ func (r *Removal) rememberNodes() error {
 	if r.AppliedUnknown {
 		return nil
 	}
-	nodes, left := append([]config.Node(nil), r.Cluster.Nodes...), []statedir.Left(nil)
-	known, err := r.Dir.Nodes()
+	nodes, left := append([]config.Node(nil), r.fleet.Cluster.Nodes...), []statedir.Left(nil)
+	known, err := r.fleet.Dir.Nodes()
 	if err != nil {
 		return err
 	}
-	skipped := fleet.SkipLost(r.Fleet)
+	skipped := fleet.SkipLost(r.fleet)
 	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool { // one that was never reached may have a mistyped address
 		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name })
 	})
@@ -44,5 +44,5 @@ func (r *Removal) rememberNodes() error {
 			nodes = append(nodes, m.Node)
 		}
 	}
-	return r.Dir.PutNodes(nodes, left...)
+	return r.fleet.Dir.PutNodes(nodes, left...)
 }

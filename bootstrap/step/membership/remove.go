@@ -15,33 +15,16 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// RemoveGone removes the nodes in Gone from the cluster, and then cleans their machines. A machine that does not answer stays recorded,
-// and a later apply cleans it. If it is interrupted, the next apply continues.
-func (r *Removal) RemoveGone(ctx context.Context) error {
-	var now []*fleet.Machine
-	for _, m := range r.Gone {
-		if m.Left == "" || m.Host != nil {
-			now = append(now, m)
-		}
-	}
-	if len(now) == 0 {
-		return nil
-	}
-	client, err := r.AnyAPI(ctx)
+// removeAll removes the nodes of these machines in parallel, and then cleans the machines.
+func (r *Removal) removeAll(ctx context.Context, machines []*fleet.Machine) error {
+	client, err := r.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	if err := recordLeaving(ctx, r.Fleet, client, now); err != nil {
+	if err := recordLeaving(ctx, r.fleet, client, machines); err != nil {
 		return err
 	}
-	remove := func(m *fleet.Machine, sink event.Sink) error { return r.remove(ctx, client, m, sink) }
-	others, planes := removalOrder(now)
-	err = r.EachStage(StepLeave.Stage(), others, remove)
-	for _, m := range planes {
-		if err == nil {
-			err = r.EachStage(StepLeave.Stage(), []*fleet.Machine{m}, remove)
-		}
-	}
+	err = r.fleet.EachStage("remove", machines, func(m *fleet.Machine, sink event.Sink) error { return r.remove(ctx, client, m, sink) })
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool { return m.Cleaned })
 	return errors.Join(err, r.rememberNodes())
 }
@@ -70,13 +53,13 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 	}
 	// A machine that left before may have joined again by itself. If it left another cluster, a Node of its name
 	// here belongs to another machine.
-	ours := m.Left == "" || m.Left == r.Certs.ClusterID()
-	if ours && m.Node.Role != config.LoadBalancer && !r.Declares(m.Node.Name) {
+	ours := m.Left == "" || m.Left == r.fleet.Certs.ClusterID()
+	if ours && m.Node.Role != config.LoadBalancer && !r.fleet.Declares(m.Node.Name) {
 		if err := r.removeNode(ctx, client, m, sink); err != nil {
 			return err
 		}
 	}
-	m.Left = cmp.Or(m.Left, r.Certs.ClusterID())
+	m.Left = cmp.Or(m.Left, r.fleet.Certs.ClusterID())
 	var err error
 	if m.Unreached == nil && !m.Apart {
 		err = m.Clean(ctx, false, sink)
@@ -91,7 +74,7 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 		m.Cleaned = true
 		sink.Emit(event.Event{Kind: event.Warning, Message: forgotten})
 	case m.Unreached != nil:
-		sink.Emit(event.Event{Kind: event.Warning, Message: unclean(r.Fleet, m)})
+		sink.Emit(event.Event{Kind: event.Warning, Message: unclean(r.fleet, m)})
 	default:
 		return fmt.Errorf("%w (it is out of the cluster; --forget %s gives the machine up)", err, m.Node.Name)
 	}
@@ -101,12 +84,12 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 // removeNode removes m's node from the cluster. If the machine answers, the node is drained first.
 func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
 	if m.Unreached != nil {
-		return fleet.Abandon(ctx, r.Fleet, client, m, sink)
+		return fleet.Abandon(ctx, r.fleet, client, m, sink)
 	}
 	if m.Node.Role == config.ControlPlane {
-		return r.removeControlPlane(ctx, client, m, sink)
+		return r.members.removeControlPlane(ctx, client, m, sink)
 	}
-	if err := client.Drain(ctx, m.Node.Name, r.Patience()); err != nil {
+	if err := client.Drain(ctx, m.Node.Name, r.fleet.Patience()); err != nil {
 		return err
 	}
 	return client.DeleteNode(ctx, m.Node.Name)

@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"testing"
 
 	"k8s.io/client-go/kubernetes/fake"
@@ -8,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/keys"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -29,8 +31,9 @@ func TestRemovedWorkerIsRecorded(t *testing.T) {
 	f.KubeletAPI = &kube.Client{Typed: client}
 	worker := f.NewMachine(fleettest.Declare("w-9", config.Worker, "10.0.0.29"))
 	worker.Host, worker.Apart = fleettest.Dialled{}, true
-	r := &Removal{MemberChanges: &MemberChanges{Fleet: f}, Gone: []*fleet.Machine{worker}}
-	if err := r.RemoveGone(t.Context()); err != nil {
+	r := NewRemoval(NoChanges(f, nil), nil)
+	r.Gone = []*fleet.Machine{worker}
+	if err := step.Run(t.Context(), f, r.Steps(func(context.Context) error { return nil })); err != nil {
 		t.Fatal(err)
 	}
 	err := keys.NewReuseGuard(f.Cluster, nil, keys.NodeNames(worker.Node), nil).Check(t.Context(), client, event.Discard)

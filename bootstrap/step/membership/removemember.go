@@ -8,38 +8,14 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// RemoveDeadMembers removes the members that will never vote again: those of former control planes that do not vote, and those that have
-// lost their data. This comes first, because each of them counts against the quorum.
-func (c *MemberChanges) RemoveDeadMembers(ctx context.Context) error {
-	var dead []*fleet.Machine
-	for _, m := range c.Former {
-		if _, known := c.memberOf(m.Node); known && c.dead(m) {
-			dead = append(dead, m)
-		}
-	}
-	for _, m := range c.ControlPlanes() {
-		if slices.ContainsFunc(c.lostData, func(member etcd.Member) bool { return member.Peer == components.PeerURL(m.Node) }) {
-			dead = append(dead, m)
-		}
-	}
-	for _, m := range dead {
-		err := c.EachStage(StepRemove.Stage(), []*fleet.Machine{m}, func(m *fleet.Machine, sink event.Sink) error { return c.removeMember(ctx, m, sink) })
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // removeMember removes m's member from etcd. It refuses if the others would have no quorum.
-func (c *MemberChanges) removeMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	client, members, err := votingClient(ctx, c.Fleet)
+func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+	client, members, err := votingClient(ctx, c.fleet)
 	if err != nil {
 		return err
 	}
@@ -48,7 +24,7 @@ func (c *MemberChanges) removeMember(ctx context.Context, m *fleet.Machine, sink
 	if err := c.findHealthy(ctx); err != nil {
 		return err
 	}
-	if m.Host == nil && votesUnreached(ctx, c.Fleet, m) {
+	if m.Host == nil && votesUnreached(ctx, c.fleet, m) {
 		return fmt.Errorf("it cannot be reached, but it is not dead either, since its etcd member votes: make it reachable, or power it off, and apply again: %w", m.Unreached)
 	}
 	member, there := admin.FindMember(members, m.Node)
@@ -56,7 +32,7 @@ func (c *MemberChanges) removeMember(ctx context.Context, m *fleet.Machine, sink
 		return nil
 	}
 	if why := c.refusal(m); why != "" && !member.Learner {
-		return fleet.Unfit(m.Node.Name, why, "wait until slipway status shows the others healthy, or mend them, and apply again; if they are gone for good, too, slipway etcd recover -f "+c.Cluster.File)
+		return fleet.Unfit(m.Node.Name, why, "wait until slipway status shows the others healthy, or mend them, and apply again; if they are gone for good, too, slipway etcd recover -f "+c.fleet.Cluster.File)
 	}
 	if err := client.Remove(ctx, member.ID); err != nil {
 		return err
@@ -65,7 +41,7 @@ func (c *MemberChanges) removeMember(ctx context.Context, m *fleet.Machine, sink
 	delete(c.Entries, m.Node.Name)
 	delete(c.Healthy, member.Peer)
 	c.Members = slices.DeleteFunc(members, func(o etcd.Member) bool { return o.ID == member.ID })
-	return SaveEntries(c.Fleet)
+	return SaveEntries(c.fleet.Dir, c.Entries)
 }
 
 // votesUnreached reports whether the member of an unreachable machine votes. It asks through the control planes that can be reached.
@@ -92,18 +68,18 @@ func votesUnreached(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) bool 
 // removeControlPlane removes a control plane that is no longer declared. Its kubelet knows only the API server on the same machine, so the
 // order matters. A member that votes: drain the node, hand over the shared address and etcd's leadership, remove the member, delete the
 // Node. A member that does not vote: that API server does not work, so the machine is cleaned first.
-func (c *MemberChanges) removeControlPlane(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
+func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
 	if c.dead(m) {
 		if err := m.Clean(ctx, false, sink); err != nil {
 			return err
 		}
 		m.Apart = true
-		return fleet.Abandon(ctx, c.Fleet, client, m, sink)
+		return fleet.Abandon(ctx, c.fleet, client, m, sink)
 	}
 	if c.refusal(m) != "" { // before anything is drained
 		return c.removeMember(ctx, m, sink)
 	}
-	if err := client.Drain(ctx, m.Node.Name, c.Patience()); err != nil {
+	if err := client.Drain(ctx, m.Node.Name, c.fleet.Patience()); err != nil {
 		return err
 	}
 	if err := m.YieldAddress(ctx); err != nil {

@@ -16,18 +16,24 @@ import (
 
 // Removal removes the nodes that were applied and are no longer declared.
 type Removal struct {
-	*MemberChanges
-	Forget []string // names of machines that are given up if they do not answer
+	fleet   *fleet.Fleet
+	members *Changes
+	Forget  []string // names of machines that are given up if they do not answer
 
 	Gone []*fleet.Machine // machines to remove or to clean
 	// AppliedUnknown is set while nobody knows which nodes were applied. Nothing is recorded then: it would say that there were none.
 	AppliedUnknown bool
 }
 
+// NewRemoval returns a Removal without nodes. forget names machines that are given up if they do not answer.
+func NewRemoval(members *Changes, forget []string) *Removal {
+	return &Removal{fleet: members.fleet, members: members, Forget: forget}
+}
+
 // FindGone fills in Gone and adds the removals to p. It also tries the machines that left the cluster earlier and did not answer then:
 // those that answer now will be cleaned, and p warns of the others.
 func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
-	nodes, left, err := r.UndeclaredNodes()
+	nodes, left, err := r.fleet.UndeclaredNodes()
 	if err != nil {
 		return err
 	}
@@ -35,11 +41,11 @@ func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 		return err
 	}
 	for _, n := range nodes {
-		r.Gone = append(r.Gone, r.formerMachine(n))
+		r.Gone = append(r.Gone, r.members.formerMachine(n))
 	}
 	r.AddLeft(left)
 	_ = fleet.Each(r.Gone, func(m *fleet.Machine) error { // each failure is kept in its machine
-		if fleet.OfOriginal(r.Fleet, m.Left) {
+		if fleet.OfOriginal(r.fleet, m.Left) {
 			m.Unreached = errOfOriginal
 		} else if m.Host == nil && m.Unreached == nil {
 			m.Unreached = m.Reach(ctx)
@@ -101,8 +107,8 @@ func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 // AddLeft adds to Gone the machines that left the cluster and were not cleaned, unless they are declared again.
 func (r *Removal) AddLeft(left []statedir.Left) {
 	for _, n := range left {
-		if !cameBack(r.Fleet, n) {
-			m := r.NewMachine(n.Node)
+		if !cameBack(r.fleet, n) {
+			m := r.fleet.NewMachine(n.Node)
 			m.Left = n.Cluster
 			r.Gone = append(r.Gone, m)
 		}
@@ -115,7 +121,7 @@ func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
 	if !slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.Left != "" }) {
 		return
 	}
-	registered := registered(ctx, r.Fleet)
+	registered := registered(ctx, r.fleet)
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool {
 		switch {
 		case m.Left == "" || m.Unreached == nil:
@@ -123,14 +129,14 @@ func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
 		case fleet.IsForeign(m.Unreached):
 			p.Warnings = append(p.Warnings, m.Node.Name+": "+reused(m))
 			return true
-		case m.Left == r.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.Declares(m.Node.Name):
+		case m.Left == r.fleet.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.fleet.Declares(m.Node.Name):
 			m.Left = ""
 			return false
 		case r.forgets(m.Node.Name):
-			r.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: forgotten})
+			r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: forgotten})
 			return true
 		}
-		p.Warnings = append(p.Warnings, m.Node.Name+": "+unclean(r.Fleet, m))
+		p.Warnings = append(p.Warnings, m.Node.Name+": "+unclean(r.fleet, m))
 		return false
 	})
 }

@@ -50,7 +50,7 @@ func kept(t *testing.T, r *fleet.Fleet) (nodes, left string) {
 // newRemoval is one on New's cluster.
 func newRemoval(t *testing.T) *Removal {
 	t.Helper()
-	return &Removal{MemberChanges: &MemberChanges{Fleet: fleettest.New(t)}}
+	return NewRemoval(NoChanges(fleettest.New(t), nil), nil)
 }
 
 // TestLeftMachines: one that answers again is planned to be cleaned; one that does not is told of, with the
@@ -58,10 +58,10 @@ func newRemoval(t *testing.T) *Removal {
 func TestLeftMachines(t *testing.T) {
 	r := newRemoval(t)
 	up, down := fleettest.Reachable(t)
-	if err := r.Dir.PutNodes(r.Cluster.Nodes, out(r.Fleet, "w-5", up), out(r.Fleet, "w-6", down), out(r.Fleet, "w-7", down)); err != nil {
+	if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up), out(r.fleet, "w-6", down), out(r.fleet, "w-7", down)); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.ServeNodes(t, r.Fleet, fleettest.Registered("w-7", "worker", "10.0.0.27"))
+	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("w-7", "worker", "10.0.0.27"))
 	p := &plan.Plan{}
 	if err := r.FindGone(t.Context(), p); err != nil {
 		t.Fatal(err)
@@ -73,10 +73,10 @@ func TestLeftMachines(t *testing.T) {
 		!strings.Contains(p.Warnings[0], "bring it back and apply again") || !strings.Contains(p.Warnings[0], "slipway apply -f cluster.hcl --forget w-6") {
 		t.Errorf("%q", p.Warnings)
 	}
-	if err := r.Remember(journal.Wished(r.Cluster)); err != nil {
+	if err := r.Remember(journal.Wished(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
-	if nodes, left := kept(t, r.Fleet); nodes != "cp-1, lb-1, w-1, w-7" || left != "w-5, w-6" {
+	if nodes, left := kept(t, r.fleet); nodes != "cp-1, lb-1, w-1, w-7" || left != "w-5, w-6" {
 		t.Errorf("%s; left %s", nodes, left)
 	}
 }
@@ -85,7 +85,7 @@ func TestLeftMachines(t *testing.T) {
 func TestForget(t *testing.T) {
 	r := newRemoval(t)
 	up, down := fleettest.Reachable(t)
-	if err := r.Dir.PutNodes(append(slices.Clone(r.Cluster.Nodes), gone("w-4", down)), out(r.Fleet, "w-5", up), out(r.Fleet, "w-6", down)); err != nil {
+	if err := r.fleet.Dir.PutNodes(append(slices.Clone(r.fleet.Cluster.Nodes), gone("w-4", down)), out(r.fleet, "w-5", up), out(r.fleet, "w-6", down)); err != nil {
 		t.Fatal(err)
 	}
 	for name, why := range map[string]string{"w-1": "take its block out first", "w-9": "no machine of that name"} {
@@ -99,11 +99,11 @@ func TestForget(t *testing.T) {
 	if err := r.FindGone(t.Context(), p); err != nil || len(p.Warnings) > 0 {
 		t.Fatalf("%v, %q", err, p.Warnings)
 	}
-	if err := r.Remember(journal.Wished(r.Cluster)); err != nil {
+	if err := r.Remember(journal.Wished(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
 	// Of w-4 the node is in the cluster yet; w-5 answers and will be cleaned.
-	if nodes, left := kept(t, r.Fleet); nodes != "cp-1, lb-1, w-1, w-4" || left != "w-5" {
+	if nodes, left := kept(t, r.fleet); nodes != "cp-1, lb-1, w-1, w-4" || left != "w-5" {
 		t.Errorf("%s; left %s", nodes, left)
 	}
 }
@@ -111,12 +111,12 @@ func TestForget(t *testing.T) {
 // TestLeftAndDeclaredAgain: a machine that is in the file again is no longer one to clean.
 func TestLeftAndDeclaredAgain(t *testing.T) {
 	r := newRemoval(t)
-	r.Machines[1].Facts.Cluster, r.Machines[1].Facts.Node = r.Certs.ClusterID(), "w-1"
+	r.fleet.Machines[1].Facts.Cluster, r.fleet.Machines[1].Facts.Node = r.fleet.Certs.ClusterID(), "w-1"
 	_, down := fleettest.Reachable(t)
-	moved, other := out(r.Fleet, "w-1", down), out(r.Fleet, "w-8", down)
-	moved.Address, other.Address = netip.MustParseAddr("10.0.0.99"), r.Machines[2].Node.Address // its disk is new, and so is its name
-	for want, left := range map[string][]statedir.Left{"": {moved, other}, "w-2": {out(r.Fleet, "w-2", down)}} {
-		if err := r.Dir.PutNodes(r.Cluster.Nodes, left...); err != nil {
+	moved, other := out(r.fleet, "w-1", down), out(r.fleet, "w-8", down)
+	moved.Address, other.Address = netip.MustParseAddr("10.0.0.99"), r.fleet.Machines[2].Node.Address // its disk is new, and so is its name
+	for want, left := range map[string][]statedir.Left{"": {moved, other}, "w-2": {out(r.fleet, "w-2", down)}} {
+		if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, left...); err != nil {
 			t.Fatal(err)
 		}
 		r.Gone = nil
@@ -132,8 +132,8 @@ func TestLeftAndDeclaredAgain(t *testing.T) {
 		}
 	}
 	// Another machine of that name is not the one that left.
-	r.Machines[1].Facts.Cluster, r.Machines[1].Facts.Node = "", ""
-	if cameBack(r.Fleet, moved) {
+	r.fleet.Machines[1].Facts.Cluster, r.fleet.Machines[1].Facts.Node = "", ""
+	if cameBack(r.fleet, moved) {
 		t.Error("a bare machine at another address was taken for the one that left")
 	}
 }
@@ -148,7 +148,7 @@ func TestUnreachedKeyIsNoAnswer(t *testing.T) {
 	if err := os.WriteFile(up.KnownHosts, []byte(line+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Dir.PutNodes(r.Cluster.Nodes, out(r.Fleet, "w-5", up)); err != nil {
+	if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up)); err != nil {
 		t.Fatal(err)
 	}
 	p := &plan.Plan{}

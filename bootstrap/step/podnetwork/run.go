@@ -10,11 +10,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/plan"
 )
 
 // Stage is the name of this part of an apply.
@@ -23,12 +26,14 @@ const Stage = "network"
 // heldAnnotation is on the DaemonSets while a change is unfinished. Its lines are the excused checks.
 const heldAnnotation = "slipway.dev/network-change"
 
-// Run changes one node after the other. Meanwhile the DaemonSets have the strategy OnDelete, so nothing goes on if Run stops or is killed. The
-// caller ends that by applying the cluster's objects. A nil Change does nothing.
-func (c *Change) Run(ctx context.Context, f *fleet.Fleet) error {
-	if c == nil {
-		return nil
-	}
+// Step returns the step that changes one node after the other. A nil Change has none. Meanwhile the DaemonSets have
+// the strategy OnDelete, so the change stops if the step does. The next step must apply the cluster's objects.
+func (c *Change) Step(f *fleet.Fleet, in *components.Input) []plan.Step {
+	return step.If(c != nil, step.New(Stage, "changed on one node at a time, each checked with traffic",
+		func(ctx context.Context) error { return c.run(ctx, f, in) }))
+}
+
+func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
@@ -43,7 +48,7 @@ func (c *Change) Run(ctx context.Context, f *fleet.Fleet) error {
 		if !c.unfinished {
 			excused = gate.failing(ctx, sink)
 		}
-		daemons, err := hold(ctx, f, client, excused)
+		daemons, err := hold(ctx, in, client, excused)
 		if err != nil {
 			return err
 		}
@@ -72,11 +77,11 @@ func (c *Change) Run(ctx context.Context, f *fleet.Fleet) error {
 
 // pass waits for the steps of one node, in their order.
 func pass(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Condition) error {
-	ctx, cancel := install.GateWithin(ctx, f)
+	ctx, cancel := context.WithTimeout(ctx, install.GateTimeout(f))
 	defer cancel()
 	sink.Emit(event.Event{Kind: event.Started})
-	for _, step := range steps {
-		if err := wait.Wait(ctx, sink, step); err != nil {
+	for _, condition := range steps {
+		if err := wait.Wait(ctx, sink, condition); err != nil {
 			sink.Emit(event.Event{Kind: event.Failed, Message: err.Error()})
 			return err
 		}
@@ -86,8 +91,8 @@ func pass(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Con
 }
 
 // hold gives the API the network's objects, without any pod being replaced. It returns the names of the DaemonSets, flannel first.
-func hold(ctx context.Context, f *fleet.Fleet, client *kube.Client, excused []string) (names []string, err error) {
-	objects, err := fleet.Objects(f)
+func hold(ctx context.Context, in *components.Input, client *kube.Client, excused []string) (names []string, err error) {
+	objects, err := in.Objects()
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +100,7 @@ func hold(ctx context.Context, f *fleet.Fleet, client *kube.Client, excused []st
 	for _, o := range objects {
 		switch {
 		case o.GetName() != flannel && o.GetName() != kubeProxy:
-		case o.GetKind() == "ClusterRole" && !f.Cluster.Network.EnforcesPolicies(): // nodes that still enforce them need their rights
+		case o.GetKind() == "ClusterRole" && !in.Cluster.Network.EnforcesPolicies(): // nodes that still enforce them need their rights
 		case o.GetKind() != "DaemonSet":
 			rest = append(rest, o)
 		default:

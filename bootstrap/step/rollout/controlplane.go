@@ -22,7 +22,7 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 		if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
 			return err
 		}
-		return install.WaitControlPlane(ctx, r.Fleet, m, sink)
+		return install.WaitControlPlane(ctx, m, install.GateTimeout(r.Fleet), sink)
 	}
 	if err := r.dispensable(ctx, m, sink); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 	}
 	err = r.throughParts(ctx, m, sink)
 	if err == nil {
-		err = gate.Pass(ctx, r.Change == nil, sink)
+		err = r.pass(ctx, gate, m, sink)
 	}
 	return errors.Join(conclude(ctx, r.Fleet, m, sink, err), r.yield(context.WithoutCancel(ctx), m, 0))
 }
@@ -64,7 +64,7 @@ func (r *Rollout) throughParts(ctx context.Context, m *fleet.Machine, sink event
 			}
 			continue
 		}
-		if err := install.WaitControlPlane(ctx, r.Fleet, m, sink); err != nil {
+		if err := install.WaitControlPlane(ctx, m, install.GateTimeout(r.Fleet), sink); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (r *Rollout) rollBalancer(ctx context.Context, m *fleet.Machine, sink event
 	}
 	err := m.Agent.Converge(ctx, install.Part(m.State), sink)
 	if err == nil {
-		err = install.WaitStaticPods(ctx, r.Fleet, m, sink)
+		err = install.WaitStaticPods(ctx, m, install.GateTimeout(r.Fleet), sink)
 	}
 	return errors.Join(conclude(ctx, r.Fleet, m, sink, err), r.yield(context.WithoutCancel(ctx), m, 0))
 }
@@ -106,14 +106,14 @@ func (r *Rollout) rollBalancer(ctx context.Context, m *fleet.Machine, sink event
 // dispensable waits until etcd keeps its quorum without m's member, which is about to restart. Where it cannot, as with
 // one or two members, there is nothing to wait for.
 func (r *Rollout) dispensable(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	others := slices.DeleteFunc(append(r.ControlPlanes(), r.Former...), func(o *fleet.Machine) bool {
-		return o == m || r.Joins(o) || o.Host == nil
+	others := slices.DeleteFunc(append(r.Fleet.ControlPlanes(), r.Fleet.Former...), func(o *fleet.Machine) bool {
+		return o == m || r.joins(o) || o.Host == nil
 	})
 	need := (len(others)+1)/2 + 1
 	if len(others) < need || !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) {
 		return nil
 	}
-	ctx, cancel := r.Within(ctx)
+	ctx, cancel := r.Fleet.Within(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "etcd can do without this member", Node: m.Node.Name, Test: func(ctx context.Context) error {
 		failures := make([]error, len(others))
@@ -160,10 +160,10 @@ func (r *Rollout) handOver(ctx context.Context, m *fleet.Machine, sink event.Sin
 
 // yield lets another machine have the shared address for a while, or with 0 ends that. Where no other could, nothing is done.
 func (r *Rollout) yield(ctx context.Context, m *fleet.Machine, long time.Duration) error {
-	holders := slices.DeleteFunc(r.Cluster.LoadBalancers(), func(n config.Node) bool { return r.JoinsNode(n.Name) })
-	if r.Cluster.LoadBalancer.Kind != config.VIP || len(holders) < 2 ||
+	holders := slices.DeleteFunc(r.Fleet.Cluster.LoadBalancers(), func(n config.Node) bool { return slices.Contains(r.Joining, n.Name) })
+	if r.Fleet.Cluster.LoadBalancer.Kind != config.VIP || len(holders) < 2 ||
 		!slices.ContainsFunc(holders, func(n config.Node) bool { return n.Name == m.Node.Name }) {
 		return nil
 	}
-	return m.Agent.Yield(ctx, node.Yield{File: components.YieldFile, Address: r.Cluster.Endpoint.Addr(), For: long})
+	return m.Agent.Yield(ctx, node.Yield{File: components.YieldFile, Address: r.Fleet.Cluster.Endpoint.Addr(), For: long})
 }

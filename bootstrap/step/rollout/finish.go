@@ -9,7 +9,7 @@ import (
 
 // Finish ends a change of version once all of the cluster is whole.
 func (r *Rollout) Finish(ctx context.Context) error {
-	client, err := r.AnyAPI(ctx)
+	client, err := r.Fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
@@ -20,15 +20,15 @@ func (r *Rollout) Finish(ctx context.Context) error {
 		return nil
 	}
 	r.Change.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := r.Dir.Put(journal.AppliedFile, journal.Wished(r.Cluster)); err != nil {
+	if err := r.Fleet.Dir.Put(journal.AppliedFile, journal.Wished(r.Fleet.Cluster)); err != nil {
 		return err
 	}
-	return r.Dir.Put(journal.VersionChangeFile, r.Change)
+	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
 }
 
 // Applied is what the cluster was made with, as long as a change of version is not finished.
 func (r *Rollout) Applied() journal.Applied {
-	w := journal.Wished(r.Cluster)
+	w := journal.Wished(r.Fleet.Cluster)
 	switch {
 	case r.Change == nil:
 	case r.Change.Back:

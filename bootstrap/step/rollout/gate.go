@@ -18,3 +18,8 @@ func newGate(ctx context.Context, r *Rollout, m *fleet.Machine, sink event.Sink)
 	}
 	return install.Before(ctx, r.Fleet, m, sink)
 }
+
+// pass waits until m has passed its gate.
+func (r *Rollout) pass(ctx context.Context, gate *install.Gate, m *fleet.Machine, sink event.Sink) error {
+	return gate.Pass(ctx, install.GateTimeout(r.Fleet), r.Change == nil && install.RestartsKubelet(m.Changes), sink)
+}

@@ -24,7 +24,7 @@ const (
 
 // GuardDisk: a node holds two versions until it has come through.
 func (r *Rollout) GuardDisk(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	for _, m := range r.Machines {
+	for _, m := range r.Fleet.Machines {
 		seen := map[string]bool{}
 		var need int64
 		for _, c := range m.Changes {
@@ -54,7 +54,7 @@ func (r *Rollout) guardStored(ctx context.Context, _ *kube.Client, refuse func(n
 	if target < 0 || kubeversion.MinorsBetween(r.Change.From, r.Change.To) != 1 {
 		return nil
 	}
-	client, err := r.ControlPlanes()[0].Etcd()
+	client, err := r.Fleet.ControlPlanes()[0].Etcd()
 	if err != nil {
 		return err
 	}

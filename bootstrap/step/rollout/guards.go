@@ -20,15 +20,15 @@ import (
 const certificateRoom = 24 * time.Hour
 
 // MayRollOut refuses a change of version, before anything is changed, that would not come through. A change that stands half
-// way is let go on: what it lacks may be what this run is to mend.
-func (r *Rollout) MayRollOut(ctx context.Context) error {
+// way is let go on: what it lacks may be what this run is to mend. down is the result of [FindOutage].
+func (r *Rollout) MayRollOut(ctx context.Context, down error) error {
 	switch {
 	case r.Back():
 		return r.guardTakeBack(ctx)
 	case r.Change == nil || !r.Change.Begun.IsZero():
 		return nil
-	case r.Down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
-		return fmt.Errorf("a change of version needs a cluster that serves: %w", r.Down)
+	case down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
+		return fmt.Errorf("a change of version needs a cluster that serves: %w", down)
 	}
 	return Judge(ctx, r.Fleet, r.Guards()...)
 }
@@ -63,7 +63,7 @@ func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
 
 // GuardMembers: a control plane restarts its etcd member, which the others must do without.
 func (r *Rollout) GuardMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	for _, m := range r.ControlPlanes() {
+	for _, m := range r.Fleet.ControlPlanes() {
 		if err := m.Voting(ctx); err != nil {
 			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(), "slipway status shows more; mend it, or apply with the version that runs")
 		}
@@ -120,7 +120,7 @@ func (r *Rollout) guardBudgets(ctx context.Context, client *kube.Client, refuse 
 
 // GuardBarePods: draining deletes pods, and these nobody would make again.
 func (r *Rollout) GuardBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
-	if r.Cluster.Upgrade.DeleteBarePods {
+	if r.Fleet.Cluster.Upgrade.DeleteBarePods {
 		return nil
 	}
 	workers, err := drainable(ctx, r.Fleet, client)
@@ -153,7 +153,7 @@ func drainable(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[st
 
 // guardRequests: clients that still ask for an API which the new version has not would fail from then on.
 func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	for _, m := range r.ControlPlanes() {
+	for _, m := range r.Fleet.ControlPlanes() {
 		client, err := m.API()
 		if err != nil {
 			return err
@@ -171,7 +171,7 @@ func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func
 
 // GuardCertificates: an expired authority signs nothing, and a certificate that ends on the way stops its component.
 func (r *Rollout) GuardCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
-	for _, e := range r.Certs.Expiries() {
+	for _, e := range r.Fleet.Certs.Expiries() {
 		if left := time.Until(e.NotAfter); left < certificateRoom {
 			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)), "apply with the version that runs, which renews it")
 		}

@@ -12,34 +12,34 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// FindOutage sets Down if the cluster has served and no API server answers for some time. It needs the facts of the
-// control planes. The error is that of ctx.
-func FindOutage(ctx context.Context, r *Rollout) error {
-	if r.Down = nil; fleet.HasServed(r.Fleet) {
-		r.Down = fleet.Outage(ctx, func(ctx context.Context) error {
-			_, err := r.AnyAPI(ctx)
-			return err
-		})
+// FindOutage returns why no API server answers, if the cluster has served and none does for some time. Otherwise it
+// returns nil. It needs the facts of the control planes.
+func FindOutage(ctx context.Context, f *fleet.Fleet) error {
+	if !fleet.HasServed(f) {
+		return nil
 	}
-	return ctx.Err()
+	return fleet.Outage(ctx, func(ctx context.Context) error {
+		_, err := f.AnyAPI(ctx)
+		return err
+	})
 }
 
-// FindIdle finds the control planes and balancers with changes that do not serve. Only these are changed at once.
-// Call it before AddStages and RollOut. The error is that of ctx.
-func FindIdle(ctx context.Context, r *Rollout) error {
-	_, others := splitWorkers(fleet.Changed(r.Machines))
-	others = slices.DeleteFunc(others, r.Joins)
+// FindIdle returns the control planes and load balancers among machines that do not serve, apart from those that join.
+// down says that [FindOutage] has found an outage. The error is that of ctx.
+func (r *Rollout) FindIdle(ctx context.Context, machines []*fleet.Machine, down bool) ([]*fleet.Machine, error) {
+	_, others := splitWorkers(machines)
+	others = slices.DeleteFunc(others, r.joins)
 	var mu sync.Mutex
 	serving := map[*fleet.Machine]bool{}
 	err := fleet.Each(others, func(m *fleet.Machine) error {
 		test := func(ctx context.Context) error {
-			if serves(ctx, r, m) {
+			if r.serves(ctx, m, down) {
 				return nil
 			}
 			return errors.New("it does not serve")
 		}
 		err := test(ctx)
-		if err != nil && r.Down == nil && m.Facts.Cluster != "" { // with Down, FindOutage has waited already
+		if err != nil && !down && m.Facts.Cluster != "" { // in an outage, FindOutage has waited already
 			err = fleet.Outage(ctx, test)
 		}
 		mu.Lock()
@@ -47,43 +47,43 @@ func FindIdle(ctx context.Context, r *Rollout) error {
 		serving[m] = err == nil
 		return ctx.Err()
 	})
-	r.idle = slices.DeleteFunc(others, func(m *fleet.Machine) bool { return serving[m] })
-	return err
+	return slices.DeleteFunc(others, func(m *fleet.Machine) bool { return serving[m] }), err
 }
 
-// serves reports whether clients may depend on a control plane or balancer at this moment.
-func serves(ctx context.Context, r *Rollout, m *fleet.Machine) bool {
+// serves reports whether clients may depend on a control plane or load balancer at this moment.
+func (r *Rollout) serves(ctx context.Context, m *fleet.Machine, down bool) bool {
 	if m.Node.Role == config.LoadBalancer {
-		return m.Facts.Cluster != "" && (r.Down == nil || r.AnyServes(ctx))
+		return m.Facts.Cluster != "" && (!down || r.Fleet.AnyServes(ctx))
 	}
 	return m.Serves(ctx)
 }
 
-// StartControlPlanes ends an outage: it changes the control planes and balancers among machines, and waits until
-// they are ready. It returns the other machines, which are for RollOut.
-func StartControlPlanes(ctx context.Context, r *Rollout, machines []*fleet.Machine) ([]*fleet.Machine, error) {
-	rest, first := splitWorkers(machines)
-	for _, m := range first {
-		if r.Joins(m) {
-			rest = append(rest, m)
+// startIdle changes machines at once. Those that have begun to serve since the plan was made follow one by one.
+func (r *Rollout) startIdle(ctx context.Context, machines []*fleet.Machine) error {
+	var idle, serving []*fleet.Machine
+	for _, m := range machines {
+		if r.serves(ctx, m, true) {
+			serving = append(serving, m)
+		} else {
+			idle = append(idle, m)
 		}
 	}
-	first = slices.DeleteFunc(first, r.Joins)
-	if err := install.Send(ctx, r.Fleet, first); err != nil {
-		return nil, err
+	if err := install.Converge(ctx, r.Fleet, idle); err != nil {
+		return err
 	}
-	if err := r.rollOthers(ctx, first); err != nil {
-		return nil, err
+	for _, m := range holderLast(r.Fleet, serving) {
+		if err := r.rollStep(m, "").Run(ctx); err != nil {
+			return err
+		}
 	}
+	return nil
+}
+
+// WaitControlPlanes waits until all control planes are ready, apart from those that join.
+func (r *Rollout) WaitControlPlanes(ctx context.Context) error {
 	var ready []wait.Condition
-	for _, m := range slices.DeleteFunc(r.ControlPlanes(), r.Joins) {
+	for _, m := range slices.DeleteFunc(r.Fleet.ControlPlanes(), r.joins) {
 		ready = append(ready, m.ReadyConditions()...)
 	}
-	now := make(chan struct{})
-	close(now)
-	if err := install.WaitStage(ctx, r.Fleet, "control-plane", now, ready...); err != nil {
-		return nil, err
-	}
-	r.Down = nil
-	return rest, nil
+	return install.WaitStage(ctx, r.Fleet, "control-plane", ready...)
 }

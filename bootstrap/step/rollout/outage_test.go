@@ -4,28 +4,24 @@ import (
 	"context"
 	"errors"
 	"net"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 )
 
 // stopped returns a rollout on a cluster that has served, whose machines all have a change that restarts something.
 func stopped(t *testing.T) *Rollout {
 	t.Helper()
-	r := newRolling(t)
-	for _, m := range r.Machines {
-		m.Facts.Cluster, m.Changes = r.Certs.ClusterID(), []node.Change{{ID: install.KubeletUnit, Action: node.Restart}}
+	r := &Rollout{Fleet: fleettest.New(t)}
+	for _, m := range r.Fleet.Machines {
+		m.Facts.Cluster, m.Changes = r.Fleet.Certs.ClusterID(), []node.Change{{ID: install.KubeletUnit, Action: node.Restart}}
 	}
-	r.Machines[0].Facts.EtcdData = node.EtcdDataHere
+	r.Fleet.Machines[0].Facts.EtcdData = node.EtcdDataHere
 	return r
 }
 
@@ -33,13 +29,13 @@ func stopped(t *testing.T) *Rollout {
 func TestOneFailedRequestIsNoOutage(t *testing.T) {
 	r := stopped(t)
 	fleettest.ServeNodes(t, r.Fleet)
-	plane := r.Machines[0]
+	plane := r.Fleet.Machines[0]
 	plane.Host = &failingOnce{Host: plane.Host}
-	if err := FindOutage(t.Context(), r); err != nil || r.Down != nil {
-		t.Fatalf("%v, down: %v", err, r.Down)
+	if err := FindOutage(t.Context(), r.Fleet); err != nil {
+		t.Fatalf("down: %v", err)
 	}
-	if err := FindIdle(t.Context(), r); err != nil || len(r.idle) > 0 {
-		t.Errorf("%v, idle: %v", err, fleet.Names(r.idle))
+	if idle, err := r.FindIdle(t.Context(), r.Fleet.Machines, false); err != nil || len(idle) > 0 {
+		t.Errorf("%v, idle: %v", err, fleet.Names(idle))
 	}
 }
 
@@ -53,22 +49,4 @@ func (h *failingOnce) Dial(ctx context.Context, network, address string) (net.Co
 		return nil, errors.New("no route to host")
 	}
 	return h.Host.Dial(ctx, network, address)
-}
-
-// TestThePlanOfAnOutage: control planes and balancers start first, and workers still go in batches.
-func TestThePlanOfAnOutage(t *testing.T) {
-	r := stopped(t)
-	r.Down, r.idle = errors.New("no API server is ready"), []*fleet.Machine{r.Machines[0], r.Machines[2]}
-	r.Change = &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db", Back: true}
-	p := &plan.Plan{}
-	if err := r.AddStages(p); err != nil {
-		t.Fatal(err)
-	}
-	var got []string
-	for _, s := range p.Course {
-		got = append(got, s.Name+" "+strings.Join(s.Nodes, ","))
-	}
-	if want := []string{"machines cp-1,lb-1", "control-plane ", "workers w-1"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
 }

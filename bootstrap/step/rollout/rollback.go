@@ -10,20 +10,12 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// TakesBack are the versions between which a run with TakeBack goes, once it has a Plan.
-func (r *Rollout) TakesBack() (from, to string) {
-	if r.Change == nil {
-		return "", ""
-	}
-	return r.Change.To, r.Change.From
-}
-
 // guardTakeBack refuses the way back when API servers of the version before could not read what is stored by now.
 func (r *Rollout) guardTakeBack(ctx context.Context) error {
-	return r.Stage("guards", func(event.Sink) error {
+	return r.Fleet.Stage("guards", func(event.Sink) error {
 		var found []error
 		answered := false
-		for _, m := range r.ControlPlanes() {
+		for _, m := range r.Fleet.ControlPlanes() {
 			client, err := m.API()
 			if err != nil {
 				return err
@@ -52,11 +44,11 @@ func (r *Rollout) guardTakeBack(ctx context.Context) error {
 // tells what is stored. A change of version that was cut off may itself be why etcd does not serve.
 func guardSilent(ctx context.Context, r *Rollout) error {
 	var begun journal.VersionChange
-	if _, err := r.Dir.Get(journal.VersionChangeFile, &begun); err != nil || begun.Back || begun.Unfinished() && !r.BreakLock {
+	if _, err := r.Fleet.Dir.Get(journal.VersionChangeFile, &begun); err != nil || begun.Back || begun.Unfinished() && !r.Fleet.BreakLock {
 		return err
 	}
 	var silent []error
-	for _, m := range r.ControlPlanes() {
+	for _, m := range r.Fleet.ControlPlanes() {
 		err := m.Voting(ctx)
 		if err == nil {
 			return nil
@@ -72,5 +64,5 @@ func (r *Rollout) BeginTakeBack() error {
 	if !r.Back() {
 		return nil
 	}
-	return r.Dir.Put(journal.VersionChangeFile, r.Change)
+	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
 }

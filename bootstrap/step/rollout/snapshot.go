@@ -8,45 +8,45 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// KeepBeforeMembers keeps what etcd holds before members come or go: what is done to a quorum may go wrong for good. Where the version
-// changes, too, its snapshot will do.
-func (r *Rollout) KeepBeforeMembers(ctx context.Context) error {
-	if !r.ChangesMembers() {
-		return nil
+// SnapshotStep returns the step that saves etcd's data in the state directory, if a change of version has no snapshot
+// yet or if members come or go. One snapshot serves both.
+func (r *Rollout) SnapshotStep(membersChange bool) []plan.Step {
+	const does = "taken first: etcd's data, to the state directory"
+	if r.Change != nil && r.Change.Snapshot == "" {
+		return step.New("snapshot", does, r.snapshotVersion)
 	}
-	if err := r.KeepSnapshot(ctx); err != nil {
+	return step.If(membersChange, step.New("snapshot", does, func(ctx context.Context) error {
+		_, err := admin.RequireSnapshot(ctx, r.Fleet, admin.BeforeMembers)
 		return err
-	}
-	return admin.RequireSnapshot(ctx, r.Fleet, admin.BeforeMembers)
+	}))
 }
 
-// KeepSnapshot keeps what etcd holds in the state directory, once per change of version, before anything changes, and what
-// the API servers of before know, to tell whether they could read what those to come will have written.
-func (r *Rollout) KeepSnapshot(ctx context.Context) error {
-	if r.Change == nil || r.Change.Snapshot != "" {
-		return nil
-	}
+// snapshotVersion begins a change of version: it takes the snapshot, and notes which kinds the old API servers can
+// read. A rollback needs those.
+func (r *Rollout) snapshotVersion(ctx context.Context) error {
 	if r.Change.Begun.IsZero() {
 		r.Change.Begun = time.Now().UTC().Truncate(time.Second)
 	}
-	return r.Stage("snapshot", func(sink event.Sink) error {
-		client, err := r.AnyAPI(ctx)
+	return r.Fleet.Stage("snapshot", func(sink event.Sink) error {
+		client, err := r.Fleet.AnyAPI(ctx)
 		if err != nil {
 			return err
 		}
 		if r.Change.Forms, err = client.Forms(ctx); err != nil {
 			return err
 		}
-		dir := filepath.Join(r.Dir.Path(), "snapshots")
+		dir := filepath.Join(r.Fleet.Dir.Path(), "snapshots")
 		if err := durable.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
 		path := filepath.Join(dir, admin.SnapshotName(r.Change.Begun, r.Change.To))
-		q, why := admin.ConnectMembers(ctx, r.Fleet, r.ControlPlanes())
+		q, why := admin.ConnectMembers(ctx, r.Fleet, r.Fleet.ControlPlanes())
 		if len(q.HealthyVoters()) == 0 {
 			return fmt.Errorf("no member of etcd votes, and nothing was changed: %w", why)
 		}
@@ -55,7 +55,7 @@ func (r *Rollout) KeepSnapshot(ctx context.Context) error {
 			return &admin.SnapshotError{Dir: dir, Err: err, Skip: ""}
 		}
 		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot", Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
-		r.Change.Snapshot, r.Snapshot = path, path
-		return r.Dir.Put(journal.VersionChangeFile, r.Change)
+		r.Change.Snapshot = path
+		return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
 	})
 }

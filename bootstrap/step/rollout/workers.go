@@ -11,75 +11,37 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// rollWorkers changes workers: those with nothing to lose all at once, the others in batches.
-func (r *Rollout) rollWorkers(ctx context.Context, workers []*fleet.Machine) error {
-	if len(workers) == 0 {
-		return nil
-	}
-	registered, err := fleet.Registered(ctx, r.Fleet)
+// rollBatch changes one batch of workers in parallel. first says that no batch came before it in this run.
+func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first bool) error {
+	client, err := r.Fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	var free, busy []*fleet.Machine
-	for _, m := range workers {
-		if registered[m.Node.Name] && install.Disruptive(m.Changes) {
-			busy = append(busy, m)
-		} else {
-			free = append(free, m)
-		}
-	}
-	err = r.EachStage("machines", free, func(m *fleet.Machine, sink event.Sink) error { return m.Agent.Converge(ctx, m.State, sink) })
-	if err != nil {
-		return err
-	}
-	if err := uncordonOthers(ctx, r, busy); err != nil {
-		return err
-	}
-	for batch := range batches(r.Fleet, busy) {
-		fleet.SkipLost(r.Fleet)
-		skips := r.SkipsWorkers
-		r.SkipsWorkers = false // if one dies of its change, the others must not get it
-		err := r.EachStage("workers", batch, func(m *fleet.Machine, sink event.Sink) error { return r.RollWorker(ctx, m, sink) })
-		if r.SkipsWorkers = skips; err != nil {
+	// An interrupted change of version may have left other workers cordoned. The pods of this batch need them.
+	if first && r.Change != nil {
+		if err := client.UncordonExcept(ctx, fleet.Names(batch)...); err != nil {
 			return err
 		}
 	}
-	return nil
-}
-
-// uncordonOthers uncordons the workers that an interrupted change of version has left cordoned, except for the first batch
-// of workers. Otherwise more than one batch would be unavailable, and the pods of that batch might have nowhere to go.
-func uncordonOthers(ctx context.Context, r *Rollout, workers []*fleet.Machine) error {
-	if r.Change == nil {
-		return nil
-	}
-	client, err := r.AnyAPI(ctx)
+	registered, err := client.NodeNames(ctx)
 	if err != nil {
 		return err
 	}
-	first := min(r.Cluster.Upgrade.Batch(len(r.Cluster.Workers())), len(workers))
-	return client.UncordonExcept(ctx, fleet.Names(workers[:first])...)
-}
-
-// batches are workers that may be away at once.
-func batches(f *fleet.Fleet, workers []*fleet.Machine) func(func([]*fleet.Machine) bool) {
-	size := f.Cluster.Upgrade.Batch(len(f.Cluster.Workers()))
-	return func(yield func([]*fleet.Machine) bool) {
-		for len(workers) > 0 {
-			n := min(size, len(workers))
-			if !yield(workers[:n]) {
-				return
-			}
-			workers = workers[n:]
+	fleet.SkipLost(r.Fleet)
+	// A worker that dies of its change is not skipped, or the next batch would get that change, too.
+	return r.Fleet.EachStageStrict("workers", batch, func(m *fleet.Machine, sink event.Sink) error {
+		if !registered[m.Node.Name] { // it has no Node to drain or to judge
+			return m.Agent.Converge(ctx, m.State, sink)
 		}
-	}
+		return r.RollWorker(ctx, m, sink)
+	})
 }
 
 // RollWorker takes one worker to its new State, or back to what it was. For another version its pods leave it first: a kubelet
 // of another minor version may not take over the pods of the one before.
 // https://kubernetes.io/releases/version-skew-policy/#kubelet
 func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.Sink) (err error) {
-	client, err := r.AnyAPI(ctx)
+	client, err := r.Fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
@@ -97,7 +59,7 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 	}
 	err = m.Agent.Converge(ctx, install.Part(m.State), sink)
 	if err == nil {
-		err = gate.Pass(ctx, r.Change == nil, sink)
+		err = r.pass(ctx, gate, m, sink)
 	}
 	err = conclude(ctx, r.Fleet, m, sink, err)
 	if ctx.Err() != nil { // whoever goes on finds it cordoned, and ends that

@@ -35,8 +35,8 @@ func TestBatchesOfWorkers(t *testing.T) {
 	for share, want := range map[string]string{"1": "1 1 1 1 1", "2": "2 2 1", "50%": "2 2 1", "10%": "1 1 1 1 1", "100%": "5", "9": "5"} {
 		r.Cluster.Upgrade.MaxUnavailable = share
 		var sizes []string
-		for batch := range batches(r, all) {
-			sizes = append(sizes, string(rune('0'+len(batch))))
+		for _, batch := range (&Rollout{Fleet: r}).WorkerSteps(all, func(*fleet.Machine) bool { return true }) {
+			sizes = append(sizes, string(rune('0'+len(batch.Nodes))))
 		}
 		if got := strings.Join(sizes, " "); got != want {
 			t.Errorf("%s of 5: batches of %s, want %s", share, got, want)

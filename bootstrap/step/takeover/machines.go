@@ -5,51 +5,70 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// Run takes over the machines: workers first, then load balancers, then control planes one after the other, and last the objects in the
-// API. Interrupted, it is finished by running it again.
-func Run(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
-	if err := install.Send(ctx, f, machines); err != nil {
-		return err
+// MachineSteps returns the steps that take over machines and the objects in the API. It asks which control planes serve.
+//
+// Workers come first, one at a time: old and new API servers trust the kubelets' new certificates, but new API
+// servers do not trust the old ones. Load balancers follow, and then the control planes, one at a time.
+func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
+	var workers, planes []plan.Step
+	var balancers []*fleet.Machine
+	one := func(m *fleet.Machine, converge func(context.Context, *fleet.Fleet, *fleet.Machine, event.Sink) error) []plan.Step {
+		return step.OnMachines(f, "machines", "taken over; "+install.Disturbs(m.Changes), []*fleet.Machine{m},
+			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error { return converge(ctx, f, m, sink) })
 	}
-	var others, serving []*fleet.Machine
 	for _, m := range machines {
 		switch {
-		case m.Node.Role != config.ControlPlane:
-			others = append(others, m)
+		case m.Node.Role == config.Worker:
+			workers = append(workers, one(m, convergeWorker)...)
+		case m.Node.Role == config.LoadBalancer:
+			balancers = append(balancers, m)
 		case m.Serves(ctx):
-			serving = append(serving, m)
+			planes = append(planes, one(m, convergeControlPlane)...)
 		default: // repair one that was interrupted before the next one stops
-			serving = append([]*fleet.Machine{m}, serving...)
+			planes = append(one(m, convergeControlPlane), planes...)
 		}
 	}
-	if err := convergeWorkers(ctx, f, others); err != nil {
-		return err
-	}
-	others = slices.DeleteFunc(others, func(m *fleet.Machine) bool { return m.Node.Role == config.Worker })
-	if err := install.Converge(ctx, f, others); err != nil {
-		return err
-	}
-	if err := convergeOneByOne(ctx, f, serving); err != nil {
-		return err
-	}
-	if err := adoptObjects(ctx, f); err != nil {
-		return err
-	}
-	converged, serves := make(chan struct{}), make(chan struct{})
-	close(converged)
-	return install.StartCluster(ctx, f, converged, serves)
+	return slices.Concat(
+		install.SendStep(f, machines),
+		workers,
+		step.If(len(balancers) > 0, step.New("machines", "installed",
+			func(ctx context.Context) error { return install.Converge(ctx, f, balancers) }, fleet.Names(balancers)...)),
+		planes,
+		step.New("take-over", "kubeadm's objects become Slipway's", func(ctx context.Context) error { return adoptObjects(ctx, f, in) }),
+		install.ObjectsStep(f, in),
+	)
 }
 
-// convergeOneByOne converges control planes one after the other, and waits until each is healthy.
-func convergeOneByOne(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
-	for _, m := range machines {
-		err := f.EachStage("machines", []*fleet.Machine{m}, func(m *fleet.Machine, sink event.Sink) error { return install.ConvergeServing(ctx, f, m, sink) })
-		if err != nil {
+// convergeWorker takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop while the
+// kubelet still probes them, and their Services would have no endpoints until it is back.
+func convergeWorker(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	gate, err := install.Before(ctx, f, m, sink)
+	if err != nil {
+		return err
+	}
+	if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
+		return err
+	}
+	return gate.Pass(ctx, f.Patience(), true, sink)
+}
+
+// convergeControlPlane takes over m, and waits until it is ready. The static pods change first, under the kubelet that
+// runs. A kubelet that starts while etcd is down waits for its API server, and that waits for etcd.
+func convergeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+	for _, state := range []node.State{install.WithoutKubelet(m.State), m.State} {
+		if err := m.Agent.Converge(ctx, state, sink); err != nil {
+			return err
+		}
+		if err := install.WaitControlPlane(ctx, m, f.Patience(), sink); err != nil {
 			return err
 		}
 	}

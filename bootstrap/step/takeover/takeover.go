@@ -21,16 +21,16 @@ import (
 )
 
 // Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its certificate authority.
-// It sets f.TakingOver. If the user has not asked for a takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
-func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
+// It reports whether a takeover begins or is unfinished. If the user has not asked for a takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
+func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err error) {
 	var kept journal.TakeOver
 	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
-		return err
+		return false, err
 	}
 	asked = asked || kept.Unfinished
 	ca := bytes.TrimSpace(f.Certs.CA(pki.Kubernetes).Cert)
 	const caPath, kubeletPath = layout.PKI + "/ca.crt", layout.KubeletConf
-	err := fleet.Each(f.Machines, func(m *fleet.Machine) error {
+	err = fleet.Each(f.Machines, func(m *fleet.Machine) error {
 		if m.Facts.Cluster != "" || m.Node.Role == config.LoadBalancer || len(m.Facts.Leftovers) == 0 && !asked {
 			return nil // a bare machine needs no further check
 		}
@@ -39,27 +39,26 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) error {
 		return err
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
 	if names := takenNames(f); !asked && len(names) > 0 {
-		return fleet.TakeOverError(names)
+		return false, fleet.TakeOverError(names)
+	}
+	if !kept.Unfinished && len(takenNames(f)) == 0 {
+		return false, nil
 	}
 	var out []config.Objection
-	f.TakingOver = kept.Unfinished || len(takenNames(f)) > 0
 	for _, m := range f.Machines {
 		if m.Node.Role == config.ControlPlane && !m.Taken && m.Facts.Cluster != f.Certs.ClusterID() {
 			out = append(out, journal.Objection(m.Node, "No control plane of the cluster", "%s (%s) is not a control plane of the cluster that is to be taken over. Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
 		}
 	}
-	if !f.TakingOver {
-		return nil
-	}
-	return f.Cluster.Refuse(out...)
+	return true, f.Cluster.Refuse(out...)
 }
 
-// Starting reports whether a takeover begins now: no machine is managed by Slipway yet.
+// Starting reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.
 func Starting(f *fleet.Fleet) bool {
-	return f.TakingOver && !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
+	return !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
 }
 
 // Guard compares the cluster file with the running cluster before the first step. It refuses what Slipway cannot take over, and adds warnings to p for
@@ -156,9 +155,6 @@ func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
 
 // ReplacedObjects adds to p the objects in the API that are deleted when the takeover ends.
 func ReplacedObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
-	if !f.TakingOver {
-		return nil
-	}
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return nil //nolint:nilerr // after an interruption it may be restarting: the plan says so already

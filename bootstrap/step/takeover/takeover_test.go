@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -60,27 +61,27 @@ func TestTakeOverIsAskedFor(t *testing.T) {
 func TestFindTaken(t *testing.T) {
 	r := onKubeadm(t)
 	ctx := context.Background()
-	if err := Find(ctx, r, false); err != nil || r.TakingOver {
+	if takingOver, err := Find(ctx, r, false); err != nil || takingOver {
 		t.Fatalf("bare machines: %v", err)
 	}
 	r.Machines[1].Facts.Leftovers = []string{"/etc/kubernetes/kubelet.conf"}
-	if err := Find(ctx, r, false); !errors.Is(err, fleet.ErrTakeOver) || r.TakingOver { // as after a plan that was never applied
+	if takingOver, err := Find(ctx, r, false); !errors.Is(err, fleet.ErrTakeOver) || takingOver { // as after a plan that was never applied
 		t.Fatalf("without being asked for: %v", err)
 	}
-	if err := Find(ctx, r, true); err != nil || !r.TakingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !Starting(r) {
-		t.Fatalf("%v, %t", err, r.TakingOver)
+	if takingOver, err := Find(ctx, r, true); err != nil || !takingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !Starting(r) {
+		t.Fatalf("%v, %t", err, takingOver)
 	}
 	// The worker is another cluster's: it is not taken, and so preflight refuses what lies there.
 	r.Machines[1].Taken = false
 	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
-	if err := Find(ctx, r, true); err != nil || r.Machines[1].Taken {
+	if _, err := Find(ctx, r, true); err != nil || r.Machines[1].Taken {
 		t.Fatalf("another cluster's worker: %v", err)
 	}
 	// A control plane that is none of the cluster's.
 	r.Machines[0].Taken = false
 	r.Machines[0].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
 	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.Kubernetes).Cert)})
-	if err := Find(ctx, r, true); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {
+	if _, err := Find(ctx, r, true); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {
 		t.Fatalf("another cluster's control plane: %v", err)
 	}
 	// One that was begun goes on without being asked for again.
@@ -88,7 +89,7 @@ func TestFindTaken(t *testing.T) {
 	if err := r.Dir.Put(journal.TakeOverFile, journal.TakeOver{Unfinished: true}); err != nil {
 		t.Fatal(err)
 	}
-	if err := Find(ctx, r, false); err != nil || !r.TakingOver || !r.Machines[0].Taken {
+	if takingOver, err := Find(ctx, r, false); err != nil || !takingOver || !r.Machines[0].Taken {
 		t.Fatalf("begun: %v", err)
 	}
 }
@@ -160,15 +161,15 @@ func TestGuardMachine(t *testing.T) {
 func TestUnsealed(t *testing.T) {
 	r := onKubeadm(t)
 	r.Machines[0].Taken = true
-	if r.Input().Unsealed {
+	if desired.Input(r, nil).Unsealed {
 		t.Error("the only API server is the one that seals")
 	}
 	r.Machines = append(r.Machines, r.NewMachine(fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12")))
-	if !r.Input().Unsealed {
+	if !desired.Input(r, nil).Unsealed {
 		t.Error("cp-2 could not read what cp-1 seals")
 	}
 	r.Machines[0].Taken = false
-	if r.Input().Unsealed {
+	if desired.Input(r, nil).Unsealed {
 		t.Error("both know the key")
 	}
 }

@@ -9,6 +9,7 @@ type Kind string
 
 // The kinds of events.
 const (
+	Step     Kind = "step"     // step Done of Total of the plan begins: Subject is its name, Message what it does
 	Started  Kind = "started"  // a stage or subject began
 	Progress Kind = "progress" // Done of Total units (bytes, nodes, conditions)
 	Changed  Kind = "changed"  // the subject was changed on the machine
@@ -24,6 +25,7 @@ type Event struct {
 	Time    time.Time `json:"time"`
 	Kind    Kind      `json:"kind"`
 	Node    string    `json:"node,omitempty"`    // declared name; empty for the cluster as a whole
+	Nodes   []string  `json:"nodes,omitempty"`   // the nodes of a step
 	Stage   string    `json:"stage,omitempty"`   // plan stage, such as "payload" or "control-plane"
 	Subject string    `json:"subject,omitempty"` // what it happened to, such as "file /etc/hosts"
 	Message string    `json:"message,omitempty"`

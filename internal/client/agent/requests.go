@@ -145,7 +145,10 @@ func (a *Agent) events(ctx context.Context, stdin io.Reader, sink event.Sink, ve
 	go func() {
 		defer exit.OnPanic()
 		err := event.Decode(r, event.SinkFunc(func(e event.Event) {
-			e.Node, e.Stage = "", "" // the caller sets them: a machine must not speak for others
+			if e.Kind == event.Step { // only the operator's process runs steps
+				return
+			}
+			e.Node, e.Nodes, e.Stage = "", nil, "" // the caller sets them: a machine must not speak for others
 			if e.Kind == event.Failed {
 				failures = append(failures, describe(e))
 			}

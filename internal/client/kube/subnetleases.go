@@ -13,8 +13,8 @@ import (
 	"github.com/slipway/slipway/distro/kube/subnetlease"
 )
 
-// ignoredLeases checks the subnet leases of nodes against the pod range in flannel's configuration. It returns none if
-// that range is unreadable or fits no node: the configuration is then at fault, and the plan shows that.
+// ignoredLeases judges nodes by the pod range in flannel's configuration. If that is unreadable or holds no node's range, it returns none: the
+// fault is then in the configuration, where the comparison with the cluster file finds it.
 func (c *Client) ignoredLeases(ctx context.Context, nodes []corev1.Node) ([]subnetlease.Rejection, error) {
 	config, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "flannel", metav1.GetOptions{ResourceVersion: "0"})
 	if apierrors.IsNotFound(err) {

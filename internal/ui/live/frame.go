@@ -94,6 +94,9 @@ func (v view) heading() []string {
 	case v.over:
 		mark = v.Good.Render(v.OK)
 	}
+	if v.planStep != "" && !v.over {
+		text += v.Dim.Render("  " + v.planStep)
+	}
 	return []string{v.spread(" "+mark+" "+text, v.Dim.Render(look.Duration(v.now.Sub(v.began))))}
 }
 

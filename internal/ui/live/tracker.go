@@ -1,6 +1,7 @@
 package live
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,6 +17,7 @@ type tracker struct {
 	cluster  *lane   // what happens to no node alone
 	stages   []string
 	warnings []notice
+	planStep string // the running step of the plan, as "step 3 of 12: workers"; "" before the first
 }
 
 // lane is what happens on one node.
@@ -97,6 +99,10 @@ func (t *tracker) named(name string) []*stage {
 
 // take adds e to the picture and returns the stage that it is about.
 func (t *tracker) take(e event.Event, now time.Time) *stage {
+	if e.Kind == event.Step {
+		t.planStep = fmt.Sprintf("step %d of %d: %s", e.Done, e.Total, look.OneLine(e.Subject))
+		return &stage{began: now, ended: now}
+	}
 	if e.Kind == event.Warning {
 		n := notice{e.Node, look.OneLine(joined(e.Subject, e.Message))}
 		if !slices.Contains(t.warnings, n) {

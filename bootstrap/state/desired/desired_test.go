@@ -1,4 +1,4 @@
-package fleet_test
+package desired_test
 
 import (
 	"encoding/base64"
@@ -13,8 +13,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -23,7 +23,7 @@ import (
 // TestObjectStore: what the operator's files say is read when it is needed, and a file that is gone is told of by its name.
 func TestObjectStore(t *testing.T) {
 	r, dir := fleettest.New(t), t.TempDir()
-	if o, err := r.ObjectStore(); err != nil || o.Credentials != nil {
+	if o, err := desired.ObjectStore(r.Cluster); err != nil || o.Credentials != nil {
 		t.Errorf("without a block: %+v, %v", o, err)
 	}
 	credentials, ca := filepath.Join(dir, "credentials"), filepath.Join(dir, "ca.crt")
@@ -31,11 +31,11 @@ func TestObjectStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Cluster.Backup = &config.Backup{S3: &config.S3{Bucket: "archives", Credentials: credentials, CA: ca}}
-	if o, err := r.ObjectStore(); err != nil || string(o.Credentials) != "hunter2" || string(o.CA) != "PEM" {
+	if o, err := desired.ObjectStore(r.Cluster); err != nil || string(o.Credentials) != "hunter2" || string(o.CA) != "PEM" {
 		t.Errorf("%v", err)
 	}
 	r.Cluster.Backup.S3.Credentials = credentials + ".gone"
-	if _, err := r.ObjectStore(); err == nil || !strings.Contains(err.Error(), "credentials.gone") {
+	if _, err := desired.ObjectStore(r.Cluster); err == nil || !strings.Contains(err.Error(), "credentials.gone") {
 		t.Error(err)
 	}
 }
@@ -47,7 +47,11 @@ func TestObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	passwords := func() (out []string) {
-		objects, err := fleet.Objects(r)
+		in, err := desired.Read(r, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		objects, err := in.Objects()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -72,7 +76,7 @@ func TestObjects(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	r.Cluster.AddressPools[0].Peers[0].PasswordFile = file + ".gone"
-	if _, err := fleet.Objects(r); err == nil || !strings.Contains(err.Error(), "bgp.gone") {
+	if _, err := desired.Read(r, nil); err == nil || !strings.Contains(err.Error(), "bgp.gone") {
 		t.Error(err)
 	}
 }
@@ -83,7 +87,7 @@ func TestPayload(t *testing.T) {
 		Binaries: []bundle.Binary{{Name: "kube", Size: 9, SHA256: "cd", Blob: blob}},
 		Images:   []bundle.Image{{Name: "etcd", Ref: "slipway.local/etcd:v3", Manifest: blob, Blobs: []node.Blob{blob}}},
 	}
-	got := fleet.Payload(m)
+	got := desired.Payload(m)
 	if diff := cmp.Diff(map[string]node.Binary{"kube": {Mode: 0o755, SHA256: "cd", Size: 9, Blob: blob}}, got.Binaries); diff != "" {
 		t.Error(diff)
 	}
@@ -92,12 +96,12 @@ func TestPayload(t *testing.T) {
 	}
 }
 
-// TestWishes: load balancers are no nodes of the API; the role is a label that kubectl shows.
-func TestWishes(t *testing.T) {
+// TestNodes: load balancers are no nodes of the API; the role is a label that kubectl shows.
+func TestNodes(t *testing.T) {
 	r := fleettest.New(t)
 	r.Cluster.Nodes[1].Labels = map[string]string{"zone": "a"}
 	r.Machines[1].Node.Labels = r.Cluster.Nodes[1].Labels
-	got := r.NodeWishes()
+	got := desired.Nodes(r)
 	if len(got) != 2 || got[0].Name != "cp-1" || got[1].Name != "w-1" {
 		t.Fatalf("%+v", got)
 	}

@@ -15,20 +15,27 @@ func TestStartAndVote(t *testing.T) {
 	fails := func(context.Context) error { return broken }
 	works := func(context.Context) error { return nil }
 	waits := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
-	if err := startAndVote(t.Context(), "cp-4", works, works); err != nil {
-		t.Error(err)
+	join := func(start, vote func(context.Context) error) error {
+		votes, err := startAndVote(t.Context(), start, vote)
+		if err == nil {
+			t.Fatal("no error")
+		}
+		return stuckMemberError("cp-4", votes, err)
+	}
+	if votes, err := startAndVote(t.Context(), works, works); err != nil || !votes {
+		t.Errorf("votes: %t, %v", votes, err)
 	}
 
 	var stuck *exit.Error
-	if err := startAndVote(t.Context(), "cp-4", fails, waits); !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has no vote") || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
+	if err := join(fails, waits); !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has no vote") || !errors.Is(err, broken) || stuck.Node() != "cp-4" {
 		t.Errorf("failed before the vote: %v", err)
 	}
-	if err := startAndVote(t.Context(), "cp-4", waits, fails); !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has no vote") {
+	if err := join(waits, fails); !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has no vote") {
 		t.Errorf("did not come to vote: %v", err)
 	}
 
 	voted := make(chan struct{})
-	err := startAndVote(t.Context(), "cp-4",
+	err := join(
 		func(context.Context) error { <-voted; return broken },
 		func(context.Context) error { close(voted); return nil })
 	if !errors.As(err, &stuck) || !strings.Contains(err.Error(), "has its vote") || !errors.Is(err, broken) || stuck.Node() != "cp-4" {

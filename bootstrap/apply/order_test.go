@@ -1,0 +1,190 @@
+package apply
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/bundle/bundletest"
+	"github.com/slipway/slipway/internal/client/agent"
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// serving returns an apply on a cluster that has served, and whose API server knows cp-1, w-1 and these other nodes.
+func serving(t *testing.T, others ...corev1.Node) *Apply {
+	t.Helper()
+	r := newApply(t)
+	f := r.fleet
+	for _, m := range f.Machines {
+		m.Facts.Cluster = f.Certs.ClusterID()
+	}
+	f.Machines[0].Facts.EtcdData = node.EtcdDataHere
+	fleettest.ServeNodes(t, f, append(others,
+		fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-1", "worker", "10.0.0.21"))...)
+	r.desired = desired.Input(f, r.members.Entries)
+	return r
+}
+
+// stepsOf returns the steps of a plan that is not empty, with their estimates.
+func stepsOf(t *testing.T, r *Apply) []plan.Step {
+	t.Helper()
+	steps, err := r.steps(t.Context(), &plan.Plan{Objects: []plan.Object{{ID: "ConfigMap kube-system/coredns", Action: node.Update}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := step.Estimate(r.fleet.Dir, steps); err != nil {
+		t.Fatal(err)
+	}
+	return steps
+}
+
+// checkOrder compares the names and nodes of steps with want.
+func checkOrder(t *testing.T, steps []plan.Step, want ...string) {
+	t.Helper()
+	var got []string
+	for _, s := range steps {
+		got = append(got, strings.TrimSpace(s.Name+" "+strings.Join(s.Nodes, ",")))
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+func restartKubelet() []node.Change {
+	return []node.Change{{ID: install.KubeletUnit, Action: node.Restart}}
+}
+
+// TestThePlanShowsTheSnapshot: first, and once, where members change, or the version, or both.
+func TestThePlanShowsTheSnapshot(t *testing.T) {
+	for name, test := range map[string]struct {
+		members []int
+		former  bool // cp-3 is no longer declared
+		change  *journal.VersionChange
+		want    int
+	}{
+		"nothing of that":         {[]int{1}, false, nil, 0},
+		"a member leaves":         {[]int{1, 2, 3}, true, nil, 1},
+		"a member that left":      {[]int{1, 2}, true, nil, 0},
+		"the version":             {nil, false, &journal.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
+		"the version, on its way": {nil, false, &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db"}, 0},
+		"both":                    {[]int{1, 2, 3}, true, &journal.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
+	} {
+		r := serving(t)
+		r.members.Members, r.members.Healthy = fleettest.Members(test.members...), fleettest.Voting(test.members...)
+		if r.change = test.change; test.former {
+			r.fleet.Former = []*fleet.Machine{fleettest.Plane(3)}
+		}
+		steps, shown := stepsOf(t, r), 0
+		for _, s := range steps {
+			if s.Name == "snapshot" {
+				shown++
+			}
+		}
+		if shown != test.want || shown > 0 && (steps[0].Name != "snapshot" || !strings.Contains(steps[0].Does, "taken first")) {
+			t.Errorf("%s: %+v", name, steps)
+		}
+	}
+}
+
+// TestThePlanOfAnOutage: control planes and balancers start first, and workers still go in batches.
+func TestThePlanOfAnOutage(t *testing.T) {
+	r := serving(t)
+	for _, m := range r.fleet.Machines {
+		m.Changes = restartKubelet()
+	}
+	r.fleet.Machines[0].Host, r.down = fleettest.Dialled{To: "127.0.0.1:1"}, errors.New("no API server is ready")
+	r.change = &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db", Back: true}
+	checkOrder(t, stepsOf(t, r),
+		"record", "machines cp-1,lb-1", "control-plane", "workers w-1", "objects", "addons", "ready", "finish")
+}
+
+// TestNewWorkersAreNotBatched: a new worker of a node-local cluster gets a static pod and starts units, but has no
+// pods to disturb. Only registered workers go in batches.
+func TestNewWorkersAreNotBatched(t *testing.T) {
+	r := serving(t, fleettest.Registered("w-2", "worker", "10.0.0.22"), fleettest.Registered("w-3", "worker", "10.0.0.23"))
+	f := r.fleet
+	f.Cluster.LoadBalancer.Kind, f.Cluster.Upgrade.MaxUnavailable = config.NodeLocal, "2"
+	f.Machines[1].Changes = restartKubelet()
+	for i := 2; i <= 6; i++ {
+		m := f.NewMachine(fleettest.Declare(fmt.Sprintf("w-%d", i), config.Worker, fmt.Sprintf("10.0.0.2%d", i)))
+		m.Changes = []node.Change{{ID: node.StaticPodID("haproxy"), Action: node.Create}, {ID: install.KubeletUnit, Action: node.Start}}
+		if i <= 3 {
+			m.Facts.Cluster, m.Changes = f.Certs.ClusterID(), restartKubelet()
+		}
+		f.Cluster.Nodes, f.Machines = append(f.Cluster.Nodes, m.Node), append(f.Machines, m)
+	}
+	checkOrder(t, stepsOf(t, r),
+		"record", "objects", "machines w-4,w-5,w-6", "workers w-1,w-2", "workers w-3", "ready", "finish")
+}
+
+// TestThePlanShowsWhatLeavingTakes: a control plane that leaves is drained and cleaned, which takes longer than to
+// remove a dead member. The load balancers of the others restart a second time.
+func TestThePlanShowsWhatLeavingTakes(t *testing.T) {
+	r := serving(t)
+	f, gone := r.fleet, fleettest.Plane(3)
+	gone.Facts.Cluster = f.Certs.ClusterID()
+	f.Former, r.removal.Gone = []*fleet.Machine{gone}, []*fleet.Machine{gone}
+	r.members.Members, r.members.Healthy = fleettest.Members(1, 2, 3), fleettest.Voting(1, 2, 3)
+	if err := f.Dir.PutTimings([]statedir.Timing{{Stage: "members", Took: 4 * time.Second}, {Stage: "remove", Took: time.Minute}}); err != nil {
+		t.Fatal(err)
+	}
+	compareUnchanged(t, r)
+	steps := stepsOf(t, r)
+	for _, s := range steps {
+		if s.Name == "remove" && s.Estimate != 60 {
+			t.Errorf("%+v", s)
+		}
+	}
+	checkOrder(t, steps, "snapshot", "record", "objects", "remove cp-3", "diff", "balancers lb-1", "objects", "ready", "finish")
+}
+
+// compareUnchanged gives r a complete bundle, and compares its machines, which report no difference.
+func compareUnchanged(t *testing.T, r *Apply) {
+	t.Helper()
+	f, path := r.fleet, filepath.Join(t.TempDir(), "cluster.bundle")
+	bundletest.WriteCluster(t, path, f.Cluster.Kubernetes)
+	b, err := bundle.Open(path)
+	if err = errors.Join(err, f.Bundle.Close()); err != nil {
+		t.Fatal(err)
+	}
+	f.Bundle = b
+	for _, m := range f.Machines {
+		m.Agent = agent.New(unchanged{}, f.Binary)
+	}
+	if r.desired, err = desired.Read(f, r.members.Entries); err != nil {
+		t.Fatal(err)
+	}
+	if err := desired.CompareAll(t.Context(), f, r.desired); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// unchanged is a machine that answers every comparison with no changes.
+type unchanged struct{ fleettest.Dialled }
+
+func (unchanged) Run(_ context.Context, c host.Command) (err error) {
+	if slices.Contains(c.Args, "diff") {
+		_, err = io.WriteString(c.Stdout, "[]")
+	}
+	return err
+}

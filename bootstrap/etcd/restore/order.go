@@ -1,0 +1,33 @@
+package restore
+
+import (
+	"context"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// steps returns the steps of the restore, in their order.
+func (r *Restore) steps() []plan.Step {
+	f, planes := r.fleet, r.fleet.ControlPlanes()
+	needsData := !r.journal.HasData // otherwise an interrupted restore has replaced it already
+	if !needsData {
+		planes = nil // only former machines are stopped: those that have come back could form the old cluster again
+	}
+	return slices.Concat(
+		step.If(needsData, aheadSteps(f)),
+		step.If(needsData, step.New("snapshot", "etcd's data goes to the state directory, if the cluster serves", r.snapshotBefore)),
+		step.New("journal", "the restore is noted; other commands are refused until it ends", r.beginJournal),
+		r.stopStep("stop", "API servers, controllers and schedulers stop", planes, clientPods, balancerPods),
+		r.stopStep("stop-etcd", "etcd stops", planes, etcdPod, nil),
+		step.If(needsData, step.New("data", "etcd's data is moved aside and replaced", r.replaceData, fleet.Names(planes)...)),
+		step.New("install", "etcd and API servers start; then the cluster's objects, then workers", r.start, fleet.Names(f.Machines)...),
+		step.New("nodes", "Nodes without a machine are deleted, and machines without a Node register", r.reconcileNodes, fleet.Names(f.Machines)...),
+		r.removal.Steps(func(context.Context) error { return nil }),
+		step.New("ready", "all components are waited for until they use the restored data", r.waitReady),
+		step.If(len(f.Former) > 0, step.New("clean", "cleaned, if they answer", r.cleanFormer, fleet.Names(f.Former)...)),
+		step.New("finish", "the restore is recorded", r.finish),
+	)
+}

@@ -1,0 +1,76 @@
+package upgrade
+
+import (
+	"context"
+	"slices"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/local/join"
+	"github.com/slipway/slipway/bootstrap/state/desired"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step/membership"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// compareSelf opens the bundle, checks this machine, and compares it with its state at the new version. It returns the
+// input of that state. Nothing can be seen of other machines from here.
+func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, warnings []string, err error) {
+	if err := f.OpenBundle(); err != nil {
+		return nil, nil, err
+	}
+	self := f.Machines[:1]
+	m := self[0]
+	if err := f.EachStage("facts", self, func(*fleet.Machine, event.Sink) error { return m.Look(ctx) }); err != nil {
+		return nil, nil, err
+	}
+	if err := lock.GuardFacts(f, false); err != nil {
+		return nil, nil, err
+	}
+	if m.Facts.Cluster != f.Certs.ClusterID() {
+		return nil, nil, fleet.Unfit(m.Node.Name, "this machine is no longer what it was made: its inventory does not know the cluster",
+			"slipway reset, then join it again")
+	}
+	if warnings, err = fleet.Preflight(f, self); err != nil {
+		return nil, nil, err
+	}
+	if in, err = desired.Read(f, membership.Entries{}); err != nil {
+		return nil, nil, err
+	}
+	if in.Joined = m.Node.Role == config.Worker; !in.Joined {
+		if err := prepareControlPlane(ctx, f, in, m); err != nil {
+			return nil, nil, err
+		}
+	}
+	return in, warnings, f.EachStage("diff", self, func(*fleet.Machine, event.Sink) error {
+		err := desired.Compare(ctx, in, m)
+		spareImages(m)
+		return err
+	})
+}
+
+// prepareControlPlane issues the certificates that m lacks, and adds to in the entry that its etcd member has started
+// with. Control planes that joined later are no reason to restart the member.
+func prepareControlPlane(ctx context.Context, f *fleet.Fleet, in *components.Input, m *fleet.Machine) error {
+	was, there, err := membership.ReadEntry(ctx, f, m)
+	if err != nil {
+		return err
+	}
+	if there && was != in.EtcdEntry(m.Node) {
+		in.Members[m.Node.Name] = was
+	}
+	return join.EnsureNodeCerts(f, m.Node)
+}
+
+// spareImages keeps old images on m: until the whole cluster is upgraded, its pods run from them, and could not start again on m after a reboot.
+func spareImages(m *fleet.Machine) {
+	m.Changes = slices.DeleteFunc(m.Changes, func(c node.Change) bool {
+		old := c.Action == node.Delete && c.ID.Kind() == node.KindImage
+		if old {
+			m.State.Spared = append(m.State.Spared, c.ID)
+		}
+		return old
+	})
+}

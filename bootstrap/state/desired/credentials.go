@@ -1,0 +1,143 @@
+package desired
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/distro/kube/bmc"
+	"github.com/slipway/slipway/internal/backup/schedule"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// ObjectStore is what the operator's files say of where archives go. On a machine of the cluster it is what an apply has put there, if any has.
+func ObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
+	b := c.Backup
+	if b == nil || b.S3 == nil {
+		return o, nil
+	}
+	if b.S3.Credentials == "" {
+		return storeHere()
+	}
+	if o.Credentials, err = os.ReadFile(b.S3.Credentials); err != nil {
+		return o, fmt.Errorf("read the object store's credentials: %w", err)
+	}
+	if b.S3.CA != "" {
+		if o.CA, err = os.ReadFile(b.S3.CA); err != nil {
+			return o, fmt.Errorf("read the object store's authority: %w", err)
+		}
+	}
+	return o, nil
+}
+
+func storeHere() (o components.ObjectStore, err error) {
+	if o.Credentials, err = os.ReadFile(schedule.CredentialsPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return o, err
+	}
+	s, err := schedule.ReadSettings(schedule.SettingsPath)
+	if errors.Is(err, fs.ErrNotExist) {
+		return o, nil
+	}
+	if err == nil && s.Bucket != nil {
+		o.CA = s.Bucket.CA
+	}
+	return o, err
+}
+
+// registryPasswords are those of the registries' users that the operator's files hold. On a machine of the cluster they are what an apply has put there,
+// if any has.
+func registryPasswords(c *config.Cluster) (map[string]string, error) {
+	passwords := map[string]string{}
+	for _, r := range c.Registries {
+		switch {
+		case r.PasswordFile != "":
+			password, err := config.ReadPassword(r.PasswordFile)
+			if err != nil {
+				return nil, fmt.Errorf("password of registry %s: %s: %w", r.Host, r.PasswordFile, err)
+			}
+			passwords[r.Host] = password
+		case r.User != "":
+			hosts, err := os.ReadFile(components.HostsFile(r.Host))
+			if err != nil && !errors.Is(err, fs.ErrNotExist) {
+				return nil, err
+			}
+			passwords[r.Host] = components.PasswordIn(hosts)
+		}
+	}
+	return passwords, nil
+}
+
+// bmcs are those that the cloud controller needs, by node name. On a machine of the cluster there are none: the operator's files are not there.
+func bmcs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
+	all = map[string]bmc.BMC{}
+	for _, n := range f.Cluster.Nodes {
+		if n.BMC == nil || n.Role == config.LoadBalancer || f.Here != "" {
+			continue
+		}
+		if all[n.Name], err = fleet.BMCOf(n); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// Credentials returns the secret inputs that the cluster file only names, by a description without secrets.
+// There are none on a machine of the cluster, which does not have the operator's files.
+func Credentials(f *fleet.Fleet) (map[string][]byte, error) {
+	all := map[string][]byte{}
+	if f.Here != "" {
+		return all, nil
+	}
+	files := map[string]string{}
+	for _, r := range f.Cluster.Registries {
+		files["the password of registry "+r.Host] = r.PasswordFile
+	}
+	for _, p := range config.Peers(f.Cluster.AddressPools) {
+		files["the password of router "+p.Router.String()] = p.PasswordFile
+	}
+	if b := f.Cluster.Backup; b != nil && b.S3 != nil {
+		files["the credentials of the object store"] = b.S3.Credentials
+	}
+	for name, path := range files {
+		if path == "" {
+			continue
+		}
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		}
+		all[name] = bytes.TrimSpace(text)
+	}
+	controllers, err := bmcs(f)
+	if err != nil {
+		return nil, err
+	}
+	for name, b := range controllers {
+		if all["the BMC of "+name], err = json.Marshal(b); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// routerPasswords reads the BGP passwords that the cluster file names, by the router's address.
+func routerPasswords(c *config.Cluster) (map[netip.Addr]string, error) {
+	passwords := map[netip.Addr]string{}
+	for _, p := range config.Peers(c.AddressPools) {
+		if p.PasswordFile == "" {
+			continue
+		}
+		password, err := config.ReadPassword(p.PasswordFile)
+		if err != nil {
+			return nil, fmt.Errorf("password of router %s: %s: %w", p.Router, p.PasswordFile, err)
+		}
+		passwords[p.Router] = password
+	}
+	return passwords, nil
+}

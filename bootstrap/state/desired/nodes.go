@@ -1,0 +1,32 @@
+package desired
+
+import (
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// Nodes returns the labels, taints and provider IDs that the Nodes of f's machines must have.
+func Nodes(f *fleet.Fleet) []kube.NodeWish {
+	in := components.Input{Cluster: f.Cluster}
+	var out []kube.NodeWish
+	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
+		wish := kube.NodeWish{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
+		for k, v := range m.Node.Labels {
+			wish.Labels[k] = v
+		}
+		wish.Labels[layout.RoleLabelPrefix+string(m.Node.Role)] = ""
+		if f.Cluster.Cloud == config.OwnCloud { // its controller sets these only once, and only on new Nodes
+			wish.ProviderID = components.ProviderID(f.Cluster, wish.Name)
+			for _, l := range config.CloudLabels() {
+				if value, ok := wish.Labels[l.Key]; ok {
+					wish.Labels[l.OldKey] = value
+				}
+			}
+		}
+		out = append(out, wish)
+	}
+	return out
+}

@@ -1,0 +1,23 @@
+package desired
+
+import (
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Payload is the bundle's programs and images under the names that components know.
+func Payload(m bundle.Manifest) components.Payload {
+	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
+	p.NoEnforcer, p.NoCloud = m.Versions[bundle.PolicyPlugin] == "", m.Versions[bundle.CloudController] == ""
+	for _, b := range m.Binaries {
+		p.Binaries[b.Name] = *b.Resource("").Binary
+	}
+	for _, i := range m.Images {
+		p.Images[i.Name] = *i.Resource().Image
+		if i.Added {
+			p.Added = append(p.Added, i.Name)
+		}
+	}
+	return p
+}

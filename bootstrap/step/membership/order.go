@@ -1,0 +1,124 @@
+package membership
+
+import (
+	"fmt"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+)
+
+// memberChange is one change of etcd's members, and the state after it.
+type memberChange struct {
+	kind      changeKind
+	machine   *fleet.Machine
+	does      string
+	voters    int
+	tolerates int // failures of voters without losing quorum; less than 0: quorum is lost
+}
+
+func (s memberChange) String() string {
+	return fmt.Sprintf("%s; %d voters then, any %d may fail", s.does, s.voters, max(0, s.tolerates))
+}
+
+// changeKind says what a memberChange does.
+type changeKind int
+
+const (
+	kindRemove changeKind = iota // remove a member that does not vote
+	kindJoin                     // add a learner, and let it vote when it has caught up
+	kindLeave                    // drain a control plane, and remove its member
+)
+
+// order returns the changes of the members in the order in which they are made. Members that do not vote are removed first, because each
+// of them counts against the quorum. New ones join next, one at a time. Members that vote leave last.
+func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
+	voters, healthy := c.countVoters("")
+	add := func(kind changeKind, m *fleet.Machine, does string) {
+		out = append(out, memberChange{kind, m, does, voters, tolerated(healthy, voters)})
+	}
+	for _, m := range c.fleet.Former {
+		member, known := c.memberOf(m.Node)
+		if !known || !c.dead(m) {
+			continue
+		}
+		if !member.Learner {
+			voters--
+		}
+		add(kindRemove, m, "its member, which does not vote, is removed")
+	}
+	for _, m := range declared {
+		member, lost := admin.FindMember(c.lostData, m.Node)
+		if !lost {
+			continue
+		}
+		if !member.Learner {
+			voters--
+		}
+		add(kindRemove, m, "its member, which has lost its data, is removed")
+	}
+	for _, m := range declared {
+		if why, yes := c.joining[m.Node.Name]; yes {
+			voters, healthy = voters+1, healthy+1
+			add(kindJoin, m, "enters "+why+", votes when it has caught up")
+		}
+	}
+	for _, m := range c.fleet.Former {
+		switch _, known := c.memberOf(m.Node); {
+		case !known:
+			add(kindLeave, m, "its member has left already")
+		case !c.dead(m):
+			voters, healthy = voters-1, healthy-1
+			add(kindLeave, m, "drained; hands over leadership and address; its member leaves")
+		}
+	}
+	return out
+}
+
+// countVoters counts the voters, and the healthy ones among them, without the member that has the given peer URL.
+func (c *Changes) countVoters(without string) (voters, healthy int) {
+	for _, m := range c.Members {
+		if m.Learner || m.Peer == without {
+			continue
+		}
+		voters++
+		if c.Healthy[m.Peer] {
+			healthy++
+		}
+	}
+	return voters, healthy
+}
+
+// tolerated returns how many healthy voters may fail before quorum is lost. It is negative if quorum is lost already.
+func tolerated(healthy, voters int) int { return healthy - (voters/2 + 1) }
+
+// tolerance returns how many voters may fail now.
+func (c *Changes) tolerance() int {
+	voters, healthy := c.countVoters("")
+	return tolerated(healthy, voters)
+}
+
+// warnings says whether the fault tolerance goes down, temporarily or permanently.
+func (c *Changes) warnings(steps []memberChange) (out []string) {
+	was := c.tolerance()
+	least, last := was, was
+	for _, s := range steps {
+		least, last = min(least, s.tolerates), s.tolerates
+	}
+	switch {
+	case last < was:
+		out = append(out, fmt.Sprintf("etcd survives the loss of %d of its voters now, and of %d afterwards", was, last))
+	case least < was && least >= 0:
+		out = append(out, fmt.Sprintf("etcd survives the loss of %d of its voters now, of %d while members change, and of %d afterwards", was, least, last))
+	}
+	return out
+}
+
+// refusal says why m's member must not be removed: the others would have no quorum. It is "" if they would.
+func (c *Changes) refusal(m *fleet.Machine) string {
+	voters, healthy := c.countVoters(components.PeerURL(m.Node))
+	if tolerated(healthy, voters) >= 0 {
+		return ""
+	}
+	return fmt.Sprintf("without its member, %d of the other %d voters answer, which is no majority", healthy, voters)
+}

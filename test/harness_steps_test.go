@@ -1,0 +1,57 @@
+//go:build lab || torture || bench || vm
+
+package test
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// recordSteps lets a command that runs a plan log its events. Call the result when the command has ended. It fails the
+// test if the command has changed a machine outside a step that names the machine, or has succeeded without running all
+// steps in their order.
+func (c *cluster) recordSteps(cmd *exec.Cmd) (check func()) {
+	if !slices.Contains([]string{"apply", "rollback", "restore", "destroy"}, cmd.Args[1]) || slices.Contains(cmd.Args, "--log") {
+		return func() {}
+	}
+	path := filepath.Join(c.t.TempDir(), "events.log")
+	cmd.Env = append(cmd.Environ(), "SLIPWAY_LOG="+path)
+	return func() {
+		c.t.Helper()
+		text, err := os.ReadFile(path)
+		if errors.Is(err, fs.ErrNotExist) && !cmd.ProcessState.Success() { // its flags were refused
+			return
+		}
+		var step event.Event
+		err = errors.Join(err, event.Decode(bytes.NewReader(text), event.SinkFunc(func(e event.Event) {
+			switch {
+			case e.Kind == event.Step:
+				if e.Done != step.Done+1 {
+					c.t.Errorf("%s: step %d follows step %d", cmd.Args[1:], e.Done, step.Done)
+				}
+				step = e
+			case e.Kind == event.Changed && isResource(e.Subject) && !slices.Contains(step.Nodes, e.Node):
+				c.t.Errorf("%s: %s changes on %s in step %q, which names %q", cmd.Args[1:], e.Subject, e.Node, step.Subject, step.Nodes)
+			}
+		})))
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		if cmd.ProcessState.Success() && step.Done != step.Total {
+			c.t.Errorf("%s has ended after step %d of %d", cmd.Args[1:], step.Done, step.Total)
+		}
+	}
+}
+
+func isResource(subject string) bool {
+	kinds := []node.ResourceKind{node.KindFile, node.KindBinary, node.KindImage, node.KindUnit}
+	return slices.Contains(kinds, node.ResourceID(subject).Kind())
+}
