@@ -10,9 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// AddressesNamespace is the namespace in which MetalLB runs. It differs from upstream's, so that it is not mistaken for
+// MetalLBNamespace is the namespace in which MetalLB runs. It differs from upstream's, so that it is not mistaken for
 // a manual installation.
-const AddressesNamespace = "slipway-addresses"
+const MetalLBNamespace = "slipway-addresses"
 
 // pools are those that this cluster may use. A copy leaves the addresses to the original.
 func (in *Input) pools() []config.AddressPool {
@@ -45,8 +45,8 @@ func (in *Input) addresses() ([]runtime.Object, error) {
 		return nil, err
 	}
 	config := configMap(speaker, settings)
-	config.Namespace = AddressesNamespace
-	out := append([]runtime.Object{&corev1.Namespace{TypeMeta: typeMeta("v1", "Namespace"), ObjectMeta: meta("", AddressesNamespace, map[string]string{
+	config.Namespace = MetalLBNamespace
+	out := append([]runtime.Object{&corev1.Namespace{TypeMeta: typeMeta("v1", "Namespace"), ObjectMeta: meta("", MetalLBNamespace, map[string]string{
 		"pod-security.kubernetes.io/enforce": "privileged", // speakers use the machine's network
 	})}}, kinds...)
 	out = append(append(out, metallbAccess()...), config, in.metallbController(), in.metallbSpeaker(settings))
@@ -55,17 +55,17 @@ func (in *Input) addresses() ([]runtime.Object, error) {
 		for _, r := range p.Ranges {
 			ranges = append(ranges, r.String())
 		}
-		pool := object("metallb.io/v1beta1", "IPAddressPool", AddressesNamespace, p.Name)
+		pool := object("metallb.io/v1beta1", "IPAddressPool", MetalLBNamespace, p.Name)
 		pool.Object["spec"] = map[string]any{"addresses": ranges}
 		out = append(out, pool, announcement(p))
 	}
 	return append(out, in.routers()...), nil
 }
 
-// AddressWorkloads returns references to MetalLB's Deployment and DaemonSet. They have only a kind, a namespace and a
+// MetalLBWorkloads returns references to MetalLB's Deployment and DaemonSet. They have only a kind, a namespace and a
 // name.
-func AddressWorkloads() []*unstructured.Unstructured {
-	return []*unstructured.Unstructured{object("apps/v1", "Deployment", AddressesNamespace, metallb), object("apps/v1", "DaemonSet", AddressesNamespace, speaker)}
+func MetalLBWorkloads() []*unstructured.Unstructured {
+	return []*unstructured.Unstructured{object("apps/v1", "Deployment", MetalLBNamespace, metallb), object("apps/v1", "DaemonSet", MetalLBNamespace, speaker)}
 }
 
 // retiredAddresses are pools that left the file. MetalLB goes with the last one.
@@ -74,7 +74,7 @@ func (in *Input) retiredAddresses() []*unstructured.Unstructured {
 		return in.retiredPools()
 	}
 	// The pools would go with the namespace. They are listed so that a plan names them.
-	out := append(in.retiredPools(), object("v1", "Namespace", "", AddressesNamespace))
+	out := append(in.retiredPools(), object("v1", "Namespace", "", MetalLBNamespace))
 	for _, name := range []string{metallb, speaker} {
 		out = append(out, object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "slipway:"+name), object("rbac.authorization.k8s.io/v1", "ClusterRole", "", "slipway:"+name))
 	}

@@ -63,9 +63,9 @@ func TestAddresses(t *testing.T) {
 func TestEverythingOfAPoolGoes(t *testing.T) {
 	in, added := withPool(t, "vip")
 	in.Cluster.AddressPools = nil
-	retired := in.Retired()
+	retired := in.RetiredObjects()
 	for _, o := range added {
-		if o.GetNamespace() != AddressesNamespace && !slices.ContainsFunc(retired, func(r *unstructured.Unstructured) bool {
+		if o.GetNamespace() != MetalLBNamespace && !slices.ContainsFunc(retired, func(r *unstructured.Unstructured) bool {
 			return r.GetKind() == o.GetKind() && r.GetName() == o.GetName()
 		}) {
 			t.Errorf("%s %s stays", o.GetKind(), o.GetName())
@@ -91,10 +91,10 @@ func TestCopiesHaveNoAddresses(t *testing.T) {
 		t.Errorf("the mark says %q", text)
 	}
 	objects, err := in.Objects()
-	if err != nil || slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetNamespace() == AddressesNamespace }) {
+	if err != nil || slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetNamespace() == MetalLBNamespace }) {
 		t.Errorf("a copy has MetalLB, %v", err)
 	}
-	if !slices.ContainsFunc(in.Retired(), func(o *unstructured.Unstructured) bool { return o.GetName() == AddressesNamespace }) {
+	if !slices.ContainsFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool { return o.GetName() == MetalLBNamespace }) {
 		t.Error("what the archive had stays")
 	}
 }

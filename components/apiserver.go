@@ -39,10 +39,10 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 	if in.Cluster.Audit.Webhook.URL != "" {
 		pod.mounts = append(pod.mounts, mount{path: auditWebhookPath, file: true})
 	}
-	if in.Cluster.PodSecurity.Declared() {
+	if in.Cluster.PodSecurity.IsSet() {
 		pod.mounts = append(pod.mounts, mount{path: admissionPath, file: true})
 	}
-	if roots := in.Facts[n.Name].Roots; roots != "" && in.Cluster.TrustsSystem() { // the image has none
+	if roots := in.Facts[n.Name].CABundle; roots != "" && in.Cluster.NeedsSystemCAs() { // the image has none
 		pod.mounts = append(pod.mounts, mount{path: roots, file: true})
 	}
 	manifest, err := pod.resource()
@@ -70,7 +70,7 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 	if c.Audit.Webhook.URL != "" {
 		chosen = append(chosen, "--audit-webhook-config-file="+auditWebhookPath)
 	}
-	if c.PodSecurity.Declared() {
+	if c.PodSecurity.IsSet() {
 		chosen = append(chosen, "--admission-control-config-file="+admissionPath)
 	}
 	return append([]string{

@@ -59,7 +59,7 @@ func prefixed(claim, prefix string) apiserverv1.PrefixedClaimOrExpression {
 // "tem:masters" are one group.
 func notReserved() []apiserverv1.UserValidationRule {
 	var own []string
-	for _, name := range config.ReservedNames() {
+	for _, name := range config.ReservedUserPrefixes() {
 		own = append(own, fmt.Sprintf("%q", name))
 	}
 	list := "[" + strings.Join(own, ", ") + "]"

@@ -171,7 +171,7 @@ func TestPublicProviders(t *testing.T) {
 	const roots = "/etc/ssl/certs/ca-certificates.crt"
 	in := load(t, "vip")
 	facts := in.Facts["cp-1"]
-	facts.Roots = roots
+	facts.CABundle = roots
 	in.Facts["cp-1"] = facts
 	for _, test := range []struct {
 		providers []config.OIDC
@@ -227,8 +227,8 @@ oidc "corp" {
 func identities(t *testing.T) (names []string) {
 	t.Helper()
 	in := load(t, "vip")
-	for _, l := range pki.Table() {
-		if l.CA == pki.Kubernetes && l.Usage == pki.Client {
+	for _, l := range pki.Leaves() {
+		if l.CA == pki.KubernetesCA && l.Usage == pki.Client {
 			names = append(names, l.CN, l.O)
 		}
 	}
@@ -236,7 +236,7 @@ func identities(t *testing.T) (names []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	joining, err := in.Joining()
+	joining, err := in.JoinObjects()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,7 +12,7 @@ import (
 // number of pools.
 func (in *Input) routers() (out []runtime.Object) {
 	for _, p := range config.Peers(in.pools()) {
-		peer := object("metallb.io/v1beta2", "BGPPeer", AddressesNamespace, p.Router.String())
+		peer := object("metallb.io/v1beta2", "BGPPeer", MetalLBNamespace, p.Router.String())
 		settings := map[string]any{
 			"peerAddress": p.Router.String(), "peerASN": int64(p.RouterASN), "myASN": int64(p.ASN), "holdTime": p.HoldTime.String(),
 		}
@@ -30,7 +30,7 @@ func (in *Input) routers() (out []runtime.Object) {
 		out = append(out, peer)
 		if password := in.Logins.Routers[p.Router]; password != "" { // or else the API has it
 			out = append(out, &corev1.Secret{
-				TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(AddressesNamespace, passwordOf(p), nil),
+				TypeMeta: typeMeta("v1", "Secret"), ObjectMeta: meta(MetalLBNamespace, passwordOf(p), nil),
 				Type: corev1.SecretTypeBasicAuth, Data: map[string][]byte{corev1.BasicAuthPasswordKey: []byte(password)},
 			})
 		}
@@ -45,7 +45,7 @@ func passwordOf(p config.Peer) string { return "bgp-" + p.Router.String() }
 func announcement(p config.AddressPool) *unstructured.Unstructured {
 	settings := map[string]any{"ipAddressPools": []any{p.Name}}
 	if len(p.Peers) == 0 {
-		asked := object("metallb.io/v1beta1", "L2Advertisement", AddressesNamespace, p.Name)
+		asked := object("metallb.io/v1beta1", "L2Advertisement", MetalLBNamespace, p.Name)
 		asked.Object["spec"] = settings
 		return asked
 	}
@@ -54,7 +54,7 @@ func announcement(p config.AddressPool) *unstructured.Unstructured {
 		routers = append(routers, peer.Router.String())
 	}
 	settings["peers"] = routers
-	announced := object("metallb.io/v1beta1", "BGPAdvertisement", AddressesNamespace, p.Name)
+	announced := object("metallb.io/v1beta1", "BGPAdvertisement", MetalLBNamespace, p.Name)
 	announced.Object["spec"] = settings
 	return announced
 }
@@ -77,7 +77,7 @@ func (in *Input) retiredPools() []*unstructured.Unstructured {
 		}
 	}
 	others := func(version, kind string, names []any) *unstructured.Unstructured {
-		return allBut(object(version, kind, AddressesNamespace, ""), names)
+		return allBut(object(version, kind, MetalLBNamespace, ""), names)
 	}
 	return []*unstructured.Unstructured{
 		others("metallb.io/v1beta1", "IPAddressPool", pools), others("metallb.io/v1beta1", "L2Advertisement", asked),

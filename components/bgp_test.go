@@ -40,7 +40,7 @@ func settingsOf(t *testing.T, in *Input) []*unstructured.Unstructured {
 		t.Fatal(err)
 	}
 	return slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
-		return o.GetNamespace() != AddressesNamespace || o.GetKind() != "Secret" && !strings.HasPrefix(o.GetAPIVersion(), "metallb.io/")
+		return o.GetNamespace() != MetalLBNamespace || o.GetKind() != "Secret" && !strings.HasPrefix(o.GetAPIVersion(), "metallb.io/")
 	})
 }
 
@@ -62,7 +62,7 @@ func TestRoutersAreRetired(t *testing.T) {
 	stays := map[string][]string{}
 	for _, o := range in.retiredAddresses() {
 		names, _, err := unstructured.NestedStringSlice(o.Object, "except")
-		if err != nil || o.GetName() != "" || o.GetNamespace() != AddressesNamespace {
+		if err != nil || o.GetName() != "" || o.GetNamespace() != MetalLBNamespace {
 			t.Errorf("%v: %v", o.Object, err)
 		}
 		stays[o.GetAPIVersion()+" "+o.GetKind()] = names

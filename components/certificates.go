@@ -24,8 +24,8 @@ func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 	if in.Cluster.Metrics && n.Role == config.ControlPlane {
 		out = append(out, dir(pki.MetricsDir, 0o755))
 	}
-	leaves := in.Certs.Node(n.Name)
-	for _, leaf := range pki.Table() {
+	leaves := in.Certs.NodeLeaves(n.Name)
+	for _, leaf := range pki.Leaves() {
 		if leaf.Path == "" || !leaf.HeldBy(n.Role) || !leaf.NeededBy(in.Cluster) {
 			continue
 		}
@@ -44,7 +44,7 @@ func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 
 // caFile is the cluster's authority, which every node trusts.
 func (in *Input) caFile() node.Resource {
-	return textFile(layout.PKI+"/ca.crt", 0o644, in.Certs.CA(pki.Kubernetes).Cert)
+	return textFile(layout.PKI+"/ca.crt", 0o644, in.Certs.CA(pki.KubernetesCA).Cert)
 }
 
 // authorityFiles are the authorities with their keys and the service accounts' key pair, for control planes.
@@ -52,7 +52,7 @@ func (in *Input) authorityFiles() []node.Resource {
 	var out []node.Resource
 	for _, a := range pki.Authorities() {
 		pair := in.Certs.CA(a.Name)
-		if a.Name != pki.Kubernetes {
+		if a.Name != pki.KubernetesCA {
 			out = append(out, textFile(a.Path+".crt", 0o644, pair.Cert))
 		}
 		out = append(out, secretFile(a.Path+".key", pair.Key))
@@ -69,8 +69,8 @@ func pairFiles(path string, pair pki.KeyPair) []node.Resource {
 // certFiles are the files of the named leaves, with all authorities: what a pod must be restarted for.
 func (in *Input) certFiles(n config.Node, names ...string) []node.Resource {
 	out := append(in.authorityFiles(), in.caFile())
-	leaves := in.Certs.Node(n.Name)
-	for _, leaf := range pki.Table() {
+	leaves := in.Certs.NodeLeaves(n.Name)
+	for _, leaf := range pki.Leaves() {
 		for _, name := range names {
 			if leaf.Name == name {
 				out = append(out, pairFiles(leaf.Path, leaves[name])...)
@@ -82,16 +82,16 @@ func (in *Input) certFiles(n config.Node, names ...string) []node.Resource {
 
 // kubeconfig is the file in which the named leaf goes to the node.
 func (in *Input) kubeconfig(n config.Node, name string) (node.Resource, error) {
-	for _, leaf := range pki.Table() {
+	for _, leaf := range pki.Leaves() {
 		if leaf.Name != name || leaf.Kubeconfig == "" {
 			continue
 		}
-		pair, ok := in.Certs.Node(n.Name)[name]
+		pair, ok := in.Certs.NodeLeaves(n.Name)[name]
 		if !ok {
 			return node.Resource{}, fmt.Errorf("no certificate %q was issued", name)
 		}
 		user := path.Base(leaf.Kubeconfig)
-		text, err := pki.Kubeconfig(in.Cluster.Name, in.Server(n), in.Certs.CA(pki.Kubernetes).Cert, user[:len(user)-len(".conf")], pair)
+		text, err := pki.Kubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.CA(pki.KubernetesCA).Cert, user[:len(user)-len(".conf")], pair)
 		if err != nil {
 			return node.Resource{}, fmt.Errorf("kubeconfig %s: %w", name, err)
 		}
@@ -106,7 +106,7 @@ func (in *Input) kubeletSecrets(n config.Node) ([]node.Resource, error) {
 		return nil, nil
 	}
 	if in.Joined {
-		text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.Server(n), in.Certs.CA(pki.Kubernetes).Cert, KubeletClientCurrent)
+		text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.CA(pki.KubernetesCA).Cert, KubeletClientCurrent)
 		return []node.Resource{textFile(layout.KubeletConf, 0o600, text)}, err
 	}
 	kubeconfig, err := in.kubeconfig(n, pki.Kubelet)

@@ -20,9 +20,9 @@ const (
 	// CloudController is the name of the cloud controller's DaemonSet in kube-system, and of its leader's Lease.
 	// The usual name stays free for a user's own controller.
 	CloudController = "slipway-cloud-controller"
-	// Uninitialized is the key of the taint that a new Node has until the cloud controller has set its provider ID,
+	// UninitializedTaint is the key of the taint that a new Node has until the cloud controller has set its provider ID,
 	// zone, region and instance type.
-	Uninitialized = "node.cloudprovider.kubernetes.io/uninitialized"
+	UninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
 
 	cloudRole     = "slipway:cloud-controller"
 	inventoryName = "slipway-inventory"

@@ -34,10 +34,10 @@ func TestNodesWaitOnlyForAControllerThatExists(t *testing.T) {
 			t.Fatal(err)
 		}
 		made, _ := json.Marshal(objects)
-		retired, _ := json.Marshal(in.Retired())
+		retired, _ := json.Marshal(in.RetiredObjects())
 		own := in.Cluster.Cloud == config.OwnCloud
 		got := fmt.Sprint(strings.Contains(string(made), CloudController), strings.Contains(string(retired), CloudController),
-			strings.Contains(string(in.file(t, "w-1", layout.KubeletConfig)), Uninitialized),
+			strings.Contains(string(in.file(t, "w-1", layout.KubeletConfig)), UninitializedTaint),
 			strings.Contains(string(in.file(t, "w-1", layout.Units+"/kubelet.service")), "--cloud-provider=external"))
 		if want := fmt.Sprint(own, !own, own, in.Cluster.Cloud == config.ExternalCloud); got != want {
 			t.Errorf("%s: made, retired, taint, flag: %s, want %s", in.Cluster.Cloud, got, want)

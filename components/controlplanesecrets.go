@@ -6,9 +6,9 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Handover returns the secret files that a new control plane needs, keyed by their path on a control plane: the CAs
+// ControlPlaneSecrets returns the secret files that a new control plane needs, keyed by their path on a control plane: the CAs
 // with their keys, the service account key and the encryption configuration. [pki.Rebuild] makes a Set from them.
-func (in *Input) Handover() (map[string][]byte, error) {
+func (in *Input) ControlPlaneSecrets() (map[string][]byte, error) {
 	encryption, err := in.EncryptionFile()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)

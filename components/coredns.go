@@ -57,7 +57,7 @@ func corednsBudget() *policyv1.PodDisruptionBudget {
 // without upstreams, and its pods may land on any machine.
 func (in *Input) canForward() bool {
 	for _, n := range in.Cluster.Nodes {
-		if facts := in.Facts[n.Name]; n.Role != config.LoadBalancer && len(facts.Resolvers) == 0 && (facts.Hostname != "" || !slices.Contains(in.Away, n.Name)) {
+		if facts := in.Facts[n.Name]; n.Role != config.LoadBalancer && len(facts.Resolvers) == 0 && (facts.Hostname != "" || !slices.Contains(in.Unreachable, n.Name)) {
 			return false
 		}
 	}
@@ -128,7 +128,7 @@ func (in *Input) addon(name string, labels map[string]string, pod corev1.PodSpec
 
 func addonTolerations() []corev1.Toleration {
 	return []corev1.Toleration{
-		{Key: Uninitialized, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a cloud controller may need DNS
+		{Key: UninitializedTaint, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}, // a cloud controller may need DNS
 		{Key: "CriticalAddonsOnly", Operator: corev1.TolerationOpExists},
 		{Key: layout.ControlPlaneRole, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	}

@@ -60,7 +60,7 @@ func (in *Input) approver() []runtime.Object {
 		configMap(issued.ConfigMap, nil),
 	}
 	configs := []rbacv1.PolicyRule{
-		ruleOn("configmaps", DeclarationName, "get"),
+		ruleOn("configmaps", layout.DeclarationConfigMap, "get"),
 		ruleOn("configmaps", issued.AddressMap, "get", "update"),
 	}
 	// The record has a Role of its own: an older Slipway that creates a token applies the other Role without this rule.

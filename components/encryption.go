@@ -18,7 +18,7 @@ func (in *Input) encryption() *apiserverv1.EncryptionConfiguration {
 		{Secretbox: &apiserverv1.SecretboxConfiguration{Keys: []apiserverv1.Key{key}}},
 		{Identity: &apiserverv1.IdentityConfiguration{}},
 	}
-	if in.Unsealed { // the first writes, all read
+	if in.WritesPlaintext { // the first writes, all read
 		slices.Reverse(providers)
 	}
 	return &apiserverv1.EncryptionConfiguration{

@@ -9,10 +9,10 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Server returns the URL at which the components on n reach the API. A control plane uses its own API server, so that
+// ServerURL returns the URL at which the components on n reach the API. A control plane uses its own API server, so that
 // its kubelet is never newer than its server during an upgrade. Other nodes use the shared endpoint or their node-local
 // load balancer.
-func (in *Input) Server(n config.Node) string {
+func (in *Input) ServerURL(n config.Node) string {
 	if n.Role == config.ControlPlane {
 		return "https://" + netip.AddrPortFrom(n.Address, layout.APIServerPort).String()
 	}
@@ -38,9 +38,9 @@ func (in *Input) sharedEndpoint() (host string, port int) {
 	return c.ControlPlanes()[0].Address.String(), layout.APIServerPort
 }
 
-// AdminServer returns the URL of the API for clients outside the cluster: the declared endpoint, or the first control
+// AdminServerURL returns the URL of the API for clients outside the cluster: the declared endpoint, or the first control
 // plane if there is none.
-func (in *Input) AdminServer() string {
+func (in *Input) AdminServerURL() string {
 	if in.Cluster.LoadBalancer.Kind == config.NodeLocal && in.Cluster.Endpoint.Port() == 0 {
 		return "https://" + netip.AddrPortFrom(in.Cluster.ControlPlanes()[0].Address, layout.APIServerPort).String()
 	}
@@ -50,8 +50,8 @@ func (in *Input) AdminServer() string {
 	return other.sharedServer()
 }
 
-// Endpoint returns [Input.AdminServer] as "HOST:PORT".
-func (in *Input) Endpoint() string { return strings.TrimPrefix(in.AdminServer(), "https://") }
+// Endpoint returns [Input.AdminServerURL] as "HOST:PORT".
+func (in *Input) Endpoint() string { return strings.TrimPrefix(in.AdminServerURL(), "https://") }
 
 func joinHostPort(host string, port int) string {
 	if a, err := netip.ParseAddr(host); err == nil {

@@ -52,7 +52,7 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 	if user.User == 0 {
 		return nil, errors.New("etcd cannot run as root: give the machine's user etcd another number than 0")
 	}
-	mark, keys := MemberMark(in.token(n), n.Name), in.etcdKeys(n, user)
+	mark, keys := EtcdMarkFile(in.token(n), n.Name), in.etcdKeys(n, user)
 	mark.User, mark.Group = user.User, user.Group
 	link := markLink(mark)
 	pod := staticPod{
@@ -73,7 +73,7 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	manifest.File.Data = &node.Data{Path: layout.EtcdMember, User: user.User, Group: user.Group}
+	manifest.File.Data = &node.DataDir{Path: layout.EtcdMember, User: user.User, Group: user.Group}
 	out := append([]node.Resource{
 		{Account: &user}, owned(dir(layout.Etcd, 0o700), user), {File: mark}, {File: link}, owned(dir(layout.EtcdKeys, 0o700), user),
 	}, keys...)
@@ -94,8 +94,8 @@ func (in *Input) token(n config.Node) string {
 
 // etcdKeys are copies of what the member of n proves itself with, and checks others by, for the user that it runs as.
 func (in *Input) etcdKeys(n config.Node, user node.Account) []node.Resource {
-	leaves := in.Certs.Node(n.Name)
-	out := []node.Resource{textFile(layout.EtcdKeys+"/ca.crt", 0o644, in.Certs.CA(pki.Etcd).Cert)}
+	leaves := in.Certs.NodeLeaves(n.Name)
+	out := []node.Resource{textFile(layout.EtcdKeys+"/ca.crt", 0o644, in.Certs.CA(pki.EtcdCA).Cert)}
 	out = append(out, pairFiles(layout.EtcdKeys+"/server", leaves[pki.EtcdServer])...)
 	out = append(out, pairFiles(layout.EtcdKeys+"/peer", leaves[pki.EtcdPeer])...)
 	for i := range out {

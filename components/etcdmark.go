@@ -10,10 +10,10 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// MemberMark returns the marker file inside etcd's data directory for the member with the given cluster token and name.
+// EtcdMarkFile returns the marker file inside etcd's data directory for the member with the given cluster token and name.
 // etcd starts only if that file exists. Otherwise a member whose disk is not mounted would start an empty cluster, or
 // vote without its log.
-func MemberMark(token, name string) *node.File {
+func EtcdMarkFile(token, name string) *node.File {
 	sum := sha256.Sum256([]byte(token + "/" + name))
 	return &node.File{
 		Path: layout.EtcdMark + hex.EncodeToString(sum[:8]), Mode: 0o600,

@@ -17,8 +17,8 @@ func (in *Input) flagged(command []string) []string {
 	for i, arg := range out {
 		name, own, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		if value, there := set[name]; there && i > 0 {
-			if kubeflags.Added(name) {
-				value = kubeflags.Add(own, value)
+			if kubeflags.IsAdditive(name) {
+				value = kubeflags.MergeLists(own, value)
 			}
 			out[i] = "--" + name + "=" + value
 			delete(set, name)

@@ -126,7 +126,7 @@ func checkFlags(t *testing.T, r *kubeflags.Release, program string, args []strin
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
 		if name == "feature-gates" {
-			for _, s := range kubeflags.Settings(value) {
+			for _, s := range kubeflags.ParseGates(value) {
 				if _, known := r.Gates[s.Gate]; !known {
 					t.Errorf("%s of release %s has no feature gate %s", program, r.Version, s.Gate)
 				}

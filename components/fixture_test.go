@@ -43,7 +43,7 @@ func load(t *testing.T, name string) *Input {
 		t.Fatal(err)
 	}
 	in := &Input{Cluster: c, Certs: certs, Facts: map[string]node.Facts{}, Payload: payload(),
-		Program: "/var/lib/slipway/bin/slipway-0123456789abcdef", ObjectStore: ObjectStore{Credentials: []byte("[default]\n"), CA: []byte("PEM of the object store's authority\n")},
+		ProgramPath: "/var/lib/slipway/bin/slipway-0123456789abcdef", ObjectStore: ObjectStore{Credentials: []byte("[default]\n"), CA: []byte("PEM of the object store's authority\n")},
 		Logins: Logins{Registries: map[string]string{"registry.example.com:5000": "hunter2"}}}
 	for _, n := range c.Nodes {
 		in.Facts[n.Name] = facts(name, n)

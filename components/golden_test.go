@@ -145,10 +145,10 @@ func (in *Input) hide() func(string) string {
 		pair(in.Certs.CA(a.Name), a.Name+" authority's")
 	}
 	pair(in.Certs.ServiceAccount, "service accounts'")
-	pair(in.Certs.Shared(pki.Admin), "admin's")
-	pair(in.Certs.Shared(pki.SuperAdmin), "super-admin's")
+	pair(in.Certs.SharedLeaf(pki.Admin), "admin's")
+	pair(in.Certs.SharedLeaf(pki.SuperAdmin), "super-admin's")
 	for _, n := range in.Cluster.Nodes {
-		for name, kp := range in.Certs.Node(n.Name) {
+		for name, kp := range in.Certs.NodeLeaves(n.Name) {
 			if name != pki.Admin {
 				pair(kp, n.Name+"'s "+name)
 			}

@@ -11,7 +11,7 @@ import (
 // earlyImages are those that the kubelet needs at once; itself it is in that of kube.
 func (in *Input) earlyImages(n config.Node) ([]node.Resource, error) {
 	names := []string{"pause", "kube"}
-	if in.HoldsBalancer(n) {
+	if in.RunsBalancer(n) {
 		names = append(names, "loadbalancer")
 	}
 	switch n.Role {

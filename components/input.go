@@ -14,19 +14,19 @@ import (
 // Input holds everything from which machine states and API objects are computed. Equal Inputs give equal bytes, so an
 // unchanged cluster has an empty plan.
 type Input struct {
-	Cluster *config.Cluster
-	Certs   *pki.Set
-	Facts   map[string]node.Facts // by node name
-	Away    []string              // names of unreachable nodes, which may have no Facts
-	Payload Payload
+	Cluster     *config.Cluster
+	Certs       *pki.Set
+	Facts       map[string]node.Facts // by node name
+	Unreachable []string              // names of unreachable nodes, which may have no Facts
+	Payload     Payload
 
 	// Joined is set for a worker that ran `slipway join`. Its kubelet requests and rotates its own certificates, and
 	// Certs holds only the CA certificate.
 	Joined bool
 
-	// Unsealed makes API servers write Secrets unencrypted, while other API servers do not have the key yet. They can
+	// WritesPlaintext makes API servers write Secrets unencrypted, while other API servers do not have the key yet. They can
 	// still read encrypted Secrets.
-	Unsealed bool
+	WritesPlaintext bool
 	// TakingOver is set until the takeover of a cluster that kubeadm made has finished.
 	TakingOver bool
 
@@ -36,8 +36,8 @@ type Input struct {
 	// Copy is set if the cluster was restored from a backup, and the original may still run.
 	Copy bool
 
-	// Program is the path of the slipway binary on the machines. The backup timers start it.
-	Program     string
+	// ProgramPath is the path of the slipway binary on the machines. The backup timers start it.
+	ProgramPath string
 	ObjectStore ObjectStore
 	Logins      Logins
 }

@@ -20,29 +20,21 @@ import (
 const (
 	// JoinersGroup is the group that bootstrap tokens authenticate as. It is kubeadm's, so kubeadm's tokens work too.
 	JoinersGroup = "system:bootstrappers:kubeadm:default-node-token"
-	// DeclarationName is the ConfigMap in kube-system that holds the cluster's declaration under DeclarationKey.
-	DeclarationName = layout.DeclarationConfigMap
 	// DeclarationKey is the key of the cluster file in the ConfigMap [layout.DeclarationConfigMap].
 	DeclarationKey = "cluster.hcl"
 	// ClusterIDKey is the key of the cluster ID in [layout.DeclarationConfigMap]. Early releases did not write it.
 	ClusterIDKey = "cluster-id"
-	// RecordName is the ConfigMap in kube-system that holds the record of what was applied.
-	RecordName = layout.RecordConfigMap
-	// CertificatesName is the Secret in kube-system that holds the sealed authorities, for two hours, for control planes.
-	CertificatesName = layout.CertificatesSecret
-	// TurnName is the Lease in kube-system whose holder changes the cluster: an operator, or a machine that joins as a control plane, or leaves.
-	TurnName = layout.OperationLease
 )
 
-// Joining returns the API objects that `slipway join` needs, apart from a bootstrap token: the ConfigMaps with the
+// JoinObjects returns the API objects that `slipway join` needs, apart from a bootstrap token: the ConfigMaps with the
 // cluster's address and declaration, the RBAC rules for joining machines, and the CSR approver. The names are those of
 // kubeadm's bootstrap-token phase. No machine can join until these objects are applied.
-func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
+func (in *Input) JoinObjects() ([]*unstructured.Unstructured, error) {
 	info, err := in.clusterInfo()
 	if err != nil {
 		return nil, err
 	}
-	declaration, err := Declaration(in.Cluster)
+	declaration, err := DeclarationData(in.Cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +44,7 @@ func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
 	anonymous := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "User", Name: "system:anonymous"}
 	typed := []runtime.Object{
 		info,
-		configMap(DeclarationName, declaration),
+		configMap(layout.DeclarationConfigMap, declaration),
 		bind("kubeadm:kubelet-bootstrap", "system:node-bootstrapper", joiners),
 		// Whether a name is taken.
 		clusterRole("kubeadm:get-nodes", rule("", []string{"nodes"}, "get")),
@@ -62,14 +54,14 @@ func (in *Input) Joining() ([]*unstructured.Unstructured, error) {
 		bind("slipway:leave", "slipway:leave", members),
 	}
 	typed = append(typed, readable(metav1.NamespacePublic, "kubeadm:bootstrap-signer-clusterinfo", "configmaps", bootstrapapi.ConfigMapClusterInfo, anonymous)...)
-	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:declaration", "configmaps", DeclarationName, joiners, members)...)
-	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:certificates", "secrets", CertificatesName, joiners)...)
+	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:declaration", "configmaps", layout.DeclarationConfigMap, joiners, members)...)
+	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:certificates", "secrets", layout.CertificatesSecret, joiners)...)
 	return allUnstructured(append(typed, in.approver()...))
 }
 
-// Declaration returns the data of the ConfigMap that describes the cluster to joining machines: the cluster file, and
-// the settings of the CSR approver. [Input.Joining] adds the cluster ID.
-func Declaration(c *config.Cluster) (map[string]string, error) {
+// DeclarationData returns the data of the ConfigMap that describes the cluster to joining machines: the cluster file, and
+// the settings of the CSR approver. [Input.JoinObjects] adds the cluster ID.
+func DeclarationData(c *config.Cluster) (map[string]string, error) {
 	facts, err := approverFacts(c)
 	return map[string]string{DeclarationKey: string(config.Write(c)), approverKey: facts}, err
 }
@@ -78,7 +70,7 @@ func Declaration(c *config.Cluster) (map[string]string, error) {
 // manager signs it with every token there is.
 func (in *Input) clusterInfo() (*corev1.ConfigMap, error) {
 	text, err := clientcmd.Write(clientcmdapi.Config{Clusters: map[string]*clientcmdapi.Cluster{
-		"": {Server: in.AdminServer(), CertificateAuthorityData: in.caFile().File.Content},
+		"": {Server: in.AdminServerURL(), CertificateAuthorityData: in.caFile().File.Content},
 	}})
 	if err != nil {
 		return nil, fmt.Errorf("cluster-info: %w", err)

@@ -6,12 +6,12 @@ import "testing"
 // latter.
 func TestJoining(t *testing.T) {
 	in := load(t, "vip")
-	objects, err := in.Joining()
+	objects, err := in.JoinObjects()
 	if err != nil {
 		t.Fatal(err)
 	}
 	golden(t, "vip/joining.txt", in.hide()(yamlOf(t, objects)))
-	declaration, err := Declaration(in.Cluster)
+	declaration, err := DeclarationData(in.Cluster)
 	if err != nil {
 		t.Fatal(err)
 	}

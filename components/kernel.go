@@ -32,7 +32,7 @@ func noSwapOnBoot() node.Resource {
 func (in *Input) noOverrides(n config.Node, unit string) []node.Resource {
 	var out []node.Resource
 	for _, name := range in.Facts[n.Name].Overrides[unit] {
-		out = append(out, textFile(layout.Units+"/"+unit+".d/"+name, 0o644, []byte(node.NoOverride)))
+		out = append(out, textFile(layout.Units+"/"+unit+".d/"+name, 0o644, []byte(node.EmptyDropIn)))
 	}
 	return out
 }

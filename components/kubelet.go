@@ -135,7 +135,7 @@ func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
 	cfg.ClusterDomain = c.Network.DNS
 	cfg.RegisterWithTaints = in.Taints(n)
 	if c.Cloud == config.OwnCloud { // --cloud-provider=external sets this taint, too, but the kubelet would then stop reporting its address
-		cfg.RegisterWithTaints = append(cfg.RegisterWithTaints, corev1.Taint{Key: Uninitialized, Value: "true", Effect: corev1.TaintEffectNoSchedule})
+		cfg.RegisterWithTaints = append(cfg.RegisterWithTaints, corev1.Taint{Key: UninitializedTaint, Value: "true", Effect: corev1.TaintEffectNoSchedule})
 	}
 	return cfg
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// OwnLabel reports whether a kubelet may set the label with this key on its own Node when it registers. It returns
+// KubeletMaySetLabel reports whether a kubelet may set the label with this key on its own Node when it registers. It returns
 // false for the domains kubernetes.io and k8s.io, which Slipway sets through the API because of NodeRestriction.
-func OwnLabel(key string) bool {
+func KubeletMaySetLabel(key string) bool {
 	domain, _, ok := strings.Cut(key, "/")
 	return !ok || !strings.HasSuffix(domain, "kubernetes.io") && !strings.HasSuffix(domain, "k8s.io")
 }
@@ -21,7 +21,7 @@ func OwnLabel(key string) bool {
 func selfLabels(n config.Node) string {
 	var pairs []string
 	for k, v := range n.Labels {
-		if OwnLabel(k) {
+		if KubeletMaySetLabel(k) {
 			pairs = append(pairs, k+"="+v)
 		}
 	}

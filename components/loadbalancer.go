@@ -16,8 +16,8 @@ const (
 	YieldFile = layout.Balancer + "/yield"
 )
 
-// HoldsBalancer reports whether Slipway runs HAProxy on n.
-func (in *Input) HoldsBalancer(n config.Node) bool {
+// RunsBalancer reports whether Slipway runs HAProxy on n.
+func (in *Input) RunsBalancer(n config.Node) bool {
 	if in.Cluster.LoadBalancer.Kind == config.NodeLocal {
 		return true
 	}
@@ -29,19 +29,19 @@ func (in *Input) HoldsBalancer(n config.Node) bool {
 	return false
 }
 
-// Balancer returns a partial state for n that has only the resources of its load balancer: HAProxy and, for a virtual
+// BalancerState returns a partial state for n that has only the resources of its load balancer: HAProxy and, for a virtual
 // IP, keepalived.
-func (in *Input) Balancer(n config.Node) (node.State, error) {
+func (in *Input) BalancerState(n config.Node) (node.State, error) {
 	resources, err := in.loadBalancer(n)
 	if err != nil {
 		return node.State{}, fmt.Errorf("%s: %w", n.Name, err)
 	}
-	return node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), Node: n.Name, Resources: resources, Part: true}, nil
+	return node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), Node: n.Name, Resources: resources, Partial: true}, nil
 }
 
 // loadBalancer is HAProxy over all API servers and, for a shared address, keepalived beside it.
 func (in *Input) loadBalancer(n config.Node) ([]node.Resource, error) {
-	if !in.HoldsBalancer(n) {
+	if !in.RunsBalancer(n) {
 		return nil, nil
 	}
 	out, err := in.haproxy(n)

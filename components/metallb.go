@@ -58,7 +58,7 @@ func (in *Input) metallbController() *appsv1.Deployment {
 		}},
 	}
 	deployment := in.addon(metallb, map[string]string{"k8s-app": metallb}, pod, nil, 1)
-	deployment.Namespace = AddressesNamespace
+	deployment.Namespace = MetalLBNamespace
 	if slices.ContainsFunc(in.Cluster.ControlPlanes(), func(n config.Node) bool { return !slices.ContainsFunc(in.Taints(n), keepsAddonsOff) }) {
 		deployment.Spec.Template.Spec.NodeSelector[layout.ControlPlaneRole] = ""
 	}
@@ -99,6 +99,6 @@ func (in *Input) metallbSpeaker(settings map[string]string) *appsv1.DaemonSet {
 		},
 	}
 	daemon := daemonSet(speaker, map[string]string{"k8s-app": speaker}, pod, in.inputsOf(metallb, settings))
-	daemon.Namespace = AddressesNamespace
+	daemon.Namespace = MetalLBNamespace
 	return daemon
 }

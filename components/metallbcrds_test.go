@@ -74,7 +74,7 @@ func TestBundleWithoutCRDsLeavesThemAlone(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := crdNames(slices.Concat(objects, in.Retired())); len(got) > 0 {
+		if got := crdNames(slices.Concat(objects, in.RetiredObjects())); len(got) > 0 {
 			t.Errorf("copy %t: %v are changed or deleted", in.Copy, got)
 		}
 		if needed := len(in.UnbundledCRDs()) > 0; needed == in.Copy {
@@ -86,7 +86,7 @@ func TestBundleWithoutCRDsLeavesThemAlone(t *testing.T) {
 // Manifests are checked before a bundle is opened.
 func TestUserMayNotDeclareCRDsBesideAPool(t *testing.T) {
 	in, _ := withPool(t, "vip")
-	owns, err := (&Input{Cluster: in.Cluster}).Owns()
+	owns, err := (&Input{Cluster: in.Cluster}).ManagedObjectFilter()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,10 +8,10 @@ import (
 // metallbAccess has upstream's rights, less those for webhooks and for other routing daemons.
 func metallbAccess() (out []runtime.Object) {
 	grants := func(name string, everywhere, own []rbacv1.PolicyRule) {
-		account, subject := serviceAccount(name), rbacv1.Subject{Kind: "ServiceAccount", Namespace: AddressesNamespace, Name: name}
-		account.Namespace = AddressesNamespace
+		account, subject := serviceAccount(name), rbacv1.Subject{Kind: "ServiceAccount", Namespace: MetalLBNamespace, Name: name}
+		account.Namespace = MetalLBNamespace
 		out = append(out, account, clusterRole("slipway:"+name, everywhere...), bind("slipway:"+name, "slipway:"+name, subject))
-		out = append(out, grant(AddressesNamespace, name, own, subject)...)
+		out = append(out, grant(MetalLBNamespace, name, own, subject)...)
 	}
 	settings := rule("metallb.io", []string{"ipaddresspools", "l2advertisements", "bgpadvertisements", "bgppeers", "bfdprofiles", "communities"}, "get", "list", "watch")
 	state := rule("metallb.io", []string{"configurationstates", "configurationstates/status"}, "*")

@@ -14,7 +14,7 @@ import (
 )
 
 // Objects returns the API objects that Slipway manages, such as RBAC rules, kube-proxy, the pod network and CoreDNS, in
-// the order of creation. It does not include those of [Input.Joining].
+// the order of creation. It does not include those of [Input.JoinObjects].
 func (in *Input) Objects() ([]*unstructured.Unstructured, error) {
 	var typed []runtime.Object
 	for _, part := range []func() ([]runtime.Object, error){

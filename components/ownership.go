@@ -9,15 +9,15 @@ import (
 	bootstrapapi "k8s.io/cluster-bootstrap/token/api"
 )
 
-// Owns returns a function that reports whether Slipway manages an API object or reserves its name. A user's manifest
+// ManagedObjectFilter returns a function that reports whether Slipway manages an API object or reserves its name. A user's manifest
 // must not declare such an object. Only [Input.Cluster] needs to be set.
-func (in *Input) Owns() (func(o *unstructured.Unstructured) bool, error) {
+func (in *Input) ManagedObjectFilter() (func(o *unstructured.Unstructured) bool, error) {
 	objects, err := in.Objects()
 	if err != nil {
 		return nil, err
 	}
 	objects = append(objects, in.UnbundledCRDs()...)
-	retired := append(in.Retired(), namedCRDs()...)
+	retired := append(in.RetiredObjects(), namedCRDs()...)
 	same := func(a, b *unstructured.Unstructured) bool {
 		return a.GroupVersionKind().GroupKind() == b.GroupVersionKind().GroupKind() && a.GetName() == b.GetName() &&
 			(a.GetNamespace() == b.GetNamespace() || b.GetNamespace() == "") // charts give a namespace even to what is in none

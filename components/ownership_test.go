@@ -10,12 +10,12 @@ import (
 func TestOwns(t *testing.T) {
 	for _, name := range cases() {
 		in := load(t, name)
-		owns, err := (&Input{Cluster: in.Cluster}).Owns()
+		owns, err := (&Input{Cluster: in.Cluster}).ManagedObjectFilter()
 		if err != nil {
 			t.Fatal(err)
 		}
-		all := in.Retired()
-		for _, list := range []func() ([]*unstructured.Unstructured, error){in.Objects, in.Joining} {
+		all := in.RetiredObjects()
+		for _, list := range []func() ([]*unstructured.Unstructured, error){in.Objects, in.JoinObjects} {
 			objects, err := list()
 			if err != nil {
 				t.Fatal(err)

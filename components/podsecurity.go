@@ -16,7 +16,7 @@ const admissionPath = "/etc/kubernetes/admission.yaml"
 // admission is the file with admission plugins' settings, nothing where the cluster has none.
 func (in *Input) admission() ([]node.Resource, error) {
 	p := in.Cluster.PodSecurity
-	if !p.Declared() {
+	if !p.IsSet() {
 		return nil, nil
 	}
 	defaults := map[string]string{}

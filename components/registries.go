@@ -83,9 +83,9 @@ func (in *Input) login(r config.Registry) string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(r.User+":"+password))
 }
 
-// PasswordIn returns the password of the registry's own login in a hosts.toml, and ignores those of mirrors. It returns
+// ParseRegistryPassword returns the password of the registry's own login in a hosts.toml, and ignores those of mirrors. It returns
 // "" if there is none, or if the file does not parse.
-func PasswordIn(hosts []byte) string {
+func ParseRegistryPassword(hosts []byte) string {
 	tree, err := toml.LoadBytes(hosts)
 	if err != nil {
 		return ""

@@ -6,10 +6,10 @@ import "testing"
 func TestPasswordIsFoundAgain(t *testing.T) {
 	in := load(t, "external")
 	registry := in.Cluster.Registries[1]
-	if got := PasswordIn(in.file(t, "w-1", HostsFile(registry.Host))); got != "hunter2" {
+	if got := ParseRegistryPassword(in.file(t, "w-1", HostsFile(registry.Host))); got != "hunter2" {
 		t.Errorf("found %q in the registry's own file", got)
 	}
-	if got := PasswordIn(in.file(t, "w-1", HostsFile("docker.io"))); got != "" {
+	if got := ParseRegistryPassword(in.file(t, "w-1", HostsFile("docker.io"))); got != "" {
 		t.Errorf("found %q, which is a mirror's, in the file of a registry without a login", got)
 	}
 }

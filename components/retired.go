@@ -7,16 +7,16 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// Retired returns references to the objects that an apply deletes from the API: those of [Weakening], and those of
+// RetiredObjects returns references to the objects that an apply deletes from the API: those of [InsecureObjects], and those of
 // add-ons that the cluster file turns off. A reference without a name stands for all of Slipway's objects of that kind,
 // except those that it lists.
-func (in *Input) Retired() []*unstructured.Unstructured {
-	return slices.Concat(Weakening(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud())
+func (in *Input) RetiredObjects() []*unstructured.Unstructured {
+	return slices.Concat(InsecureObjects(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud())
 }
 
-// Weakening returns references to objects of kubeadm and of earlier releases that weaken the cluster's security and
+// InsecureObjects returns references to objects of kubeadm and of earlier releases that weaken the cluster's security and
 // must be deleted.
-func Weakening() []*unstructured.Unstructured {
+func InsecureObjects() []*unstructured.Unstructured {
 	return []*unstructured.Unstructured{
 		// With it Kubernetes itself gives whoever has a token the identity of any node.
 		object("rbac.authorization.k8s.io/v1", "ClusterRoleBinding", "", "kubeadm:node-autoapprove-bootstrap"),

@@ -67,7 +67,7 @@ func TestKubeletFollowsTheMachine(t *testing.T) {
 			return len(c.RegisterWithTaints) == 2 && !*c.Authentication.Anonymous.Enabled && c.ReadOnlyPort == 0 && c.Authorization.Mode == "Webhook"
 		}},
 		{"external", "w-1", func(c *kubeletv1.KubeletConfiguration) bool {
-			return c.ClusterDomain == "example.internal" && c.ClusterDNS[0] == "172.30.0.10" && len(c.RegisterWithTaints) == 1 && c.RegisterWithTaints[0].Key == Uninitialized
+			return c.ClusterDomain == "example.internal" && c.ClusterDNS[0] == "172.30.0.10" && len(c.RegisterWithTaints) == 1 && c.RegisterWithTaints[0].Key == UninitializedTaint
 		}},
 		// Without an API server there is nobody to ask: reachable by nobody, and nobody can log in.
 		{"balancer-nodes", "lb-1", func(c *kubeletv1.KubeletConfiguration) bool {
@@ -138,9 +138,9 @@ func TestServers(t *testing.T) {
 		{"ipv6", "https://[fd00::11]:6443", "https://[fd00::100]:6443", "https://[fd00::100]:6443", "https://[fd00::100]:6443"},
 	} {
 		in := load(t, test.name)
-		got := []string{in.Server(in.declared(t, "cp-1")), "", in.sharedServer(), in.AdminServer()}
+		got := []string{in.ServerURL(in.declared(t, "cp-1")), "", in.sharedServer(), in.AdminServerURL()}
 		if test.worker != "" {
-			got[1] = in.Server(in.declared(t, "w-1"))
+			got[1] = in.ServerURL(in.declared(t, "w-1"))
 		}
 		if diff := cmp.Diff([]string{test.controlPlane, test.worker, test.shared, test.admin}, got); diff != "" {
 			t.Errorf("%s: %s", test.name, diff)
@@ -214,7 +214,7 @@ func TestSealing(t *testing.T) {
 		unsealed bool
 		first    bool // the sealing provider
 	}{{false, true}, {true, false}} {
-		in.Unsealed = c.unsealed
+		in.WritesPlaintext = c.unsealed
 		providers := in.encryption().Resources[0].Providers
 		if len(providers) != 2 || (providers[0].Secretbox != nil) != c.first || (providers[0].Identity != nil) == c.first {
 			t.Errorf("unsealed %t: %+v", c.unsealed, providers)
@@ -230,7 +230,7 @@ func TestOverridesAreHidden(t *testing.T) {
 	facts.Overrides = map[string][]string{"kubelet.service": {"10-kubeadm.conf"}}
 	in.Facts[name] = facts
 	const path = "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf"
-	if got := string(in.file(t, name, path)); got != node.NoOverride {
+	if got := string(in.file(t, name, path)); got != node.EmptyDropIn {
 		t.Errorf("%q", got)
 	}
 	if unit := in.state(t, name)["unit kubelet.service"].Unit; !slices.Contains(unit.RestartOn, "file "+path) {

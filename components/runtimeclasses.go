@@ -11,7 +11,7 @@ import (
 // runtimesOf are those that n has beside runc. Other nodes' containerd does not restart for them.
 func (in *Input) runtimesOf(n config.Node) (out []config.Runtime) {
 	for _, r := range in.Cluster.Runtimes {
-		if r.Has(n) {
+		if r.Selects(n) {
 			out = append(out, r)
 		}
 	}

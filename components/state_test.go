@@ -78,7 +78,7 @@ func TestOnlyControlPlanesHoldAuthorities(t *testing.T) {
 			if r.File != nil && path.Ext(r.File.Path) == ".key" && strings.HasPrefix(r.File.Path, layout.PKI) {
 				keys = append(keys, r.File.Path)
 			}
-			if r.File != nil && bytes.Contains(r.File.Content, in.Certs.Shared(pki.SuperAdmin).Key) {
+			if r.File != nil && bytes.Contains(r.File.Content, in.Certs.SharedLeaf(pki.SuperAdmin).Key) {
 				t.Errorf("%s holds the super-admin's key", r.File.Path)
 			}
 		}

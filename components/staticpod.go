@@ -163,11 +163,11 @@ func (in *Input) inputsOf(image string, data map[string]string) map[string]strin
 	return map[string]string{InputsAnnotation: fingerprint(files, in.Payload.Images[image])}
 }
 
-// Manifest returns a partial state that only writes text as the manifest of the named static pod. cluster is the
+// StaticPodState returns a partial state that only writes text as the manifest of the named static pod. cluster is the
 // cluster ID, and name is the node's name.
-func Manifest(cluster, name, pod string, text []byte) node.State {
+func StaticPodState(cluster, name, pod string, text []byte) node.State {
 	return node.State{
-		Version: node.StateVersion, Cluster: cluster, Node: name, Part: true,
+		Version: node.StateVersion, Cluster: cluster, Node: name, Partial: true,
 		Resources: []node.Resource{textFile(path.Join(layout.Manifests, pod+".yaml"), 0o600, text)},
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 func (in *Input) sysctls(n config.Node) []node.Sysctl {
 	var out []node.Sysctl
-	if in.HoldsBalancer(n) && in.Cluster.LoadBalancer.Kind == config.VIP {
+	if in.RunsBalancer(n) && in.Cluster.LoadBalancer.Kind == config.VIP {
 		// HAProxy listens on the shared address also while another node holds it.
 		key := "net.ipv4.ip_nonlocal_bind"
 		if in.Cluster.Endpoint.Addr().Is6() {

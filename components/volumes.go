@@ -37,7 +37,7 @@ func (in *Input) volumesDirectory(n config.Node) ([]node.Resource, error) {
 	if in.Cluster.Volumes.Disabled || n.Role == config.LoadBalancer {
 		return nil, nil
 	}
-	return []node.Resource{{Dir: &node.Dir{Path: in.Cluster.VolumesOn(n), Mode: 0o700, Volumes: true}}}, nil
+	return []node.Resource{{Dir: &node.Dir{Path: in.Cluster.VolumesDir(n), Mode: 0o700, Volumes: true}}}, nil
 }
 
 // volumes makes PersistentVolumes on the nodes' own disks.
@@ -108,7 +108,7 @@ func (in *Input) volumesDirectories() []string {
 	directories := []string{in.Cluster.Volumes.Directory}
 	for _, n := range in.Cluster.Nodes {
 		if n.Role != config.LoadBalancer {
-			directories = append(directories, in.Cluster.VolumesOn(n))
+			directories = append(directories, in.Cluster.VolumesDir(n))
 		}
 	}
 	slices.Sort(directories)

@@ -9,8 +9,8 @@ import (
 
 // The names of the certificate authorities, for [Set.CA].
 const (
-	Kubernetes   = "kubernetes"  // the cluster's CA
-	Etcd         = "etcd"        // signs the certificates of etcd and its clients
+	KubernetesCA = "kubernetes"  // the cluster's CA
+	EtcdCA       = "etcd"        // signs the certificates of etcd and its clients
 	FrontProxyCA = "front-proxy" // signs the client certificate of the API aggregator
 )
 
@@ -95,13 +95,13 @@ func (l Leaf) NeededBy(c *config.Cluster) bool { return l.Name != Metrics || c.M
 // Authorities returns the descriptions of the cluster's three CAs. Their names and paths are kubeadm's.
 func Authorities() []Authority {
 	return []Authority{
-		{Name: Kubernetes, CN: "kubernetes", Path: layout.PKI + "/ca"},
-		{Name: Etcd, CN: "etcd-ca", Path: layout.EtcdPKI + "/ca"},
+		{Name: KubernetesCA, CN: "kubernetes", Path: layout.PKI + "/ca"},
+		{Name: EtcdCA, CN: "etcd-ca", Path: layout.EtcdPKI + "/ca"},
 		{Name: FrontProxyCA, CN: "front-proxy-ca", Path: layout.PKI + "/front-proxy-ca"},
 	}
 }
 
-// Table returns the descriptions of all leaf certificates. They are kubeadm's, with the same subjects, usages and
+// Leaves returns the descriptions of all leaf certificates. They are kubeadm's, with the same subjects, usages and
 // paths, plus the serving certificates of the kubelet and of the control plane's metrics.
 //
 // The API server's client certificate for kubelets carries no group. It gets its rights, as in kubeadm
@@ -109,24 +109,24 @@ func Authorities() []Authority {
 // one cannot do anything else. In the same way admin is a member of kubeadm:cluster-admins, which a
 // binding makes powerful and its removal makes powerless. Only super-admin bypasses authorization, and
 // it is not kept on any machine but the operator's.
-func Table() []Leaf {
+func Leaves() []Leaf {
 	cp := []config.Role{config.ControlPlane}
 	members := []config.Role{config.ControlPlane, config.Worker}
 	both := Client | Server // of etcd's: https://github.com/etcd-io/etcd/issues/9785
 	return []Leaf{
-		{Name: APIServer, CA: Kubernetes, CN: layout.APIServer, Usage: Server, SANs: APIServerSANs, Path: layout.PKI + "/apiserver", Roles: cp},
-		{Name: APIServerKubeletClient, CA: Kubernetes, CN: "kube-apiserver-kubelet-client", Usage: Client, Path: layout.PKI + "/apiserver-kubelet-client", Roles: cp},
-		{Name: APIServerEtcdClient, CA: Etcd, CN: "kube-apiserver-etcd-client", Usage: Client, Path: layout.PKI + "/apiserver-etcd-client", Roles: cp},
+		{Name: APIServer, CA: KubernetesCA, CN: layout.APIServer, Usage: Server, SANs: APIServerSANs, Path: layout.PKI + "/apiserver", Roles: cp},
+		{Name: APIServerKubeletClient, CA: KubernetesCA, CN: "kube-apiserver-kubelet-client", Usage: Client, Path: layout.PKI + "/apiserver-kubelet-client", Roles: cp},
+		{Name: APIServerEtcdClient, CA: EtcdCA, CN: "kube-apiserver-etcd-client", Usage: Client, Path: layout.PKI + "/apiserver-etcd-client", Roles: cp},
 		{Name: FrontProxyClient, CA: FrontProxyCA, CN: "front-proxy-client", Usage: Client, Path: layout.PKI + "/front-proxy-client", Roles: cp},
-		{Name: EtcdServer, CA: Etcd, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/server", Roles: cp},
-		{Name: EtcdPeer, CA: Etcd, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/peer", Roles: cp},
-		{Name: EtcdHealthcheckClient, CA: Etcd, CN: "kube-etcd-healthcheck-client", Usage: Client, Path: layout.EtcdPKI + "/healthcheck-client", Roles: cp},
-		{Name: ControllerManager, CA: Kubernetes, CN: "system:kube-controller-manager", Usage: Client, Kubeconfig: layout.Kubernetes + "/controller-manager.conf", Roles: cp},
-		{Name: Scheduler, CA: Kubernetes, CN: "system:kube-scheduler", Usage: Client, Kubeconfig: layout.Kubernetes + "/scheduler.conf", Roles: cp},
-		{Name: Kubelet, CA: Kubernetes, CN: "system:node:", O: "system:nodes", Usage: Client, Kubeconfig: layout.KubeletConf, Roles: members},
-		{Name: KubeletServing, CA: Kubernetes, CN: "system:node:", O: "system:nodes", Usage: Server, SANs: ServingSANs, Path: layout.KubeletPKI + "/kubelet", Roles: members},
-		{Name: Metrics, CA: Kubernetes, CN: "slipway:control-plane-metrics", Usage: Server, SANs: ServingSANs, Path: MetricsPath, Roles: cp},
-		{Name: Admin, CA: Kubernetes, CN: "kubernetes-admin", O: "kubeadm:cluster-admins", Usage: Client, Kubeconfig: layout.AdminConf, Roles: cp, Shared: true},
-		{Name: SuperAdmin, CA: Kubernetes, CN: "kubernetes-super-admin", O: "system:masters", Usage: Client, Shared: true},
+		{Name: EtcdServer, CA: EtcdCA, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/server", Roles: cp},
+		{Name: EtcdPeer, CA: EtcdCA, Usage: both, SANs: LoopbackSANs, Path: layout.EtcdPKI + "/peer", Roles: cp},
+		{Name: EtcdHealthcheckClient, CA: EtcdCA, CN: "kube-etcd-healthcheck-client", Usage: Client, Path: layout.EtcdPKI + "/healthcheck-client", Roles: cp},
+		{Name: ControllerManager, CA: KubernetesCA, CN: "system:kube-controller-manager", Usage: Client, Kubeconfig: layout.Kubernetes + "/controller-manager.conf", Roles: cp},
+		{Name: Scheduler, CA: KubernetesCA, CN: "system:kube-scheduler", Usage: Client, Kubeconfig: layout.Kubernetes + "/scheduler.conf", Roles: cp},
+		{Name: Kubelet, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Client, Kubeconfig: layout.KubeletConf, Roles: members},
+		{Name: KubeletServing, CA: KubernetesCA, CN: "system:node:", O: "system:nodes", Usage: Server, SANs: ServingSANs, Path: layout.KubeletPKI + "/kubelet", Roles: members},
+		{Name: Metrics, CA: KubernetesCA, CN: "slipway:control-plane-metrics", Usage: Server, SANs: ServingSANs, Path: MetricsPath, Roles: cp},
+		{Name: Admin, CA: KubernetesCA, CN: "kubernetes-admin", O: "kubeadm:cluster-admins", Usage: Client, Kubeconfig: layout.AdminConf, Roles: cp, Shared: true},
+		{Name: SuperAdmin, CA: KubernetesCA, CN: "kubernetes-super-admin", O: "system:masters", Usage: Client, Shared: true},
 	}
 }

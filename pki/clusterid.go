@@ -18,7 +18,7 @@ func newClusterID() string {
 
 // ClusterID returns the ID of the cluster that the keys belong to, or "" for a nil Set.
 //
-// [Create] chooses a random ID. Keys do not contain it, so the callers of [Rebuild], [FromFiles] and [Trusted]
+// [Create] chooses a random ID. Keys do not contain it, so the callers of [Rebuild], [FromFiles] and [FromCACertificate]
 // must call [Set.SetClusterID] if they need it.
 func (s *Set) ClusterID() string {
 	switch {
@@ -41,7 +41,7 @@ func (s *Set) SetClusterID(id string) error {
 }
 
 func (s *Set) legacyID() string {
-	cert, err := s.authorities[Kubernetes].certificate()
+	cert, err := s.authorities[KubernetesCA].certificate()
 	if err != nil {
 		return "" // every constructor checks the certificate
 	}

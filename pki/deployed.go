@@ -21,7 +21,7 @@ func (l Leaf) certificatePath() string {
 // CertificatePaths returns the paths of the certificate files and kubeconfigs that hold leaf certificates on a node
 // with the given role.
 func CertificatePaths(role config.Role) (paths []string) {
-	for _, l := range Table() {
+	for _, l := range Leaves() {
 		if l.HeldBy(role) {
 			paths = append(paths, l.certificatePath())
 		}
@@ -29,11 +29,11 @@ func CertificatePaths(role config.Role) (paths []string) {
 	return paths
 }
 
-// Differs reports whether the machine of n holds a leaf certificate that differs from the one in the Set, or that the
+// DiffersFromDeployed reports whether the machine of n holds a leaf certificate that differs from the one in the Set, or that the
 // Set lacks. deployed holds the machine's DER certificates, keyed by the paths of [CertificatePaths]. A certificate
 // that the machine lacks is no difference.
-func (s *Set) Differs(n config.Node, deployed map[string][]byte) bool {
-	return slices.ContainsFunc(Table(), func(l Leaf) bool {
+func (s *Set) DiffersFromDeployed(n config.Node, deployed map[string][]byte) bool {
+	return slices.ContainsFunc(Leaves(), func(l Leaf) bool {
 		der := deployed[l.certificatePath()]
 		if der == nil || !l.HeldBy(n.Role) {
 			return false
@@ -51,12 +51,12 @@ func (l Leaf) holder(n config.Node) string {
 	return n.Name
 }
 
-// Keep copies leaf certificates and keys from the files of node n into the Set, so that they are not issued again. It
+// AdoptLeaves copies leaf certificates and keys from the files of node n into the Set, so that they are not issued again. It
 // ignores a leaf that the cluster's CA has not signed. A leaf that [Set.Ensure] would accept replaces the Set's own.
 // Any other is copied only if the Set has none, so that Ensure can report why it is replaced. files is keyed by the
-// paths of [RecoverPaths].
-func (s *Set) Keep(cluster *config.Cluster, n config.Node, files map[string][]byte, now time.Time) {
-	for _, l := range Table() {
+// paths of [RebuildPaths].
+func (s *Set) AdoptLeaves(cluster *config.Cluster, n config.Node, files map[string][]byte, now time.Time) {
+	for _, l := range Leaves() {
 		kp, cert := s.parseLeaf(l, files)
 		ca, err := s.authorities[l.CA].certificate()
 		if cert == nil || err != nil || !l.HeldBy(n.Role) {
@@ -69,13 +69,13 @@ func (s *Set) Keep(cluster *config.Cluster, n config.Node, files map[string][]by
 	}
 }
 
-// DeployedExpiries returns the expiry time of each leaf certificate on the machine of n, in the order of [Table].
+// DeployedExpiries returns the expiry time of each leaf certificate on the machine of n, in the order of [Leaves].
 // deployed holds DER certificates, keyed by the paths of [CertificatePaths]. Certificates that do not parse are left
 // out.
 func DeployedExpiries(n config.Node, deployed map[string][]byte) (out []Expiry) {
-	for _, l := range Table() {
+	for _, l := range Leaves() {
 		if cert, err := x509.ParseCertificate(deployed[l.certificatePath()]); err == nil && l.HeldBy(n.Role) {
-			out = append(out, Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, Renewed: renewed(cert)})
+			out = append(out, Expiry{Node: n.Name, Name: l.Name, NotAfter: cert.NotAfter, RenewAfter: renewed(cert)})
 		}
 	}
 	return out
@@ -85,7 +85,7 @@ func DeployedExpiries(n config.Node, deployed map[string][]byte) (out []Expiry) 
 // holds DER certificates, keyed by the paths of [CertificatePaths]. It returns nil unless the cluster's CA has signed
 // that certificate for an API server.
 func (s *Set) DeployedAPIServerNames(deployed map[string][]byte) []string {
-	table := Table()
+	table := Leaves()
 	l := table[slices.IndexFunc(table, func(l Leaf) bool { return l.Name == APIServer })]
 	cert, err := x509.ParseCertificate(deployed[l.certificatePath()])
 	if err != nil || cert.Subject.CommonName != l.CN {

@@ -41,9 +41,9 @@ func TestKeep(t *testing.T) {
 		"another CA's":                 {named, onNodes(t, create(t, named), named)["cp-1"], testNow.Add(2 * time.Hour), false},
 	} {
 		s := copyOf(t, cached)
-		s.Keep(c.cluster, c.cluster.Nodes[0], c.files, c.now)
+		s.AdoptLeaves(c.cluster, c.cluster.Nodes[0], c.files, c.now)
 		ensure(t, s, c.cluster, c.now)
-		if kept := bytes.Equal(s.Node("cp-1")[APIServer].Cert, c.files["/etc/kubernetes/pki/apiserver.crt"]); kept != c.kept {
+		if kept := bytes.Equal(s.NodeLeaves("cp-1")[APIServer].Cert, c.files["/etc/kubernetes/pki/apiserver.crt"]); kept != c.kept {
 			t.Errorf("%s: kept is %t", name, kept)
 		}
 	}
@@ -53,12 +53,12 @@ func TestKeep(t *testing.T) {
 func TestClusterIDOutlivesTheCA(t *testing.T) {
 	s := create(t, testCluster())
 	id := s.ClusterID()
-	block, _ := pem.Decode(s.CA(Kubernetes).Cert)
+	block, _ := pem.Decode(s.CA(KubernetesCA).Cert)
 	early := copyOf(t, s)
 	if err := early.SetClusterID(""); err != nil || early.ClusterID() != fmt.Sprintf("%x", sha256.Sum256(block.Bytes))[:32] {
 		t.Errorf("the ID of an early cluster is %s, %v", early.ClusterID(), err)
 	}
-	s.authorities[Kubernetes] = create(t, testCluster()).CA(Kubernetes)
+	s.authorities[KubernetesCA] = create(t, testCluster()).CA(KubernetesCA)
 	if s.ClusterID() != id {
 		t.Errorf("with a new CA, the ID is %s instead of %s", s.ClusterID(), id)
 	}
@@ -82,8 +82,8 @@ func TestSealedLeaves(t *testing.T) {
 	if err := applier.OpenLeaves(sealed); err != nil {
 		t.Fatal(err)
 	}
-	for name, want := range planner.Node("cp-1") {
-		if diff := cmp.Diff(want.Cert, applier.Node("cp-1")[name].Cert); diff != "" {
+	for name, want := range planner.NodeLeaves("cp-1") {
+		if diff := cmp.Diff(want.Cert, applier.NodeLeaves("cp-1")[name].Cert); diff != "" {
 			t.Errorf("%s differs", name)
 		}
 	}

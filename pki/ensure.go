@@ -40,13 +40,13 @@ func (p place) String() string {
 func places(cluster *config.Cluster) []place {
 	var out []place
 	for _, n := range cluster.Nodes {
-		for _, l := range Table() {
+		for _, l := range Leaves() {
 			if !l.Shared && l.HeldBy(n.Role) && l.NeededBy(cluster) {
 				out = append(out, place{Leaf: l, node: n})
 			}
 		}
 	}
-	for _, l := range Table() {
+	for _, l := range Leaves() {
 		if l.Shared {
 			out = append(out, place{Leaf: l})
 		}

@@ -63,7 +63,7 @@ func TestEnsureIssuesWhatDiffers(t *testing.T) {
 			s.put("w-1", Kubelet, KeyPair{Cert: s.leaves["w-1"][Kubelet].Cert, Key: s.leaves["cp-1"][Kubelet].Key})
 		}, 1, "w-1", Kubelet, "unreadable: tls: private key does not match public key"},
 		"authority": {func(_ *config.Cluster, s *Set) {
-			s.authorities[Etcd] = s.authorities[FrontProxyCA]
+			s.authorities[EtcdCA] = s.authorities[FrontProxyCA]
 		}, 12, "cp-3", EtcdServer, "not signed by the cluster's etcd authority"},
 		"nothing": {func(*config.Cluster, *Set) {}, 0, "", "", ""},
 	} {
@@ -99,7 +99,7 @@ func TestEnsureIssuesWhatDiffers(t *testing.T) {
 
 // forgeUsage is the health check's certificate with a usage too many.
 func forgeUsage(s *Set) KeyPair {
-	ca, key, err := s.authorities[Etcd].signer()
+	ca, key, err := s.authorities[EtcdCA].signer()
 	if err != nil {
 		panic(err)
 	}
@@ -166,7 +166,7 @@ func TestEnsureDropsUndeclaredNodes(t *testing.T) {
 	if issued := ensure(t, s, c, testNow); len(issued) > 0 {
 		t.Errorf("issued: %v", issued)
 	}
-	if left := s.Node("w-1"); len(left) > 0 {
+	if left := s.NodeLeaves("w-1"); len(left) > 0 {
 		t.Errorf("%d leaves of a node that is gone", len(left))
 	}
 }
@@ -174,8 +174,8 @@ func TestEnsureDropsUndeclaredNodes(t *testing.T) {
 func TestEnsureNeverMakesRoots(t *testing.T) {
 	base := create(t, testCluster())
 	for name, lose := range map[string]func(*Set){
-		"the kubernetes authority":  func(s *Set) { delete(s.authorities, Kubernetes) },
-		"the etcd authority":        func(s *Set) { s.authorities[Etcd] = KeyPair{} },
+		"the kubernetes authority":  func(s *Set) { delete(s.authorities, KubernetesCA) },
+		"the etcd authority":        func(s *Set) { s.authorities[EtcdCA] = KeyPair{} },
 		"the front-proxy authority": func(s *Set) { s.authorities[FrontProxyCA] = s.leaves["cp-1"][FrontProxyClient] },
 		"the service-account pair":  func(s *Set) { s.ServiceAccount.Key = nil },
 		"the encryption key":        func(s *Set) { s.EncryptionKey = nil },

@@ -4,21 +4,21 @@ import "time"
 
 // Expiry holds the expiry time of one certificate.
 type Expiry struct {
-	Node     string    `json:"node,omitempty"` // "" for authorities and shared leaves
-	Name     string    `json:"name"`
-	NotAfter time.Time `json:"notAfter"`
-	Renewed  time.Time `json:"-"` // an apply after this time renews a leaf
-	CA       bool      `json:"ca,omitempty"`
+	Node       string    `json:"node,omitempty"` // "" for authorities and shared leaves
+	Name       string    `json:"name"`
+	NotAfter   time.Time `json:"notAfter"`
+	RenewAfter time.Time `json:"-"` // an apply after this time renews a leaf
+	CA         bool      `json:"ca,omitempty"`
 }
 
 // Expiries returns the expiry time of each certificate in the Set: the CAs first, then the leaves by node, in the order
-// of [Table]. A certificate that does not parse has a zero time.
+// of [Leaves]. A certificate that does not parse has a zero time.
 func (s *Set) Expiries() []Expiry {
 	var out []Expiry
 	add := func(node, name string, kp KeyPair, ca bool) {
 		e := Expiry{Node: node, Name: name, CA: ca}
 		if cert, err := kp.parse(); err == nil {
-			e.NotAfter, e.Renewed = cert.NotAfter, renewed(cert)
+			e.NotAfter, e.RenewAfter = cert.NotAfter, renewed(cert)
 		}
 		out = append(out, e)
 	}
@@ -28,7 +28,7 @@ func (s *Set) Expiries() []Expiry {
 		}
 	}
 	for _, node := range s.nodes() {
-		for _, l := range Table() {
+		for _, l := range Leaves() {
 			if kp, ok := s.leaves[node][l.Name]; ok {
 				add(node, l.Name, kp, false)
 			}

@@ -47,10 +47,10 @@ func TestSameAsKubeadm(t *testing.T) {
 	c := testCluster()
 	s := create(t, c)
 	ours := map[string]KeyPair{
-		"ca": s.CA(Kubernetes), "etcd-ca": s.CA(Etcd), "front-proxy-ca": s.CA(FrontProxyCA),
-		"super-admin": s.Shared(SuperAdmin),
+		"ca": s.CA(KubernetesCA), "etcd-ca": s.CA(EtcdCA), "front-proxy-ca": s.CA(FrontProxyCA),
+		"super-admin": s.SharedLeaf(SuperAdmin),
 	}
-	for name, kp := range s.Node("cp-1") {
+	for name, kp := range s.NodeLeaves("cp-1") {
 		ours[map[string]string{EtcdServer: "etcd-server", EtcdPeer: "etcd-peer", EtcdHealthcheckClient: "etcd-healthcheck-client"}[name]] = kp
 		ours[name] = kp
 	}

@@ -15,14 +15,14 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// RecoverPaths returns the paths of the files that [Rebuild] reads from a node with the given role. Some may not exist
+// RebuildPaths returns the paths of the files that [Rebuild] reads from a node with the given role. Some may not exist
 // on the node.
-func RecoverPaths(role config.Role) []string {
+func RebuildPaths(role config.Role) []string {
 	var out []string
 	if role == config.ControlPlane {
-		out = LastingPaths()
+		out = IrreplaceablePaths()
 	}
-	for _, l := range Table() {
+	for _, l := range Leaves() {
 		switch {
 		case !l.HeldBy(role):
 		case l.Path != "":
@@ -34,9 +34,9 @@ func RecoverPaths(role config.Role) []string {
 	return out
 }
 
-// LastingPaths returns the paths of the files on a control plane that cannot be issued again: the CAs, the service
+// IrreplaceablePaths returns the paths of the files on a control plane that cannot be issued again: the CAs, the service
 // account key and the encryption configuration.
-func LastingPaths() []string {
+func IrreplaceablePaths() []string {
 	var out []string
 	for _, a := range Authorities() {
 		out = append(out, a.Path+".crt", a.Path+".key")
@@ -51,9 +51,9 @@ func Rebuild(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, agreedEncryptionKey)
 }
 
-// Adopt recovers a Set from the files of a kubeadm cluster, as [Rebuild] does, and generates a new encryption key for
+// FromKubeadm recovers a Set from the files of a kubeadm cluster, as [Rebuild] does, and generates a new encryption key for
 // Secrets. The cluster ID is a hash of the CA certificate, so every operator who continues a takeover gets the same ID.
-func Adopt(nodes map[string]map[string][]byte) (*Set, error) {
+func FromKubeadm(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, func(map[string]map[string][]byte) (Secret, error) { return newEncryptionKey() })
 }
 
@@ -161,7 +161,7 @@ func secretboxKey(text []byte) (Secret, error) {
 
 // adopt stores those of the node's leaves that parse and that the Set's CAs have signed.
 func (s *Set) adopt(node string, files map[string][]byte) {
-	for _, l := range Table() {
+	for _, l := range Leaves() {
 		kp, cert := s.parseLeaf(l, files)
 		if cert == nil {
 			continue

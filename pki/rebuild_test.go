@@ -27,13 +27,13 @@ func onNodes(t *testing.T, s *Set, c *config.Cluster) map[string]map[string][]by
 			files[ServiceAccountPath+".pub"], files[ServiceAccountPath+".key"] = s.ServiceAccount.Cert, s.ServiceAccount.Key
 			files[EncryptionPath] = encryptionConfig(s.EncryptionKey)
 		}
-		for name, kp := range s.Node(n.Name) {
+		for name, kp := range s.NodeLeaves(n.Name) {
 			l := leafNamed(t, name)
 			if l.Path != "" {
 				files[l.Path+".crt"], files[l.Path+".key"] = kp.Cert, kp.Key
 				continue
 			}
-			config, err := Kubeconfig("prod", "https://10.0.0.100:6443", s.CA(Kubernetes).Cert, name, kp)
+			config, err := Kubeconfig("prod", "https://10.0.0.100:6443", s.CA(KubernetesCA).Cert, name, kp)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -57,11 +57,11 @@ func encryptionConfig(keys ...Secret) []byte {
 
 func leafNamed(t *testing.T, name string) Leaf {
 	t.Helper()
-	i := slices.IndexFunc(Table(), func(l Leaf) bool { return l.Name == name })
+	i := slices.IndexFunc(Leaves(), func(l Leaf) bool { return l.Name == name })
 	if i < 0 {
 		t.Fatalf("no leaf %s", name)
 	}
-	return Table()[i]
+	return Leaves()[i]
 }
 
 func TestRebuild(t *testing.T) {
@@ -70,7 +70,7 @@ func TestRebuild(t *testing.T) {
 	nodes := onNodes(t, s, c)
 	for _, n := range c.Nodes {
 		have := slices.Sorted(maps.Keys(nodes[n.Name]))
-		if diff := cmp.Diff(slices.Sorted(slices.Values(RecoverPaths(n.Role))), have); diff != "" {
+		if diff := cmp.Diff(slices.Sorted(slices.Values(RebuildPaths(n.Role))), have); diff != "" {
 			t.Errorf("paths to recover from %s: %s", n.Name, diff)
 		}
 	}
@@ -85,7 +85,7 @@ func TestRebuild(t *testing.T) {
 	if diff := cmp.Diff([]Issued{{Name: SuperAdmin, Reason: "missing"}}, issued); diff != "" {
 		t.Errorf("issued beside what the operator alone had: %s", diff)
 	}
-	got.put("", SuperAdmin, s.Shared(SuperAdmin))
+	got.put("", SuperAdmin, s.SharedLeaf(SuperAdmin))
 	if !maps.EqualFunc(got.Files(), s.Files(), bytes.Equal) {
 		t.Error("the set differs from the one lost")
 	}
@@ -97,7 +97,7 @@ func TestRebuildFromOneControlPlane(t *testing.T) {
 	nodes := onNodes(t, s, c)
 	delete(nodes["cp-2"], "/etc/kubernetes/scheduler.conf")
 	nodes["cp-2"]["/etc/kubernetes/kubelet.conf"] = []byte("{")
-	nodes["cp-2"]["/etc/kubernetes/pki/apiserver.key"] = s.CA(Etcd).Key
+	nodes["cp-2"]["/etc/kubernetes/pki/apiserver.key"] = s.CA(EtcdCA).Key
 	got, err := Rebuild(map[string]map[string][]byte{"cp-2": nodes["cp-2"]})
 	if err != nil {
 		t.Fatal(err)
@@ -154,9 +154,9 @@ func TestRebuildRefuses(t *testing.T) {
 
 func TestKubeconfig(t *testing.T) {
 	s := create(t, testCluster())
-	kp := s.Shared(Admin)
+	kp := s.SharedLeaf(Admin)
 	make := func() []byte {
-		out, err := Kubeconfig("prod", "https://10.0.0.100:6443", s.CA(Kubernetes).Cert, "kubernetes-admin", kp)
+		out, err := Kubeconfig("prod", "https://10.0.0.100:6443", s.CA(KubernetesCA).Cert, "kubernetes-admin", kp)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -196,7 +196,7 @@ func TestAdopt(t *testing.T) {
 	if _, err := Rebuild(files); err == nil || !strings.Contains(err.Error(), "no node holds "+EncryptionPath) {
 		t.Errorf("taken for Slipway's: %v", err)
 	}
-	got, err := Adopt(files)
+	got, err := FromKubeadm(files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -208,7 +208,7 @@ func TestAdopt(t *testing.T) {
 			delete(files[name], "/etc/kubernetes/pki/ca.key") // kept elsewhere, as kubeadm allows
 		}
 	}
-	if _, err := Adopt(files); err == nil || !strings.Contains(err.Error(), "ca.key") {
+	if _, err := FromKubeadm(files); err == nil || !strings.Contains(err.Error(), "ca.key") {
 		t.Errorf("without the authority's key: %v", err)
 	}
 }

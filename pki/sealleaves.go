@@ -7,12 +7,12 @@ import (
 	"errors"
 )
 
-// SealLeaves returns the leaf certificates and keys that [Set.Node] returns for the named nodes, encrypted for a saved
+// SealLeaves returns the leaf certificates and keys that [Set.NodeLeaves] returns for the named nodes, encrypted for a saved
 // plan. [Set.OpenLeaves] decrypts them with the same encryption key.
 func (s *Set) SealLeaves(nodes []string) ([]byte, error) {
 	files := map[string][]byte{}
 	for _, node := range nodes {
-		for name, kp := range s.Node(node) {
+		for name, kp := range s.NodeLeaves(node) {
 			at := leafFile(node, name)
 			if name == Admin {
 				at = leafFile("", name)

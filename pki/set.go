@@ -67,18 +67,18 @@ func newEncryptionKey() (Secret, error) {
 	return key, nil
 }
 
-// CA returns the certificate and key of the named CA, such as [Kubernetes], or the zero KeyPair if the Set has none.
+// CA returns the certificate and key of the named CA, such as [KubernetesCA], or the zero KeyPair if the Set has none.
 func (s *Set) CA(name string) KeyPair { return s.authorities[name] }
 
-// Node returns a new map with the leaf certificates and keys of the named node, keyed by leaf name. For a control plane
+// NodeLeaves returns a new map with the leaf certificates and keys of the named node, keyed by leaf name. For a control plane
 // it includes [Admin]. The map is empty for an unknown node.
-func (s *Set) Node(name string) map[string]KeyPair {
+func (s *Set) NodeLeaves(name string) map[string]KeyPair {
 	out := map[string]KeyPair{}
 	if name == "" {
 		return out
 	}
 	own := s.leaves[name]
-	for _, l := range Table() {
+	for _, l := range Leaves() {
 		kp, ok := own[l.Name]
 		if l.Shared && l.Kubeconfig != "" {
 			_, onControlPlane := own[APIServer]
@@ -91,8 +91,8 @@ func (s *Set) Node(name string) map[string]KeyPair {
 	return out
 }
 
-// Shared returns the named cluster-wide leaf, [Admin] or [SuperAdmin], or the zero KeyPair if the Set has none.
-func (s *Set) Shared(name string) KeyPair { return s.leaves[""][name] }
+// SharedLeaf returns the named cluster-wide leaf, [Admin] or [SuperAdmin], or the zero KeyPair if the Set has none.
+func (s *Set) SharedLeaf(name string) KeyPair { return s.leaves[""][name] }
 
 // CAHash returns the hash that pins the cluster's CA during a join, in kubeadm's format: "sha256:" and the hexadecimal
 // SHA-256 of its public key info. It returns "" for a nil Set.
@@ -100,7 +100,7 @@ func (s *Set) CAHash() string {
 	if s == nil {
 		return ""
 	}
-	cert, err := s.authorities[Kubernetes].certificate()
+	cert, err := s.authorities[KubernetesCA].certificate()
 	if err != nil {
 		return ""
 	}
@@ -108,21 +108,21 @@ func (s *Set) CAHash() string {
 	return "sha256:" + hex.EncodeToString(sum[:])
 }
 
-// Signer returns the private key of the cluster's CA. It returns an error if the Set has only the certificate.
-func (s *Set) Signer() (crypto.Signer, error) {
-	_, key, err := s.authorities[Kubernetes].signer()
+// CASigner returns the private key of the cluster's CA. It returns an error if the Set has only the certificate.
+func (s *Set) CASigner() (crypto.Signer, error) {
+	_, key, err := s.authorities[KubernetesCA].signer()
 	return key, err
 }
 
 // Format implements [fmt.Formatter]. It writes the cluster ID and no key.
 func (s Set) Format(f fmt.State, _ rune) { _, _ = fmt.Fprintf(f, "Set(cluster %s)", s.ClusterID()) }
 
-// Trusted returns a Set that holds only the cluster's CA certificate, given in PEM. A joining worker uses it. The Set
+// FromCACertificate returns a Set that holds only the cluster's CA certificate, given in PEM. A joining worker uses it. The Set
 // has no keys and cannot issue certificates.
-func Trusted(ca []byte) (*Set, error) {
+func FromCACertificate(ca []byte) (*Set, error) {
 	s := newSet()
-	s.authorities[Kubernetes] = KeyPair{Cert: ca}
-	if _, err := s.authorities[Kubernetes].certificate(); err != nil {
+	s.authorities[KubernetesCA] = KeyPair{Cert: ca}
+	if _, err := s.authorities[KubernetesCA].certificate(); err != nil {
 		return nil, fmt.Errorf("the cluster's authority: %w", err)
 	}
 	return s, nil

@@ -25,11 +25,11 @@ func TestCreateGivesEachNodeItsLeaves(t *testing.T) {
 	for node, want := range map[string][]string{
 		"cp-1": onControlPlane, "cp-3": onControlPlane, "w-1": {Kubelet, KubeletServing}, "lb-1": nil, "unknown": nil, "": nil,
 	} {
-		if diff := cmp.Diff(want, slices.Sorted(maps.Keys(s.Node(node)))); diff != "" {
+		if diff := cmp.Diff(want, slices.Sorted(maps.Keys(s.NodeLeaves(node)))); diff != "" {
 			t.Errorf("leaves of %q: %s", node, diff)
 		}
 	}
-	if len(s.Shared(SuperAdmin).Key) == 0 {
+	if len(s.SharedLeaf(SuperAdmin).Key) == 0 {
 		t.Error("the operator has no super-admin")
 	}
 	if len(s.EncryptionKey) != 32 || bytes.Equal(s.EncryptionKey, make([]byte, 32)) {
@@ -77,7 +77,7 @@ func TestAlgorithms(t *testing.T) {
 		c := testCluster()
 		c.PKI.Algorithm, c.Nodes = alg, c.Nodes[3:4]
 		s := create(t, c)
-		for _, kp := range []KeyPair{s.CA(Kubernetes), s.Node("w-1")[Kubelet]} {
+		for _, kp := range []KeyPair{s.CA(KubernetesCA), s.NodeLeaves("w-1")[Kubelet]} {
 			cert, err := kp.parse()
 			if err != nil {
 				t.Fatal(err)
@@ -86,7 +86,7 @@ func TestAlgorithms(t *testing.T) {
 				t.Errorf("algorithm %s, want %s", got, alg)
 			}
 		}
-		if _, ok := mustSigner(t, s.CA(Kubernetes)).(*ecdsa.PrivateKey); ok != (alg == "ecdsa-p256") {
+		if _, ok := mustSigner(t, s.CA(KubernetesCA)).(*ecdsa.PrivateKey); ok != (alg == "ecdsa-p256") {
 			t.Errorf("%s: ECDSA is %v", alg, ok)
 		}
 	}
@@ -117,7 +117,7 @@ func TestIdentity(t *testing.T) {
 	if len(id) != 32 || id == create(t, testCluster()).ClusterID() {
 		t.Errorf("cluster id %q", id)
 	}
-	der, err := x509.MarshalPKIXPublicKey(mustSigner(t, s.CA(Kubernetes)).Public())
+	der, err := x509.MarshalPKIXPublicKey(mustSigner(t, s.CA(KubernetesCA)).Public())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,7 +132,7 @@ func TestIdentity(t *testing.T) {
 // TestNothingSecretPrints looks for the keys in all that a log, an error or a report could do with them.
 func TestNothingSecretPrints(t *testing.T) {
 	s := create(t, testCluster())
-	kp := s.CA(Kubernetes)
+	kp := s.CA(KubernetesCA)
 	var log bytes.Buffer
 	slog.New(slog.NewJSONHandler(&log, nil)).Info("x", "pair", kp, "set", s, "key", s.EncryptionKey)
 	slog.New(slog.NewTextHandler(&log, nil)).Info("x", "pair", kp, "set", s, "key", s.EncryptionKey)

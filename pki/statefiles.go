@@ -95,7 +95,7 @@ func leafOf(file string) (node, name string, ok bool) {
 	if dir == nodesDir {
 		node, name, _ = strings.Cut(rest, "/")
 	}
-	for _, l := range Table() {
+	for _, l := range Leaves() {
 		if l.Name == name && l.Shared == (node == "") && leafFile(node, name) == file {
 			return node, name, true
 		}

@@ -14,24 +14,24 @@ import (
 // The lifetimes of a user's client certificate. Kubernetes cannot revoke a certificate, so it grants access until it
 // expires.
 const (
-	PersonLifetime    = 30 * 24 * time.Hour // the default
-	MinPersonLifetime = 10 * time.Minute    // the minimum of the CertificateSigningRequest API too
-	MaxPersonLifetime = 365 * 24 * time.Hour
+	DefaultUserLifetime = 30 * 24 * time.Hour // the default
+	MinUserLifetime     = 10 * time.Minute    // the minimum of the CertificateSigningRequest API too
+	MaxUserLifetime     = 365 * 24 * time.Hour
 )
 
 // longestName is how many characters X.509 allows in a common name and an organization. Some TLS libraries refuse more.
 const longestName = 64
 
-// Person is a human user of the Kubernetes API, as a client certificate identifies it. RBAC roles are bound to its name
+// User is a human user of the Kubernetes API, as a client certificate identifies it. RBAC roles are bound to its name
 // or its groups.
-type Person struct {
+type User struct {
 	Name   string
 	Groups []string
 }
 
-// Check returns an error if the name or a group is empty, is longer than 64 characters, has unprintable characters or
+// Validate returns an error if the name or a group is empty, is longer than 64 characters, has unprintable characters or
 // surrounding spaces, or begins with a reserved prefix such as "system:".
-func (p Person) Check() error {
+func (p User) Validate() error {
 	errs := []error{checkName("user", p.Name)}
 	for _, group := range p.Groups {
 		errs = append(errs, checkName("group", group))
@@ -50,7 +50,7 @@ func checkName(kind, name string) error {
 	case strings.TrimSpace(name) != name || strings.ContainsFunc(name, hidden) || !utf8.ValidString(name):
 		return fmt.Errorf("%s %q begins or ends with a space, or has characters that cannot be seen", kind, name)
 	}
-	for _, own := range config.ReservedNames() {
+	for _, own := range config.ReservedUserPrefixes() {
 		if strings.HasPrefix(name, own) {
 			return fmt.Errorf("%s %q is refused: names that begin with %q belong to the cluster itself, and some have all rights. Choose another name, and bind a role to it", kind, name, own)
 		}
@@ -58,18 +58,18 @@ func checkName(kind, name string) error {
 	return nil
 }
 
-// IssuePerson issues a client certificate for p, and returns it with its expiry time. The certificate is valid from
+// IssueUser issues a client certificate for p, and returns it with its expiry time. The certificate is valid from
 // five minutes before now until lifetime after now, or until the cluster's CA expires if that is earlier. The Set does
 // not store it.
-func (s *Set) IssuePerson(p Person, algorithm string, lifetime time.Duration, now time.Time) (KeyPair, time.Time, error) {
-	if err := p.Check(); err != nil {
+func (s *Set) IssueUser(p User, algorithm string, lifetime time.Duration, now time.Time) (KeyPair, time.Time, error) {
+	if err := p.Validate(); err != nil {
 		return KeyPair{}, time.Time{}, err
 	}
 	signers, err := s.signers(now)
 	if err != nil {
 		return KeyPair{}, time.Time{}, err
 	}
-	kp, err := signers[Kubernetes].issue(order{cn: p.Name, groups: p.Groups, usages: leafUsages(Client), algorithm: algorithm}, lifetime, now)
+	kp, err := signers[KubernetesCA].issue(order{cn: p.Name, groups: p.Groups, usages: leafUsages(Client), algorithm: algorithm}, lifetime, now)
 	if err != nil {
 		return KeyPair{}, time.Time{}, fmt.Errorf("issue the certificate of %s: %w", p.Name, err)
 	}

@@ -16,7 +16,7 @@ import (
 func TestPersonLogsIn(t *testing.T) {
 	s := create(t, testCluster())
 	before := s.Files()
-	kp, ends, err := s.IssuePerson(Person{"alice", []string{"developers", "on call"}}, "ecdsa-p256", 12*time.Hour, testNow)
+	kp, ends, err := s.IssueUser(User{"alice", []string{"developers", "on call"}}, "ecdsa-p256", 12*time.Hour, testNow)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,7 +36,7 @@ func TestPersonLogsIn(t *testing.T) {
 			roots := x509.NewCertPool()
 			roots.AppendCertsFromPEM(s.CA(a.Name).Cert)
 			_, err := cert.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: testNow, KeyUsages: []x509.ExtKeyUsage{usage}})
-			if want := a.Name == Kubernetes && usage == x509.ExtKeyUsageClientAuth; (err == nil) != want {
+			if want := a.Name == KubernetesCA && usage == x509.ExtKeyUsageClientAuth; (err == nil) != want {
 				t.Errorf("against %s, usage %v: %v", a.Name, usage, err)
 			}
 		}
@@ -48,15 +48,15 @@ func TestPersonLogsIn(t *testing.T) {
 
 func TestPersonEndsWithTheAuthority(t *testing.T) {
 	s := create(t, testCluster())
-	ca, err := s.CA(Kubernetes).parse()
+	ca, err := s.CA(KubernetesCA).parse()
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, ends, err := s.IssuePerson(Person{Name: "alice"}, "ecdsa-p256", 48*time.Hour, ca.NotAfter.Add(-time.Hour))
+	_, ends, err := s.IssueUser(User{Name: "alice"}, "ecdsa-p256", 48*time.Hour, ca.NotAfter.Add(-time.Hour))
 	if err != nil || !ends.Equal(ca.NotAfter) {
 		t.Errorf("ends at %s, the authority at %s: %v", ends, ca.NotAfter, err)
 	}
-	if _, _, err := s.IssuePerson(Person{Name: "alice"}, "ecdsa-p256", time.Hour, ca.NotAfter.Add(time.Minute)); err == nil {
+	if _, _, err := s.IssueUser(User{Name: "alice"}, "ecdsa-p256", time.Hour, ca.NotAfter.Add(time.Minute)); err == nil {
 		t.Error("an authority that has expired signs")
 	}
 }
@@ -71,18 +71,18 @@ func TestPersonsAreNoPartOfTheCluster(t *testing.T) {
 		"": "is empty", " alice": "space", "alice\n": "cannot be seen", "al\u200bice": "cannot be seen", "\xff": "cannot be seen",
 		strings.Repeat("ä", 65): "65 characters",
 	} {
-		for _, p := range []Person{{Name: name}, {Name: "alice", Groups: []string{"developers", name}}} {
-			_, _, err := s.IssuePerson(p, "ecdsa-p256", time.Hour, testNow)
+		for _, p := range []User{{Name: name}, {Name: "alice", Groups: []string{"developers", name}}} {
+			_, _, err := s.IssueUser(p, "ecdsa-p256", time.Hour, testNow)
 			if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 				t.Errorf("%+q: %v, want %q", p, err, want)
 			}
 		}
 	}
-	for _, l := range Table() { // every subject that the cluster's own API authority signs
-		if l.CA == Kubernetes && (Person{Name: l.commonName("w-1")}).Check() == nil {
+	for _, l := range Leaves() { // every subject that the cluster's own API authority signs
+		if l.CA == KubernetesCA && (User{Name: l.commonName("w-1")}).Validate() == nil {
 			t.Errorf("%s is let pass", l.commonName("w-1"))
 		}
-		if l.O != "" && (Person{Name: "alice", Groups: []string{l.O}}).Check() == nil {
+		if l.O != "" && (User{Name: "alice", Groups: []string{l.O}}).Validate() == nil {
 			t.Errorf("the group %s is let pass", l.O)
 		}
 	}

@@ -56,7 +56,7 @@ func TestSchedule(t *testing.T) {
 		t.Errorf("%d archives, want 2 or 3: %+v", n, list)
 	}
 	for _, a := range list.Archives {
-		if !a.Whole || a.Error != "" || a.Node != "cp-1" || a.Manifest.Cluster.Name != c.name {
+		if !a.ChecksumOK || a.Error != "" || a.Node != "cp-1" || a.Manifest.Cluster.Name != c.name {
 			t.Errorf("%+v", a)
 		}
 	}

@@ -47,7 +47,7 @@ func TestBackup(t *testing.T) {
 	hash := c.caHash("cp-1")
 	c.decode(&report, "etcd", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle(), "-o", "json")
 	t.Logf("proven in %.1f s: %d keys, %d objects, Secrets %+v, %d bytes", report.Seconds, report.Keys, report.Objects, *report.Secrets, report.Bytes)
-	if !report.Proven || len(report.Open) > 0 || report.Secrets.Objects < 100 || report.Secrets.Sealed != report.Secrets.Objects {
+	if !report.Complete || len(report.Unverified) > 0 || report.Secrets.Objects < 100 || report.Secrets.Sealed != report.Secrets.Objects {
 		t.Errorf("%+v", report)
 	}
 	counts := map[string]int{}
@@ -79,8 +79,8 @@ func TestBackup(t *testing.T) {
 		t.Errorf("%v, %v", left, err)
 	}
 	c.decode(&report, "etcd", "verify", made.Path, "--identity", identity, "--ca-hash", hash, "--bundle", c.bundle(), "-o", "json")
-	if !report.Proven {
-		t.Errorf("%+v", report.Open)
+	if !report.Complete {
+		t.Errorf("%+v", report.Unverified)
 	}
 }
 

@@ -151,8 +151,8 @@ func dial(kubeconfig []byte) (*kube.Client, error) {
 // whole is nil when the cluster is what either side promises: every node Ready, and of kube-system every
 // DaemonSet, Deployment and pod ready.
 func whole(ctx context.Context, client *kube.Client) error {
-	if err := client.NodesReady(ctx, benchMachines); err != nil {
+	if err := client.CheckNodesReady(ctx, benchMachines); err != nil {
 		return err
 	}
-	return client.SystemReady(ctx)
+	return client.CheckSystemReady(ctx)
 }

@@ -161,7 +161,7 @@ func (k *kubeadmSide) wait() error {
 	start := time.Now()
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()
-	if err := until(ctx, func() error { return client.NodesReady(ctx, benchMachines) }); err != nil {
+	if err := until(ctx, func() error { return client.CheckNodesReady(ctx, benchMachines) }); err != nil {
 		return err
 	}
 	k.stages[len(k.stages)-1].note += fmt.Sprintf("; the nodes were after %.1f s", time.Since(start).Seconds())

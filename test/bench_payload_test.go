@@ -36,7 +36,7 @@ func (b *bench) packRole(role string, names map[string]string) error {
 	}
 	defer out.Close()
 	archive := tar.NewWriter(out)
-	binaries, images := b.bundle.Select(role)
+	binaries, images := b.bundle.ForRole(role)
 	for _, binary := range binaries {
 		if err := b.packBinary(archive, binary); err != nil {
 			return err

@@ -104,7 +104,7 @@ func replay(command string, session io.ReadWriter, seen *node.Observation) error
 		seen.Facts.Time = time.Now()
 		return json.NewEncoder(session).Encode(seen)
 	case strings.HasSuffix(command, "node diff"):
-		seen.Settled = node.Hash(in)
+		seen.InSyncDigest = node.Hash(in)
 		return json.NewEncoder(session).Encode([]node.Change{})
 	}
 	return errors.New("this command is not simulated")

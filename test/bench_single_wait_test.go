@@ -38,7 +38,7 @@ func (k *kubeadmSide) watchReady(ctx context.Context, start time.Time) time.Dura
 		if err != nil {
 			return err
 		}
-		return client.NodesReady(ctx, onlyMachine)
+		return client.CheckNodesReady(ctx, onlyMachine)
 	})
 	if err != nil {
 		return 0
@@ -53,7 +53,9 @@ func (k *kubeadmSide) waitSingle() error {
 	if err != nil {
 		return err
 	}
-	return until(ctx, func() error { return errors.Join(client.NodesReady(ctx, onlyMachine), client.SystemReady(ctx)) })
+	return until(ctx, func() error {
+		return errors.Join(client.CheckNodesReady(ctx, onlyMachine), client.CheckSystemReady(ctx))
+	})
 }
 
 const singleReport = `# Benchmark: one machine, slipway init against kubeadm init

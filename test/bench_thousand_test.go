@@ -25,7 +25,7 @@ func TestBenchThousand(t *testing.T) {
 	s := c.simulate("w-1")
 	config := c.config()
 	config.QPS = -1
-	api, err := kube.ConnectBy(config)
+	api, err := kube.ConnectWithConfig(config)
 	if err != nil {
 		t.Fatal(err)
 	}

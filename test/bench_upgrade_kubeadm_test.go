@@ -74,7 +74,7 @@ func (k *kubeadmSide) upgradeOne(machine, verb string) error {
 			if _, err := k.ssh(machine, nil, "mv "+newPath+"/* /usr/local/bin/ && systemctl daemon-reload && systemctl restart kubelet"); err != nil {
 				return err
 			}
-			return until(ctx, func() error { return k.client.NodeRuns(ctx, machine, k.version) })
+			return until(ctx, func() error { return k.client.CheckNodeVersion(ctx, machine, k.version) })
 		}},
 		{"uncordon", "", func() error { return k.client.Uncordon(ctx, machine) }},
 	} {

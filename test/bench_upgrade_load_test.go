@@ -37,7 +37,7 @@ func asked(t *testing.T, kubeconfig []byte) func() *report.Report {
 		t.Fatal(err)
 	}
 	record := report.NewRecorder()
-	api, err := traffic.NewAPI(traffic.Access{Server: config.Host, CA: config.CAData, Cert: config.CertData, Key: config.KeyData, Dial: traffic.Dialer()}, record)
+	api, err := traffic.NewAPILoad(traffic.Access{Server: config.Host, CA: config.CAData, Cert: config.CertData, Key: config.KeyData, Dial: traffic.Dialer()}, record)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,8 +49,8 @@ func (u *upgradeBench) packNew(role string, had, names map[string]string) error 
 	}
 	defer out.Close()
 	archive := tar.NewWriter(out)
-	oldBinaries, oldImages := u.from.bundle.Select(role)
-	binaries, images := u.to.bundle.Select(role)
+	oldBinaries, oldImages := u.from.bundle.ForRole(role)
+	binaries, images := u.to.bundle.ForRole(role)
 	for _, b := range binaries {
 		if slices.ContainsFunc(oldBinaries, func(o bundle.Binary) bool { return o.Name == b.Name && o.SHA256 == b.SHA256 }) {
 			continue

@@ -140,7 +140,7 @@ func upgraded(ctx context.Context, client *kube.Client) error {
 // atVersion is nil when every node runs that version and takes pods, and all is whole.
 func atVersion(ctx context.Context, client *kube.Client, version string) error {
 	for _, m := range benchMachines {
-		if err := client.NodeRuns(ctx, m, version); err != nil {
+		if err := client.CheckNodeVersion(ctx, m, version); err != nil {
 			return err
 		}
 	}

@@ -59,9 +59,9 @@ func (c *cluster) examine() (*diagnose.Evidence, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if f.Binary, err = agent.File(c.binary); err != nil {
+	if f.Binary, err = agent.BinaryFromFile(c.binary); err != nil {
 		return nil, err
 	}
-	x, err := doctor.Fleet(c.t.Context(), f, diagnose.Object{})
+	x, err := doctor.ExamineCluster(c.t.Context(), f, diagnose.Object{})
 	return &x.Evidence, err
 }

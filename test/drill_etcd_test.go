@@ -85,7 +85,7 @@ func leaderLost(t *testing.T, r *report.Report) {
 	}
 	leads, lost := r.Recovery.Nodes[0], false
 	for _, change := range r.Changes {
-		lost = lost || change.What == report.Leader && change.At > r.Recovery.Broke && change.Is != leads
+		lost = lost || change.What == report.Leader && change.At > r.Recovery.Broke && change.Value != leads
 	}
 	if !lost {
 		t.Errorf("%s led all the time: %+v", leads, r.Changes)
@@ -96,7 +96,7 @@ func leaderLost(t *testing.T, r *report.Report) {
 func nodeLost(t *testing.T, r *report.Report) {
 	lost, moved := r.Recovery.Nodes[0], false
 	for _, change := range r.Changes {
-		moved = moved || change.What == report.Holder && change.At > r.Recovery.Broke && change.Is != "" && change.Is != lost
+		moved = moved || change.What == report.VIPHolder && change.At > r.Recovery.Broke && change.Value != "" && change.Value != lost
 	}
 	if !moved {
 		t.Errorf("nobody but %s has had the address: %+v", lost, r.Changes)

@@ -48,23 +48,23 @@ func TestDrill(t *testing.T) {
 	}
 	for _, n := range []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"} {
 		i := slices.IndexFunc(r.Stages, func(s report.Stage) bool {
-			return slices.Equal(s.Names(), []string{n}) && s.API.Requests > 20 && s.Service.Requests > 10
+			return slices.Equal(s.NodeNames(), []string{n}) && s.API.Requests > 20 && s.Service.Requests > 10
 		})
 		if i < 0 {
 			t.Errorf("no stage of %s alone has requests of its own", n)
 		}
 		last := ""
 		for _, change := range r.Changes {
-			if change.What == report.Version && change.Node == n {
-				last = change.Is
+			if change.What == report.KubeletVersion && change.Node == n {
+				last = change.Value
 			}
 		}
 		if last != defaultVersion {
 			t.Errorf("%s is last seen at %q", n, last)
 		}
 	}
-	for _, what := range []report.Aspect{report.Leader, report.Holder} {
-		if !slices.ContainsFunc(r.Changes, func(c report.Change) bool { return c.What == what && c.Is != "" }) {
+	for _, what := range []report.Aspect{report.Leader, report.VIPHolder} {
+		if !slices.ContainsFunc(r.Changes, func(c report.Change) bool { return c.What == what && c.Value != "" }) {
 			t.Errorf("nobody was seen as %s", what)
 		}
 	}

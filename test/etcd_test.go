@@ -36,7 +36,7 @@ func TestEtcdVerbs(t *testing.T) {
 	}
 	c.etcdKept(file)
 	c.etcdFragments()
-	var done []status.Defragmented
+	var done []status.DefragResult
 	c.decode(&done, "etcd", "defrag", "-f", file, "--threshold", "0.3", "--least-mib", "5", "-o", "json")
 	if len(done) != 3 {
 		t.Fatalf("%+v", done)

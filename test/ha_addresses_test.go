@@ -82,7 +82,7 @@ func (c *cluster) servicesHaveAddresses(file string, all []string) {
 	c.says(c.run("plan", "-f", file, "--full"), 2, "Namespace slipway-addresses", "CustomResourceDefinition ipaddresspools.metallb.io")
 	c.must("apply", "-f", file)
 	eventually(t, time.Minute, "nothing to be left", func() error {
-		_, err := client.CoreV1().Namespaces().Get(ctx, components.AddressesNamespace, metav1.GetOptions{})
+		_, err := client.CoreV1().Namespaces().Get(ctx, components.MetalLBNamespace, metav1.GetOptions{})
 		if apierrors.IsNotFound(err) {
 			return nil
 		}
@@ -133,7 +133,7 @@ func (c *cluster) announcerDies(address string, all []string) {
 
 // announcer is the one machine that answers for the address of a Service.
 func announcer(client *kubernetes.Clientset, service string) (string, error) {
-	text, err := client.CoreV1().RESTClient().Get().AbsPath("/apis/metallb.io/v1beta1/namespaces", components.AddressesNamespace, "servicel2statuses").DoRaw(context.Background())
+	text, err := client.CoreV1().RESTClient().Get().AbsPath("/apis/metallb.io/v1beta1/namespaces", components.MetalLBNamespace, "servicel2statuses").DoRaw(context.Background())
 	if err != nil {
 		return "", err
 	}

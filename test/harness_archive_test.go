@@ -37,7 +37,7 @@ func (c *cluster) key(name string) (path, recipient string) {
 // caHash is the hash of the cluster's authority, as people can have it from any of its machines.
 func (c *cluster) caHash(machine string) string {
 	c.t.Helper()
-	set, err := pki.Trusted([]byte(c.exec(machine, "cat", "/etc/kubernetes/pki/ca.crt")))
+	set, err := pki.FromCACertificate([]byte(c.exec(machine, "cat", "/etc/kubernetes/pki/ca.crt")))
 	if err != nil {
 		c.t.Fatal(err)
 	}

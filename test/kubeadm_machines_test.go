@@ -59,7 +59,7 @@ func (b *bench) packPackages(path string) error {
 	}
 	defer out.Close()
 	archive := tar.NewWriter(out)
-	binaries, images := b.bundle.Select("control-plane")
+	binaries, images := b.bundle.ForRole("control-plane")
 	for _, binary := range binaries {
 		dir := "usr/bin/"
 		switch {

@@ -75,7 +75,7 @@ func (l *lifecycle) failedNodeIsReverted(t *testing.T) {
 	if err != nil || len(snapshots) != 1 {
 		t.Fatalf("snapshots before the upgrade: %q, %v", snapshots, err)
 	}
-	if held, err := etcd.Inspect(snapshots[0]); err != nil || held.Revision < written {
+	if held, err := etcd.InspectSnapshot(snapshots[0]); err != nil || held.Revision < written {
 		t.Errorf("the snapshot has revision %d (%v), and %d was written before the upgrade", held.Revision, err, written)
 	}
 }

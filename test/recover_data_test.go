@@ -35,7 +35,7 @@ func (c *cluster) recoversBehind(file string, before map[string]string) {
 	})
 	kept := filepath.Join(c.t.TempDir(), "kept.db")
 	c.says(c.run("etcd", "snapshot", "-f", file, kept), 0, "of cp-1", "sum and data verified", "taken without quorum")
-	held, err := etcd.Inspect(kept)
+	held, err := etcd.InspectSnapshot(kept)
 	if err != nil || held.Revision >= was-60_000 || held.Keys < len(before) {
 		c.t.Errorf("the snapshot has revision %d, %d keys, %v; the others reached %d", held.Revision, held.Keys, err, was)
 	}

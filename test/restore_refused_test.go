@@ -34,7 +34,7 @@ func (c *cluster) ofVersions(path, identity, kubernetes, etcd string) string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	secrets, err := a.Secrets(keys...)
+	secrets, err := a.DecryptKeys(keys...)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -47,12 +47,12 @@ func (c *cluster) ofVersions(path, identity, kubernetes, etcd string) string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	signer, err := set.Signer()
+	signer, err := set.CASigner()
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	other := filepath.Join(c.dir, "other.slipway")
-	if _, err := archive.Create(other, archive.Contents{Manifest: m, Spec: a.Spec(), Secrets: secrets, Recipients: []archive.Recipient{recipient}, Signer: signer, Snapshot: snapshot}); err != nil {
+	if _, err := archive.Create(other, archive.Contents{Manifest: m, Spec: a.ClusterFile(), Secrets: secrets, Recipients: []archive.Recipient{recipient}, Signer: signer, Snapshot: snapshot}); err != nil {
 		c.t.Fatal(err)
 	}
 	return other
@@ -89,7 +89,7 @@ func (c *cluster) restoreRefuses(file, a, key, body string) {
 	c.says(c.run("restore", "-f", file, c.ofVersions(a, key, v, "3.9.0"), "--yes"), 3, "is of etcd 3.9.0, whose form")
 	c.says(c.run("restore", "-f", file, a, "--gone", "cp-3", "--yes"), 3, "it is in the file")
 	c.says(c.run("restore", "-f", file, a), 3, "nothing was changed")
-	newer := filepath.Join(t.TempDir(), schedule.FileName("res", time.Now().AddDate(0, 0, 1), "")) // as whoever puts an old one in its place calls it
+	newer := filepath.Join(t.TempDir(), schedule.ArchiveName("res", time.Now().AddDate(0, 0, 1), "")) // as whoever puts an old one in its place calls it
 	if err := os.WriteFile(newer, whole, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -26,7 +26,7 @@ import (
 // Options are what people say of an apply, beside the file.
 type Options struct {
 	TakeOver bool     // a cluster of kubeadm's that runs on the machines is to become Slipway's
-	TakeBack bool     // the last change of version is to be undone, whatever version the file says
+	Rollback bool     // the last change of version is to be undone, whatever version the file says
 	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
 	DataLost []string // control planes whose etcd data is missing and will not come back
 	// AllowReuse are names and addresses that control planes may get although a worker's certificate for them may be valid.
@@ -38,7 +38,7 @@ type Options struct {
 	// Manifests lets the user's own objects follow the file, too. Whoever sets it must have people agree to Risks.
 	Manifests  bool
 	SkipSilent bool // it may go on without machines that do not answer. Whoever sets it must ask for Incomplete
-	Looks      bool // only a plan is wanted: another operator at work is told of, and no reason to refuse
+	DryRun     bool // only a plan is wanted: another operator at work is told of, and no reason to refuse
 }
 
 // Apply is one plan for a cluster, and its run. Call [Apply.Plan] once, and then [Apply.Run] if it is wanted.
@@ -82,7 +82,7 @@ func (r *Apply) Run(ctx context.Context, p *plan.Plan) error {
 	case r.onlyWaits(p):
 		return step.Run(ctx, r.fleet, p.Steps)
 	}
-	return lock.Alone(ctx, r.fleet, node.ApplyVerb, func(ctx context.Context) error {
+	return lock.WithCluster(ctx, r.fleet, node.ApplyCommand, func(ctx context.Context) error {
 		if err := r.begin(ctx); err != nil {
 			return err
 		}
@@ -128,7 +128,7 @@ func (r *Apply) remember() error {
 // markApplied notes in the state directory that the cluster runs. If machines may join by themselves, it also updates
 // the declaration that they read.
 func (r *Apply) markApplied(ctx context.Context) error {
-	if r.fleet.Here != "" {
+	if r.fleet.LocalNode != "" {
 		return nil
 	}
 	if err := r.fleet.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {

@@ -50,7 +50,7 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 			return "", err
 		}
 	}
-	err = lock.Alone(ctx, f, "destroy", func(ctx context.Context) error {
+	err = lock.WithCluster(ctx, f, "destroy", func(ctx context.Context) error {
 		if err := lock.KeepOnMachines(ctx, f); err != nil {
 			return err
 		}
@@ -80,11 +80,11 @@ func retire(f *fleet.Fleet, now time.Time) (string, error) {
 // leave remembers skipped machines in a new state directory, and returns the error about them.
 func leave(f *fleet.Fleet, skipped []*fleet.Machine) error {
 	var names []string
-	var left []statedir.Left
+	var left []statedir.RemovedNode
 	for _, m := range skipped {
 		names = append(names, fmt.Sprintf("%s (%s)", m.Node.Name, m.Node.Address))
-		if id := cmp.Or(m.Left, f.Certs.ClusterID()); id != "" { // what was never applied need not be cleaned
-			left = append(left, statedir.Left{Node: m.Node, Cluster: id})
+		if id := cmp.Or(m.FormerClusterID, f.Certs.ClusterID()); id != "" { // what was never applied need not be cleaned
+			left = append(left, statedir.RemovedNode{Node: m.Node, Cluster: id})
 		}
 	}
 	dir, err := statedir.Open(f.Cluster.StateDir)

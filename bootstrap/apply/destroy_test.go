@@ -120,7 +120,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 	if all, err = everyMachine(r.fleet); err != nil {
 		t.Fatal(err)
 	}
-	if len(r.fleet.Machines) != 3 || r.fleet.Machines[0].Left != id || r.fleet.Machines[1].Left != "" || len(all) != 4 || all[3].Left != id {
+	if len(r.fleet.Machines) != 3 || r.fleet.Machines[0].FormerClusterID != id || r.fleet.Machines[1].FormerClusterID != "" || len(all) != 4 || all[3].FormerClusterID != id {
 		t.Errorf("%+v", r.fleet.Machines[0])
 	}
 	got := fleettest.Objections(t, r.guardFile())

@@ -55,10 +55,10 @@ func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 				"its machine at %s may belong to the original of this restored cluster, and is left as it is; slipway reset on it cleans it", l.Address)})
 		} else if i < 0 {
 			m := f.NewMachine(l.Node)
-			m.Left = l.Cluster
+			m.FormerClusterID = l.Cluster
 			all = append(all, m)
 		} else if i >= 0 && f.Certs == nil {
-			f.Machines[i].Left = l.Cluster
+			f.Machines[i].FormerClusterID = l.Cluster
 		}
 	}
 	return all, nil
@@ -111,16 +111,16 @@ func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean
 	var refused []error
 	for _, m := range machines {
 		is := m.Facts.Owner()
-		if f.Certs == nil && m.Left == "" && is.Cluster == id && m.CheckOwner() == nil {
-			m.Left = id
+		if f.Certs == nil && m.FormerClusterID == "" && is.Cluster == id && m.CheckOwner() == nil {
+			m.FormerClusterID = id
 		}
-		switch known := f.Certs != nil || m.Left != "" || is.Cluster == ""; {
+		switch known := f.Certs != nil || m.FormerClusterID != "" || is.Cluster == ""; {
 		case known && m.CheckOwner() == nil:
 		case !slices.Contains(f.Machines, m):
 			f.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its machine is left as it is, because it is now " + is.String()})
 			continue
 		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
-			m.Left, m.Node.Name = is.Cluster, is.Node
+			m.FormerClusterID, m.Node.Name = is.Cluster, is.Node
 		case is.ClusterName == "" && f.Certs == nil:
 			refused = append(refused, fleet.NodeError(m.Node.Name, unknownOwnerError(fleet.Foreign(m), is.Cluster)))
 		default:

@@ -41,7 +41,7 @@ func TestClaimOwners(t *testing.T) {
 		if (err == nil) != (c.refusal == "") || !strings.Contains(fmt.Sprint(err), c.refusal) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if worker := f.Machines[1]; err == nil && (len(clean) != 3 || worker.Left != id || worker.CheckOwner() != nil) {
+		if worker := f.Machines[1]; err == nil && (len(clean) != 3 || worker.FormerClusterID != id || worker.CheckOwner() != nil) {
 			t.Errorf("%s: the machine would refuse: %v", name, worker.CheckOwner())
 		}
 	}
@@ -56,7 +56,7 @@ func TestCopyDoesNotDestroyItsOriginal(t *testing.T) {
 	}{{"", true}, {"-abcd2345", true}, {"", false}} {
 		ownID := c.ownID
 		f := fleettest.New(t)
-		original := statedir.Left{Node: fleettest.Declare("cp-9", config.ControlPlane, "10.0.0.19"), Cluster: f.Certs.ClusterID() + c.suffix}
+		original := statedir.RemovedNode{Node: fleettest.Declare("cp-9", config.ControlPlane, "10.0.0.19"), Cluster: f.Certs.ClusterID() + c.suffix}
 		if err := f.Dir.PutNodes(f.Cluster.Nodes, original); err != nil {
 			t.Fatal(err)
 		}

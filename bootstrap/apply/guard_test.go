@@ -156,7 +156,7 @@ func TestGuardFlags(t *testing.T) {
 	if err := r.fleet.Dir.Put(journal.VersionChangeFile, &journal.VersionChange{From: versiontest.Previous(), To: kubeversion.Default(), Begun: begun, Finished: begun}); err != nil {
 		t.Fatal(err)
 	}
-	r.options.TakeBack = true
+	r.options.Rollback = true
 	if diff := cmp.Diff(unknown(versiontest.Previous()), fleettest.Objections(t, r.guardFile())); diff != "" {
 		t.Error(diff)
 	}

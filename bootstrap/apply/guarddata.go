@@ -17,7 +17,7 @@ import (
 // guardEmpty refuses to make an empty cluster in the place of one that has run. It would have the same identity, and take the archives of the
 // one before for its own, which it deletes in time.
 func guardEmpty(f *fleet.Fleet, takingOver bool) error {
-	if f.Here != "" || takingOver || !f.Bare() {
+	if f.LocalNode != "" || takingOver || !f.Bare() {
 		return nil
 	}
 	var served time.Time
@@ -34,7 +34,7 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 func guardRecovered(ctx context.Context, f *fleet.Fleet, down bool) error {
 	for _, m := range f.ControlPlanes() {
 		o := m.Facts.Operation
-		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Verb, "etcd recover") || m.Serves(ctx) || down && !f.AnyServes(ctx) {
+		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.Serves(ctx) || down && !f.AnyServes(ctx) {
 			continue
 		}
 		return fleet.Unfit(m.Node.Name, "a recovery of etcd was cut off there, and other control planes serve: its data may tell them that they were removed",
@@ -56,9 +56,9 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		switch m.Facts.EtcdData {
 		case node.EtcdDataMissing:
 			missing = append(missing, m.Node.Name)
-		case node.EtcdDataOther:
+		case node.EtcdDataForeign:
 			other = append(other, m.Node.Name)
-		case node.EtcdDataHere:
+		case node.EtcdDataPresent:
 			here = append(here, m.Node.Name)
 		}
 	}

@@ -16,28 +16,28 @@ import (
 
 // TestGuardData: no member is replaced, and no cluster begun, because a disk is not mounted.
 func TestGuardData(t *testing.T) {
-	const here, gone, none, other = node.EtcdDataHere, node.EtcdDataMissing, node.NoEtcdData, node.EtcdDataOther
+	const here, gone, none, other = node.EtcdDataPresent, node.EtcdDataMissing, node.NoEtcdData, node.EtcdDataForeign
 	for name, test := range map[string]struct {
-		data         [3]node.EtcdData
+		data         [3]node.EtcdDataState
 		lost         []string
 		serves       bool
 		what, remedy string // parts of the refusal; "" for none
 	}{
-		"all have theirs":              {data: [3]node.EtcdData{here, here, here}},
-		"an install that was cut off":  {data: [3]node.EtcdData{none, none, none}},
-		"moved aside by Slipway":       {data: [3]node.EtcdData{here, here, node.EtcdDataAside}},
-		"one is missing":               {data: [3]node.EtcdData{here, gone, here}, what: "cp-2: its etcd data is missing: is the disk mounted?", remedy: "--data-lost cp-2"},
-		"one is lost":                  {data: [3]node.EtcdData{here, gone, here}, lost: []string{"cp-2"}},
-		"one has another's":            {data: [3]node.EtcdData{here, other, here}, what: "cp-2: the etcd data on it belongs to another", remedy: "--data-lost cp-2"},
-		"whose own is lost":            {data: [3]node.EtcdData{here, other, here}, lost: []string{"cp-2"}},
-		"all have another's":           {data: [3]node.EtcdData{other, other, other}, what: "belongs to another member, or to a restore", remedy: "finish the restore"},
-		"another is lost":              {data: [3]node.EtcdData{here, gone, here}, lost: []string{"cp-1"}, what: "cp-1: its etcd data is not missing", remedy: "leave --data-lost cp-1 out"},
-		"a majority is missing":        {data: [3]node.EtcdData{gone, gone, here}, what: "cp-1 and cp-2: the etcd data is missing, and cp-3 alone", remedy: "slipway etcd recover -f cluster.hcl --gone cp-1,cp-2"},
-		"a majority is lost":           {data: [3]node.EtcdData{gone, gone, here}, lost: []string{"cp-1", "cp-2"}, what: "cp-1 and cp-2: the etcd data is missing", remedy: "slipway etcd recover"},
-		"missing after a recovery":     {data: [3]node.EtcdData{gone, gone, here}, serves: true, lost: []string{"cp-1"}, what: "cp-2: its etcd data is missing", remedy: "--data-lost cp-2"},
-		"lost after a recovery":        {data: [3]node.EtcdData{gone, gone, here}, serves: true, lost: []string{"cp-1", "cp-2"}},
-		"all are missing":              {data: [3]node.EtcdData{gone, gone, gone}, lost: []string{"cp-1", "cp-2", "cp-3"}, what: "no other control plane has any", remedy: "slipway restore"},
-		"one is missing, others began": {data: [3]node.EtcdData{gone, none, none}, what: "no other control plane has any", remedy: "mount the disk"},
+		"all have theirs":              {data: [3]node.EtcdDataState{here, here, here}},
+		"an install that was cut off":  {data: [3]node.EtcdDataState{none, none, none}},
+		"moved aside by Slipway":       {data: [3]node.EtcdDataState{here, here, node.EtcdDataAside}},
+		"one is missing":               {data: [3]node.EtcdDataState{here, gone, here}, what: "cp-2: its etcd data is missing: is the disk mounted?", remedy: "--data-lost cp-2"},
+		"one is lost":                  {data: [3]node.EtcdDataState{here, gone, here}, lost: []string{"cp-2"}},
+		"one has another's":            {data: [3]node.EtcdDataState{here, other, here}, what: "cp-2: the etcd data on it belongs to another", remedy: "--data-lost cp-2"},
+		"whose own is lost":            {data: [3]node.EtcdDataState{here, other, here}, lost: []string{"cp-2"}},
+		"all have another's":           {data: [3]node.EtcdDataState{other, other, other}, what: "belongs to another member, or to a restore", remedy: "finish the restore"},
+		"another is lost":              {data: [3]node.EtcdDataState{here, gone, here}, lost: []string{"cp-1"}, what: "cp-1: its etcd data is not missing", remedy: "leave --data-lost cp-1 out"},
+		"a majority is missing":        {data: [3]node.EtcdDataState{gone, gone, here}, what: "cp-1 and cp-2: the etcd data is missing, and cp-3 alone", remedy: "slipway etcd recover -f cluster.hcl --gone cp-1,cp-2"},
+		"a majority is lost":           {data: [3]node.EtcdDataState{gone, gone, here}, lost: []string{"cp-1", "cp-2"}, what: "cp-1 and cp-2: the etcd data is missing", remedy: "slipway etcd recover"},
+		"missing after a recovery":     {data: [3]node.EtcdDataState{gone, gone, here}, serves: true, lost: []string{"cp-1"}, what: "cp-2: its etcd data is missing", remedy: "--data-lost cp-2"},
+		"lost after a recovery":        {data: [3]node.EtcdDataState{gone, gone, here}, serves: true, lost: []string{"cp-1", "cp-2"}},
+		"all are missing":              {data: [3]node.EtcdDataState{gone, gone, gone}, lost: []string{"cp-1", "cp-2", "cp-3"}, what: "no other control plane has any", remedy: "slipway restore"},
+		"one is missing, others began": {data: [3]node.EtcdDataState{gone, none, none}, what: "no other control plane has any", remedy: "mount the disk"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := fleettest.New(t)

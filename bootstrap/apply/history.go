@@ -33,8 +33,8 @@ func (r *Apply) readRecord(ctx context.Context) (err error) {
 	if r.history.log, err = record.Sync(ctx, r.fleet); err != nil {
 		return err
 	}
-	if !r.options.TakeBack {
-		if err := r.history.log.GuardRelease(release.This().Version); err != nil {
+	if !r.options.Rollback {
+		if err := r.history.log.GuardRelease(release.CurrentBuild().Version); err != nil {
 			return err
 		}
 	}
@@ -54,7 +54,7 @@ func (r *Apply) compareRecord(p *plan.Plan) (err error) {
 		return err
 	}
 	p.Serial = h.log.Last().Serial
-	if r.fleet.Here != "" { // init has no cluster file that could be old
+	if r.fleet.LocalNode != "" { // init has no cluster file that could be old
 		return nil
 	}
 	if since := h.log.Since(); len(since) > 0 {
@@ -71,11 +71,11 @@ func (r *Apply) compareRecord(p *plan.Plan) (err error) {
 	if err != nil {
 		return err
 	}
-	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, r.options.TakeBack), unknown); !p.Empty() || r.change != nil || len(r.options.Forget) > 0 || h.log.Unfinished() {
+	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, r.options.Rollback), unknown); !p.Empty() || r.change != nil || len(r.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
 	}
-	if !r.options.TakeBack && len(fleet.Changed(r.fleet.Machines)) > 0 {
+	if !r.options.Rollback && len(fleet.Changed(r.fleet.Machines)) > 0 {
 		if h.olderBundle = h.log.OlderBundle(r.fleet.Bundle.Manifest()); h.olderBundle != "" {
 			p.Warnings = append(p.Warnings, h.olderBundle)
 		}
@@ -95,7 +95,7 @@ func (r *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
 			removed = append(removed, "node "+n.Name)
 		}
 	}
-	pools := slices.DeleteFunc(slices.Clone(p.Objects), func(o plan.Object) bool { return !strings.Contains(o.ID, components.AddressesNamespace) })
+	pools := slices.DeleteFunc(slices.Clone(p.Objects), func(o plan.Object) bool { return !strings.Contains(o.ID, components.MetalLBNamespace) })
 	for _, o := range slices.Concat(p.Manifests, pools) {
 		if o.Action == node.Delete {
 			removed = append(removed, o.ID)
@@ -146,9 +146,9 @@ func (r *Apply) beginRecord(ctx context.Context) error {
 // command returns the name under which the run is recorded.
 func (r *Apply) command() string {
 	switch {
-	case r.options.TakeBack:
+	case r.options.Rollback:
 		return "rollback"
-	case r.fleet.Here != "":
+	case r.fleet.LocalNode != "":
 		return "init"
 	}
 	return "apply"

@@ -36,12 +36,12 @@ func (r *Apply) compareInterim(ctx context.Context, interim *components.Input, l
 			return desired.CompareAll(ctx, f, r.desired)
 		}),
 		roll.ControlPlaneSteps(machines, nil, func(m *fleet.Machine) string {
-			if r.desired.HoldsBalancer(m.Node) {
+			if r.desired.RunsBalancer(m.Node) {
 				return "its load balancer forgets " + fleet.NodeNames(leaving) + " and restarts"
 			}
 			return "its settings forget " + fleet.NodeNames(leaving)
 		}),
 		install.ObjectsStep(f, r.desired),
-		roll.WorkerSteps(machines, func(m *fleet.Machine) bool { return r.desired.HoldsBalancer(m.Node) }),
+		roll.WorkerSteps(machines, func(m *fleet.Machine) bool { return r.desired.RunsBalancer(m.Node) }),
 	), nil
 }

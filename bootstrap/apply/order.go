@@ -74,9 +74,9 @@ func (r *Apply) machineSteps(ctx context.Context, in *components.Input, register
 	if err != nil {
 		return nil, err
 	}
-	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string { return install.Disturbs(m.Changes) })
+	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string { return install.DescribeRestarts(m.Changes) })
 	workers := roll.WorkerSteps(changed, func(m *fleet.Machine) bool {
-		return install.Disruptive(m.Changes) && (registered[m.Node.Name] || registered == nil && m.Facts.Cluster != "")
+		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || registered == nil && m.Facts.Cluster != "")
 	})
 	var outage []plan.Step
 	if r.down != nil { // the control planes start before anything else

@@ -19,7 +19,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
-	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -38,7 +37,7 @@ func serving(t *testing.T, others ...corev1.Node) *Apply {
 	for _, m := range f.Machines {
 		m.Facts.Cluster = f.Certs.ClusterID()
 	}
-	f.Machines[0].Facts.EtcdData = node.EtcdDataHere
+	f.Machines[0].Facts.EtcdData = node.EtcdDataPresent
 	fleettest.ServeNodes(t, f, append(others,
 		fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-1", "worker", "10.0.0.21"))...)
 	r.desired = desired.Input(f, r.members.Entries)
@@ -71,7 +70,7 @@ func checkOrder(t *testing.T, steps []plan.Step, want ...string) {
 }
 
 func restartKubelet() []node.Change {
-	return []node.Change{{ID: install.KubeletUnit, Action: node.Restart}}
+	return []node.Change{{ID: node.KubeletUnitID, Action: node.Restart}}
 }
 
 // TestThePlanShowsTheSnapshot: first, and once, where members change, or the version, or both.
@@ -127,7 +126,7 @@ func TestNewWorkersAreNotBatched(t *testing.T) {
 	f.Machines[1].Changes = restartKubelet()
 	for i := 2; i <= 6; i++ {
 		m := f.NewMachine(fleettest.Declare(fmt.Sprintf("w-%d", i), config.Worker, fmt.Sprintf("10.0.0.2%d", i)))
-		m.Changes = []node.Change{{ID: node.StaticPodID("haproxy"), Action: node.Create}, {ID: install.KubeletUnit, Action: node.Start}}
+		m.Changes = []node.Change{{ID: node.StaticPodID("haproxy"), Action: node.Create}, {ID: node.KubeletUnitID, Action: node.Start}}
 		if i <= 3 {
 			m.Facts.Cluster, m.Changes = f.Certs.ClusterID(), restartKubelet()
 		}

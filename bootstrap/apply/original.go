@@ -41,7 +41,7 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 	}
 	for _, m := range f.Machines {
 		if node.OriginalID(m.Facts.Cluster) == node.OriginalID(id) { // also of the original, or changed by an interrupted run
-			m.Left = m.Facts.Cluster
+			m.FormerClusterID = m.Facts.Cluster
 		}
 	}
 	if err := fleet.GuardOwners(f.Machines); err != nil {
@@ -50,10 +50,10 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 	if !agreed {
 		return ErrNotAgreed
 	}
-	return lock.Alone(ctx, f, node.ApplyVerb, func(ctx context.Context) error {
+	return lock.WithCluster(ctx, f, node.ApplyCommand, func(ctx context.Context) error {
 		replace := func(m *fleet.Machine, sink event.Sink) error {
-			err := m.Agent.ReplaceOriginal(ctx, sink)
-			m.Left = node.OriginalID(id)
+			err := m.Agent.AdoptOriginalID(ctx, sink)
+			m.FormerClusterID = node.OriginalID(id)
 			return err
 		}
 		if err := f.EachStage("identity", f.WithRole(config.Worker, config.LoadBalancer), replace); err != nil {

@@ -58,7 +58,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := r.compareCluster(ctx, p); err != nil {
 		return nil, err
 	}
-	if r.options.Looks {
+	if r.options.DryRun {
 		if text := lock.AtWork(ctx, f); text != "" {
 			fleet.Warn(f.Sink, text+": what it changes may be in this plan")
 		}
@@ -108,7 +108,7 @@ func (r *Apply) observe(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := lock.GuardFacts(f, r.options.Looks); err != nil {
+	if err := lock.GuardFacts(f, r.options.DryRun); err != nil {
 		return err
 	}
 	down := r.down != nil
@@ -118,7 +118,7 @@ func (r *Apply) observe(ctx context.Context) (err error) {
 	if err := r.guardVersion(); err != nil {
 		return err
 	}
-	if r.members = membership.NoChanges(f, entries); f.Here == "" && !r.takingOver {
+	if r.members = membership.NoChanges(f, entries); f.LocalNode == "" && !r.takingOver {
 		if r.members, err = membership.Compare(ctx, f, entries); err != nil {
 			return err
 		}

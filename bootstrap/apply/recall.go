@@ -20,7 +20,7 @@ import (
 func (r *Apply) recall(ctx context.Context) (unknown bool, err error) {
 	f := r.fleet
 	known, err := f.Dir.Nodes()
-	if err != nil || f.Bare() || known != nil && (f.Here != "" || r.history.log.HasState()) {
+	if err != nil || f.Bare() || known != nil && (f.LocalNode != "" || r.history.log.HasState()) {
 		return false, err
 	}
 	if err := recallApplied(ctx, f); err != nil {
@@ -46,13 +46,13 @@ func (r *Apply) recall(ctx context.Context) (unknown bool, err error) {
 
 // rememberRecalled adds those of found to the state directory that it does not know yet.
 func rememberRecalled(f *fleet.Fleet, known, found []config.Node) error {
-	left, err := f.Dir.Left()
+	left, err := f.Dir.RemovedNodes()
 	if err != nil {
 		return err
 	}
 	found = slices.DeleteFunc(found, func(n config.Node) bool {
 		return slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name }) ||
-			slices.ContainsFunc(left, func(l statedir.Left) bool { return l.Name == n.Name })
+			slices.ContainsFunc(left, func(l statedir.RemovedNode) bool { return l.Name == n.Name })
 	})
 	if len(found) == 0 && known != nil {
 		return nil
@@ -92,7 +92,7 @@ func (r *Apply) recallLate(ctx context.Context) error {
 // recallNodes are the nodes that the API or the machines themselves say are this cluster's. How a machine
 // is reached that the file no longer declares is not known there: it is taken to be as for the others.
 func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client, takingOver bool) ([]config.Node, error) {
-	list := client.MadeNodes
+	list := client.ManagedNodes
 	if takingOver { // all are Slipway's from now on, whoever made them
 		list = client.AllNodes
 	}

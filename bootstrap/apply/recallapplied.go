@@ -31,7 +31,7 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 			return fleet.NodeError(m.Node.Name, err)
 		}
 		was, err := manifested(files)
-		if m.Taken {
+		if m.FromKubeadm {
 			was.Plugin = journal.UnknownPlugin
 		}
 		if err == nil {

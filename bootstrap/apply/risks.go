@@ -24,7 +24,7 @@ const RestartRisk = "These control planes restart programs with another version 
 func (r *Apply) risks(p *plan.Plan) []string {
 	var leaving, replaced, dead, changing, images []string
 	for _, m := range r.removal.Gone {
-		if m.Left == "" { // the others have left before, and are only cleaned
+		if m.FormerClusterID == "" { // the others have left before, and are only cleaned
 			leaving = append(leaving, m.Node.Name)
 		} else if r.fleet.ReplacesOriginal {
 			replaced = append(replaced, m.Node.Name)
@@ -77,7 +77,7 @@ func apiRisks(r *Apply, p *plan.Plan) (risks []string) {
 	var retired []string
 	for _, o := range p.Objects {
 		weakens := func(w *unstructured.Unstructured) bool { return kube.ID(w) == o.ID }
-		if o.Action == node.Delete && !slices.ContainsFunc(components.Weakening(), weakens) {
+		if o.Action == node.Delete && !slices.ContainsFunc(components.InsecureObjects(), weakens) {
 			retired = append(retired, o.ID)
 		}
 	}

@@ -15,7 +15,7 @@ func TestRisks(t *testing.T) {
 	member := func(name string, role config.Role) config.Node { return config.Node{Name: name, Role: role} }
 	cluster := &config.Cluster{Nodes: []config.Node{member("cp-1", config.ControlPlane), member("cp-2", config.ControlPlane), member("w-1", config.Worker)}}
 	cleaned := &fleet.Machine{Node: member("w-2", config.Worker)}
-	cleaned.Left = "c1"
+	cleaned.FormerClusterID = "c1"
 	for name, c := range map[string]struct {
 		gone []*fleet.Machine
 		plan plan.Plan

@@ -80,7 +80,7 @@ func replaces(p *plan.Plan, name string) bool {
 
 // guardRemoval refuses to remove a node while a new one is skipped: that may be meant to take its pods.
 func (r *Apply) guardRemoval(ctx context.Context) error {
-	if skipped := fleet.SkipLost(r.fleet); len(skipped) > 0 && slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Left == "" }) {
+	if skipped := fleet.SkipLost(r.fleet); len(skipped) > 0 && slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID == "" }) {
 		registered, err := fleet.Registered(ctx, r.fleet)
 		if err != nil {
 			return err
@@ -112,7 +112,7 @@ func (r *Apply) neededFor(p *plan.Plan, n config.Node) string {
 		return "control planes would join or leave"
 	}
 	for _, m := range r.fleet.WithRole(config.ControlPlane, config.LoadBalancer) {
-		if install.Disruptive(m.Changes) {
+		if install.NeedsRollout(m.Changes) {
 			return m.Node.Name + " would restart meanwhile"
 		}
 	}

@@ -17,7 +17,7 @@ func (r *Apply) aim(was string) ([]config.Objection, error) {
 	if _, err := r.fleet.Dir.Get(journal.VersionChangeFile, &j); err != nil {
 		return nil, err
 	}
-	if r.options.TakeBack {
+	if r.options.Rollback {
 		return nil, r.takeBack(&j, was)
 	}
 	now := r.fleet.Cluster.Kubernetes
@@ -35,7 +35,7 @@ func (r *Apply) aim(was string) ([]config.Objection, error) {
 	case r.options.TakeOver && kubeversion.SameMinor(was, now): // was may be from a takeover that never began: guardVersion decides
 		r.change = &journal.VersionChange{From: was, To: now}
 	default:
-		if at.Detail = preflight.Hop(was, now); at.Detail == "" {
+		if at.Detail = preflight.UpgradeObstacle(was, now); at.Detail == "" {
 			r.change = &journal.VersionChange{From: was, To: now}
 		}
 	}
@@ -52,7 +52,7 @@ func (r *Apply) guardVersion() error {
 	minor, _ := known.Find(r.fleet.Cluster.Kubernetes)
 	switch {
 	case r.options.TakeOver && r.change != nil && !(r.takingOver && takeover.Starting(r.fleet)) && kubeversion.Older(r.change.To, r.change.From):
-		at.Summary, at.Detail = "Changed version", preflight.Hop(r.change.From, r.change.To)
+		at.Summary, at.Detail = "Changed version", preflight.UpgradeObstacle(r.change.From, r.change.To)
 	case r.takingOver && r.change != nil && !takeover.Starting(r.fleet) && !kubeversion.SameMinor(r.change.From, r.change.To):
 		at.Summary = "Changed version"
 		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. Upgrade afterwards.", r.change.From)

@@ -40,7 +40,7 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newApply(t)
-			r.fleet.Cluster.Kubernetes, r.options.TakeBack = test.now, test.takeBack
+			r.fleet.Cluster.Kubernetes, r.options.Rollback = test.now, test.takeBack
 			if err := r.fleet.Dir.Put(journal.VersionChangeFile, test.journal); err != nil {
 				t.Fatal(err)
 			}
@@ -91,7 +91,7 @@ func TestGuardVersion(t *testing.T) {
 			r := newApply(t)
 			r.fleet.Cluster.Kubernetes, r.options.TakeOver, r.takingOver = test.now, true, test.takingOver
 			for _, m := range r.fleet.Machines {
-				m.Facts.Cluster, m.Taken = "", test.takingOver
+				m.Facts.Cluster, m.FromKubeadm = "", test.takingOver
 			}
 			if test.begun {
 				r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
@@ -113,7 +113,7 @@ func TestEndOfLifeGetsNoNewCluster(t *testing.T) {
 			r := newApply(t)
 			r.fleet.Cluster.Kubernetes = minor.Newest
 			for _, m := range r.fleet.Machines {
-				m.Facts.Cluster, m.Taken = "", exists
+				m.Facts.Cluster, m.FromKubeadm = "", exists
 			}
 			if err := r.guardVersion(); (err != nil) != (minor.EndOfLife && !exists) {
 				t.Errorf("%+v, the cluster exists: %t: %v", minor, exists, err)

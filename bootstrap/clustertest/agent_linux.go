@@ -131,10 +131,10 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 		answer = []string{}
 	case "yield": // the endpoint answers while any balancer runs
 	case "etcd-origin":
-		answer = node.EtcdOrigin{ID: m.data.origin, Member: m.data != etcdData{}, Running: m.has("etcd")}
+		answer = node.EtcdOrigin{ID: m.data.origin, HasData: m.data != etcdData{}, Running: m.has("etcd")}
 	case "etcd-check":
 		revision := m.data.revision()
-		answer = node.EtcdCheck{Data: m.data.member != 0, Revision: revision, Last: etcd.Entry{Term: 1, Index: uint64(revision)}}
+		answer = node.EtcdCheck{HasData: m.data.member != 0, Revision: revision, Last: etcd.LogPosition{Term: 1, Index: uint64(revision)}}
 	case "etcd-snapshot":
 		return s.w.snapshot(m.data.store)
 	default:
@@ -182,9 +182,9 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 	}()
 	switch verb {
 	case "claim":
-		return decode(in, func(c node.Claim) (node.Claimed, error) {
+		return decode(in, func(c node.ClaimRequest) (node.ClaimResult, error) {
 			claimed, err := lock.Claim(ctx, here, c)
-			if claimed.Kept {
+			if claimed.Granted {
 				m.touchOperation()
 			}
 			return claimed, err
@@ -192,9 +192,9 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 	case "release":
 		return decode(in, func(o node.Operation) (any, error) { return nil, lock.Release(ctx, here, o) })
 	case "record":
-		return nil, lock.KeepRecord(ctx, here, in)
+		return nil, lock.WriteRecord(ctx, here, in)
 	}
-	release, err := lock.Take(ctx, here)
+	release, err := lock.Acquire(ctx, here)
 	if err != nil {
 		return nil, err
 	}
@@ -223,25 +223,25 @@ func (s *session) change(ctx context.Context, verb string, env map[string]string
 	case "etcd-restore":
 		return nil, s.w.restoreData(m, in)
 	case "etcd-recover":
-		return decode(in, func(r node.EtcdRecovery) (any, error) { return nil, s.w.recoverData(m, r) })
+		return decode(in, func(r node.EtcdRecoverRequest) (any, error) { return nil, s.w.recoverData(m, r) })
 	}
 	return nil, s.w.unknown(verb)
 }
 
-func (m *machine) halt(h node.Halt) (any, error) {
+func (m *machine) halt(h node.StopRequest) (any, error) {
 	for _, pod := range h.Pods {
 		m.stopPod(pod)
 	}
-	if h.Kubelet {
+	if h.StopKubelet {
 		delete(m.resources, node.KubeletUnitID)
 		delete(m.programs, "kubelet")
-	} else if h.Afresh {
+	} else if h.RestartKubelet {
 		m.startKubelet()
 	}
 	return nil, nil
 }
 
-func (m *machine) clean(c node.Cleaning) (any, error) {
+func (m *machine) clean(c node.CleanRequest) (any, error) {
 	if !c.Purge {
 		m.replaceData(etcdData{})
 	}
@@ -251,7 +251,7 @@ func (m *machine) clean(c node.Cleaning) (any, error) {
 	return nil, rmtree.RemoveAll(m.Path(layout.Home))
 }
 
-func (m *machine) await(a node.Await) (found node.Awaited, _ error) {
+func (m *machine) await(a node.WaitRequest) (found node.WaitResult, _ error) {
 	for name, inputs := range a.Pods {
 		if !m.works(name) || m.programs[name].settings[components.InputsAnnotation] != inputs {
 			found.Missing = append(found.Missing, name+" does not run as wanted")
@@ -260,16 +260,16 @@ func (m *machine) await(a node.Await) (found node.Awaited, _ error) {
 	return found, nil
 }
 
-func (m *machine) observe(ask node.Ask) (seen node.Observation, err error) {
+func (m *machine) observe(ask node.FactsRequest) (seen node.Observation, err error) {
 	if seen.Facts, err = m.facts(ask); err == nil && m.last != nil && len(m.diff(*m.last)) == 0 {
-		seen.Settled, err = m.last.Digest()
+		seen.InSyncDigest, err = m.last.Digest()
 	}
 	return seen, err
 }
 
 var clientCertificate = regexp.MustCompile(`client-certificate-data: (.*)`)
 
-func (m *machine) facts(ask node.Ask) (node.Facts, error) {
+func (m *machine) facts(ask node.FactsRequest) (node.Facts, error) {
 	f := node.Facts{
 		Time: time.Now(), Hostname: m.name, MachineID: m.name, Arch: "amd64", Systemd: true, Cgroup: 2, CPUs: 2, MemoryBytes: 4 << 30,
 		Addresses: map[string]string{m.address: "eth0"}, MTU: map[string]int{"eth0": 1500}, Resolvers: []string{"192.0.2.53"},
@@ -292,6 +292,6 @@ func (m *machine) facts(ask node.Ask) (node.Facts, error) {
 			f.Certificates[name] = block.Bytes
 		}
 	}
-	f.Operation, err = lock.Operation(m.Machine)
+	f.Operation, err = lock.ReadOperation(m.Machine)
 	return f, err
 }

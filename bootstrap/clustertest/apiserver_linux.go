@@ -20,7 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
@@ -31,7 +31,7 @@ type apiServer struct {
 }
 
 const (
-	lockKey   = "leases/kube-system/" + components.TurnName
+	lockKey   = "leases/kube-system/" + layout.OperationLease
 	serviceIP = "10.96.0.99" // of every Service that asks for an address
 )
 

@@ -69,7 +69,7 @@ func (f file) apply(t *testing.T, w *World) Command {
 
 func (f file) rollback(t *testing.T, w *World) Command {
 	return f.command(t, w, "rollback", func(ctx context.Context, f *fleet.Fleet) error {
-		return planAndRun(ctx, f, apply.Options{TakeBack: true})
+		return planAndRun(ctx, f, apply.Options{Rollback: true})
 	})
 }
 
@@ -90,7 +90,7 @@ func (f file) applyAsPlanned(t *testing.T, w *World) *Process {
 	t.Helper()
 	var shown, run []string
 	succeed(t, w, f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := apply.New(f, apply.Options{Manifests: true, SkipSilent: true, Looks: true}).Plan(ctx)
+		p, err := apply.New(f, apply.Options{Manifests: true, SkipSilent: true, DryRun: true}).Plan(ctx)
 		if err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (f file) applyAsPlanned(t *testing.T, w *World) *Process {
 // plan fails if anything is left to do.
 func (f file) plan(t *testing.T, w *World) Command {
 	return f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := apply.New(f, apply.Options{Manifests: true, Looks: true}).Plan(ctx)
+		p, err := apply.New(f, apply.Options{Manifests: true, DryRun: true}).Plan(ctx)
 		if err != nil {
 			return err
 		}

@@ -39,16 +39,16 @@ func (d etcdData) revision() int64 {
 // wantedMark returns the path of the mark without which m's etcd does not start.
 func (m *machine) wantedMark() string {
 	p := m.programs["etcd"]
-	return components.MemberMark(p.settings["--initial-cluster-token"], m.name).Path
+	return components.EtcdMarkFile(p.settings["--initial-cluster-token"], m.name).Path
 }
 
 // dataState models etcddata.State.
-func (m *machine) dataState() node.EtcdData {
+func (m *machine) dataState() node.EtcdDataState {
 	switch ours := m.marks[m.data.mark]; {
 	case m.data.member != 0 && len(m.marks) > 0 && !ours:
-		return node.EtcdDataOther
+		return node.EtcdDataForeign
 	case m.data.member != 0:
-		return node.EtcdDataHere
+		return node.EtcdDataPresent
 	case len(m.marks) == 0 || ours:
 		return node.NoEtcdData
 	case slices.ContainsFunc(m.aside, func(d etcdData) bool { return m.marks[d.mark] }):
@@ -69,7 +69,7 @@ var errEtcdRuns = errors.New("etcd runs: its data cannot be exchanged under it")
 
 // restoreData models etcddata.Restore. in is the request, followed by the snapshot.
 func (w *World) restoreData(m *machine, in []byte) error {
-	var r node.EtcdRestore
+	var r node.EtcdRestoreRequest
 	decoder := json.NewDecoder(bytes.NewReader(in))
 	if err := decoder.Decode(&r); err != nil || m.data.origin == r.ID {
 		return err
@@ -84,7 +84,7 @@ func (w *World) restoreData(m *machine, in []byte) error {
 	}
 	s, c := &store{taken.revision + r.Revision, taken.objects}, w.clusters[r.Token]
 	if c == nil {
-		c = w.newCluster(r.Token, r.Initial, s)
+		c = w.newCluster(r.Token, r.InitialCluster, s)
 	}
 	if c.store.revision != s.revision {
 		w.violate("%s is restored at revision %d, and the other members are at %d", m.name, s.revision, c.store.revision)
@@ -94,7 +94,7 @@ func (w *World) restoreData(m *machine, in []byte) error {
 }
 
 // recoverData models etcddata.Recover.
-func (w *World) recoverData(m *machine, r node.EtcdRecovery) error {
+func (w *World) recoverData(m *machine, r node.EtcdRecoverRequest) error {
 	switch {
 	case r.Abandon || m.data.origin == r.ID:
 		return nil

@@ -129,7 +129,7 @@ func (w *World) holdsLock(p *Process) bool {
 	held := w.live() != nil && p.is(holder(w.live().store.objects[lockKey]))
 	members := 0
 	for _, m := range w.machines {
-		o, err := lock.Operation(m.Machine)
+		o, err := lock.ReadOperation(m.Machine)
 		w.assert(err)
 		if o != nil && !m.off {
 			if !p.is(o.Operator) {

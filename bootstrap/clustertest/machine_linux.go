@@ -83,8 +83,8 @@ func (m *machine) file(name string) []byte {
 
 // diff models converge.Diff.
 func (m *machine) diff(s node.State) (changes []node.Change) {
-	if m.partial && !s.Part {
-		changes = append(changes, node.Change{ID: node.Unfinished, Action: node.Update})
+	if m.partial && !s.Partial {
+		changes = append(changes, node.Change{ID: node.UnfinishedID, Action: node.Update})
 	}
 	wanted, changed := map[node.ResourceID]bool{}, map[node.ResourceID]bool{}
 	for _, r := range s.Resources {
@@ -107,7 +107,7 @@ func (m *machine) diff(s node.State) (changes []node.Change) {
 		changes = append(changes, node.Change{ID: id, Action: action})
 	}
 	for id := range m.resources {
-		if !wanted[id] && !s.Part && !slices.Contains(s.Spared, id) {
+		if !wanted[id] && !s.Partial && !slices.Contains(s.Spared, id) {
 			changes = append(changes, node.Change{ID: id, Action: node.Delete})
 		}
 	}
@@ -148,7 +148,7 @@ func (m *machine) converge(s node.State) error {
 			delete(m.programs, id.StaticPod())
 		}
 	}
-	if m.partial = s.Part; !s.Part {
+	if m.partial = s.Partial; !s.Partial {
 		m.last = &s
 	}
 	if inv.Cluster != "" {

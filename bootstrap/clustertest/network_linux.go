@@ -43,7 +43,7 @@ func (c connector) Host(ctx context.Context, n config.Node) (host.Host, error) {
 }
 
 func (c connector) API(a kube.Access) (*kube.Client, error) {
-	return kube.ConnectBy(&rest.Config{Host: a.Server, QPS: -1, Transport: apiServer{c.Process, c.w.at(a.Server)}})
+	return kube.ConnectWithConfig(&rest.Config{Host: a.Server, QPS: -1, Transport: apiServer{c.Process, c.w.at(a.Server)}})
 }
 
 func (c connector) Etcd(a etcd.Access) (*etcd.Client, error) {

@@ -83,7 +83,7 @@ func (w *World) Run(c Command, fault Fault) *Process {
 	w.mu.Unlock()
 	f, err := fleet.Open(c.Cluster, event.SinkFunc(p.notePlanStep), fleet.Options{Connector: connector{p}, Timeout: 20 * time.Second})
 	if p.Err = err; err == nil {
-		f.Binary = agent.Known(strings.Repeat("0", 64))
+		f.Binary = agent.BinaryFromDigest(strings.Repeat("0", 64))
 		p.Err = c.Do(ctx, f)
 		f.Close()
 	}

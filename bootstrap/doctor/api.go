@@ -64,7 +64,7 @@ func (x *Examination) readUsage(ctx context.Context) error {
 	}
 	v, err := version.ParseGeneric(text)
 	if err == nil {
-		x.Usage, err = x.api.Usage(ctx, fmt.Sprintf("%d.%d.0", v.Major(), v.Minor()+1))
+		x.Usage, err = x.api.FetchMetrics(ctx, fmt.Sprintf("%d.%d.0", v.Major(), v.Minor()+1))
 	}
 	return err
 }
@@ -81,7 +81,7 @@ func borrowAdmin(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
 		if err != nil || len(config.AuthInfos) == 0 {
 			return nil, errors.New(layout.AdminConf + " is missing or damaged")
 		}
-		a := kube.Access{Server: fleet.ApiURL(m.Node.Address), Dial: m.Host.Dial}
+		a := kube.Access{Server: fleet.APIURL(m.Node.Address), Dial: m.Host.Dial}
 		for _, c := range config.Clusters {
 			a.CA = c.CertificateAuthorityData
 		}

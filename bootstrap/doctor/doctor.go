@@ -21,7 +21,7 @@ import (
 // timeout limits the wait for a machine or for the API.
 const timeout = 30 * time.Second
 
-// Examination is the evidence collected from a cluster, with the connections that [Examination.Pack] needs. It does
+// Examination is the evidence collected from a cluster, with the connections that [Examination.BuildSupportBundle] needs. It does
 // not own those connections: they must stay open while it is used.
 type Examination struct {
 	diagnose.Evidence
@@ -30,12 +30,12 @@ type Examination struct {
 	mu    sync.Mutex           // guards what is collected in parallel
 }
 
-// Fleet collects evidence from the machines of f and from the cluster's API, and runs the checks of "slipway
+// ExamineCluster collects evidence from the machines of f and from the cluster's API, and runs the checks of "slipway
 // status". explained is the object that the user asked about; the zero value means the whole cluster. What cannot be
 // reached is recorded in the evidence. The only error is that of ctx.
-func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
+func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
 	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: "slipway apply"}, hosts: map[string]host.Host{}}
-	if f.Here != "" {
+	if f.LocalNode != "" {
 		x.Repair = "slipway join or slipway init on the machine, as it was made"
 		x.skip("other machines", errors.New("run slipway doctor there"))
 	}
@@ -65,16 +65,16 @@ func Fleet(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Exa
 	return x.followUp(ctx, explained)
 }
 
-// Kubeconfig collects evidence from any cluster through its API alone, with the credentials of a kubeconfig file. It
-// returns an error if the file is unusable or ctx ends. See [Fleet] for explained.
-func Kubeconfig(ctx context.Context, file string, explained diagnose.Object) (*Examination, error) {
-	client, err := kube.ConnectAs(file)
+// ExamineAPI collects evidence from any cluster through its API alone, with the credentials of a kubeconfig file. It
+// returns an error if the file is unusable or ctx ends. See [ExamineCluster] for explained.
+func ExamineAPI(ctx context.Context, file string, explained diagnose.Object) (*Examination, error) {
+	client, err := kube.ConnectWithKubeconfig(file)
 	if err != nil {
 		return nil, fleet.FlagErrorf("kubeconfig", "%w", err)
 	}
 	x := &Examination{Evidence: diagnose.Evidence{Name: "the cluster"}}
 	x.skip("machines, DNS and paths between pods", errors.New("a kubeconfig gives no access to machines"))
-	x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) }, nil)
+	x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.CheckReady(ctx) }, nil)
 	return x.followUp(ctx, explained)
 }
 
@@ -90,7 +90,7 @@ func (x *Examination) skip(what string, why error) {
 func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	machines := slices.DeleteFunc(slices.Clone(f.Machines), (*fleet.Machine).Elsewhere)
+	machines := slices.DeleteFunc(slices.Clone(f.Machines), (*fleet.Machine).IsRemote)
 	x.Machines = make([]diagnose.Machine, len(machines))
 	var all sync.WaitGroup
 	for i, m := range machines {
@@ -106,7 +106,7 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 		all.Go(func() {
 			defer exit.OnPanic()
 			var err error
-			if seen.Vitals, err = m.Agent.Vitals(ctx, f.Cluster.VolumesOn(m.Node)); err != nil {
+			if seen.Vitals, err = m.Agent.Vitals(ctx, f.Cluster.VolumesDir(m.Node)); err != nil {
 				seen.Unreached = err.Error()
 			}
 		})
@@ -119,7 +119,7 @@ func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error 
 	ctx, cancel := context.WithTimeout(ctx, timeout/3)
 	defer cancel()
 	client, err := f.AnyAPI(ctx)
-	if err != nil || f.Here != "" { // the first is a finding; in the second case there is no file to compare with
+	if err != nil || f.LocalNode != "" { // the first is a finding; in the second case there is no file to compare with
 		return nil
 	}
 	if err := f.OpenBundle(); err != nil {

@@ -14,10 +14,10 @@ import (
 	"github.com/slipway/slipway/internal/node/vitals"
 )
 
-// Here collects evidence from the machine that it runs on, which Slipway or kubeadm made a node. On a control plane
-// it also reads the API. It needs root. See [Fleet] for explained.
-func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) {
-	v := vitals.Take(ctx, machine.Machine{}, "")
+// ExamineLocalNode collects evidence from the machine that it runs on, which Slipway or kubeadm made a node. On a control plane
+// it also reads the API. It needs root. See [ExamineCluster] for explained.
+func ExamineLocalNode(ctx context.Context, explained diagnose.Object) (*Examination, error) {
+	v := vitals.Collect(ctx, machine.Machine{}, "")
 	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}
 	x.Name, x.Machines = v.Name, []diagnose.Machine{{Name: v.Name, Vitals: v}}
 	x.Repair = "slipway apply, or slipway join if the machine has joined by hand"
@@ -28,10 +28,10 @@ func Here(ctx context.Context, explained diagnose.Object) (*Examination, error) 
 		x.Machines[0].Role = config.LoadBalancer
 	}
 	x.skip("other machines, DNS and paths between pods", errors.New("they need the cluster file"))
-	if client, err := kube.ConnectAs(layout.AdminConf); err != nil {
+	if client, err := kube.ConnectWithKubeconfig(layout.AdminConf); err != nil {
 		x.skip("the cluster's objects", err)
 	} else {
-		x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.Ready(ctx) }, nil)
+		x.readAPI(ctx, func(ctx context.Context) (*kube.Client, error) { return client, client.CheckReady(ctx) }, nil)
 	}
 	return x.followUp(ctx, explained)
 }

@@ -36,9 +36,9 @@ func machineFiles() map[string]string {
 	}
 }
 
-// Pack returns a support bundle: a tar.gz with the findings, the cluster's objects, system logs that it reads from
+// BuildSupportBundle returns a support bundle: a tar.gz with the findings, the cluster's objects, system logs that it reads from
 // the machines, and Slipway's version. It reads the cluster's Secrets to redact their values from every file.
-func (x *Examination) Pack(ctx context.Context, version string) ([]byte, error) {
+func (x *Examination) BuildSupportBundle(ctx context.Context, version string) ([]byte, error) {
 	secrets, err := x.secrets(ctx)
 	x.skip("the support bundle against the cluster's Secrets", err)
 	filter, e := redact.New(secrets), x.Evidence
@@ -82,7 +82,7 @@ func (x *Examination) readMachines(ctx context.Context, filter *redact.Filter) m
 				defer exit.OnPanic()
 				ctx, cancel := context.WithTimeout(ctx, timeout)
 				defer cancel()
-				var said host.Answer
+				var said host.LimitedBuffer
 				err := h.Run(ctx, host.Command{Args: []string{"sh", "-c", script}, Stdout: &said, Root: true})
 				text := string(said.Bytes())
 				if err != nil {

@@ -47,7 +47,7 @@ func (d *drilling) updateCanary(ctx context.Context, e event.Event) {
 		defer exit.OnPanic()
 		client, err := d.fleet.AnyAPI(ctx)
 		if err == nil {
-			err = traffic.UseImage(ctx, client.Typed, image)
+			err = traffic.SetCanaryImage(ctx, client.Typed, image)
 		}
 		if err != nil {
 			d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: "the canary keeps its old image, and may not start again on upgraded nodes: " + err.Error()})
@@ -64,11 +64,11 @@ func (d *drilling) avoidedNodes() []string {
 }
 
 // ways lists how to reach the canary's Service: through every node that runs kube-proxy.
-func (d *drilling) ways() []traffic.Way {
-	var out []traffic.Way
+func (d *drilling) ways() []traffic.Route {
+	var out []traffic.Route
 	for _, c := range d.connections {
 		if c.m.Node.Role != config.LoadBalancer {
-			out = append(out, traffic.Way{Node: c.m.Node.Name, Dial: c.Dial, Open: c.Open})
+			out = append(out, traffic.Route{Node: c.m.Node.Name, Dial: c.Dial, CheckNode: c.Open})
 		}
 	}
 	return slices.Clip(out)

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// DiskFullFor is the default for how long [DiskFull] keeps the disk full after etcd has stopped.
-	DiskFullFor = 20 * time.Second
+	// DefaultDiskFullDuration is the default for how long [DiskFull] keeps the disk full after etcd has stopped.
+	DefaultDiskFullDuration = 20 * time.Second
 	// maxFill is the most that a drill writes, in bytes. A larger disk is seldom etcd's alone, and takes long to fill.
 	maxFill = 64 << 30
 	// writeWeight makes each write larger, in bytes: etcd allocates space ahead, and with small writes it would need more only after minutes.
@@ -57,7 +57,7 @@ func chooseDisk(ctx context.Context, d *drilling) error {
 
 // guardDisk refuses a disk that is not only etcd's, or too large to fill.
 func guardDisk(ctx context.Context, m *fleet.Machine) error {
-	disk, err := m.Agent.Disk(ctx)
+	disk, err := m.Agent.EtcdDisk(ctx)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func guardDisk(ctx context.Context, m *fleet.Machine) error {
 		return fleet.Unfit(m.Node.Name, fmt.Sprintf(what, args...), "mount a file system there that is only etcd's, up to 64 GiB")
 	}
 	switch {
-	case !disk.Own:
+	case !disk.Dedicated:
 		return refuse("%s is on a file system with other things, which would suffer, too", layout.Etcd)
 	case disk.Free > maxFill:
 		return refuse("%s has %d GiB free, which is more than a drill fills", layout.Etcd, disk.Free>>30)
@@ -76,15 +76,15 @@ func guardDisk(ctx context.Context, m *fleet.Machine) error {
 func fillDisk(ctx context.Context, d *drilling) error {
 	err := d.fleet.EachStage("fill", d.victims, func(m *fleet.Machine, _ event.Sink) error {
 		// If this program is killed, the machine frees the space by itself: always later than mendVictims would.
-		return m.Agent.Fill(ctx, node.Fill{For: fullWithin + d.For + 2*time.Minute})
+		return m.Agent.FillEtcdDisk(ctx, node.FillRequest{For: fullWithin + d.Duration + 2*time.Minute})
 	})
 	if err != nil {
 		return err
 	}
-	d.rec.Broke("the disk of etcd's data was filled", false, fleet.Names(d.victims)...)
+	d.rec.RecordFault("the disk of etcd's data was filled", false, fleet.Names(d.victims)...)
 	err = d.waitUntilFull(ctx)
 	if err == nil {
-		err = passTime(ctx, d.fleet, "full", d.For)
+		err = passTime(ctx, d.fleet, "full", d.Duration)
 	}
 	return d.mendVictims(ctx, "empty", err)
 }

@@ -27,10 +27,10 @@ import (
 type Options struct {
 	Rate     float64       // API requests per second
 	PollRate float64       // polls of the canary's Service, per second and node
-	Calm     time.Duration // how long traffic runs undisturbed before and after the scenario
+	Baseline time.Duration // how long traffic runs undisturbed before and after the scenario
 
-	Node string        // the machine to break, if the drill offers a choice; "" lets the drill choose
-	For  time.Duration // how long the fault lasts; for EtcdRestore, how long clients write after the snapshot
+	Node     string        // the machine to break, if the drill offers a choice; "" lets the drill choose
+	Duration time.Duration // how long the fault lasts; for EtcdRestore, how long clients write after the snapshot
 }
 
 // Upgrade upgrades the cluster to the declared Kubernetes version while test traffic runs, and reports what clients
@@ -103,7 +103,7 @@ func guardTarget(f *fleet.Fleet) error {
 			last.To)
 	case !last.Unfinished() && was.Kubernetes == to:
 		return nothingToUpgrade(to)
-	case !last.Unfinished() && was.Kubernetes != "" && preflight.Hop(was.Kubernetes, to) != "":
+	case !last.Unfinished() && was.Kubernetes != "" && preflight.UpgradeObstacle(was.Kubernetes, to) != "":
 		return fleet.FlagErrorf("to", "the cluster runs %s, and goes up one minor version at a time and never back: from there it cannot go to %s",
 			was.Kubernetes, to)
 	}

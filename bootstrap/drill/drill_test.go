@@ -147,7 +147,7 @@ func TestAddressHolders(t *testing.T) {
 	h.report("cp-2", false)
 	var got []string
 	for _, c := range h.rec.Report(report.Report{}).Changes {
-		got = append(got, c.Is)
+		got = append(got, c.Value)
 	}
 	if s := strings.Join(got, "|"); s != "|cp-1|cp-1, cp-2|cp-2|" {
 		t.Errorf("%q", s)

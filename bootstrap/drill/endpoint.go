@@ -16,7 +16,7 @@ import (
 
 // findEndpoint finds the endpoint that the cluster's clients use, and from where to reach it: from this machine if possible, else from a worker.
 func (d *drilling) findEndpoint(ctx context.Context, about *report.Report) error {
-	server := (&components.Input{Cluster: d.fleet.Cluster, Certs: d.fleet.Certs}).AdminServer()
+	server := (&components.Input{Cluster: d.fleet.Cluster, Certs: d.fleet.Certs}).AdminServerURL()
 	inside := false
 	if lb := d.fleet.Cluster.LoadBalancer; lb.Kind == config.NodeLocal && d.fleet.Cluster.Endpoint.Port() == 0 {
 		server, inside = fmt.Sprintf("https://127.0.0.1:%d", lb.Port), true // only the nodes themselves reach it
@@ -25,8 +25,8 @@ func (d *drilling) findEndpoint(ctx context.Context, about *report.Report) error
 	if err != nil {
 		return err
 	}
-	admin := d.fleet.Certs.Shared(pki.Admin)
-	d.access = traffic.Access{Server: server, CA: d.fleet.Certs.CA(pki.Kubernetes).Cert, Cert: admin.Cert, Key: admin.Key, Dial: traffic.Dialer()}
+	admin := d.fleet.Certs.SharedLeaf(pki.Admin)
+	d.access = traffic.Access{Server: server, CA: d.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: admin.Cert, Key: admin.Key, Dial: traffic.Dialer()}
 	about.Endpoint, about.Via, about.Rate, about.PollRate, about.Cluster = at.Host, "this machine", d.Rate, d.PollRate, d.fleet.Cluster.Name
 	if !inside && connects(ctx, d.access, at.Host) == nil {
 		return nil

@@ -49,7 +49,7 @@ func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s
 		defer cancel()
 		err = errors.Join(err, mend(late, f))
 	}()
-	err = lock.Alone(ctx, f, "drill "+name, func(ctx context.Context) (err error) {
+	err = lock.WithCluster(ctx, f, "drill "+name, func(ctx context.Context) (err error) {
 		rep, err = underLoad(ctx, f, o, report.Report{Drill: name}, s)
 		return err
 	})
@@ -58,7 +58,7 @@ func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s
 
 // mend undoes what drills do to control planes. It does nothing on healthy ones.
 func mend(ctx context.Context, f *fleet.Fleet) error {
-	return f.EachStage("mend", f.ControlPlanes(), func(m *fleet.Machine, _ event.Sink) error { return m.Agent.Mend(ctx) })
+	return f.EachStage("mend", f.ControlPlanes(), func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(ctx) })
 }
 
 // etcdLeader finds the machine whose etcd member is the leader.
@@ -82,8 +82,8 @@ func etcdLeader(ctx context.Context, f *fleet.Fleet) (*fleet.Machine, error) {
 // scenario so far: it is returned after mending.
 func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) error {
 	after := context.WithoutCancel(ctx)
-	mended := d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.Mend(after) })
-	d.rec.Mended()
+	mended := d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(after) })
+	d.rec.RecordReverted()
 	if err := errors.Join(fault, mended); err != nil {
 		return err
 	}
@@ -93,14 +93,14 @@ func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) e
 // waitHealthy waits until these machines are healthy and their nodes Ready, and notes it in the report.
 func (d *drilling) waitHealthy(ctx context.Context, machines []*fleet.Machine) error {
 	err := d.fleet.EachStage("come back", machines, func(m *fleet.Machine, sink event.Sink) error {
-		ctx, cancel := d.fleet.Within(ctx)
+		ctx, cancel := d.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, append(m.ReadyConditions(), wait.Condition{
 			Name: "the node is Ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.NodeReady(ctx) },
 		})...)
 	})
 	if err == nil {
-		d.rec.Whole()
+		d.rec.RecordRecovered()
 	}
 	return err
 }

@@ -20,22 +20,22 @@ func EtcdRestore(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report
 func restoreSnapshot(ctx context.Context, d *drilling) error {
 	// The member that gives the snapshot answers a linearizable read first: it has everything that was acknowledged until now.
 	kept := time.Now()
-	source := d.fleet.Beside(d.fleet.Sink)
+	source := d.fleet.Fork(d.fleet.Sink)
 	defer source.Disconnect()
 	taken, err := admin.Snapshot(ctx, source, admin.SnapshotOptions{})
 	if err != nil {
 		return err
 	}
-	if err := passTime(ctx, d.fleet, "write on", d.For); err != nil {
+	if err := passTime(ctx, d.fleet, "write on", d.Duration); err != nil {
 		return err
 	}
-	target := d.fleet.Beside(event.SinkFunc(func(e event.Event) {
+	target := d.fleet.Fork(event.SinkFunc(func(e event.Event) {
 		switch {
 		case e.Node != "" || e.Subject != "":
 		case e.Stage == "stop" && e.Kind == event.Started:
-			d.rec.Broke("etcd went back to a snapshot", false, fleet.Names(d.fleet.ControlPlanes())...)
+			d.rec.RecordFault("etcd went back to a snapshot", false, fleet.Names(d.fleet.ControlPlanes())...)
 		case e.Stage == "stop-etcd" && e.Kind == event.Done:
-			d.api.Rewind(kept) // no API server answers now
+			d.api.ExpectRestore(kept) // no API server answers now
 		}
 		d.fleet.Sink.Emit(e)
 	}))

@@ -18,8 +18,8 @@ func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report,
 		}
 		only := []*fleet.Machine{m}
 		err = d.fleet.EachStage("kill", only, func(m *fleet.Machine, _ event.Sink) error {
-			d.rec.Broke("etcd's leader was killed", false, m.Node.Name)
-			return m.Agent.Kill(ctx, "etcd")
+			d.rec.RecordFault("etcd's leader was killed", false, m.Node.Name)
+			return m.Agent.KillPrograms(ctx, "etcd")
 		})
 		if err != nil {
 			return err

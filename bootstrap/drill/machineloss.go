@@ -57,10 +57,10 @@ func chooseWorker(ctx context.Context, d *drilling) error {
 			return err
 		}
 	}
-	if kube.Condition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable || fleet.IsCopy(d.fleet) {
+	if kube.NodeCondition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable || fleet.IsCopy(d.fleet) {
 		return fleet.Unfit(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC", "a drill breaks only what is whole: slipway status tells what is wrong")
 	}
-	_, err = power.Status(ctx, d.victims[0].Node)
+	_, err = power.ReadStates(ctx, d.victims[0].Node)
 	return err
 }
 
@@ -73,34 +73,34 @@ func cutPower(ctx context.Context, d *drilling) error {
 	}
 	runs := func(onVictim bool) func(context.Context) error {
 		return func(ctx context.Context) error {
-			node, err := traffic.StatefulNode(ctx, client.Typed)
+			node, err := traffic.StatefulPodNode(ctx, client.Typed)
 			if err == nil && (node == d.Node) != onVictim {
 				err = errors.New("it is on " + node)
 			}
 			return err
 		}
 	}
-	if err := traffic.StartStateful(ctx, client.Typed, d.canary.image, d.Node); err != nil {
+	if err := traffic.CreateStatefulSet(ctx, client.Typed, d.canary.image, d.Node); err != nil {
 		return err
 	}
 	if err := d.await(ctx, "place", "the StatefulSet's pod runs here", runs(true)); err != nil {
 		return err
 	}
-	if err := traffic.FreeStateful(ctx, client.Typed); err != nil {
+	if err := traffic.UnpinStatefulSet(ctx, client.Typed); err != nil {
 		return err
 	}
-	d.rec.Broke("the power was cut", true, d.Node)
+	d.rec.RecordFault("the power was cut", true, d.Node)
 	if err = d.switchVictim(ctx, "power off", bmc.Off); err == nil {
 		if err = d.await(ctx, "move", "the StatefulSet's pod runs elsewhere", runs(false)); err == nil {
-			d.rec.Moved()
+			d.rec.RecordPodMoved()
 		}
 	}
-	d.rec.Mended()
+	d.rec.RecordReverted()
 	if err = errors.Join(err, d.switchVictim(context.WithoutCancel(ctx), "power on", bmc.On)); err != nil {
 		return err
 	}
 	if err = d.await(ctx, "come back", "the node is in service", func(ctx context.Context) error { return d.victimServes(ctx, client) }); err == nil {
-		d.rec.Whole()
+		d.rec.RecordRecovered()
 	}
 	return err
 }
@@ -114,7 +114,7 @@ func (d *drilling) victimServes(ctx context.Context, client *kube.Client) error 
 		return errors.New("it has not come back yet")
 	}
 	ways := d.ways()
-	return ways[slices.IndexFunc(ways, func(w traffic.Way) bool { return w.Node == d.Node })].Answers(ctx, d.canary.url)
+	return ways[slices.IndexFunc(ways, func(w traffic.Route) bool { return w.Node == d.Node })].Probe(ctx, d.canary.url)
 }
 
 func (d *drilling) switchVictim(ctx context.Context, stage string, to bmc.Power) error {
@@ -124,7 +124,7 @@ func (d *drilling) switchVictim(ctx context.Context, stage string, to bmc.Power)
 // await waits for one condition, in a stage of its own.
 func (d *drilling) await(ctx context.Context, stage, what string, test func(context.Context) error) error {
 	return d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
-		ctx, cancel := d.fleet.Within(ctx)
+		ctx, cancel := d.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: what, Node: m.Node.Name, Test: test})
 	})

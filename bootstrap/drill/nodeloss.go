@@ -17,8 +17,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// NodeLossFor is the default for how long [NodeLoss] keeps the node off the network.
-const NodeLossFor = time.Minute
+// DefaultNodeLossDuration is the default for how long [NodeLoss] keeps the node off the network.
+const DefaultNodeLossDuration = time.Minute
 
 // NodeLoss cuts a control plane off the network for o.For. Only the SSH connection that does this is kept.
 func NodeLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
@@ -39,7 +39,7 @@ func chooseNode(ctx context.Context, d *drilling) error {
 	}
 	var first *fleet.Machine
 	for _, m := range d.fleet.ControlPlanes() {
-		if m.Node.Name == via || d.fleet.Here == m.Node.Name {
+		if m.Node.Name == via || d.fleet.LocalNode == m.Node.Name {
 			continue
 		}
 		if m.Node.Name == d.Node {
@@ -51,7 +51,7 @@ func chooseNode(ctx context.Context, d *drilling) error {
 		}
 	}
 	for _, m := range d.fleet.ControlPlanes() {
-		if m.Node.Name != via && d.fleet.Here != m.Node.Name && d.hasEndpoint(ctx, m) {
+		if m.Node.Name != via && d.fleet.LocalNode != m.Node.Name && d.hasEndpoint(ctx, m) {
 			first = m
 		}
 	}
@@ -111,15 +111,15 @@ func cutOff(ctx context.Context, d *drilling) error {
 			return err
 		}
 		// If this program is killed, the machine rejoins the network by itself.
-		s := node.Sever{Peer: from, Port: port, For: d.For + 30*time.Second}
+		s := node.IsolateRequest{Peer: from, Port: port, For: d.Duration + 30*time.Second}
 		if d.fleet.Cluster.LoadBalancer.Kind == config.VIP {
 			s.Address = d.fleet.Cluster.Endpoint.Addr()
 		}
-		d.rec.Broke("it was cut off the network", true, m.Node.Name)
-		return m.Agent.Sever(ctx, s)
+		d.rec.RecordFault("it was cut off the network", true, m.Node.Name)
+		return m.Agent.Isolate(ctx, s)
 	})
 	if err == nil {
-		err = passTime(ctx, d.fleet, "away", d.For)
+		err = passTime(ctx, d.fleet, "away", d.Duration)
 	}
 	return d.mendVictims(ctx, "plug in", err)
 }

@@ -31,7 +31,7 @@ func (d *drilling) startWatching(ctx context.Context) {
 	})
 	d.watchers.Go(func() {
 		defer exit.OnPanic()
-		if err := traffic.FollowNodes(ctx, d.access, d.rec); err != nil {
+		if err := traffic.WatchNodes(ctx, d.access, d.rec); err != nil {
 			d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: "nodes are not followed: " + err.Error()})
 		}
 	})
@@ -66,7 +66,7 @@ func (d *drilling) followLeader(ctx context.Context) {
 		for range members {
 			leader, err := d.askLeader(ctx, members[0], asked, names)
 			if err == nil {
-				d.rec.Note(report.Leader, "", leader)
+				d.rec.RecordChange(report.Leader, "", leader)
 				break
 			}
 			members = append(members[1:], members[0])
@@ -128,7 +128,7 @@ func (h *holders) report(node string, has bool) {
 		}
 	}
 	slices.Sort(now)
-	h.rec.Note(report.Holder, "", strings.Join(now, ", "))
+	h.rec.RecordChange(report.VIPHolder, "", strings.Join(now, ", "))
 }
 
 // addressScript prints every second whether the machine has the address $0. It reads the kernel's table $1, because bare machines may lack

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/drill/report"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -27,7 +28,7 @@ func QuorumLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report,
 // chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its file: the lost members
 // join again by an apply, which would make those changes, too.
 func chooseMajority(ctx context.Context, d *drilling) error {
-	planner := d.fleet.Beside(d.fleet.Sink)
+	planner := d.fleet.Fork(d.fleet.Sink)
 	defer planner.Disconnect()
 	p, err := apply.New(planner, apply.Options{}).Plan(ctx)
 	if err != nil {
@@ -52,15 +53,15 @@ func chooseMajority(ctx context.Context, d *drilling) error {
 
 func loseQuorum(ctx context.Context, d *drilling) error {
 	kept := time.Now().Add(-survivorLag)
-	d.rec.Broke("etcd and its data were taken away", false, fleet.Names(d.victims)...)
+	d.rec.RecordFault("etcd and its data were taken away", false, fleet.Names(d.victims)...)
 	aside := "drill-" + kept.UTC().Format("20060102T150405Z")
 	// An interruption from here on would leave the cluster without quorum: recover it first.
 	after := context.WithoutCancel(ctx)
 	err := d.fleet.EachStage("take away", d.victims, func(m *fleet.Machine, sink event.Sink) error {
-		if err := m.Agent.Kill(after, "etcd"); err != nil {
+		if err := m.Agent.KillPrograms(after, "etcd"); err != nil {
 			return err
 		}
-		if err := m.Agent.Halt(after, node.Halt{Pods: []string{"etcd", fleet.APIServerPod}, Aside: aside, Grace: fleet.StopGrace}, sink); err != nil {
+		if err := m.Agent.StopStaticPods(after, node.StopRequest{Pods: []string{"etcd", layout.APIServer}, AsideDir: aside, Grace: fleet.StopGrace}, sink); err != nil {
 			return err
 		}
 		return admin.MoveDataAside(after, d.fleet, m, sink)
@@ -68,7 +69,7 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 	if err != nil {
 		return err
 	}
-	d.api.Rewind(kept) // no majority is left that could acknowledge writes
+	d.api.ExpectRestore(kept) // no majority is left that could acknowledge writes
 	if err := d.recoverEtcd(after); err != nil {
 		return err
 	}
@@ -80,7 +81,7 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 
 // recoverEtcd recovers etcd from a surviving member, as slipway etcd recover does.
 func (d *drilling) recoverEtcd(ctx context.Context) error {
-	f := d.fleet.Beside(d.fleet.Sink)
+	f := d.fleet.Fork(d.fleet.Sink)
 	defer f.Disconnect()
 	p, err := recovery.Plan(ctx, f, recovery.Options{})
 	if err != nil {
@@ -91,8 +92,8 @@ func (d *drilling) recoverEtcd(ctx context.Context) error {
 
 // rejoin lets the lost members join again, as slipway apply does.
 func (d *drilling) rejoin(ctx context.Context) error {
-	d.rec.Mended()
-	f := d.fleet.Beside(d.fleet.Sink)
+	d.rec.RecordReverted()
+	f := d.fleet.Fork(d.fleet.Sink)
 	defer f.Disconnect()
 	a := apply.New(f, apply.Options{})
 	p, err := a.Plan(ctx)

@@ -31,8 +31,8 @@ type drilling struct {
 	scenario    scenario
 	victims     []*fleet.Machine // machines that the scenario breaks
 	rec         *report.Recorder
-	connections []*connection // the drill's own, one for each machine, in the order of the file
-	api         *traffic.API  // writes to the cluster
+	connections []*connection    // the drill's own, one for each machine, in the order of the file
+	api         *traffic.APILoad // writes to the cluster
 	access      traffic.Access
 	canary      canary
 	objects     objects
@@ -69,7 +69,7 @@ func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Repo
 	defer stop()
 	watching, unwatch := context.WithCancel(context.WithoutCancel(ctx))
 	defer unwatch()
-	if err := d.api.Watch(watching); err != nil {
+	if err := d.api.StartWatch(watching); err != nil {
 		return nil, errors.Join(err, d.cleanUp(context.WithoutCancel(ctx)))
 	}
 	var requests sync.WaitGroup
@@ -103,7 +103,7 @@ func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Repo
 // prepare chooses the victims, lists the cluster's objects, and starts the canary in the drill's own namespace.
 func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 	return d.fleet.Stage("prepare", func(sink event.Sink) error {
-		ctx, cancel := d.fleet.Within(ctx)
+		ctx, cancel := d.fleet.WithTimeout(ctx)
 		defer cancel()
 		client, err := d.fleet.AnyAPI(ctx)
 		if err != nil {
@@ -117,19 +117,19 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 		if d.objects.owned, err = d.ownObjects(); err != nil {
 			return err
 		}
-		if d.objects.before, err = traffic.Take(ctx, client.Typed, d.objects.owned); err != nil {
+		if d.objects.before, err = traffic.TakeInventory(ctx, client.Typed, d.objects.owned); err != nil {
 			return err
 		}
 		if d.canary.image, err = canaryImage(ctx, client); err != nil {
 			return err
 		}
-		d.canary.url, err = traffic.Settle(ctx, client.Typed, traffic.Canary{Image: d.canary.image, Replicas: traffic.CanaryReplicas, Anywhere: len(d.fleet.Cluster.Workers()) < 2, Not: d.avoidedNodes()})
+		d.canary.url, err = traffic.DeployCanary(ctx, client.Typed, traffic.Canary{Image: d.canary.image, Replicas: traffic.CanaryReplicas, OnControlPlanes: len(d.fleet.Cluster.Workers()) < 2, AvoidNodes: d.avoidedNodes()})
 		if err != nil {
 			return err
 		}
-		conditions := []wait.Condition{{Name: "the canary runs", Test: func(ctx context.Context) error { return traffic.Running(ctx, client.Typed) }}}
+		conditions := []wait.Condition{{Name: "the canary runs", Test: func(ctx context.Context) error { return traffic.CheckCanary(ctx, client.Typed) }}}
 		for _, w := range d.ways() {
-			conditions = append(conditions, wait.Condition{Name: "its Service answers", Node: w.Node, Test: func(ctx context.Context) error { return w.Answers(ctx, d.canary.url) }})
+			conditions = append(conditions, wait.Condition{Name: "its Service answers", Node: w.Node, Test: func(ctx context.Context) error { return w.Probe(ctx, d.canary.url) }})
 		}
 		if err := wait.Wait(ctx, sink, conditions...); err != nil {
 			return err
@@ -138,10 +138,10 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 			return err
 		}
 		d.rec = report.NewRecorder()
-		if d.api, err = traffic.NewAPI(d.access, d.rec); err != nil {
+		if d.api, err = traffic.NewAPILoad(d.access, d.rec); err != nil {
 			return err
 		}
-		d.api.Weight = d.scenario.weight
+		d.api.PaddingBytes = d.scenario.weight
 		return nil
 	})
 }
@@ -157,7 +157,7 @@ func (d *drilling) cleanUp(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if err = traffic.Clear(ctx, client.Typed); errors.Is(err, traffic.ErrForeignNamespace) {
+			if err = traffic.DeleteNamespace(ctx, client.Typed); errors.Is(err, traffic.ErrForeignNamespace) {
 				foreign = true
 				return nil // waiting would not help
 			}
@@ -172,10 +172,10 @@ func (d *drilling) cleanUp(ctx context.Context) error {
 
 // calm lets d.Calm pass under load, for comparison: the scenario has not begun, or has ended.
 func (d *drilling) calm(ctx context.Context, name string) error {
-	if d.Calm == 0 {
+	if d.Baseline == 0 {
 		return nil
 	}
-	return passTime(ctx, d.fleet, name, d.Calm)
+	return passTime(ctx, d.fleet, name, d.Baseline)
 }
 
 // startLoad sends requests to the API and polls the canary, until ctx ends.

@@ -25,7 +25,7 @@ func (d *drilling) verify(ctx context.Context, about *report.Report) {
 		}
 		all := d.api.Verify(ctx, client.Typed)
 		about.Writes, about.Watch, about.Loss = all.Writes, all.Watch, all.Loss
-		after, err := traffic.Take(ctx, client.Typed, d.objects.owned)
+		after, err := traffic.TakeInventory(ctx, client.Typed, d.objects.owned)
 		if err != nil {
 			about.Objects.Unchecked = err.Error()
 			return nil

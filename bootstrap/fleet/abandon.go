@@ -30,7 +30,7 @@ func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sin
 		return err
 	}
 	// DaemonSets made theirs again until the Node was gone.
-	within, cancel := f.Within(ctx)
+	within, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(within, sink, PodsDropped(client, name))
 }
@@ -64,7 +64,7 @@ func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sin
 	defer cancel()
 	var volumes []string
 	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
-		attached, err := client.Attached(ctx, m.Node.Name)
+		attached, err := client.AttachedVolumes(ctx, m.Node.Name)
 		if err != nil {
 			return err
 		}
@@ -83,7 +83,7 @@ func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sin
 // PodsDropped is that no pod of the node is left.
 func PodsDropped(client *kube.Client, name string) wait.Condition {
 	return wait.Condition{Name: "its pods are given up", Node: name, Test: func(ctx context.Context) error {
-		n, err := client.DropPods(ctx, name)
+		n, err := client.ForceDeletePods(ctx, name)
 		if err == nil && n > 0 {
 			err = fmt.Errorf("%d pods", n)
 		}

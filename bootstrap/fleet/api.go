@@ -51,7 +51,7 @@ func (f *Fleet) APIAt(ctx context.Context, address netip.Addr) (*kube.Client, er
 	if err != nil {
 		return nil, err
 	}
-	if err := client.Ready(ctx); err != nil {
+	if err := client.CheckReady(ctx); err != nil {
 		return nil, err
 	}
 	return client, nil
@@ -63,11 +63,11 @@ func ClientAt(f *Fleet, address netip.Addr) (*kube.Client, error) {
 }
 
 func adminAccess(f *Fleet, address netip.Addr) kube.Access {
-	admin := f.Certs.Shared(pki.SuperAdmin)
-	return kube.Access{Server: ApiURL(address), CA: f.Certs.CA(pki.Kubernetes).Cert, Cert: admin.Cert, Key: admin.Key}
+	admin := f.Certs.SharedLeaf(pki.SuperAdmin)
+	return kube.Access{Server: APIURL(address), CA: f.Certs.CA(pki.KubernetesCA).Cert, Cert: admin.Cert, Key: admin.Key}
 }
 
-func ApiURL(a netip.Addr) string {
+func APIURL(a netip.Addr) string {
 	return "https://" + netip.AddrPortFrom(a, layout.APIServerPort).String()
 }
 
@@ -86,7 +86,7 @@ func (f *Fleet) AnyAPI(ctx context.Context) (*kube.Client, error) {
 		}
 		client, err := m.API()
 		if err == nil {
-			if err = client.Ready(ctx); err == nil {
+			if err = client.CheckReady(ctx); err == nil {
 				return client, nil
 			}
 		}
@@ -131,7 +131,7 @@ func Registered(ctx context.Context, f *Fleet) (map[string]bool, error) {
 // Bare reports whether no control plane was ever made for this cluster.
 func (f *Fleet) Bare() bool {
 	for _, m := range f.ControlPlanes() {
-		if m.Facts.Cluster != "" || m.Taken {
+		if m.Facts.Cluster != "" || m.FromKubeadm {
 			return false
 		}
 	}

@@ -11,16 +11,16 @@ import (
 
 // Clean takes Slipway off one machine, which refuses if it is another cluster's by now.
 func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error {
-	program, err := m.Agent.Path()
+	program, err := m.Agent.BinaryPath()
 	if err != nil {
 		return err
 	}
-	cleaning := node.Cleaning{Owner: m.expectedOwner(), Purge: purge, Binary: program}
+	cleaning := node.CleanRequest{Owner: m.expectedOwner(), Purge: purge, Binary: program}
 	if m.fleet.Cluster.LoadBalancer.Kind == config.VIP {
 		cleaning.Addresses = []string{m.fleet.Cluster.Endpoint.Addr().String()}
 	}
-	if m.fleet.BreakLock && !m.Kept { // one that was skipped before may keep an operation of which nothing else is left
-		facts, err := m.Agent.Facts(ctx, node.Ask{})
+	if m.fleet.BreakLock && !m.HoldsLock { // one that was skipped before may keep an operation of which nothing else is left
+		facts, err := m.Agent.GatherFacts(ctx, node.FactsRequest{})
 		if err != nil {
 			return err
 		}
@@ -31,7 +31,7 @@ func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error 
 	if err := m.Agent.Clean(ctx, cleaning, sink); err != nil {
 		return err
 	}
-	m.Kept = false // with all else
+	m.HoldsLock = false // with all else
 	return nil
 }
 
@@ -42,9 +42,9 @@ const StopGrace = 5 * time.Second
 // StopPods stops static pods on m, whose names are those of their programs. Converging makes their manifests again, and what they
 // were lies aside on the machine. The kubelet is started anew, since it may have had no API server to hear from for long.
 func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string) error {
-	ctx, cancel := m.fleet.Within(ctx)
+	ctx, cancel := m.fleet.WithTimeout(ctx)
 	defer cancel()
-	return m.Agent.Halt(ctx, node.Halt{Pods: names, Aside: node.Stopped, Afresh: true, Grace: StopGrace}, sink)
+	return m.Agent.StopStaticPods(ctx, node.StopRequest{Pods: names, AsideDir: node.StoppedManifestsDir, RestartKubelet: true, Grace: StopGrace}, sink)
 }
 
 func RestartKubelets(ctx context.Context, f *Fleet, machines []*Machine, why string) error {

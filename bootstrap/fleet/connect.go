@@ -58,11 +58,11 @@ func (f *Fleet) DeclareLocalControlPlanes() (self *Machine) {
 	f.Machines = nil
 	for _, n := range f.Cluster.ControlPlanes() {
 		m := f.NewMachine(n)
-		if n.Name == f.Here {
+		if n.Name == f.LocalNode {
 			m.useLocal()
 			self, f.Machines = m, slices.Insert(f.Machines, 0, m)
 		} else {
-			m.Host = host.Beside(n.Name)
+			m.Host = host.NetworkOnly(n.Name)
 			f.Machines = append(f.Machines, m)
 		}
 	}
@@ -78,7 +78,7 @@ func (f *Fleet) Drop(unwanted func(*Machine) bool) {
 // Workers report theirs with their facts, which saves a command on each of many machines.
 func (f *Fleet) connectAll(ctx context.Context) error {
 	return Each(f.Machines, func(m *Machine) error {
-		if m.Host == nil && m.Unreached == nil && !m.Elsewhere() {
+		if m.Host == nil && m.Unreached == nil && !m.IsRemote() {
 			m.Unreached = m.connect(ctx, m.Node.Role != config.Worker)
 		}
 		return m.Unreached
@@ -127,9 +127,9 @@ func Unreached(f *Fleet) error {
 
 // ReachHere makes this very machine the only one of the fleet, as it is in a cluster made by hand, and connects to it.
 func ReachHere(ctx context.Context, f *Fleet) (*Machine, error) {
-	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == f.Here })
+	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == f.LocalNode })
 	if i < 0 {
-		return nil, fmt.Errorf("%s does not know %s", f.Cluster.File, f.Here)
+		return nil, fmt.Errorf("%s does not know %s", f.Cluster.File, f.LocalNode)
 	}
 	self := f.NewMachine(f.Cluster.Nodes[i])
 	f.Machines = []*Machine{self}
@@ -173,7 +173,7 @@ func (m *Machine) disconnect(why error) {
 
 // Dial connects to n's machine, which is this very one where the run says so.
 func (f *Fleet) Dial(ctx context.Context, n config.Node) (host.Host, error) {
-	if f.Here == n.Name {
+	if f.LocalNode == n.Name {
 		return reported{host.NewLocal(), n.Name, f.Sink}, nil
 	}
 	h, err := f.connector().Host(ctx, n)
@@ -213,7 +213,7 @@ func (m *Machine) use(h host.Host) {
 	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
 	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
 	if m.Node.Role == config.Worker && m.fleet.skipped.allowed { // one that hangs must not hold up the others
-		m.Agent.Patience = max(m.fleet.Patience(), time.Minute)
+		m.Agent.IdleTimeout = max(m.fleet.WaitTimeout(), time.Minute)
 	}
 	m.Agent.Owner = m.expectedOwner
 	m.Agent.Operation = func() node.Operation { return operationOn(m.fleet, m) }

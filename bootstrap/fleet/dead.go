@@ -76,14 +76,14 @@ const probeTimeout = 5 * time.Second
 
 // proveOff asks the machine itself and its BMC, because pods keep running without a kubelet.
 func proveOff(ctx context.Context, m *Machine) error {
-	if m.Apart { // this run has stopped its pods
+	if m.TornDown { // this run has stopped its pods
 		return nil
 	}
 	if m.Node.BMC != nil && !IsCopy(m.fleet) && reportsOn(ctx, m) { // a copy's BMCs are the original's
 		return &AliveError{sign: "its BMC reports that the machine is not off",
 			remedy: "switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + m.Node.Name}
 	}
-	if m.fleet.Here != "" || !m.Node.Address.IsValid() { // there is no way to it by SSH
+	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // there is no way to it by SSH
 		return ctx.Err()
 	}
 	probe, cancel := context.WithTimeout(ctx, probeTimeout)

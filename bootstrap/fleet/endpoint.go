@@ -39,7 +39,7 @@ func (f *Fleet) EndpointCondition() *wait.Condition {
 }
 
 func askEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
-	server, err := url.Parse((&components.Input{Cluster: f.Cluster, Certs: f.Certs}).AdminServer())
+	server, err := url.Parse((&components.Input{Cluster: f.Cluster, Certs: f.Certs}).AdminServerURL())
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func askEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return dial(ctx, network, server.Host)
 		},
-		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.Kubernetes), MinVersion: tls.VersionTLS12},
+		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.KubernetesCA), MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true, // a fresh connection each time, as a new client would make
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

@@ -10,8 +10,8 @@ import (
 
 // Etcd is a client of m's etcd member, through its machine where there is a way.
 func (m *Machine) Etcd() (*etcd.Client, error) {
-	if m.Elsewhere() {
-		return m.fleet.EtcdAt(m.fleet.Here, ClientURL(m.Node.Address))
+	if m.IsRemote() {
+		return m.fleet.EtcdAt(m.fleet.LocalNode, ClientURL(m.Node.Address))
 	}
 	return m.fleet.ConnectEtcd(m.MemberAccess())
 }
@@ -34,8 +34,8 @@ func (m *Machine) MemberAccess() etcd.Access {
 // EtcdAccess is the way to the etcd member at url with the named control plane's certificate. Members ask who signed a client's
 // certificate, and not whose it is; which one is here depends on where this runs.
 func (f *Fleet) EtcdAccess(url, name string) etcd.Access {
-	pair := f.Certs.Node(name)[pki.EtcdHealthcheckClient]
-	return etcd.Access{Endpoint: url, CA: f.Certs.CA(pki.Etcd).Cert, Cert: pair.Cert, Key: pair.Key}
+	pair := f.Certs.NodeLeaves(name)[pki.EtcdHealthcheckClient]
+	return etcd.Access{Endpoint: url, CA: f.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key}
 }
 
 func ClientURL(a netip.Addr) string {

@@ -19,9 +19,9 @@ import (
 
 // Options configure a [Fleet]. The zero value locks the state directory and reaches all machines over SSH.
 type Options struct {
-	// Here is the name of the node that this process runs on, for commands that work without SSH. The other
+	// LocalNode is the name of the node that this process runs on, for commands that work without SSH. The other
 	// machines are then reached only through their API servers and etcd members.
-	Here string
+	LocalNode string
 	// Timeout limits each wait. 0 means [DefaultTimeout].
 	Timeout time.Duration
 	// ReadOnly opens the state directory without locking it, so that another command may run at the same time.
@@ -84,7 +84,7 @@ func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 		return nil, err
 	}
 	if o.ReadOnly {
-		f.Dir, err = statedir.View(c.StateDir)
+		f.Dir, err = statedir.OpenReadOnly(c.StateDir)
 	} else if f.Dir, err = statedir.Open(c.StateDir); err == nil {
 		f.Dir.KeysInMemory = o.KeysInMemory
 	}
@@ -123,9 +123,9 @@ func (f *Fleet) OpenBundle() (err error) {
 	return nil
 }
 
-// Beside is another run on the same cluster, under this one's lock, which tells sink what it does. It must be disconnected before this one
+// Fork is another run on the same cluster, under this one's lock, which tells sink what it does. It must be disconnected before this one
 // is closed.
-func (f *Fleet) Beside(sink event.Sink) *Fleet {
+func (f *Fleet) Fork(sink event.Sink) *Fleet {
 	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options, Binary: f.Binary, Dir: f.Dir}
 }
 

@@ -9,11 +9,11 @@ import (
 )
 
 // UndeclaredNodes are those that were applied and are no longer declared, and those that left the cluster without being cleaned.
-func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.Left, err error) {
+func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.RemovedNode, err error) {
 	if nodes, err = f.Dir.Nodes(); err != nil {
 		return nil, nil, err
 	}
-	left, err = f.Dir.Left()
+	left, err = f.Dir.RemovedNodes()
 	return slices.DeleteFunc(nodes, func(n config.Node) bool { return f.Declares(n.Name) }), left, err
 }
 
@@ -58,6 +58,6 @@ func (f *Fleet) DropFormer(unwanted func(*Machine) bool) {
 // AllControlPlanes are all control planes that are declared, or were applied.
 func (f *Fleet) AllControlPlanes() []*Machine { return slices.Concat(f.ControlPlanes(), f.Former) }
 
-// Elsewhere reports whether m is another machine than the one that this run is on and stays on: there is no way to it but
+// IsRemote reports whether m is another machine than the one that this run is on and stays on: there is no way to it but
 // what its control plane offers to the network.
-func (m *Machine) Elsewhere() bool { return m.fleet.Here != "" && m.Node.Name != m.fleet.Here }
+func (m *Machine) IsRemote() bool { return m.fleet.LocalNode != "" && m.Node.Name != m.fleet.LocalNode }

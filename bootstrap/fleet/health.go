@@ -18,7 +18,7 @@ func (m *Machine) APIReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return client.Ready(ctx)
+	return client.CheckReady(ctx)
 }
 
 // Voting asks m's own etcd member.
@@ -27,13 +27,13 @@ func (m *Machine) Voting(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	err = client.Voting(ctx)
+	err = client.CheckHealthy(ctx)
 	return errors.Join(err, client.Close())
 }
 
 // Serves reports whether m is a control plane at work: then it must not be disturbed together with another.
 func (m *Machine) Serves(ctx context.Context) bool {
-	return (m.Taken || m.Facts.Cluster == m.fleet.Certs.ClusterID()) && (m.APIReady(ctx) == nil || m.Voting(ctx) == nil)
+	return (m.FromKubeadm || m.Facts.Cluster == m.fleet.Certs.ClusterID()) && (m.APIReady(ctx) == nil || m.Voting(ctx) == nil)
 }
 
 // ReadyConditions is what must hold of one control plane.
@@ -54,14 +54,14 @@ func (f *Fleet) NodesReady(ctx context.Context) error {
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		names = append(names, m.Node.Name)
 	}
-	return client.NodesReady(ctx, names)
+	return client.CheckNodesReady(ctx, names)
 }
 
 // HasServed reports whether the cluster has ever served, whether or not it does now. The control planes report
 // that: one of them has, or once had, etcd data. It needs their facts.
 func HasServed(f *Fleet) bool {
 	return slices.ContainsFunc(f.ControlPlanes(), func(m *Machine) bool {
-		return m.Taken || m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData != node.NoEtcdData
+		return m.FromKubeadm || m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData != node.NoEtcdData
 	})
 }
 
@@ -102,7 +102,7 @@ func (m *Machine) NodeReady(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return client.NodeReady(ctx, m.Node.Name)
+	return client.CheckNodeReady(ctx, m.Node.Name)
 }
 
 // FollowsLeader is nil once m's own member follows the others, as a learner or voting.

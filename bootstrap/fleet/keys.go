@@ -27,7 +27,7 @@ func (f *Fleet) LoadCerts() (err error) {
 }
 
 func (f *Fleet) ensureClients() error {
-	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return f.Here != "" && n.Name != f.Here })
+	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return f.LocalNode != "" && n.Name != f.LocalNode })
 	return f.Certs.EnsureClients(f.Cluster, planes, time.Now())
 }
 
@@ -38,7 +38,7 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	found := map[string]map[string][]byte{}
 	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool { return m.Host == nil })
 	err := Each(planes, func(m *Machine) error {
-		files, err := Fetch(ctx, m, pki.RecoverPaths(m.Node.Role))
+		files, err := Fetch(ctx, m, pki.RebuildPaths(m.Node.Role))
 		if name := clusterNameIn(files[layout.AdminConf]); name != "" && name != f.Cluster.Name {
 			return Unfit(m.Node.Name, fmt.Sprintf("belongs to the cluster %q, not %q", name, f.Cluster.Name), "check the node's address in the cluster file")
 		}
@@ -65,7 +65,7 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	case !hasEncryptionKey && !takeOver: // Slipway's control planes have the key to their Secrets
 		return nil, TakeOverError(slices.Sorted(maps.Keys(found)))
 	case !hasEncryptionKey:
-		rebuild = pki.Adopt
+		rebuild = pki.FromKubeadm
 	}
 	certs, err := rebuild(found)
 	if err != nil || id == "" {

@@ -74,7 +74,7 @@ func foreign(ctx context.Context, f *Fleet, address netip.Addr, port int) bool {
 	foreign := false
 	dialer := &tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error { //nolint:gosec // nothing is sent: whose it is is all that is asked
 		shown := s.PeerCertificates[0]
-		_, err := shown.Verify(x509.VerifyOptions{Roots: f.Roots(pki.Kubernetes, pki.Etcd), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}, CurrentTime: shown.NotAfter.Add(-time.Second)})
+		_, err := shown.Verify(x509.VerifyOptions{Roots: f.Roots(pki.KubernetesCA, pki.EtcdCA), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}, CurrentTime: shown.NotAfter.Add(-time.Second)})
 		foreign = err != nil
 		return nil
 	}}}

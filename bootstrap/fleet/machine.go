@@ -39,11 +39,11 @@ type Machine struct {
 
 // Standing is how a machine stands to the cluster, and to the command.
 type Standing struct {
-	Taken   bool   // a node of the cluster that is taken over, and not Slipway's yet
-	Kept    bool   // it keeps a note of the command's operation
-	Left    string // ID of the cluster that its node has left, while the machine is still to be cleaned
-	Apart   bool   // taken apart already, so that it need not be cleaned
-	Cleaned bool   // or given up
+	FromKubeadm     bool   // a node of the cluster that is taken over, and not Slipway's yet
+	HoldsLock       bool   // it keeps a note of the command's operation
+	FormerClusterID string // ID of the cluster that its node has left, while the machine is still to be cleaned
+	TornDown        bool   // taken apart already, so that it need not be cleaned
+	Cleaned         bool   // or given up
 
 	skipped atomic.Bool
 	settled string // as in node.Observation, until the first comparison
@@ -60,7 +60,7 @@ func (f *Fleet) NewMachine(n config.Node) *Machine {
 	if f.peers == nil {
 		f.peers = agent.NewPeers()
 	}
-	f.peers.Expect(n.Address)
+	f.peers.AddAddress(n.Address)
 	m := &Machine{fleet: f, Node: n}
 	f.made = append(f.made, m)
 	return m

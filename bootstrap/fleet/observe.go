@@ -36,16 +36,16 @@ func (m *Machine) Look(ctx context.Context) error {
 	return m.Ask(ctx, m.asks())
 }
 
-func (m *Machine) asks() node.Ask {
-	ask := preflight.Asks(m.fleet.Cluster, m.Node)
+func (m *Machine) asks() node.FactsRequest {
+	ask := preflight.FactsRequest(m.fleet.Cluster, m.Node)
 	ask.Certificates = pki.CertificatePaths(m.Node.Role)
 	return ask
 }
 
 // Ask gets the machine's facts and compares its clock.
-func (m *Machine) Ask(ctx context.Context, ask node.Ask) (err error) {
+func (m *Machine) Ask(ctx context.Context, ask node.FactsRequest) (err error) {
 	asked := time.Now()
-	if m.Facts, err = m.Agent.Facts(ctx, ask); err != nil {
+	if m.Facts, err = m.Agent.GatherFacts(ctx, ask); err != nil {
 		return err
 	}
 	m.compareClock(asked)
@@ -57,7 +57,7 @@ func (m *Machine) Observe(ctx context.Context) error {
 	asked := time.Now()
 	seen, err := m.Agent.Observe(ctx, m.asks())
 	if err == nil {
-		m.Facts, m.settled = seen.Facts, seen.Settled
+		m.Facts, m.settled = seen.Facts, seen.InSyncDigest
 		m.compareClock(asked)
 	}
 	return err

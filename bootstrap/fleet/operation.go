@@ -46,7 +46,7 @@ func (f *Fleet) BeginOperation(o *Operation) (end func()) {
 func operationOn(f *Fleet, m *Machine) (o node.Operation) {
 	if f.operation != nil {
 		o = f.operation.Now()
-		o.Kept = m.Kept
+		o.Claimed = m.HoldsLock
 	}
 	return o
 }

@@ -19,8 +19,8 @@ import (
 // expectedOwner returns the cluster and the node that requests to m name.
 func (m *Machine) expectedOwner() node.Owner {
 	f := m.fleet
-	if m.Left != "" { // that cluster may have had another name
-		return node.Owner{Cluster: m.Left, Node: m.Node.Name}
+	if m.FormerClusterID != "" { // that cluster may have had another name
+		return node.Owner{Cluster: m.FormerClusterID, Node: m.Node.Name}
 	}
 	o := node.Owner{Cluster: f.Certs.ClusterID(), Node: m.Node.Name}
 	if f.Cluster != nil {
@@ -35,7 +35,7 @@ const ownerTimeout = 30 * time.Second
 // ReadOwner sets the cluster and the node in m.Facts. It only reads files, and sends no program to the machine.
 // A machine that does not answer in time, as with a dead disk, is a [*host.UnreachableError].
 func (m *Machine) ReadOwner(ctx context.Context) error {
-	timeout := min(ownerTimeout, m.fleet.Patience())
+	timeout := min(ownerTimeout, m.fleet.WaitTimeout())
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	files, err := Fetch(within, m, []string{node.InventoryFile, layout.Copy})

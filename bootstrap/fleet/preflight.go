@@ -19,7 +19,7 @@ func FlagWarnings(r *Fleet) (out []string, err error) {
 	if len(r.ControlPlanes()) == 0 { // a worker that changes itself: none of them is run there
 		return nil, nil
 	}
-	found, err := preflight.JudgeFlags(r.Cluster)
+	found, err := preflight.CheckFlags(r.Cluster)
 	for _, f := range found {
 		switch {
 		case !f.Warning:
@@ -47,13 +47,13 @@ func FlagWarnings(r *Fleet) (out []string, err error) {
 func Preflight(r *Fleet, observed []*Machine) (texts []string, err error) {
 	var machines []preflight.Machine
 	for _, m := range observed {
-		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew, Needs: Needs(r, m), Taken: m.Taken})
+		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew, PayloadBytes: Needs(r, m), FromKubeadm: m.FromKubeadm})
 	}
 	var unfit []error
 	var warnings []string
 	about := map[string][]string{}
 	judged := *r.Cluster
-	if r.Here != "" || r.Cluster.File == DraftName {
+	if r.LocalNode != "" || r.Cluster.File == DraftName {
 		judged.Etcd.AllowSlowDisk = true // by hand there is no file that could say so, and whoever is there sees the warning
 	}
 	for _, f := range preflight.Check(&judged, r.Certs.ClusterID(), machines) {
@@ -79,7 +79,7 @@ func Needs(f *Fleet, m *Machine) (bytes int64) {
 	if m.Facts.Cluster != "" {
 		return 0
 	}
-	binaries, images := f.Bundle.Select(string(m.Node.Role))
+	binaries, images := f.Bundle.ForRole(string(m.Node.Role))
 	seen := map[string]bool{}
 	add := func(b node.Blob) {
 		if !seen[b.Digest] {

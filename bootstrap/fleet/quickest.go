@@ -22,7 +22,7 @@ func QuickestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Cl
 		if err != nil {
 			return err
 		}
-		if err = client.Reads(ctx); err == nil && first.CompareAndSwap(nil, client) {
+		if err = client.CheckReadable(ctx); err == nil && first.CompareAndSwap(nil, client) {
 			found()
 		}
 		return err

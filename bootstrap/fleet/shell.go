@@ -13,7 +13,7 @@ import (
 
 // HasEtcdData reports whether the machine holds the data of an etcd member, with a file in its write-ahead log.
 func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
-	var found host.Answer
+	var found host.LimitedBuffer
 	err := m.run(ctx, host.Command{Args: []string{"sh", "-c", `set -- "$1"/*.wal; test ! -e "$1" || echo yes`, "slipway", layout.EtcdWAL}, Stdout: &found, Root: true})
 	return len(found.Bytes()) > 0, err
 }
@@ -21,7 +21,7 @@ func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 // Fetch reads files that may be missing, all in one answer: a far machine takes its time for each. Their contents stay in memory.
 func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
 	const script = `i=0; for f; do test ! -e "$f" || { printf '%d ' $i; base64 -w0 -- "$f" || exit; echo; }; i=$((i + 1)); done`
-	var text host.Answer
+	var text host.LimitedBuffer
 	if err := m.run(ctx, host.Command{Args: append([]string{"sh", "-c", script, "slipway-fetch"}, paths...), Stdout: &text, Root: true}); err != nil {
 		return nil, err
 	}

@@ -68,7 +68,7 @@ func SkipLost(f *Fleet) []string {
 	for _, m := range f.Machines {
 		if r, ok := m.Host.(reported); ok {
 			if connection, ok := r.Host.(*host.SSH); ok {
-				m.skipIfSilent(connection.Lost())
+				m.skipIfSilent(connection.Err())
 			}
 		}
 	}

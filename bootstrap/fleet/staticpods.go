@@ -13,8 +13,6 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-const APIServerPod = layout.APIServer
-
 // Container is the one container of the static pod in the file at path.
 func Container(files map[string][]byte, path string) (corev1.Container, error) {
 	text, ok := files[path]

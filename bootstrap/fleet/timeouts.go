@@ -15,12 +15,12 @@ const detachPatience = 30 * time.Second
 // DefaultTimeout is the longest wait for one condition, unless --timeout says otherwise.
 const DefaultTimeout = 5 * time.Minute
 
-// Patience is the longest wait for one condition.
-func (f *Fleet) Patience() time.Duration { return cmp.Or(f.Timeout, DefaultTimeout) }
+// WaitTimeout is the longest wait for one condition.
+func (f *Fleet) WaitTimeout() time.Duration { return cmp.Or(f.Timeout, DefaultTimeout) }
 
-// Within bounds one wait by the run's timeout.
-func (f *Fleet) Within(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeout(ctx, f.Patience())
+// WithTimeout bounds one wait by the run's timeout.
+func (f *Fleet) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, f.WaitTimeout())
 }
 
 // WithinAfter bounds one wait by the run's timeout, counted from when since is closed.
@@ -33,7 +33,7 @@ func WithinAfter(ctx context.Context, f *Fleet, since <-chan struct{}) (context.
 			return
 		case <-since:
 		}
-		timer := time.NewTimer(f.Patience())
+		timer := time.NewTimer(f.WaitTimeout())
 		defer timer.Stop()
 		select {
 		case <-ctx.Done():

@@ -14,7 +14,7 @@ func (m *Machine) YieldAddress(ctx context.Context) error {
 	if m.fleet.Cluster.LoadBalancer.Kind != config.VIP || m.fleet.Cluster.LoadBalancers()[0].Role != config.ControlPlane {
 		return nil
 	}
-	return m.Agent.Yield(ctx, node.Yield{File: components.YieldFile, Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldFor})
+	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile, Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldFor})
 }
 
 // YieldFor is how long another keeps the address if nobody comes back to say that it may return.

@@ -76,7 +76,7 @@ func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []st
 	if err := reach(ctx, f, nodes); err != nil {
 		return nil, err
 	}
-	facts, err := f.Machines[0].Agent.Facts(ctx, node.Ask{})
+	facts, err := f.Machines[0].Agent.GatherFacts(ctx, node.FactsRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []st
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, dir.Remove()) }()
-	if err := bundle.OfImages(dir.Path("images.bundle"), arch, files...); err != nil {
+	if err := bundle.WriteImages(dir.Path("images.bundle"), arch, files...); err != nil {
 		return nil, err
 	}
 	packed, err := bundle.Open(dir.Path("images.bundle"))
@@ -107,56 +107,56 @@ func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []st
 		needed = append(needed, node.Change{ID: resource.ID(), Action: node.Create, Blobs: resource.Blobs()})
 	}
 	return refs, f.EachStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
-		if err := m.Agent.Send(ctx, packed, needed, sink); err != nil {
+		if err := m.Agent.SendBlobs(ctx, packed, needed, sink); err != nil {
 			return err
 		}
 		return m.Agent.LoadImages(ctx, images, sink)
 	})
 }
 
-// Held is a container image with the nodes that have it.
-type Held struct {
-	node.HeldImage
+// Image is a container image with the nodes that have it.
+type Image struct {
+	node.ImageInfo
 	Nodes []string `json:"nodes"`
 }
 
 // List returns the images on the given nodes, sorted by reference. Without nodes, it asks all control planes and
 // workers.
-func List(ctx context.Context, f *fleet.Fleet, nodes []string) ([]Held, error) {
+func List(ctx context.Context, f *fleet.Fleet, nodes []string) ([]Image, error) {
 	if err := reach(ctx, f, nodes); err != nil {
 		return nil, err
 	}
 	var lock sync.Mutex
-	found := map[string][]node.HeldImage{}
+	found := map[string][]node.ImageInfo{}
 	err := f.EachStage("images", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
-		held, err := m.Agent.Images(ctx)
+		held, err := m.Agent.ListImages(ctx)
 		lock.Lock()
 		defer lock.Unlock()
 		found[m.Node.Name] = held
 		return err
 	})
-	out := []Held{}
+	out := []Image{}
 	for _, m := range f.Machines {
 		for _, i := range found[m.Node.Name] {
-			at := slices.IndexFunc(out, func(h Held) bool { return h.HeldImage == i })
+			at := slices.IndexFunc(out, func(h Image) bool { return h.ImageInfo == i })
 			if at < 0 {
-				at, out = len(out), append(out, Held{HeldImage: i})
+				at, out = len(out), append(out, Image{ImageInfo: i})
 			}
 			out[at].Nodes = append(out[at].Nodes, m.Node.Name)
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Held) int { return strings.Compare(a.Ref, b.Ref) })
+	slices.SortStableFunc(out, func(a, b Image) int { return strings.Compare(a.Ref, b.Ref) })
 	return out, err
 }
 
 // Find returns the named images with the nodes that hold them. It leaves out images that no node holds.
-func Find(ctx context.Context, f *fleet.Fleet, names, nodes []string) ([]Held, error) {
+func Find(ctx context.Context, f *fleet.Fleet, names, nodes []string) ([]Image, error) {
 	refs, err := fullNames(names)
 	if err != nil {
 		return nil, err
 	}
 	held, err := List(ctx, f, nodes)
-	return slices.DeleteFunc(held, func(h Held) bool { return !slices.Contains(refs, h.Ref) }), err
+	return slices.DeleteFunc(held, func(h Image) bool { return !slices.Contains(refs, h.Ref) }), err
 }
 
 // fullNames adds the default registry and tag to names that have none.

@@ -11,36 +11,36 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Administrator returns a kubeconfig that embeds the certificate and key of the cluster's administrator.
-func Administrator(f *fleet.Fleet) ([]byte, error) {
+// ForAdmin returns a kubeconfig that embeds the certificate and key of the cluster's administrator.
+func ForAdmin(f *fleet.Fleet) ([]byte, error) {
 	certs, server, err := way(f)
 	if err != nil {
 		return nil, err
 	}
-	return pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.Kubernetes).Cert, "admin", certs.Shared(pki.Admin))
+	return pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, "admin", certs.SharedLeaf(pki.Admin))
 }
 
-// Grant is a kubeconfig that [Issue] created for one user.
-type Grant struct {
+// Issued is a kubeconfig that [Issue] created for one user.
+type Issued struct {
 	Kubeconfig []byte
-	Ends       time.Time // when the client certificate expires
-	Cut        bool      // the lifetime is shorter than requested, because the cluster's CA expires first
+	Expires    time.Time // when the client certificate expires
+	Shortened  bool      // the lifetime is shorter than requested, because the cluster's CA expires first
 }
 
 // Issue signs a client certificate for p with the given lifetime, and returns a kubeconfig that embeds it. The private
 // key is stored nowhere else.
-func Issue(f *fleet.Fleet, p pki.Person, lifetime time.Duration) (*Grant, error) {
+func Issue(f *fleet.Fleet, p pki.User, lifetime time.Duration) (*Issued, error) {
 	certs, server, err := way(f)
 	if err != nil {
 		return nil, err
 	}
 	now := time.Now()
-	pair, ends, err := certs.IssuePerson(p, f.Cluster.PKI.Algorithm, lifetime, now)
+	pair, ends, err := certs.IssueUser(p, f.Cluster.PKI.Algorithm, lifetime, now)
 	if err != nil {
 		return nil, err
 	}
-	text, err := pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.Kubernetes).Cert, p.Name, pair)
-	return &Grant{Kubeconfig: text, Ends: ends, Cut: ends.Before(now.Add(lifetime).Truncate(time.Second))}, err // certificates know whole seconds
+	text, err := pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, p.Name, pair)
+	return &Issued{Kubeconfig: text, Expires: ends, Shortened: ends.Before(now.Add(lifetime).Truncate(time.Second))}, err // certificates know whole seconds
 }
 
 // way is to the cluster's API: its certificates and its URL.
@@ -50,5 +50,5 @@ func way(f *fleet.Fleet) (*pki.Set, string, error) {
 		return nil, "", fmt.Errorf("read the cluster's certificates: %w; apply the cluster first", err)
 	}
 	in := components.Input{Cluster: f.Cluster, Certs: certs}
-	return certs, in.AdminServer(), nil
+	return certs, in.AdminServerURL(), nil
 }

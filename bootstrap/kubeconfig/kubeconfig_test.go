@@ -34,7 +34,7 @@ func TestViewOfNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	if _, err := Administrator(r); err == nil || !strings.Contains(err.Error(), "apply the cluster first") {
+	if _, err := ForAdmin(r); err == nil || !strings.Contains(err.Error(), "apply the cluster first") {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(c.StateDir); err == nil {
@@ -45,14 +45,14 @@ func TestViewOfNothing(t *testing.T) {
 // TestIssue: a person's kubeconfig is usable by itself, and says when it ends, also where the authority ends sooner than was asked for.
 func TestIssue(t *testing.T) {
 	r := applied(t)
-	alice := pki.Person{Name: "alice", Groups: []string{"developers"}}
+	alice := pki.User{Name: "alice", Groups: []string{"developers"}}
 	for lifetime, cut := range map[time.Duration]bool{time.Hour: false, 2 * r.Cluster.PKI.CALifetime: true} {
 		grant, err := Issue(r, alice, lifetime)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if grant.Cut != cut || cut != grant.Ends.Before(time.Now().Add(lifetime-time.Minute)) {
-			t.Errorf("%s: ends at %s, cut: %t", lifetime, grant.Ends, grant.Cut)
+		if grant.Shortened != cut || cut != grant.Expires.Before(time.Now().Add(lifetime-time.Minute)) {
+			t.Errorf("%s: ends at %s, cut: %t", lifetime, grant.Expires, grant.Shortened)
 		}
 		config, err := clientcmd.RESTConfigFromKubeConfig(grant.Kubeconfig)
 		if err != nil {

@@ -25,7 +25,7 @@ import (
 // kubectl from the cluster's bundle into the user's cache directory. Without a bundle for this machine, it uses the
 // kubectl in PATH.
 func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
-	if f.Here != "" { // a control plane has both
+	if f.LocalNode != "" { // a control plane has both
 		return command(layout.Programs+"/kubectl", layout.AdminConf, args), nil
 	}
 	certs, server, err := way(f)
@@ -34,7 +34,7 @@ func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	}
 	// It names the administrator's key in the state directory. So no second copy of the key is written, and none is left when kubectl ends, however
 	// it ends.
-	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.CA(pki.Kubernetes).Cert, f.Dir.Path())
+	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, f.Dir.Path())
 	if err != nil {
 		return nil, err
 	}

@@ -57,7 +57,7 @@ func TestKubectlOfTheBundle(t *testing.T) {
 		t.Fatal(err)
 	}
 	key, err := os.ReadFile(config.KeyFile)
-	if err != nil || string(key) != string(r.Certs.Shared(pki.Admin).Key) {
+	if err != nil || string(key) != string(r.Certs.SharedLeaf(pki.Admin).Key) {
 		t.Errorf("the key in %s is not the administrator's: %v", config.KeyFile, err)
 	}
 

@@ -20,15 +20,15 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Merged describes the context that [Merge] wrote.
-type Merged struct {
+// MergeResult describes the context that [Merge] wrote.
+type MergeResult struct {
 	File    string `json:"file"`
 	Context string `json:"context"`
 	Current bool   `json:"current"` // the context is kubectl's current context
 }
 
-// UsersFiles returns the kubeconfig files that kubectl reads: those in $KUBECONFIG, or else ~/.kube/config.
-func UsersFiles() []string {
+// DefaultPaths returns the kubeconfig files that kubectl reads: those in $KUBECONFIG, or else ~/.kube/config.
+func DefaultPaths() []string {
 	files := filepath.SplitList(os.Getenv(clientcmd.RecommendedConfigPathEnvVar))
 	files = slices.DeleteFunc(files, func(file string) bool { return file == "" })
 	if len(files) == 0 {
@@ -43,7 +43,7 @@ func UsersFiles() []string {
 //
 // Merge does not use clientcmd.ModifyConfig, which rewrites the file in place: a concurrent reader or a crash could see
 // half a file.
-func Merge(files []string, kubeconfig []byte, context string) (*Merged, error) {
+func Merge(files []string, kubeconfig []byte, context string) (*MergeResult, error) {
 	added, err := clientcmd.Load(kubeconfig)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func Merge(files []string, kubeconfig []byte, context string) (*Merged, error) {
 	if err := safefile.WriteSecret(path, text, 0o600); err != nil {
 		return nil, err
 	}
-	return &Merged{File: path, Context: context, Current: all.CurrentContext == context}, nil
+	return &MergeResult{File: path, Context: context, Current: all.CurrentContext == context}, nil
 }
 
 // add puts the cluster and the user of the current context of added into config.

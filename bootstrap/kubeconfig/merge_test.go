@@ -64,7 +64,7 @@ func TestMergeIntoNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(&Merged{path, "prod", true}, merged); diff != "" {
+	if diff := cmp.Diff(&MergeResult{path, "prod", true}, merged); diff != "" {
 		t.Error(diff)
 	}
 	info, err := os.Stat(path)
@@ -133,7 +133,7 @@ func TestMergeReadsAllFiles(t *testing.T) {
 	first, second := filepath.Join(dir, "first"), filepath.Join(dir, "second")
 	write(t, second, work, 0o600)
 	t.Setenv("KUBECONFIG", ":"+first+":"+second)
-	merged, err := Merge(UsersFiles(), kubeconfig(t, "ca", "https://a", "admin", "1"), "prod")
+	merged, err := Merge(DefaultPaths(), kubeconfig(t, "ca", "https://a", "admin", "1"), "prod")
 	if err != nil || merged.File != first || merged.Current || read(t, first).CurrentContext != "" {
 		t.Errorf("%+v, %v", merged, err)
 	}
@@ -141,7 +141,7 @@ func TestMergeReadsAllFiles(t *testing.T) {
 		t.Errorf("the second file has changed: %s, %v", text, err)
 	}
 	t.Setenv("KUBECONFIG", ":")
-	if files := UsersFiles(); len(files) != 1 || files[0] != clientcmd.RecommendedHomeFile {
+	if files := DefaultPaths(); len(files) != 1 || files[0] != clientcmd.RecommendedHomeFile {
 		t.Error(files)
 	}
 }

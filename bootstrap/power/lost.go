@@ -11,15 +11,15 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Loss is the result of [Lost]: the node and the pods that were deleted from it.
-type Loss struct {
+// LostNode is the result of [DeclareLost]: the node and the pods that were deleted from it.
+type LostNode struct {
 	Node    string   `json:"node"`
 	Deleted []string `json:"deleted"` // pods, as "namespace/name"
 }
 
-// Lost marks a dead node as out of service and deletes its pods, so that they start elsewhere. It refuses if the node
+// DeclareLost marks a dead node as out of service and deletes its pods, so that they start elsewhere. It refuses if the node
 // shows any sign of life. Otherwise it first calls agree, which asks the operator to confirm. It is idempotent.
-func Lost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) (*Loss, error) {
+func DeclareLost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) (*LostNode, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return nil, err
@@ -37,7 +37,7 @@ func Lost(ctx context.Context, f *fleet.Fleet, name string, agree func() error) 
 	if err := agree(); err != nil {
 		return nil, err
 	}
-	loss := &Loss{Node: name}
+	loss := &LostNode{Node: name}
 	if loss.Deleted, err = fleet.DeclareDead(ctx, client, m); err != nil {
 		return loss, fleet.NodeError(name, err)
 	}

@@ -29,9 +29,9 @@ type State struct {
 	Power bmc.Power `json:"power"` // "Unknown" if the BMC does not say
 }
 
-// Nodes returns the named nodes of c, or all nodes with a BMC if no name is given. It returns an error if a named node
+// NodesWithBMC returns the named nodes of c, or all nodes with a BMC if no name is given. It returns an error if a named node
 // has no BMC, or if no node has one.
-func Nodes(c *config.Cluster, names ...string) ([]config.Node, error) {
+func NodesWithBMC(c *config.Cluster, names ...string) ([]config.Node, error) {
 	all := slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool { return n.BMC == nil })
 	if len(all) == 0 {
 		return nil, fmt.Errorf("%s declares no BMC: add a bmc block with address, user and password_file to a node", c.File)
@@ -44,9 +44,9 @@ func Nodes(c *config.Cluster, names ...string) ([]config.Node, error) {
 	return slices.DeleteFunc(all, func(n config.Node) bool { return len(names) > 0 && !slices.Contains(names, n.Name) }), nil
 }
 
-// Status asks each node's BMC for its power state, directly from this machine. It returns one [State] per node, even
+// ReadStates asks each node's BMC for its power state, directly from this machine. It returns one [State] per node, even
 // together with an error.
-func Status(ctx context.Context, nodes ...config.Node) ([]State, error) {
+func ReadStates(ctx context.Context, nodes ...config.Node) ([]State, error) {
 	states, failures := make([]State, len(nodes)), make([]error, len(nodes))
 	var all errgroup.Group
 	all.SetLimit(64)
@@ -95,7 +95,7 @@ func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, si
 	if err := b.Switch(ctx, to); err != nil {
 		return unfit(n, err)
 	}
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "the BMC reports " + string(to), Node: n.Name, Test: func(ctx context.Context) error {
 		m, err := b.Read(ctx)

@@ -26,7 +26,7 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 	l, server := fleettest.NewEtcdLab(t, 256<<20), storetest.Serve(t)
 	m := maker(l, l.Cluster.Nodes[0], server)
 	m.Due = sinceNow()
-	made, err := m.Make(t.Context())
+	made, err := m.Backup(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,23 +44,23 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	name := schedule.FileName(l.Cluster.Name, time.Now().Add(time.Second), "")
+	name := schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Second), "")
 	if err := objects.Put(t.Context(), name, evil); err != nil {
 		t.Fatal(err)
 	}
-	m.Prove = func(ctx context.Context, path string, keys map[string][]byte, _ int64) (schedule.Proof, error) {
-		_, err := verify.Prove(ctx, verify.Options{Path: path, Keys: keys, Programs: t.TempDir(), Temp: filepath.Dir(path)})
-		return schedule.Proof{}, err
+	m.VerifyArchive = func(ctx context.Context, path string, keys map[string][]byte, _ int64) (schedule.Verification, error) {
+		_, err := verify.Archive(ctx, verify.Options{Path: path, Keys: keys, Programs: t.TempDir(), Temp: filepath.Dir(path)})
+		return schedule.Verification{}, err
 	}
 	unsigned := archivetest.Unsigned(t, evil, func(m map[string]any) { m["taken"] = time.Now().Add(time.Minute).UTC() })
-	if err := objects.Put(t.Context(), schedule.FileName(l.Cluster.Name, time.Now().Add(time.Minute), ""), unsigned); err != nil {
+	if err := objects.Put(t.Context(), schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Minute), ""), unsigned); err != nil {
 		t.Fatal(err)
 	}
-	turn, err := m.Check(t.Context())
+	turn, err := m.Verify(t.Context())
 	if err == nil || turn == nil || turn.Archive != name || !strings.Contains(turn.Error, "Not a literal") {
 		t.Fatalf("%+v, %v", turn, err)
 	}
-	remembered, recallErr := m.Member.Recall(t.Context(), "/slipway/backup/last", false)
+	remembered, recallErr := m.Member.Get(t.Context(), "/slipway/backup/last", false)
 	noted, noteErr := os.ReadFile(m.History)
 	for where, text := range map[string]string{"the error": fmt.Sprintf("%+v", err), "etcd": string(remembered), "the machine's history": string(noted)} {
 		if strings.Contains(text, "hunter2") || where != "the error" && !strings.Contains(text, "Not a literal") {

@@ -50,17 +50,17 @@ func (s *backupsSeen) status() *status.Backups {
 	h := s.history
 	return &status.Backups{
 		Schedule: s.block.Schedule, Verify: s.block.Verify,
-		Made: s.turn(h.Made), MakeFailed: s.turn(h.MakeFailed), Proven: s.turn(h.Proven), ProofFailed: s.turn(h.ProofFailed),
+		Made: s.turn(h.Backup), MakeFailed: s.turn(h.FailedBackup), Proven: s.turn(h.Verification), ProofFailed: s.turn(h.FailedVerification),
 	}
 }
 
-func (s *backupsSeen) turn(t *schedule.Turn) *status.Turn {
+func (s *backupsSeen) turn(t *schedule.Run) *status.BackupRun {
 	if t == nil {
 		return nil
 	}
-	return &status.Turn{
-		Node: t.Node, Began: t.Began, Ahead: t.Ahead(s.now), Seconds: t.Seconds, Archive: t.Archive, Places: t.Places, Bytes: t.Bytes, Revision: t.Revision,
-		Kept: t.Kept, Found: t.Found, Open: t.Open, Error: t.Error,
+	return &status.BackupRun{
+		Node: t.Node, Began: t.Began, Ahead: t.InFuture(s.now), Seconds: t.Seconds, Archive: t.Archive, Places: t.Places, Bytes: t.Bytes, Revision: t.Revision,
+		Kept: t.NotPruned, Found: t.Verified, Open: t.Unverified, Error: t.Error,
 	}
 }
 
@@ -73,7 +73,7 @@ func (s *backupsSeen) problems() (out []check.Problem) {
 			good, failed = b.Proven, b.ProofFailed
 		}
 		told := ""
-		if failed.Since(good) {
+		if failed.IsNewerThan(good) {
 			told = failed.Node
 			out = append(out, s.failed(u, failed))
 		}
@@ -96,13 +96,13 @@ func (s *backupsSeen) problems() (out []check.Problem) {
 	return out
 }
 
-func (s *backupsSeen) failed(u turnUnit, t *status.Turn) check.Problem {
+func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
 	p := check.Problem{
 		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{t.Error},
 		Remedy:   "when it is mended, the next turn makes up for it; systemctl start " + u.unit + ".service on a control plane takes it at once",
 	}
-	if u.proofs && s.history.ProofFailed.Against {
+	if u.proofs && s.history.FailedVerification.BadArchive {
 		p.Remedy += "; until one is proven no older archive is deleted"
 	}
 	return p
@@ -129,7 +129,7 @@ func (s *backupsSeen) stopped(u turnUnit, told string) (out []check.Problem) {
 	return out
 }
 
-func wrongClock(u turnUnit, t *status.Turn) check.Problem {
+func wrongClock(u turnUnit, t *status.BackupRun) check.Problem {
 	return check.Problem{
 		Node: t.Node, What: fmt.Sprintf("the last %s is dated in the future, %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{"its clock is or was wrong, or that of this machine"},
@@ -139,12 +139,12 @@ func wrongClock(u turnUnit, t *status.Turn) check.Problem {
 
 // overdue reports a backup or verification that was due and has no result, good or bad. It allows time for it to run, and expects no
 // verification before there is an archive.
-func (s *backupsSeen) overdue(u turnUnit, good, failed *status.Turn) *check.Problem {
-	if u.proofs && s.history.Made == nil {
+func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check.Problem {
+	if u.proofs && s.history.Backup == nil {
 		return nil
 	}
 	since, last := s.since, "there is no "+u.what+" yet"
-	for _, t := range []*status.Turn{good, failed} {
+	for _, t := range []*status.BackupRun{good, failed} {
 		if t == nil || t.Ahead {
 			continue
 		}
@@ -157,7 +157,7 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.Turn) *check.Prob
 		return nil
 	}
 	next, err := s.next(u.schedule, since)
-	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.TurnWithin)) { // machines that cannot be asked are told of already
+	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.RunTimeout)) { // machines that cannot be asked are told of already
 		return nil
 	}
 	return &check.Problem{

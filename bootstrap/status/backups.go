@@ -97,15 +97,15 @@ func nextDue(ctx context.Context, f *fleet.Fleet, sched string, since time.Time)
 			continue
 		}
 		var said bytes.Buffer
-		if err = m.Host.Run(ctx, host.Command{Args: schedule.CalendarQuestion(sched, since), Stdout: &said}); err == nil {
-			return schedule.CalendarAnswer(said.String())
+		if err = m.Host.Run(ctx, host.Command{Args: schedule.NextElapseCommand(sched, since), Stdout: &said}); err == nil {
+			return schedule.ParseNextElapse(said.String())
 		}
 	}
 	return time.Time{}, err
 }
 
 func historyInEtcd(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (schedule.History, error) {
-	if m.Host == nil && !m.Elsewhere() {
+	if m.Host == nil && !m.IsRemote() {
 		return schedule.History{}, errUnreached
 	}
 	client, err := m.Etcd()
@@ -113,7 +113,7 @@ func historyInEtcd(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (sched
 		return schedule.History{}, err
 	}
 	defer client.Close()
-	return schedule.Recall(ctx, client)
+	return schedule.ReadHistory(ctx, client)
 }
 
 func historyOn(ctx context.Context, m *fleet.Machine) (schedule.History, error) {

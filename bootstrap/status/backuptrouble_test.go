@@ -15,23 +15,23 @@ import (
 )
 
 // replacesArchives: what a cluster has written is its own, and what another of its authority has is so once somebody says that this one has replaced it.
-func replacesArchives(l *fleettest.EtcdLab, m *schedule.Maker, written *archive.Manifest) {
+func replacesArchives(l *fleettest.EtcdLab, m *schedule.Runner, written *archive.Manifest) {
 	t := l.T
 	other := *written
 	other.Etcd.Cluster = "e1"
 	for _, replaced := range []bool{false, true} {
-		owner, err := schedule.OwnerOf(t.Context(), m.Member, l.Certs)
-		if err != nil || !owner.Owns(written) || !owner.Related(&other) || owner.Owns(&other) != replaced {
+		owner, err := schedule.ReadOwner(t.Context(), m.Member, l.Certs)
+		if err != nil || !owner.Owns(written) || !owner.SameCluster(&other) || owner.Owns(&other) != replaced {
 			t.Fatalf("%+v, %v", owner, err)
 		}
-		if err := owner.Replace(t.Context(), m.Member, "e1"); err != nil {
+		if err := owner.Adopt(t.Context(), m.Member, "e1"); err != nil {
 			t.Fatal(err)
 		}
 	}
 }
 
 // waitsForTheDead: whoever holds the turn and is not heard from any more loses it to the next.
-func waitsForTheDead(l *fleettest.EtcdLab, m *schedule.Maker) {
+func waitsForTheDead(l *fleettest.EtcdLab, m *schedule.Runner) {
 	t, ctx := l.T, context.Background()
 	lease, err := l.Api().Grant(ctx, 4)
 	if err != nil {
@@ -41,7 +41,7 @@ func waitsForTheDead(l *fleettest.EtcdLab, m *schedule.Maker) {
 		t.Fatal(err)
 	}
 	m.Due = sinceNow()
-	if turn, err := m.Make(ctx); err != nil || turn == nil {
+	if turn, err := m.Backup(ctx); err != nil || turn == nil {
 		t.Errorf("%+v, %v", turn, err)
 	}
 	if left, err := l.Api().Get(ctx, "/slipway/backup/turn", clientv3.WithPrefix()); err != nil || len(left.Kvs) != 0 {
@@ -50,34 +50,34 @@ func waitsForTheDead(l *fleettest.EtcdLab, m *schedule.Maker) {
 }
 
 // starves: where there is no room beside etcd's data nothing is written, and that is a turn that failed.
-func starves(l *fleettest.EtcdLab, m *schedule.Maker) {
+func starves(l *fleettest.EtcdLab, m *schedule.Runner) {
 	t := l.T
 	m.Due = sinceNow()
 	m.Free = func(string) (int64, error) { return 1 << 20, nil }
-	turn, err := m.Make(context.Background())
+	turn, err := m.Backup(context.Background())
 	if err == nil || turn == nil || !strings.Contains(turn.Error, "no room for a backup") || len(turn.Places) > 0 {
 		t.Errorf("%+v, %v", turn, err)
 	}
 	if s := toldOfBackups(l); len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "no room for a backup") {
 		t.Errorf("%+v", s.Problems)
 	}
-	m.Free = scratch.Free
-	if turn, err := m.Make(context.Background()); err != nil || turn == nil {
+	m.Free = scratch.FreeBytes
+	if turn, err := m.Backup(context.Background()); err != nil || turn == nil {
 		t.Errorf("once there is room: %+v, %v", turn, err)
 	}
 }
 
 // forgets: where what the cluster remembers cannot be read, an archive is made all the same, and none deleted that may be the one that was
 // proven; from then on it is remembered again.
-func forgets(l *fleettest.EtcdLab, m *schedule.Maker) {
+func forgets(l *fleettest.EtcdLab, m *schedule.Runner) {
 	t := l.T
 	if _, err := l.Api().Put(context.Background(), "/slipway/backup/last", "{"); err != nil {
 		t.Fatal(err)
 	}
 	for _, kept := range []int{2, 0} {
 		m.Due = sinceNow()
-		turn, err := m.Make(context.Background())
-		if err != nil || turn == nil || len(turn.Places) != 2 || len(turn.Kept) != kept || (len(turn.Deleted) == 0) != (kept > 0) {
+		turn, err := m.Backup(context.Background())
+		if err != nil || turn == nil || len(turn.Places) != 2 || len(turn.NotPruned) != kept || (len(turn.Deleted) == 0) != (kept > 0) {
 			t.Fatalf("%+v, %v", turn, err)
 		}
 		if s := toldOfBackups(l); s.Backups.Made == nil || s.Backups.Made.Archive != turn.Archive {
@@ -87,7 +87,7 @@ func forgets(l *fleettest.EtcdLab, m *schedule.Maker) {
 }
 
 // fails: without the object store the directory has the archive all the same, and every machine tries before the turn has failed.
-func fails(l *fleettest.EtcdLab, makers []*schedule.Maker, server *storetest.Server) {
+func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Server) {
 	t, due := l.T, sinceNow()
 	away := server.Bucket
 	away.Endpoint = "127.0.0.1:1"
@@ -112,7 +112,7 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Maker, server *storetest.Ser
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h, err := schedule.DecodeHistory(text); err != nil || h.MakeFailed == nil || h.MakeFailed.Node != makers[0].Settings.Node {
+	if h, err := schedule.DecodeHistory(text); err != nil || h.FailedBackup == nil || h.FailedBackup.Node != makers[0].Settings.Node {
 		t.Errorf("%+v, %v", h, err)
 	}
 	for _, m := range makers {

@@ -26,21 +26,21 @@ import (
 )
 
 // maker is a control plane of the lab that makes archives in a directory of its own and in the server's bucket.
-func maker(l *fleettest.EtcdLab, n config.Node, server *storetest.Server) *schedule.Maker {
+func maker(l *fleettest.EtcdLab, n config.Node, server *storetest.Server) *schedule.Runner {
 	l.T.Helper()
-	pair, dir := l.Certs.Node(n.Name)[pki.EtcdHealthcheckClient], l.T.TempDir()
-	member, err := etcd.Connect(etcd.Access{Endpoint: fleet.ClientURL(n.Address), CA: l.Certs.CA(pki.Etcd).Cert, Cert: pair.Cert, Key: pair.Key})
+	pair, dir := l.Certs.NodeLeaves(n.Name)[pki.EtcdHealthcheckClient], l.T.TempDir()
+	member, err := etcd.Connect(etcd.Access{Endpoint: fleet.ClientURL(n.Address), CA: l.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key})
 	if err != nil {
 		l.T.Fatal(err)
 	}
 	l.T.Cleanup(func() { _ = member.Close() })
-	return &schedule.Maker{
+	return &schedule.Runner{
 		Settings: schedule.Settings{
 			Node: n.Name, Cluster: archive.Cluster{Name: l.Cluster.Name, ID: l.Certs.ClusterID()}, Schedule: "hourly", Verify: "hourly", Retain: 2,
 			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket, Spec: string(config.Write(l.Cluster)),
 		},
 		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test", Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
-		Due: schedule.Due, Free: scratch.Free, LeaderDelay: 100 * time.Millisecond,
+		Due: schedule.IsDue, Free: scratch.FreeBytes, LeaderDelay: 100 * time.Millisecond,
 	}
 }
 
@@ -51,7 +51,7 @@ func sinceNow() func(context.Context, string, time.Time) (bool, error) {
 }
 
 // round lets the timers of all machines go off at once, and returns the turns that were taken.
-func round(t *testing.T, makers []*schedule.Maker, take func(*schedule.Maker) (*schedule.Turn, error)) (turns []*schedule.Turn, errs error) {
+func round(t *testing.T, makers []*schedule.Runner, take func(*schedule.Runner) (*schedule.Run, error)) (turns []*schedule.Run, errs error) {
 	t.Helper()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -70,7 +70,7 @@ func round(t *testing.T, makers []*schedule.Maker, take func(*schedule.Maker) (*
 	return turns, errs
 }
 
-func makeOne(m *schedule.Maker) (*schedule.Turn, error) { return m.Make(context.Background()) }
+func makeOne(m *schedule.Runner) (*schedule.Run, error) { return m.Backup(context.Background()) }
 
 // TestBackupsInTurn lets three control planes make archives, by a real etcd of three members and a real object store.
 func TestBackupsInTurn(t *testing.T) {
@@ -79,7 +79,7 @@ func TestBackupsInTurn(t *testing.T) {
 	if err := l.Write(5); err != nil {
 		t.Fatal(err)
 	}
-	var makers []*schedule.Maker
+	var makers []*schedule.Runner
 	for _, n := range l.Cluster.Nodes {
 		makers = append(makers, maker(l, n, server))
 	}
@@ -90,7 +90,7 @@ func TestBackupsInTurn(t *testing.T) {
 	l.Cluster.Backup = &config.Backup{Schedule: "hourly", Verify: "hourly", Retain: 2}
 
 	// What is not there yet is not proven, and that is no failure.
-	if turn, err := makers[0].Check(context.Background()); turn != nil || err != nil {
+	if turn, err := makers[0].Verify(context.Background()); turn != nil || err != nil {
 		t.Errorf("%+v, %v", turn, err)
 	}
 	// Each time it comes round, one makes one, and of the objects two are kept.
@@ -107,8 +107,8 @@ func TestBackupsInTurn(t *testing.T) {
 			t.Errorf("nothing was deleted: %+v", turns[0])
 		}
 	}
-	list, err := schedule.Catalogue(context.Background(), objects, true)
-	if err != nil || len(list) != 2 || !list[0].Whole || list[0].Manifest.Cluster.ID != l.Certs.ClusterID() {
+	list, err := schedule.ListArchives(context.Background(), objects, true)
+	if err != nil || len(list) != 2 || !list[0].ChecksumOK || list[0].Manifest.Cluster.ID != l.Certs.ClusterID() {
 		t.Errorf("%+v, %v", list, err)
 	}
 	s := toldOfBackups(l)
@@ -151,14 +151,14 @@ func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
 }
 
 // proves: the newest is fetched, whole, by one machine.
-func proves(l *fleettest.EtcdLab, makers []*schedule.Maker, newest string) {
+func proves(l *fleettest.EtcdLab, makers []*schedule.Runner, newest string) {
 	t, due := l.T, sinceNow()
 	for _, m := range makers {
 		m.Due = due
-		m.Prove = func(_ context.Context, path string, keys map[string][]byte, quota int64) (schedule.Proof, error) {
+		m.VerifyArchive = func(_ context.Context, path string, keys map[string][]byte, quota int64) (schedule.Verification, error) {
 			a, err := archive.Open(path)
 			if err != nil {
-				return schedule.Proof{}, err
+				return schedule.Verification{}, err
 			}
 			if len(keys[pki.EncryptionPath]) == 0 {
 				t.Error("it is not given the machine's keys")
@@ -166,11 +166,11 @@ func proves(l *fleettest.EtcdLab, makers []*schedule.Maker, newest string) {
 			if quota != 256<<20 {
 				t.Errorf("it is given a quota of %d bytes", quota)
 			}
-			return schedule.Proof{Found: "its data", Open: []string{"its keys"}}, a.Close()
+			return schedule.Verification{Verified: "its data", Unverified: []string{"its keys"}}, a.Close()
 		}
 	}
-	turns, err := round(t, makers, func(m *schedule.Maker) (*schedule.Turn, error) { return m.Check(context.Background()) })
-	if err != nil || len(turns) != 1 || turns[0].Archive != newest || len(turns[0].Open) != 1 {
+	turns, err := round(t, makers, func(m *schedule.Runner) (*schedule.Run, error) { return m.Verify(context.Background()) })
+	if err != nil || len(turns) != 1 || turns[0].Archive != newest || len(turns[0].Unverified) != 1 {
 		t.Fatalf("%+v, %v", turns, err)
 	}
 	if s := toldOfBackups(l); s.Backups.Proven == nil || s.Backups.Proven.Archive != newest || s.Backups.Proven.Found != "its data" {

@@ -19,7 +19,7 @@ func statusCertificates(f *fleet.Fleet, s *status.Status) {
 	}
 	soonest := map[string]int{}
 	for _, e := range all {
-		if time.Now().After(e.Renewed) {
+		if time.Now().After(e.RenewAfter) {
 			s.Problems = append(s.Problems, check.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: byApply(f, "renews it")})
 		}
 		certificate := status.Certificate{Name: e.Name, Node: e.Node, CA: e.CA, Expires: e.NotAfter}

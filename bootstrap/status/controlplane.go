@@ -35,19 +35,19 @@ func statusControlPlane(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s
 			c.Etcd = &status.Component{Healthy: etcd[m.Node.Name].Healthy, Leader: etcd[m.Node.Name].Leader}
 			c.APIServer = component(statusAPI(ctx, f, m))
 		}
-		if m.Node.Role == config.ControlPlane && !m.Elsewhere() {
+		if m.Node.Role == config.ControlPlane && !m.IsRemote() {
 			c.ControllerManager = component(listening(ctx, m, layout.Loopback(layout.ControllerManagerPort)))
 			c.Scheduler = component(listening(ctx, m, layout.Loopback(layout.SchedulerPort)))
 			c.ControllerManager.Leader = o.Leader(layout.ControllerManager) == m.Node.Name
 			c.Scheduler.Leader = o.Leader(layout.Scheduler) == m.Node.Name
 		}
-		if slices.ContainsFunc(balancers, func(n config.Node) bool { return n.Name == m.Node.Name }) && !m.Elsewhere() {
+		if slices.ContainsFunc(balancers, func(n config.Node) bool { return n.Name == m.Node.Name }) && !m.IsRemote() {
 			c.HAProxy = component(listening(ctx, m, layout.Loopback(layout.HAProxyHealthPort)))
 			c.Keepalived = component(alive(m, keepalived))
 			_, c.Keepalived.Leader = m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]
 		}
 		s.ControlPlane = append(s.ControlPlane, c)
-		if m.Host != nil || m.Elsewhere() {
+		if m.Host != nil || m.IsRemote() {
 			s.Problems = append(s.Problems, componentProblems(f, c)...)
 		}
 	}
@@ -78,7 +78,7 @@ func componentProblems(f *fleet.Fleet, c status.ControlPlane) []check.Problem {
 
 // statusHolders checks that exactly one machine has the shared address.
 func statusHolders(f *fleet.Fleet, s *status.Status) {
-	if f.Cluster.LoadBalancer.Kind != config.VIP || f.Here != "" { // which machine has it, only all of them can tell
+	if f.Cluster.LoadBalancer.Kind != config.VIP || f.LocalNode != "" { // which machine has it, only all of them can tell
 		return
 	}
 	var holders []string
@@ -105,7 +105,7 @@ func component(err error) *status.Component {
 
 func statusAPI(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	switch {
-	case m.Elsewhere():
+	case m.IsRemote():
 		_, err := f.APIAt(ctx, m.Node.Address)
 		return err
 	case m.Host == nil:

@@ -24,7 +24,7 @@ func statusNoNetwork(ctx context.Context, f *fleet.Fleet, s *status.Status) bool
 }
 
 func notReadyRemedy(f *fleet.Fleet, n kube.NodeInfo) string {
-	if !f.Cluster.Network.HasFlannel() && kube.LacksNetwork(n.NotReady) {
+	if !f.Cluster.Network.HasFlannel() && kube.IsNetworkNotReady(n.NotReady) {
 		return "your own pod network has not configured it: kubectl get pods -A -o wide"
 	}
 	return "journalctl -u kubelet on the machine"

@@ -42,7 +42,7 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		})
 	}
 	wg.Wait()
-	if lost := new(admin.LostError); f.Here == "" && errors.As(admin.Lost(ctx, f, admin.Dataless), &lost) {
+	if lost := new(admin.LostError); f.LocalNode == "" && errors.As(admin.Lost(ctx, f, admin.Dataless), &lost) {
 		s.Problems = append(s.Problems, fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy()))
 	}
 	s.Problems = append(s.Problems, quorumLostHere(f, s.Etcd)...)
@@ -59,7 +59,7 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 
 func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status.Member, error) {
 	out := status.Member{Node: m.Node.Name}
-	if m.Host == nil && !m.Elsewhere() {
+	if m.Host == nil && !m.IsRemote() {
 		return out, nil // told of already
 	}
 	client, err := m.Etcd()
@@ -73,17 +73,17 @@ func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status
 	}
 	out.ID, out.Leader, out.Learner, out.Version = fmt.Sprintf("%x", s.ID), s.ID == s.Leader, s.Learner, s.Version
 	out.DBBytes, out.InUse, out.Index = s.DBSize, s.DBSizeInUse, s.RaftIndex
-	err = client.Voting(ctx)
+	err = client.CheckHealthy(ctx)
 	out.Healthy = err == nil
 	return out, err
 }
 
 // quorumLostHere returns a problem if this machine's etcd runs but has no quorum, with the members that it cannot see.
 func quorumLostHere(f *fleet.Fleet, members []status.Member) []check.Problem {
-	own := slices.ContainsFunc(members, func(m status.Member) bool { return m.Node == f.Here && m.ID != "" && !m.Healthy })
+	own := slices.ContainsFunc(members, func(m status.Member) bool { return m.Node == f.LocalNode && m.ID != "" && !m.Healthy })
 	var away []string
 	for _, m := range members {
-		if m.Node != f.Here && !m.Healthy {
+		if m.Node != f.LocalNode && !m.Healthy {
 			away = append(away, m.Node)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 
 func TestQuorumLostHere(t *testing.T) {
 	r := fleettest.New(t)
-	r.Here = "cp-1"
+	r.LocalNode = "cp-1"
 	away := func(node string) status.Member { return status.Member{Node: node} }
 	leaderless, votes := status.Member{Node: "cp-1", ID: "1"}, status.Member{Node: "cp-1", ID: "1", Healthy: true}
 	for name, c := range map[string]struct {

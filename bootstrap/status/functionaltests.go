@@ -29,16 +29,16 @@ const mostTested = 12
 // prove that these work.
 func testFunction(
 	ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview,
-) (*status.Function, []check.Problem) {
+) (*status.FunctionalTests, []check.Problem) {
 	var writes, webhooks error
 	var api sync.WaitGroup
 	api.Go(func() {
 		defer exit.OnPanic()
-		writes = client.AcceptsWrites(ctx)
+		writes = client.CheckWritable(ctx)
 	})
 	api.Go(func() {
 		defer exit.OnPanic()
-		webhooks = client.WebhooksAnswer(ctx)
+		webhooks = client.CheckWebhooks(ctx)
 	})
 	function, problems := testNetwork(ctx, f, client, o)
 	isProxy := func(d appsv1.DaemonSet) bool { return d.Namespace == metav1.NamespaceSystem && d.Name == "kube-proxy" }
@@ -72,15 +72,15 @@ func testFunction(
 // pods again and repeats the test from other pods: the first pod may have ended, or be at fault itself.
 func testNetwork(
 	ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview,
-) (*status.Function, []check.Problem) {
+) (*status.FunctionalTests, []check.Problem) {
 	nodes := o.NodeNetworks()
-	tested := sample(nodes, f.Here)
+	tested := sample(nodes, f.LocalNode)
 	vantages := findVantages(o, f.Cluster.Network, tested, nil)
 	function, problems := judgeProbes(probeAll(ctx, f, vantages))
 	if len(problems) > 0 {
 		fresh, err := client.ReadOverview(ctx)
 		if err != nil {
-			return new(status.Function), []check.Problem{fromError(err)}
+			return new(status.FunctionalTests), []check.Problem{fromError(err)}
 		}
 		function, problems = judgeProbes(probeAll(ctx, f, findVantages(fresh, f.Cluster.Network, tested, vantages)))
 	}
@@ -102,7 +102,7 @@ func sample(nodes []kube.NodeNetwork, here string) []kube.NodeNetwork {
 type probe struct {
 	vantage
 	peers []vantage
-	found node.Probed
+	found node.ProbeResult
 	err   error
 }
 
@@ -118,7 +118,7 @@ func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes [
 			continue
 		}
 		p := &probe{vantage: v}
-		ask := node.Probe{Pod: v.pod, Service: netip.AddrPortFrom(f.Cluster.Network.Services.Addr().Next(), 443), Name: "kubernetes.default.svc." + f.Cluster.Network.DNS + "."}
+		ask := node.ProbeRequest{Pod: v.pod, Service: netip.AddrPortFrom(f.Cluster.Network.Services.Addr().Next(), 443), Name: "kubernetes.default.svc." + f.Cluster.Network.DNS + "."}
 		if !v.noDNS {
 			ask.DNS = netip.AddrPortFrom((&components.Input{Cluster: f.Cluster}).DNSAddress(), 53)
 		}

@@ -37,7 +37,7 @@ func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client,
 	if len(down) == 0 {
 		return nil
 	}
-	tied, err := client.TiedPods(ctx, o.Pods.Items)
+	tied, err := client.LocalVolumePods(ctx, o.Pods.Items)
 	for _, p := range tied {
 		if down[p.Node] {
 			s.Problems = append(s.Problems, check.Problem{
@@ -52,19 +52,19 @@ func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client,
 }
 
 func uninitialized(f *fleet.Fleet, n *corev1.Node) check.Problem {
-	if !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == components.Uninitialized }) {
+	if !slices.ContainsFunc(n.Spec.Taints, func(t corev1.Taint) bool { return t.Key == components.UninitializedTaint }) {
 		return check.Problem{}
 	}
 	return check.Problem{What: "takes no pods, since no cloud controller has initialised it", Remedy: map[config.Cloud]string{
 		config.OwnCloud: cloudLogs, config.ExternalCloud: "look at your cloud-controller-manager",
-		config.NoCloud: "kubectl taint node " + n.Name + " " + components.Uninitialized + "-",
+		config.NoCloud: "kubectl taint node " + n.Name + " " + components.UninitializedTaint + "-",
 	}[f.Cluster.Cloud]}
 }
 
 // uselessBMC reports what the cloud controller sees. That this computer reaches a BMC would prove nothing.
 func uselessBMC(f *fleet.Fleet, n *corev1.Node) check.Problem {
 	const unknown = "the cluster cannot tell whether its machine is off"
-	switch c := kube.Condition(n, bmc.Condition); {
+	switch c := kube.NodeCondition(n, bmc.Condition); {
 	case f.Cluster.Cloud != config.OwnCloud || fleet.IsCopy(f):
 	case c.Status == corev1.ConditionTrue:
 		return check.Problem{
@@ -81,7 +81,7 @@ func uselessBMC(f *fleet.Fleet, n *corev1.Node) check.Problem {
 }
 
 func outOfService(f *fleet.Fleet, n *corev1.Node) check.Problem {
-	power := kube.Condition(n, bmc.Condition)
+	power := kube.NodeCondition(n, bmc.Condition)
 	switch {
 	case lost.Is(n) && power.Reason == string(bmc.Off):
 		return check.Problem{

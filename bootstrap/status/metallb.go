@@ -19,12 +19,12 @@ func statusAddresses(ctx context.Context, f *fleet.Fleet, client *kube.Client, s
 	if len(f.Cluster.AddressPools) == 0 || fleet.IsCopy(f) {
 		return
 	}
-	for _, o := range components.AddressWorkloads() {
-		if err := client.Available(ctx, o); err != nil {
+	for _, o := range components.MetalLBWorkloads() {
+		if err := client.CheckAvailable(ctx, o); err != nil {
 			s.Problems = append(s.Problems, check.Problem{
 				Topic: check.TopicPods, Webhook: kube.FailedWebhook(err),
 				What:   "addresses of Services: " + kube.ID(o) + ": " + err.Error(),
-				Remedy: "kubectl -n " + components.AddressesNamespace + " describe pod",
+				Remedy: "kubectl -n " + components.MetalLBNamespace + " describe pod",
 			})
 		}
 	}
@@ -36,14 +36,14 @@ func statusRouters(f *fleet.Fleet, s *status.Status) {
 	for _, p := range config.Peers(f.Cluster.AddressPools) {
 		var silent []string
 		for _, m := range f.Machines {
-			if p.Has(m.Node) && m.Facts.Hostname != "" && !slices.Contains(m.Facts.Connected, bgpServer(p)) {
+			if p.Selects(m.Node) && m.Facts.Hostname != "" && !slices.Contains(m.Facts.Connected, bgpServer(p)) {
 				silent = append(silent, m.Node.Name)
 			}
 		}
 		if len(silent) > 0 {
 			s.Problems = append(s.Problems, check.Problem{
 				What:   "addresses of Services: no BGP session between the router " + p.Router.String() + " and " + fleet.List(silent),
-				Remedy: "look at the router's list of neighbours; what the nodes say: kubectl -n " + components.AddressesNamespace + " logs -l k8s-app=metallb-speaker --prefix",
+				Remedy: "look at the router's list of neighbours; what the nodes say: kubectl -n " + components.MetalLBNamespace + " logs -l k8s-app=metallb-speaker --prefix",
 			})
 		}
 	}

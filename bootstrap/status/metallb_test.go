@@ -18,7 +18,7 @@ import (
 
 func TestStatusAddresses(t *testing.T) {
 	f := fleettest.New(t)
-	at := metav1.ObjectMeta{Namespace: components.AddressesNamespace, Name: "metallb"}
+	at := metav1.ObjectMeta{Namespace: components.MetalLBNamespace, Name: "metallb"}
 	speakers := at
 	speakers.Name = "metallb-speaker"
 	client := &kube.Client{Typed: fake.NewClientset(

@@ -17,7 +17,7 @@ import (
 
 // statusMTU lets each node send a packet of the pods' MTU to the next one, in a ring.
 func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.Status) {
-	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool { return n.MTU < config.LeastMTU })
+	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool { return n.MTU < config.MinMTU })
 	if len(nodes) == 0 {
 		return
 	}
@@ -31,7 +31,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.
 		if m == nil || to == from {
 			continue
 		}
-		ping := node.Ping{To: to.Address, Size: min(from.MTU, to.MTU)}
+		ping := node.PingRequest{To: to.Address, Size: min(from.MTU, to.MTU)}
 		if from.Tunnel && to.Tunnel {
 			ping.To = to.Pods.Addr() // the other end of the tunnel
 		}
@@ -61,9 +61,9 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.
 func tooLarge(f *fleet.Fleet, p status.MTUTest) check.Problem {
 	remedy := "let the network between them carry larger packets"
 	switch {
-	case p.Largest < config.LeastMTU:
+	case p.Largest < config.MinMTU:
 		remedy += "; a firewall may limit the size of pings"
-	case f.Here != "":
+	case f.LocalNode != "":
 		remedy += fmt.Sprintf(", or set MTU %d on this machine's interface: pods follow by themselves", p.Largest+f.Cluster.Network.Overhead())
 	default:
 		remedy += fmt.Sprintf(", or write mtu = %d in the network block and apply", p.Largest)

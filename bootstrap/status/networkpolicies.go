@@ -15,7 +15,7 @@ func statusPolicies(f *fleet.Fleet, o *kube.Overview, s *status.Status) {
 	if !f.Cluster.Network.EnforcesPolicies() {
 		return
 	}
-	enforcing := o.ReadyWithFlag(components.PolicyDaemonSet, components.PolicyFlag)
+	enforcing := o.NodesReadyWithFlag(components.PolicyDaemonSet, components.PolicyFlag)
 	var down []string
 	for _, n := range s.Nodes {
 		if n.Ready && !slices.Contains(enforcing, n.Name) {

@@ -25,8 +25,8 @@ func (f *failing) note(count *status.Score, node, why string) {
 }
 
 // judgeProbes has at most one problem for each test. They are in the order in which one causes the next.
-func judgeProbes(probes []*probe) (function *status.Function, problems []check.Problem) {
-	function = new(status.Function)
+func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []check.Problem) {
+	function = new(status.FunctionalTests)
 	var services, names failing
 	var broken [][2]string
 	for _, p := range probes {

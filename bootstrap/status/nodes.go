@@ -25,7 +25,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Ove
 	for _, m := range f.Machines {
 		s.Nodes = append(s.Nodes, status.Node{
 			Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(),
-			Reachable: m.Facts.Hostname != "" || m.Elsewhere(), OS: m.Facts.OS, Kernel: m.Facts.Kernel,
+			Reachable: m.Facts.Hostname != "" || m.IsRemote(), OS: m.Facts.OS, Kernel: m.Facts.Kernel,
 		})
 	}
 	client, err := f.AnyAPI(ctx)
@@ -52,7 +52,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Ove
 			s.Nodes = append(s.Nodes, undeclared(f, n))
 		}
 		fill(&s.Nodes[i], n)
-		if explained := noNetwork && kube.LacksNetwork(n.NotReady); n.NotReady != "" && !explained {
+		if explained := noNetwork && kube.IsNetworkNotReady(n.NotReady); n.NotReady != "" && !explained {
 			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
 		}
 	}
@@ -66,7 +66,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Ove
 	}
 	statusSubnetLeases(o, s)
 	statusMTU(ctx, f, o, s)
-	if err := o.SystemReady(nil); err != nil {
+	if err := o.CheckSystemReady(nil); err != nil {
 		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
 	}
 	statusPolicies(f, o, s)
@@ -85,8 +85,8 @@ func fill(n *status.Node, info kube.NodeInfo) {
 
 // undeclared returns a node that is in the API and not in the file. On a machine of a cluster without a file, that is a worker.
 func undeclared(f *fleet.Fleet, n kube.NodeInfo) status.Node {
-	out := status.Node{Name: n.Name, Address: n.Address, Undeclared: f.Here == ""}
-	if f.Here != "" {
+	out := status.Node{Name: n.Name, Address: n.Address, Undeclared: f.LocalNode == ""}
+	if f.LocalNode != "" {
 		out.Role, out.Reachable = string(config.Worker), true
 	}
 	return out

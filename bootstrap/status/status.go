@@ -21,10 +21,10 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Status checks the cluster of f and returns the report. It changes nothing in the cluster but one Lease of its own.
+// Check checks the cluster of f and returns the report. It changes nothing in the cluster but one Lease of its own.
 // A machine or component that does not answer is a problem in the report, not an error. It returns an error if the
 // cluster's keys exist but cannot be loaded.
-func Status(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
+func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	err := f.LoadCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
 		err = fleet.ReachControlPlanes(ctx, f)
@@ -116,13 +116,13 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		f.Machines = append(f.Machines, f.NewMachine(n))
 	}
 	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told as problems
-		if m.Elsewhere() {
+		if m.IsRemote() {
 			return nil
 		}
 		if m.Unreached = m.Reach(ctx); m.Unreached == nil {
-			m.Agent.Patience = cmp.Or(f.Timeout, 30*time.Second)
-			volumes := f.Cluster.VolumesOn(m.Node)
-			m.Unreached = m.Ask(ctx, node.Ask{
+			m.Agent.IdleTimeout = cmp.Or(f.Timeout, 30*time.Second)
+			volumes := f.Cluster.VolumesDir(m.Node)
+			m.Unreached = m.Ask(ctx, node.FactsRequest{
 				Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster),
 				Certificates: pki.CertificatePaths(m.Node.Role),
 			})

@@ -142,7 +142,7 @@ func TestStatusOfNothing(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	s, err := Status(t.Context(), r)
+	s, err := Check(t.Context(), r)
 	if err != nil || s.Health != status.Absent || len(s.Problems) != 1 || s.Problems[0].Remedy != "slipway apply -f cluster.hcl" {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -168,7 +168,7 @@ func TestTellsHalfRecovered(t *testing.T) {
 // TestTellsOthersOperation: so is what another operator has left.
 func TestTellsOthersOperation(t *testing.T) {
 	r, s := fleettest.New(t), &status.Status{}
-	r.Machines[0].Facts.Operation = &node.Operation{Verb: "restore", Operator: "ann@ops:/srv/a (1)", Kept: true}
+	r.Machines[0].Facts.Operation = &node.Operation{Command: "restore", Operator: "ann@ops:/srv/a (1)", Claimed: true}
 	if err := statusOperation(t.Context(), r, s); err != nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "is unfinished") {
 		t.Errorf("%+v, %v", s, err)
 	}

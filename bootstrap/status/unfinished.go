@@ -52,7 +52,7 @@ func statusRollout(ctx context.Context, f *fleet.Fleet, s *status.Status, byHand
 	if byHand != nil {
 		s.Problems = append(s.Problems, fromMessage(check.TopicOperation, byHand.String(), "slipway upgrade plan shows what is left of it"))
 	}
-	if f.Here != "" {
+	if f.LocalNode != "" {
 		return nil
 	}
 	log, err := record.Read(ctx, f)

@@ -23,7 +23,7 @@ func statusVolumes(f *fleet.Fleet, s *status.Status) {
 		return
 	}
 	for _, m := range f.Machines {
-		dir := f.Cluster.VolumesOn(m.Node)
+		dir := f.Cluster.VolumesDir(m.Node)
 		if m.Node.Role != config.LoadBalancer && m.Facts.VolumesDisk != "" {
 			s.Problems = append(s.Problems, preflight.MissingVolumesDisk(m.Node.Name, dir, m.Facts.VolumesDisk))
 			continue

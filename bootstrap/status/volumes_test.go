@@ -14,7 +14,7 @@ func TestStatusVolumes(t *testing.T) {
 	told := func(free int64) string {
 		s := &status.Status{}
 		for _, m := range f.Machines {
-			dir := f.Cluster.VolumesOn(m.Node)
+			dir := f.Cluster.VolumesDir(m.Node)
 			m.Facts.DiskFree, m.Facts.DiskTotal = map[string]int64{dir: free << 30}, map[string]int64{dir: 40 << 30}
 		}
 		statusVolumes(f, s)

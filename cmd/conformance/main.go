@@ -40,7 +40,7 @@ source tree.`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			feed := out.Follow(live.Course{Title: "conformance"})
+			feed := out.StartProgress(live.Options{Title: "conformance"})
 			defer feed.Close()
 			s.sink = feed
 			ran := s.run(cmd.Context())

@@ -106,7 +106,7 @@ func (s *suite) submission() error {
 		return fmt.Errorf("kubectl version: %w\n%s", err, versions)
 	}
 	errs := []error{os.WriteFile(filepath.Join(s.results, "version.txt"), fmt.Appendf(nil, "Tests: v%s\n%s", s.tests, versions), 0o644)}
-	of := map[string]string{"Slipway": release.This().Version, "Kubernetes": s.tests, "Made": s.file}
+	of := map[string]string{"Slipway": release.CurrentBuild().Version, "Kubernetes": s.tests, "Made": s.file}
 	for name, text := range map[string]string{"PRODUCT.yaml": product, "README.md": reproduce} {
 		var filled bytes.Buffer
 		errs = append(errs, template.Must(template.New(name).Parse(text)).Execute(&filled, of),

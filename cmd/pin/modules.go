@@ -26,7 +26,7 @@ func pinModules(ctx context.Context, list kubeversion.List) error {
 			return err
 		}
 	}
-	shared, err := newest.Libraries(ctx)
+	shared, err := newest.KubernetesLibraries(ctx)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func pinKubernetes(ctx context.Context, minor kubeversion.Minor, previous pin.Mo
 	}
 	defer func() { err = errors.Join(err, rmtree.RemoveAll(scratch)) }()
 	fresh := pin.Module{Dir: m.Dir, Modfile: filepath.Join(scratch, m.Modfile)} // an error leaves the old files as they are
-	if err := fresh.Kubernetes(ctx, minor.Newest, like, minimums); err != nil {
+	if err := fresh.PinKubernetes(ctx, minor.Newest, like, minimums); err != nil {
 		return m, err
 	}
 	for from, to := range map[string]string{fresh.Path(): m.Path(), pin.SumFile(fresh.Path()): pin.SumFile(m.Path())} {

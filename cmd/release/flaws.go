@@ -43,7 +43,7 @@ func (p flawPolicy) checkDatabase(db vulncheck.Database, now time.Time) error {
 func (p flawPolicy) checkReport(r vulncheck.Report) error {
 	judged := r
 	if p.trial {
-		judged = r.WithoutGo()
+		judged = r.WithoutGoFindings()
 	}
 	if err := judged.Err(); err != nil {
 		return fmt.Errorf("%w\n\n%s", err, r.Markdown())

@@ -46,7 +46,7 @@ flaws give the same bytes.`,
 	f.BoolVar(&m.unsigned, "unsigned", false, "sign nothing: for comparing a published release with its source. --key is then its public key")
 	f.BoolVar(&m.trial, "trial", false, "make a release for a test, marked as one: the source tree may have changes, and Go may have known flaws")
 	f.StringVar(&m.onlyBundle, "only-bundle", "", "version of Kubernetes whose bundle is released alone, without programs and packages")
-	f.StringVar(&m.database, "vulndb", vulncheck.Online, "database of flaws: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]; "+noDatabase+" with --trial or --unsigned")
+	f.StringVar(&m.database, "vulndb", vulncheck.DatabaseURL, "database of flaws: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]; "+noDatabase+" with --trial or --unsigned")
 	f.BoolVar(&m.allowOld, "allow-old-vulndb", false, "also use a database that has not changed for two weeks")
 	f.StringVar(&m.govulncheck, "govulncheck", filepath.Join("build", "tools", "govulncheck"), "the program govulncheck")
 	f.StringVar(&m.out, "out", filepath.Join("build", "release"), "folder for the release's own folder")

@@ -30,7 +30,7 @@ func (m *maker) compile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := m.dateFrom(release.Of(info)); err != nil {
+	if err := m.dateFrom(release.BuildFromInfo(info)); err != nil {
 		return err
 	}
 	others := slices.DeleteFunc(slices.Clone(m.platforms), func(p string) bool { return p == machines })
@@ -77,7 +77,7 @@ func (m *maker) goBuild(ctx context.Context, platform string, flags ...string) e
 	system, arch, _ := strings.Cut(platform, "/")
 	known := exec.CommandContext(ctx, "git", "rev-parse", "HEAD").Run() == nil
 	args := append([]string{"build", fmt.Sprintf("-buildvcs=%t", known)}, flags...)
-	args = append(args, "-ldflags=-s -w -X github.com/slipway/slipway/internal/bundle/release.key="+m.signer.Encoded(),
+	args = append(args, "-ldflags=-s -w -X github.com/slipway/slipway/internal/bundle/release.key="+m.signer.EncodedPublicKey(),
 		"-o", m.program(platform), "./cmd/slipway")
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Env = compile.GoEnv("GOOS="+system, "GOARCH="+arch)
@@ -89,11 +89,11 @@ func (m *maker) goBuild(ctx context.Context, platform string, flags ...string) e
 
 // carry compresses the machines' program, and tells go build by an overlay to find it in the source tree.
 func (m *maker) carry() (overlay string, err error) {
-	packed := filepath.Join(m.scratch, filepath.Base(agent.Carried))
+	packed := filepath.Join(m.scratch, filepath.Base(agent.EmbeddedPath))
 	if err := compress(m.program(machines), packed); err != nil {
 		return "", err
 	}
-	place, err := filepath.Abs(filepath.Join("internal", "client", "agent", agent.Carried))
+	place, err := filepath.Abs(filepath.Join("internal", "client", "agent", agent.EmbeddedPath))
 	if err != nil {
 		return "", err
 	}

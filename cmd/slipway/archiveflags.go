@@ -65,8 +65,8 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 }
 
 // read takes a file, s3://BUCKET/KEY, the name of one of the cluster's backups, or "" for the best of those.
-func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.Past, err error) {
-	feed, r := o.Follow(live.Course{Title: "read the archive", Query: true}), f.reader
+func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ *backup.ArchivedObjects, err error) {
+	feed, r := o.StartProgress(live.Options{Title: "read the archive", Query: true}), f.reader
 	defer feed.Close()
 	file, done, err := f.objects.fetched(ctx, place, "")
 	if err != nil {
@@ -84,7 +84,7 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	defer func(was event.Sink) { r.Fleet.Sink = was }(r.Fleet.Sink)
 	if r.Fleet.Sink = feed; f.bundle == "" {
 		r.FindBundle = func(written string) (*bundle.Bundle, error) {
-			if c := r.Fleet.Cluster; verify.Reads(c.Kubernetes, written) {
+			if c := r.Fleet.Cluster; verify.CanRead(c.Kubernetes, written) {
 				return bundleOf(c.Bundle, trusted, feed)(c.Kubernetes)
 			}
 			return bundleOf("", trusted, feed)(written)
@@ -105,15 +105,15 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 }
 
 // readLive reads what the cluster holds now, to compare it with past.
-func (f *archiveFlags) readLive(ctx context.Context, past *backup.Past) (*kube.Client, []kube.Collection, error) {
-	if err := backup.Reach(ctx, f.reader.Fleet); err != nil {
+func (f *archiveFlags) readLive(ctx context.Context, past *backup.ArchivedObjects) (*kube.Client, []kube.Collection, error) {
+	if err := backup.ConnectControlPlanes(ctx, f.reader.Fleet); err != nil {
 		return nil, nil, err
 	}
 	client, err := fleet.QuickestAPI(ctx, f.reader.Fleet, (*fleet.Machine).API)
 	if err != nil {
 		return nil, nil, err
 	}
-	now, err := client.Contents(ctx, kube.Reading{Namespace: f.reader.Namespace, Like: past.Contents})
+	now, err := client.ListAll(ctx, kube.ListAllOptions{Namespace: f.reader.Namespace, SameVersionsAs: past.Contents})
 	return client, now, err
 }
 

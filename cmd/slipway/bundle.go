@@ -75,7 +75,7 @@ records its Go modules and their sums. With --like, build uses those of an exist
 }
 
 func buildBundle(cmd *cobra.Command, o bundle.Options, like string, trusted []string, out *ui.Output) (err error) {
-	feed := out.Follow(live.Course{Title: "bundle " + cmp.Or(like, o.Kubernetes), Query: true})
+	feed := out.StartProgress(live.Options{Title: "bundle " + cmp.Or(like, o.Kubernetes), Query: true})
 	defer feed.Close()
 	if like != "" {
 		// Its modfiles choose the code that is compiled, so it needs the same trust as a bundle that is installed.
@@ -150,7 +150,7 @@ bundle unless you give --trust-bundle.`,
 				return err
 			}
 			defer b.Close()
-			feed := out.Follow(live.Course{Title: "verify " + args[0], Query: true})
+			feed := out.StartProgress(live.Options{Title: "verify " + args[0], Query: true})
 			defer feed.Close()
 			if err := bundle.CheckTrust(b, trusted, feed); err != nil {
 				return coded(err)
@@ -185,7 +185,7 @@ func newBundleOrigin(b *bundle.Bundle) bundleOrigin {
 
 // describe says who signed the bundle, and which images the signature does not cover.
 func (o bundleOrigin) describe() (text string) {
-	key, _ := release.Key() // one that cannot be read is told where a bundle is opened
+	key, _ := release.KeyFingerprint() // one that cannot be read is told where a bundle is opened
 	switch {
 	case o.Signer == "":
 		return "Built locally: nobody has signed it."

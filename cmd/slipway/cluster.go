@@ -122,11 +122,11 @@ func followNodes(
 	out *ui.Output, c *config.Cluster, nodes []config.Node, timeout time.Duration, title string, query bool,
 	options fleet.Options, work func(*fleet.Fleet) error,
 ) (live.Feed, error) {
-	course := live.Course{Title: title + " " + c.Name, Query: query}
+	course := live.Options{Title: title + " " + c.Name, Query: query}
 	for _, n := range nodes {
 		course.Nodes = append(course.Nodes, n.Name)
 	}
-	feed := out.Follow(course)
+	feed := out.StartProgress(course)
 	defer feed.Close()
 	options.Timeout = timeout
 	r, err := fleet.Open(c, feed, options)

@@ -77,7 +77,7 @@ func nodeNames(nodes []config.Node) (names []string) {
 
 // formerNodes are those that were applied and are no longer in the file, as the state directory has them.
 func formerNodes(c *config.Cluster) (names []string) {
-	dir, err := statedir.View(c.StateDir)
+	dir, err := statedir.OpenReadOnly(c.StateDir)
 	if err != nil {
 		return nil
 	}
@@ -85,7 +85,7 @@ func formerNodes(c *config.Cluster) (names []string) {
 	if err != nil {
 		return nil
 	}
-	left, err := dir.Left()
+	left, err := dir.RemovedNodes()
 	if err != nil {
 		return nil
 	}
@@ -127,8 +127,8 @@ func (f *clusterFlags) archives(cmd *cobra.Command, args []string, typed string)
 		}
 	}
 	slices.SortStableFunc(out, func(a, b string) int {
-		newer, _ := schedule.TimeOf(a) // the zero time for other names
-		older, _ := schedule.TimeOf(b)
+		newer, _ := schedule.ParseArchiveTime(a) // the zero time for other names
+		older, _ := schedule.ParseArchiveTime(b)
 		return older.Compare(newer)
 	})
 	return out, cobra.ShellCompDirectiveKeepOrder

@@ -105,13 +105,13 @@ func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
 	}
 	switch {
 	case f.kubeconfig != "":
-		return answer(doctor.Kubeconfig(cmd.Context(), f.kubeconfig, object))
+		return answer(doctor.ExamineAPI(cmd.Context(), f.kubeconfig, object))
 	case !f.onlyThisMachine(cmd):
-		return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error { return answer(doctor.Fleet(cmd.Context(), r, object)) })
+		return onCluster(cmd, &f.clusterFlags, func(r *fleet.Fleet) error { return answer(doctor.ExamineCluster(cmd.Context(), r, object)) })
 	case os.Geteuid() != 0:
 		return wrongFlags(errors.New("only root can examine this machine: sudo slipway doctor"))
 	}
-	return answer(doctor.Here(cmd.Context(), object))
+	return answer(doctor.ExamineLocalNode(cmd.Context(), object))
 }
 
 // onlyThisMachine reports whether this is a node that has no cluster file to go by.
@@ -127,7 +127,7 @@ func (f *doctorFlags) writeBundle(ctx context.Context, o *ui.Output, x *doctor.E
 	if f.pack == "" {
 		return nil
 	}
-	packed, err := x.Pack(ctx, thisVersion(kubeversion.Known().Names()).String())
+	packed, err := x.BuildSupportBundle(ctx, thisVersion(kubeversion.Known().Names()).String())
 	if err == nil {
 		err = safefile.WriteSecret(f.pack, packed, 0o600)
 	}

@@ -76,8 +76,8 @@ func (f *drillFlags) check() error {
 	if f.how.PollRate < 0.1 || f.how.PollRate > 50 {
 		wrong = append(wrong, fmt.Sprintf("--services-rate %g is not between 0.1 and 50", f.how.PollRate))
 	}
-	if f.how.Calm < 0 || f.how.Calm > time.Hour {
-		wrong = append(wrong, fmt.Sprintf("--calm %s is not between 0s and 1h", f.how.Calm))
+	if f.how.Baseline < 0 || f.how.Baseline > time.Hour {
+		wrong = append(wrong, fmt.Sprintf("--calm %s is not between 0s and 1h", f.how.Baseline))
 	}
 	for _, path := range []string{f.page, f.json} {
 		if path == "" {
@@ -102,7 +102,7 @@ func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, ope
 	if err != nil {
 		return nil, err
 	}
-	if err := c.Agree(name, f.agree); err != nil {
+	if err := c.CheckDrillAllowed(name, f.agree); err != nil {
 		return nil, &exitError{exit.Input, err}
 	}
 	klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about connections whose end is what is looked for
@@ -134,7 +134,7 @@ func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, ope
 func (f *drillFlags) write(r *report.Report) error {
 	var failed []error
 	if f.page != "" {
-		failed = append(failed, writeFile(f.page, r.HTML))
+		failed = append(failed, writeFile(f.page, r.WriteHTML))
 	}
 	if f.json != "" {
 		failed = append(failed, writeFile(f.json, func(w io.Writer) error {

@@ -43,7 +43,7 @@ member votes again by itself.`,
 		},
 		{
 			name: "node-loss", short: "Cut a control plane off the network, under load", rate: 20, do: drill.NodeLoss,
-			during: drill.NodeLossFor, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
+			during: drill.DefaultNodeLossDuration, forWhat: "how long the node is cut off, 5s to 1h", node: "the control plane to cut off (default: the one with the endpoint's address)",
 			long: `Drill node-loss cuts one control plane off the network, as if its cable was pulled: an nftables
 table drops all its traffic, except the SSH connections of this machine. By default it is the one
 with the endpoint's address, which then has to move. The kernel removes the rules by itself half a
@@ -55,7 +55,7 @@ Ready again by itself.`,
 		},
 		{
 			name: "disk-full", short: "Fill the disk of one etcd member, under load", rate: 20, do: drill.DiskFull,
-			during: drill.DiskFullFor, forWhat: "how long the disk stays full after etcd has stopped, 5s to 1h", node: "the control plane whose disk to fill (default: a follower with a separate disk for etcd)",
+			during: drill.DefaultDiskFullDuration, forWhat: "how long the disk stays full after etcd has stopped, 5s to 1h", node: "the control plane whose disk to fill (default: a follower with a separate disk for etcd)",
 			long: `Drill disk-full fills the file system of a follower's etcd data with one file until etcd stops,
 waits a while, and removes the file. The file system must be separate, with at most 64 GiB free, so
 that nothing else is affected. A timer on the machine removes the file if the drill cannot. The
@@ -106,7 +106,7 @@ func newDrillEtcd(d etcdDrill) *cobra.Command {
 			if err := flags.check(); err != nil {
 				return err
 			}
-			if during := flags.how.For; d.during > 0 && (during < 5*time.Second || during > time.Hour) {
+			if during := flags.how.Duration; d.during > 0 && (during < 5*time.Second || during > time.Hour) {
 				return &exitError{exit.Input, fmt.Errorf("--for %s is not between 5s and 1h", during)}
 			}
 			c, err := flags.load()
@@ -118,9 +118,9 @@ func newDrillEtcd(d etcdDrill) *cobra.Command {
 		},
 	}
 	flags.add(cmd)
-	durationVar(cmd.Flags(), &flags.how.Calm, "calm", 5*time.Second, "how long to measure before and after the change")
+	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
 	if d.during > 0 {
-		durationVar(cmd.Flags(), &flags.how.For, "for", d.during, d.forWhat)
+		durationVar(cmd.Flags(), &flags.how.Duration, "for", d.during, d.forWhat)
 	}
 	if d.node != "" {
 		cmd.Flags().StringVar(&flags.how.Node, "node", "", d.node)

@@ -39,7 +39,7 @@ If it is interrupted, it switches the machine on first. If it is killed, run sli
 		},
 	}
 	flags.add(cmd)
-	durationVar(cmd.Flags(), &flags.how.Calm, "calm", 5*time.Second, "how long to measure before and after the change")
+	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
 	cmd.Flags().StringVar(&flags.how.Node, "node", "", "the worker to switch off (default: the last one with a BMC)")
 	flags.completeNames(cmd, "node", func(c *config.Cluster) []string { return nodeNames(c.Workers()) })
 	return cmd

@@ -56,7 +56,7 @@ or drill continues the upgrade.`,
 		},
 	}
 	flags.add(cmd)
-	durationVar(cmd.Flags(), &flags.how.Calm, "calm", 5*time.Second, "how long to measure before and after the change")
+	durationVar(cmd.Flags(), &flags.how.Baseline, "calm", 5*time.Second, "how long to measure before and after the change")
 	cmd.Flags().StringVar(&to, "to", "", "the version of Kubernetes to upgrade to")
 	cmd.Flags().StringVar(&from, "bundle", "", "the bundle of that version (default: beside the one that the file names)")
 	cmd.Flags().BoolVar(&write, "write", false, "write the new version into the cluster file after the upgrade")

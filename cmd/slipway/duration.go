@@ -27,7 +27,7 @@ func (d *duration) String() string {
 	if *d == 0 {
 		return "" // where there is a default all the same, the flag's description says it
 	}
-	return hclfile.Span(time.Duration(*d))
+	return hclfile.FormatDuration(time.Duration(*d))
 }
 
 func (*duration) Type() string { return "duration" }

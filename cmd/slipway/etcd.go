@@ -56,7 +56,7 @@ func onEtcd(cmd *cobra.Command, flags *clusterFlags, title string, view bool, wo
 	if err != nil {
 		return err
 	}
-	open := fleet.Options{Here: here, ReadOnly: view}
+	open := fleet.Options{LocalNode: here, ReadOnly: view}
 	// The display shows only the control planes: the other nodes have no part in this.
 	_, err = followNodes(o, c, c.ControlPlanes(), flags.timeout, "etcd "+title, true, open, work)
 	return err

@@ -77,7 +77,7 @@ delete objects.`,
 		Example: "  slipway etcd alarm recover -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return etcdFreed(cmd, &flags, "alarm recover", func(r *fleet.Fleet) ([]status.Defragmented, string, error) {
+			return etcdFreed(cmd, &flags, "alarm recover", func(r *fleet.Fleet) ([]status.DefragResult, string, error) {
 				return admin.RecoverSpace(cmd.Context(), r, noSnapshot)
 			})
 		},

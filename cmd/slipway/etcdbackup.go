@@ -90,7 +90,7 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 					return &exitError{exit.Input, err}
 				}
 			}
-			var made *backup.Made
+			var made *backup.Result
 			_, err = followOn(o, c, flags.timeout, "backup", true, viewHere(here), func(r *fleet.Fleet) (err error) {
 				made, err = backup.Create(cmd.Context(), r, how)
 				return err
@@ -105,8 +105,8 @@ those of other clusters or from before a restore (slipway etcd backups --help), 
 				for _, path := range made.Deleted {
 					fmt.Fprintf(w, "deleted %s\n", path)
 				}
-				if made.Kept != "" {
-					fmt.Fprintln(w, made.Kept)
+				if made.NotPruned != "" {
+					fmt.Fprintln(w, made.NotPruned)
 				}
 				return err
 			})

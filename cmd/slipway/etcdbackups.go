@@ -49,7 +49,7 @@ The exit code is 0 even if some archives are damaged.`,
 			if err != nil {
 				return err
 			}
-			list := &backup.ArchiveList{Archives: []backup.KeptArchive{}}
+			list := &backup.ArchiveList{Archives: []backup.Archive{}}
 			if len(args) > 0 && replaces != "" {
 				return &exitError{exit.Input, errors.New("--replaces is said to a cluster: leave the place out")}
 			}
@@ -61,7 +61,7 @@ The exit code is 0 even if some archives are damaged.`,
 				if !ok {
 					s = store.Dir(args[0])
 				}
-				found, err := schedule.Catalogue(cmd.Context(), s, whole)
+				found, err := schedule.ListArchives(cmd.Context(), s, whole)
 				if err != nil {
 					return err
 				}
@@ -74,13 +74,13 @@ The exit code is 0 even if some archives are damaged.`,
 			}
 			open := viewHere(here)
 			if replaces != "" {
-				open = fleet.Options{Here: here}
+				open = fleet.Options{LocalNode: here}
 			}
 			_, err = followOn(o, c, flags.timeout, "backups", true, open, func(r *fleet.Fleet) (err error) {
 				if list, err = backup.List(cmd.Context(), r, whole); err != nil || replaces == "" {
 					return err
 				}
-				return backup.Replace(cmd.Context(), r, list, replaces)
+				return backup.AdoptArchives(cmd.Context(), r, list, replaces)
 			})
 			if err != nil {
 				return err
@@ -104,7 +104,7 @@ func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 			if m := a.Manifest; m != nil {
 				row[0], row[1], row[2], row[3] = m.Taken.Local().Format("2006-01-02 15:04:05"), m.Cluster.Name, m.Versions.Kubernetes, fmt.Sprint(m.Etcd.Revision)
 			}
-			if a.Ahead {
+			if a.InFuture {
 				row[5] += "; dated in the future"
 			}
 			if a.Node != "" {
@@ -128,12 +128,12 @@ func writeArchives(o *ui.Output, list *backup.ArchiveList) error {
 	})
 }
 
-func soundness(a backup.KeptArchive) string {
+func soundness(a backup.Archive) string {
 	said := "not cut off"
 	switch {
 	case a.Error != "":
 		return "no: " + a.Error
-	case a.Whole:
+	case a.ChecksumOK:
 		said = "yes"
 	}
 	switch {

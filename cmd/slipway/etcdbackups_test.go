@@ -10,11 +10,11 @@ import (
 
 func TestSoundness(t *testing.T) {
 	signed := &archive.Manifest{Signer: []byte("key")}
-	for want, a := range map[string]backup.KeptArchive{
-		"yes":                                 {Listed: schedule.Listed{Whole: true, Manifest: signed}},
-		"not cut off; not signed":             {Listed: schedule.Listed{Manifest: &archive.Manifest{}}},
-		"yes; not signed by this cluster":     {Listed: schedule.Listed{Whole: true, Manifest: signed}, Foreign: true},
-		"no: it is cut off, or no archive: …": {Listed: schedule.Listed{Error: "it is cut off, or no archive: …"}},
+	for want, a := range map[string]backup.Archive{
+		"yes":                                 {ArchiveInfo: schedule.ArchiveInfo{ChecksumOK: true, Manifest: signed}},
+		"not cut off; not signed":             {ArchiveInfo: schedule.ArchiveInfo{Manifest: &archive.Manifest{}}},
+		"yes; not signed by this cluster":     {ArchiveInfo: schedule.ArchiveInfo{ChecksumOK: true, Manifest: signed}, Foreign: true},
+		"no: it is cut off, or no archive: …": {ArchiveInfo: schedule.ArchiveInfo{Error: "it is cut off, or no archive: …"}},
 	} {
 		if got := soundness(a); got != want {
 			t.Errorf("%q, want %q", got, want)

@@ -40,7 +40,7 @@ database and at least --least-mib.`,
 				return &exitError{exit.Input, fmt.Errorf("--least-mib %d is less than nothing", least)}
 			}
 			how.Least = least << 20
-			return etcdFreed(cmd, &flags, "defrag", func(r *fleet.Fleet) ([]status.Defragmented, string, error) {
+			return etcdFreed(cmd, &flags, "defrag", func(r *fleet.Fleet) ([]status.DefragResult, string, error) {
 				return admin.Defragment(cmd.Context(), r, how)
 			})
 		},
@@ -56,8 +56,8 @@ database and at least --least-mib.`,
 }
 
 // etcdFreed runs what defragments, and tells what was freed, also by a run that ended early.
-func etcdFreed(cmd *cobra.Command, flags *clusterFlags, title string, work func(*fleet.Fleet) ([]status.Defragmented, string, error)) error {
-	var done []status.Defragmented
+func etcdFreed(cmd *cobra.Command, flags *clusterFlags, title string, work func(*fleet.Fleet) ([]status.DefragResult, string, error)) error {
+	var done []status.DefragResult
 	var kept string
 	err := onEtcd(cmd, flags, title, false, func(r *fleet.Fleet) (err error) {
 		done, kept, err = work(r)

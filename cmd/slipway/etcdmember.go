@@ -63,7 +63,7 @@ and its entry among the control planes, so that other machines can join and leav
 				if how.NoSnapshot {
 					first = ""
 				}
-				return agreed(cmd, m.Member, "Remove %s from etcd, for good? Now %s; then %s.%s Type %s to go on: ", m.Member, ui.Majority(m.Before), ui.Majority(m.After), first, m.Member)
+				return agreed(cmd, m.Member, "Remove %s from etcd, for good? Now %s; then %s.%s Type %s to go on: ", m.Member, ui.DescribeMajority(m.Before), ui.DescribeMajority(m.After), first, m.Member)
 			}
 			return toldEtcd(cmd, &flags, "remove", false,
 				func(r *fleet.Fleet) (*status.MembershipChange, error) { return admin.Remove(cmd.Context(), r, how) },

@@ -66,7 +66,7 @@ accepts connections.`,
 			if err != nil {
 				return err
 			}
-			open := fleet.Options{Here: here, BreakLock: flags.breakLock && !abandon}
+			open := fleet.Options{LocalNode: here, BreakLock: flags.breakLock && !abandon}
 			follow := func(query bool, work func(*fleet.Fleet) error) (live.Feed, error) {
 				return followOn(o, c, flags.timeout, "etcd recover", query, open, work)
 			}

@@ -37,14 +37,14 @@ func newEtcdShow() *cobra.Command {
 				return err
 			}
 			set, hasher := undelete.NewSet(past.Contents), secrets()
-			chosen, err := undelete.Selection{Namespace: f.reader.Namespace, Names: args[1:]}.Of(set)
+			chosen, err := undelete.Selection{Namespace: f.reader.Namespace, Names: args[1:]}.Filter(set)
 			if err != nil {
 				return errors.Join(err, unreadKinds(set))
 			}
 			var items []any
 			var rows [][]string
 			for _, c := range chosen {
-				items = append(items, hasher.Show(c))
+				items = append(items, hasher.Redact(c))
 				rows = append(rows, []string{c.GetKind(), c.GetNamespace(), c.GetName(), c.GetCreationTimestamp().Format(time.DateTime)})
 			}
 			var document any = map[string]any{"apiVersion": "v1", "kind": "List", "items": items}
@@ -71,7 +71,7 @@ controllers make, such as the pods of Deployments. Exit code 2 if there are diff
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return f.with(cmd, len(args) == 1, func(o *ui.Output) error {
 			past, err := f.read(cmd.Context(), o, args[0])
-			later := new(backup.Past)
+			later := new(backup.ArchivedObjects)
 			if err == nil && len(args) == 1 {
 				_, later.Contents, err = f.readLive(cmd.Context(), past)
 			} else if err == nil {
@@ -92,15 +92,15 @@ controllers make, such as the pods of Deployments. Exit code 2 if there are diff
 }
 
 // addViewing adds the flags of show and diff. secrets tells how Secrets are to be shown.
-func (f *archiveFlags) addViewing(cmd *cobra.Command) (secrets func() *undelete.Hasher) {
+func (f *archiveFlags) addViewing(cmd *cobra.Command) (secrets func() *undelete.Redactor) {
 	f.add(cmd)
 	f.addKeys(cmd)
 	plain := cmd.Flags().Bool("show-secrets", false, "show the values of Secrets")
-	return func() *undelete.Hasher {
+	return func() *undelete.Redactor {
 		if *plain {
 			return nil
 		}
-		return undelete.NewHasher()
+		return undelete.NewRedactor()
 	}
 }
 

@@ -85,9 +85,9 @@ signature without --ca-hash. They are listed.`,
 				return &exitError{exit.Input, err}
 			}
 			how.Path = file
-			feed := o.Follow(live.Course{Title: "verify " + filepath.Base(args[0]), Query: true})
+			feed := o.StartProgress(live.Options{Title: "verify " + filepath.Base(args[0]), Query: true})
 			how.Sink, how.FindBundle = feed, bundleOf(bundlePath, trusted, feed)
-			report, err := verify.Prove(cmd.Context(), how)
+			report, err := verify.Archive(cmd.Context(), how)
 			feed.Close()
 			if errors.Is(err, archive.ErrTooLarge) {
 				return fmt.Errorf("%w: if its cluster has a larger quota, and you know who made the archive, give it with --quota-gib", err)
@@ -102,7 +102,7 @@ signature without --ca-hash. They are listed.`,
 			if err := o.Value(report, func(w io.Writer) error { return writeProof(o, w, report) }); err != nil {
 				return err
 			}
-			if !report.Proven {
+			if !report.Complete {
 				return &exitError{code: exit.Changes}
 			}
 			return nil
@@ -176,11 +176,11 @@ func writeProof(o *ui.Output, w io.Writer, r *verify.Report) error {
 	for _, n := range r.Notes {
 		fmt.Fprintln(w, n)
 	}
-	for _, open := range r.Open {
+	for _, open := range r.Unverified {
 		fmt.Fprintln(w, "Not proven:", open)
 	}
 	verdict := "Proven"
-	if !r.Proven {
+	if !r.Complete {
 		verdict = "Not all of it is proven; the rest holds"
 	}
 	_, err := fmt.Fprintf(w, "%s, in %.1f s.\n", verdict, r.Seconds)

@@ -32,7 +32,7 @@ func (f *clusterFlags) which(cmd *cobra.Command) (c *config.Cluster, here string
 }
 
 // viewHere returns the options of a command that only reads, on the machine that here names, or on none.
-func viewHere(here string) fleet.Options { return fleet.Options{Here: here, ReadOnly: true} }
+func viewHere(here string) fleet.Options { return fleet.Options{LocalNode: here, ReadOnly: true} }
 
 // onCluster runs a short query on the cluster that -f names, or else on the one that this machine keeps.
 func onCluster(cmd *cobra.Command, flags *clusterFlags, work func(*fleet.Fleet) error) error {
@@ -45,7 +45,7 @@ func onClusterWith(cmd *cobra.Command, flags *clusterFlags, readOnly bool, work 
 	if err != nil {
 		return err
 	}
-	r, err := fleet.Open(c, logOf(cmd).orDiscard(), fleet.Options{Here: here, ReadOnly: readOnly, Timeout: flags.timeout})
+	r, err := fleet.Open(c, logOf(cmd).orDiscard(), fleet.Options{LocalNode: here, ReadOnly: readOnly, Timeout: flags.timeout})
 	if err != nil {
 		return err
 	}

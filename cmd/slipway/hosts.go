@@ -112,7 +112,7 @@ func rememberHostKeys(cmd *cobra.Command, o *ui.Output, keys []host.HostKey, yes
 			return err
 		}
 	}
-	if err := host.Remember(keys); err != nil {
+	if err := host.AddKnownHosts(keys); err != nil {
 		return coded(err)
 	}
 	o.Note("The keys were added to %s.", in)

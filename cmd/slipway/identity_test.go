@@ -201,7 +201,7 @@ func operatorOf(t *testing.T, file, id string) (archive string, saveState func(r
 		must(err)
 		defer dir.Close()
 		must(dir.Save(certs))
-		must(dir.Drop(journal.RestoreFile))
+		must(dir.Delete(journal.RestoreFile))
 		if restoring {
 			must(dir.Put(journal.RestoreFile, journal.Restore{Begun: time.Now(), Members: (&components.Input{Cluster: c}).EtcdEntry(config.Node{}).Initial}))
 		}

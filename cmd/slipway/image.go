@@ -132,7 +132,7 @@ disk fills: it is from the cluster's bundle, or it was loaded.`,
 			if err != nil {
 				return err
 			}
-			var held []images.Held
+			var held []images.Image
 			if _, err = follow(o, &flags, "image list", true, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) (err error) {
 				held, err = images.List(cmd.Context(), f, nodes)
 				return err

@@ -78,7 +78,7 @@ run slipway reset.`,
 				warnOfAddresses(o, c.Nodes[0])
 			}
 			unchanged := false
-			feed, err := followOn(o, c, timeout, "init", false, fleet.Options{Here: c.Nodes[0].Name}, func(r *fleet.Fleet) (err error) {
+			feed, err := followOn(o, c, timeout, "init", false, fleet.Options{LocalNode: c.Nodes[0].Name}, func(r *fleet.Fleet) (err error) {
 				unchanged, err = applied(cmd.Context(), apply.New(r, apply.Options{}), nil, anyRisk)
 				return err
 			})
@@ -135,7 +135,7 @@ func warnOfAddresses(o *ui.Output, n config.Node) {
 // inviteOnce prints how other machines join the cluster that was begun on this one, unless that was done before: what it
 // printed then is still good.
 func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout time.Duration) error {
-	here := fleet.Options{Here: c.Nodes[0].Name, ReadOnly: true, Timeout: timeout}
+	here := fleet.Options{LocalNode: c.Nodes[0].Name, ReadOnly: true, Timeout: timeout}
 	asked, err := fleet.Open(c, event.Discard, here)
 	if err != nil {
 		return err

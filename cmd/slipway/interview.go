@@ -49,7 +49,7 @@ func questions() []question {
 		set: func(a *scaffold.Answers, answer string) error { a.User = answer; return nil },
 	}, {
 		flag: "private-key", help: "SSH private key (default: the one in ~/.ssh, or else the ssh-agent's)",
-		text: "SSH private key", usual: scaffold.UsualKey, none: "the ssh-agent's",
+		text: "SSH private key", usual: scaffold.FindDefaultKey, none: "the ssh-agent's",
 		set: func(a *scaffold.Answers, answer string) (err error) {
 			if a.PrivateKey = answer; answer != "" {
 				a.PrivateKey, err = scaffold.KeyPath(answer)

@@ -68,7 +68,7 @@ reset.`,
 				return err
 			}
 			klog.SetLogger(klog.Logger{}) // client-go's certificate store writes to stderr otherwise
-			feed := o.Follow(live.Course{Title: "join " + j.Endpoint})
+			feed := o.StartProgress(live.Options{Title: "join " + j.Endpoint})
 			err = coded(join.Join(cmd.Context(), j, feed, timeout))
 			feed.Close()
 			if err != nil {

@@ -20,7 +20,7 @@ import (
 // kubeconfigFlags say whose access is wanted, and where it goes.
 type kubeconfigFlags struct {
 	clusterFlags
-	person   pki.Person // without a name for the administrator
+	person   pki.User // without a name for the administrator
 	lifetime time.Duration
 	out      string
 	merge    bool
@@ -56,7 +56,7 @@ stays. The context becomes the current one only if there is none yet.`,
 			}
 			return onCluster(cmd, &flags.clusterFlags, func(r *fleet.Fleet) error {
 				if flags.person.Name == "" {
-					text, err := kubeconfig.Administrator(r)
+					text, err := kubeconfig.ForAdmin(r)
 					if err != nil {
 						return err
 					}
@@ -78,7 +78,7 @@ stays. The context becomes the current one only if there is none yet.`,
 	f := cmd.Flags()
 	f.StringVar(&flags.person.Name, "user", "", "create access for the person of this name")
 	f.StringArrayVar(&flags.person.Groups, "group", nil, "a group of the person; repeat it for more")
-	durationVar(f, &flags.lifetime, "expires", pki.PersonLifetime, fmt.Sprintf("how long the person has access, %s to %s", hclfile.Span(pki.MinPersonLifetime), hclfile.Span(pki.MaxPersonLifetime)))
+	durationVar(f, &flags.lifetime, "expires", pki.DefaultUserLifetime, fmt.Sprintf("how long the person has access, %s to %s", hclfile.FormatDuration(pki.MinUserLifetime), hclfile.FormatDuration(pki.MaxUserLifetime)))
 	f.StringVar(&flags.out, "out", "", "write to this file instead, with mode 0600")
 	f.BoolVar(&flags.merge, "merge", false, "add the cluster to your kubeconfig, or to the file of --out")
 	for name, values := range map[string][]string{"user": nil, "group": nil, "expires": {"8h", "7d", "30d"}} {
@@ -95,17 +95,17 @@ func (f *kubeconfigFlags) check(cmd *cobra.Command) error {
 		return errors.New("--group and --expires are for a person's access: name the person with --user")
 	case !given("user"):
 		return nil
-	case f.lifetime < pki.MinPersonLifetime || f.lifetime > pki.MaxPersonLifetime:
-		return fmt.Errorf("--expires %s is not between %s and %s", hclfile.Span(f.lifetime), hclfile.Span(pki.MinPersonLifetime), hclfile.Span(pki.MaxPersonLifetime))
+	case f.lifetime < pki.MinUserLifetime || f.lifetime > pki.MaxUserLifetime:
+		return fmt.Errorf("--expires %s is not between %s and %s", hclfile.FormatDuration(f.lifetime), hclfile.FormatDuration(pki.MinUserLifetime), hclfile.FormatDuration(pki.MaxUserLifetime))
 	}
-	return f.person.Check()
+	return f.person.Validate()
 }
 
 // deliver puts the kubeconfig where the flags say.
 func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, context string) error {
 	switch {
 	case f.merge:
-		files := kubeconfig.UsersFiles()
+		files := kubeconfig.DefaultPaths()
 		if f.out != "" {
 			files = []string{f.out}
 		}
@@ -133,14 +133,14 @@ func (f *kubeconfigFlags) deliver(o *ui.Output, stdout io.Writer, text []byte, c
 }
 
 // explain says what the person can do, and how that ends.
-func explain(o *ui.Output, p pki.Person, grant *kubeconfig.Grant) {
+func explain(o *ui.Output, p pki.User, grant *kubeconfig.Issued) {
 	who, why := p.Name, ""
 	if len(p.Groups) > 0 {
 		who += " (" + strings.Join(p.Groups, ", ") + ")"
 	}
-	if grant.Cut {
+	if grant.Shortened {
 		why = ", when the cluster's certificate authority ends"
 	}
-	o.Note("%s can log in until %s%s. The rights come from role bindings to the user or the groups.", who, grant.Ends.Local().Format("2006-01-02 15:04 MST"), why)
+	o.Note("%s can log in until %s%s. The rights come from role bindings to the user or the groups.", who, grant.Expires.Local().Format("2006-01-02 15:04 MST"), why)
 	o.Note("The certificate cannot be revoked before then. To take the rights away earlier, delete these role bindings. For many people, use OIDC.")
 }

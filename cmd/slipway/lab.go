@@ -33,8 +33,8 @@ admin. The folder holds bmc-password and bmc.crt. Each machine is the system of 
 	cmd.AddCommand(newLabUp(), newLabDown(), newLabList(), newLabExec(), newLabCheck(), newLabBMC(),
 		labAct("kill", "Cut a machine's power: the processes are gone, the disk stays", (*lab.Lab).Kill),
 		newLabStart(),
-		labAct("cut", "Pull a machine's network cable", (*lab.Lab).Cut),
-		labAct("mend", "Plug a machine's network cable in again", (*lab.Lab).Mend))
+		labAct("cut", "Pull a machine's network cable", (*lab.Lab).Disconnect),
+		labAct("mend", "Plug a machine's network cable in again", (*lab.Lab).Reconnect))
 	return cmd
 }
 

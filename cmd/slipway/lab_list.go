@@ -73,7 +73,7 @@ func newLabList() *cobra.Command {
 				if s.On {
 					state, cable = "on", "plugged in"
 				}
-				if s.Cut {
+				if s.Disconnected {
 					cable = "cut"
 				}
 				rows = append(rows, []string{s.Name, s.Address.String(), state, cable, s.Veth, strconv.Itoa(s.PID)})

@@ -45,7 +45,7 @@ their data. With a bmc block, the cluster finds this out by itself.`,
 			}
 			name := args[0]
 			return onCluster(cmd, &flags, func(f *fleet.Fleet) error {
-				loss, err := power.Lost(cmd.Context(), f, name, func() error {
+				loss, err := power.DeclareLost(cmd.Context(), f, name, func() error {
 					if yes {
 						return nil
 					}

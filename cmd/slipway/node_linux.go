@@ -93,7 +93,7 @@ func newNodeFacts() *cobra.Command {
 
 func newNodeVitals() *cobra.Command {
 	return nodeVerb("vitals", "Print how the machine is doing", "a directory", func(cmd *cobra.Command, volumes string) error {
-		return printJSON(cmd.OutOrStdout(), vitals.Take(cmd.Context(), machine.Machine{}, volumes))
+		return printJSON(cmd.OutOrStdout(), vitals.Collect(cmd.Context(), machine.Machine{}, volumes))
 	})
 }
 
@@ -110,7 +110,7 @@ func newNodeConverge() *cobra.Command {
 }
 
 func newNodeAwait() *cobra.Command {
-	return nodeQuestion("await", "Wait until the machine's static pods run", "what to await", pods.Await)
+	return nodeQuestion("await", "Wait until the machine's static pods run", "what to await", pods.Wait)
 }
 
 func newNodePing() *cobra.Command {
@@ -122,12 +122,12 @@ func newNodeProbe() *cobra.Command {
 }
 
 func newNodeForgetUntranslated() *cobra.Command {
-	return nodeQuestion("forget-untranslated", "Delete conntrack entries that missed the rules of Services", "a range", network.ForgetUntranslated)
+	return nodeQuestion("forget-untranslated", "Delete conntrack entries that missed the rules of Services", "a range", network.DeleteStaleConntrack)
 }
 
 func newNodeYield() *cobra.Command {
-	return nodeVerb("yield", "Let another machine have the shared address", "an address", func(cmd *cobra.Command, y node.Yield) error {
-		return network.Yield(cmd.Context(), machine.Machine{}, y)
+	return nodeVerb("yield", "Let another machine have the shared address", "an address", func(cmd *cobra.Command, y node.YieldRequest) error {
+		return network.YieldAddress(cmd.Context(), machine.Machine{}, y)
 	})
 }
 

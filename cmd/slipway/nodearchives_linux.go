@@ -12,8 +12,8 @@ import (
 )
 
 func newNodeArchives() *cobra.Command {
-	return nodeQuestion("archives", "List the archives in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]schedule.Listed, error) {
-		return schedule.Catalogue(ctx, store.Dir(folder), true)
+	return nodeQuestion("archives", "List the archives in a folder of this machine", "a folder", func(ctx context.Context, _ machine.Machine, folder string) ([]schedule.ArchiveInfo, error) {
+		return schedule.ListArchives(ctx, store.Dir(folder), true)
 	})
 }
 
@@ -21,7 +21,7 @@ func newNodeReadArchive() *cobra.Command {
 	return &cobra.Command{
 		Use: "read-archive", Short: "Print the objects of the archive on standard input", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			found, err := verify.ReadSent(cmd.Context(), cmd.InOrStdin())
+			found, err := verify.ReadObjectsFrom(cmd.Context(), cmd.InOrStdin())
 			if err != nil {
 				return err
 			}

@@ -39,7 +39,7 @@ func balancer(ctx context.Context, name string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := converge.Adjust(ctx, m, state); err != nil {
+	if err := converge.Amend(ctx, m, state); err != nil {
 		return nil, err
 	}
 	return marks, join.KeepGrown(declaration, name)
@@ -58,7 +58,7 @@ func balancerSeen(ctx context.Context, m machine.Machine) (seen join.BalancerSee
 	if seen.Manifest, err = os.ReadFile(manifest); err != nil {
 		return seen, err
 	}
-	if seen.Images, err = containerd.Images(ctx, m); err != nil {
+	if seen.Images, err = containerd.ImageDigests(ctx, m); err != nil {
 		return seen, err
 	}
 	links, err := net.Interfaces()

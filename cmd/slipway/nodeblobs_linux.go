@@ -39,7 +39,7 @@ func newNodeServe() *cobra.Command {
 }
 
 func newNodeFetch() *cobra.Command {
-	return nodeVerb("fetch", "Get blobs from another machine", "an order", func(cmd *cobra.Command, o relay.Order) error {
+	return nodeVerb("fetch", "Get blobs from another machine", "an order", func(cmd *cobra.Command, o relay.FetchRequest) error {
 		return relay.Fetch(cmd.Context(), o, machine.Machine{}.Blobs())
 	})
 }

@@ -36,10 +36,10 @@ func requireOwner(m machine.Machine, commands ...*cobra.Command) []*cobra.Comman
 
 func newNodeReplaceOriginal() *cobra.Command {
 	return nodeChange("replace-original", "Give a copy's machine the original's cluster ID", "nothing", func(ctx context.Context, m machine.Machine, _ struct{}) error {
-		return converge.ReplaceOriginal(ctx, m)
+		return converge.AdoptOriginalID(ctx, m)
 	})
 }
 
 func newNodeRecord() *cobra.Command {
-	return nodeChange("record", "Keep the record of what was applied", "a record", lock.KeepRecord)
+	return nodeChange("record", "Keep the record of what was applied", "a record", lock.WriteRecord)
 }

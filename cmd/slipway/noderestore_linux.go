@@ -17,7 +17,7 @@ import (
 )
 
 func newNodeHalt() *cobra.Command {
-	return nodeChange("halt", "Stop static pods, and leave them stopped", "what to stop", pods.Halt)
+	return nodeChange("halt", "Stop static pods, and leave them stopped", "what to stop", pods.Stop)
 }
 
 func newNodeEtcdOrigin() *cobra.Command {
@@ -31,7 +31,7 @@ func newNodeEtcdRestore() *cobra.Command {
 	return &cobra.Command{
 		Use: "etcd-restore", Short: "Make etcd's data out of a snapshot", Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var s node.EtcdRestore
+			var s node.EtcdRestoreRequest
 			decoder := json.NewDecoder(cmd.InOrStdin())
 			decoder.DisallowUnknownFields()
 			if err := decoder.Decode(&s); err != nil {
@@ -80,7 +80,7 @@ func newNodeEtcdRestoreManifest() *cobra.Command {
 // nodeLocked returns a command without input that calls change under the machine's lock, and prints the result as JSON.
 func nodeLocked[Out any](use, short string, change func(context.Context, machine.Machine) (Out, error)) *cobra.Command {
 	return nodeQuestion(use, short, "nothing", func(ctx context.Context, m machine.Machine, _ struct{}) (out Out, _ error) {
-		release, err := lock.Take(ctx, m)
+		release, err := lock.Acquire(ctx, m)
 		if err != nil {
 			return out, err
 		}

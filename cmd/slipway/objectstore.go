@@ -91,16 +91,16 @@ func (f *objectFlags) fetched(ctx context.Context, place, temp string) (file str
 		return "", nothing, err
 	}
 	file = dir.Path(filepath.Base(name))
-	free, err := scratch.Free(temp)
+	free, err := scratch.FreeBytes(temp)
 	if err != nil {
 		return "", nil, errors.Join(err, dir.Remove())
 	}
 	// How large it is, only its end tells for sure. It may take what is free, but for what others need.
-	if err := store.Fetch(ctx, s, name, file, free-scratch.Spare); err != nil {
+	if err := store.Fetch(ctx, s, name, file, free-scratch.ReservedBytes); err != nil {
 		err = errors.Join(err, dir.Remove())
 		if errors.Is(err, store.ErrTooLarge) {
 			err = fmt.Errorf("there is no room for %s in %s: %d MB are free on its file system, of which %d stay free for others: name another folder in the variable TMPDIR",
-				place, temp, free>>20, int64(scratch.Spare)>>20)
+				place, temp, free>>20, int64(scratch.ReservedBytes)>>20)
 		}
 		if errors.Is(err, os.ErrNotExist) {
 			err = wrongFlags(err)

@@ -43,7 +43,7 @@ func newPowerStatus() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			states, err := power.Status(cmd.Context(), nodes...)
+			states, err := power.ReadStates(cmd.Context(), nodes...)
 			return coded(errors.Join(showPower(o, states...), err))
 		},
 	}
@@ -97,7 +97,7 @@ func withBMCs(cmd *cobra.Command, flags *clusterFlags, names []string) (o *ui.Ou
 	if c, err = flags.load(); err != nil {
 		return nil, nil, nil, err
 	}
-	if nodes, err = power.Nodes(c, names...); err != nil {
+	if nodes, err = power.NodesWithBMC(c, names...); err != nil {
 		return nil, nil, nil, &exitError{exit.Input, err}
 	}
 	return o, c, nodes, nil

@@ -42,7 +42,7 @@ Resetting the last control plane destroys the cluster.`,
 					return err
 				}
 			}
-			feed := o.Follow(live.Course{Title: "reset " + name})
+			feed := o.StartProgress(live.Options{Title: "reset " + name})
 			err = coded(join.Reset(cmd.Context(), feed, how))
 			feed.Close()
 			if err != nil {

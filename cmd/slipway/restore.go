@@ -169,7 +169,7 @@ func abandonRestore(cmd *cobra.Command, o *ui.Output, flags *clusterFlags) error
 	if err != nil {
 		return err
 	}
-	if _, err := followOn(o, c, flags.timeout, "restore --abandon", false, fleet.Options{Here: here}, func(r *fleet.Fleet) error { return restore.Abandon(cmd.Context(), r) }); err != nil {
+	if _, err := followOn(o, c, flags.timeout, "restore --abandon", false, fleet.Options{LocalNode: here}, func(r *fleet.Fleet) error { return restore.Abandon(cmd.Context(), r) }); err != nil {
 		return err
 	}
 	o.Note("The restore is forgotten, and the cluster stays as it is. slipway plan shows whether it is as declared.")

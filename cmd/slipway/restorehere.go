@@ -68,7 +68,7 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	}
 	c.TrustedBundles = file.trusted.plus(remembered)
 	from.Others = others
-	return c, fleet.Options{Here: here, BreakLock: file.breakLock, ReplacesOriginal: file.replacesOriginal}, nil
+	return c, fleet.Options{LocalNode: here, BreakLock: file.breakLock, ReplacesOriginal: file.replacesOriginal}, nil
 }
 
 // note says how it goes on where other machines joined by themselves.

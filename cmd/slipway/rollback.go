@@ -53,7 +53,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 			var from, to string
 			if !yes {
 				_, err = followOn(o, c, flags.timeout, "rollback", true, flags.options(), func(r *fleet.Fleet) (err error) {
-					back := apply.New(r, apply.Options{TakeBack: true, Overrule: overrule})
+					back := apply.New(r, apply.Options{Rollback: true, Overrule: overrule})
 					p, err = back.Plan(cmd.Context())
 					if err != nil {
 						return err
@@ -72,7 +72,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 				}
 			}
 			feed, err := followOn(o, c, flags.timeout, "rollback", false, flags.options(), func(r *fleet.Fleet) error {
-				back := apply.New(r, apply.Options{TakeBack: true, Overrule: overrule})
+				back := apply.New(r, apply.Options{Rollback: true, Overrule: overrule})
 				p, err := back.Plan(cmd.Context())
 				if err != nil {
 					return err

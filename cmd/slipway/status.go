@@ -47,7 +47,7 @@ machine, and what the others show to the network.`,
 				return err
 			}
 			_, err = followOn(o, c, flags.timeout, "status", true, viewHere(here), func(r *fleet.Fleet) (err error) {
-				s, err = statuscmd.Status(cmd.Context(), r)
+				s, err = statuscmd.Check(cmd.Context(), r)
 				return err
 			})
 			if err != nil {
@@ -72,7 +72,7 @@ func watchStatus(cmd *cobra.Command, flags *clusterFlags, o *ui.Output) error {
 	show, last := o.Watch(), status.Absent
 	for ctx := cmd.Context(); ctx.Err() == nil; {
 		err := onCluster(cmd, flags, func(r *fleet.Fleet) error {
-			x, err := doctor.Fleet(ctx, r, diagnose.Object{})
+			x, err := doctor.ExamineCluster(ctx, r, diagnose.Object{})
 			if err != nil {
 				return err
 			}

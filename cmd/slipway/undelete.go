@@ -63,7 +63,7 @@ Exit code 0 if all is back, 1 if something was refused, 2 if --plan shows someth
 
 func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) error {
 	ctx, name := cmd.Context(), f.reader.Fleet.Cluster.Name
-	if err := backup.Reach(ctx, f.reader.Fleet); fleet.IsForeign(err) { // readLive reports other errors
+	if err := backup.ConnectControlPlanes(ctx, f.reader.Fleet); fleet.IsForeign(err) { // readLive reports other errors
 		return err
 	}
 	past, err := f.read(ctx, o, f.from)
@@ -75,7 +75,7 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		return err
 	}
 	archived := undelete.NewSet(past.Contents)
-	reserved, err := (&components.Input{Cluster: f.reader.Fleet.Cluster}).Owns()
+	reserved, err := (&components.Input{Cluster: f.reader.Fleet.Cluster}).ManagedObjectFilter()
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 	if err != nil {
 		return fmt.Errorf("%s: %w", past.Archive, err)
 	}
-	u := &plan.Undelete{Archive: past.Archive, Taken: past.Taken, Objects: p.Recoveries(), Unread: archived.Unread()}
+	u := &plan.Undelete{Archive: past.Archive, Taken: past.Taken, Objects: p.Steps(), Unread: archived.Unread()}
 	pending := slices.ContainsFunc(u.Objects, plan.Recovery.Writes)
 	if pending && !f.onlyPlan {
 		if o.Events() == nil || !f.yes { // a program gets one document
@@ -99,7 +99,7 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		if f.from == "" { // the next backup may hold the half-finished state
 			o.Note("If you have to run this again, add: --from %s", past.Archive)
 		}
-		feed := o.Follow(live.Course{Title: "undelete", Query: true})
+		feed := o.StartProgress(live.Options{Title: "undelete", Query: true})
 		snapshot, err := f.apply(ctx, p, client, feed)
 		if feed.Close(); err != nil {
 			return err
@@ -107,7 +107,7 @@ func (f *undeleteFlags) run(cmd *cobra.Command, o *ui.Output, names []string) er
 		if snapshot != "" {
 			o.Note("What the cluster held before is in %s", snapshot)
 		}
-		u.Objects, u.Applied = p.Recoveries(), true
+		u.Objects, u.Applied = p.Steps(), true
 	}
 	switch err := o.Undelete(u); {
 	case err != nil:
@@ -134,10 +134,10 @@ func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kub
 	r := f.reader.Fleet
 	defer func(was event.Sink) { r.Sink = was }(r.Sink)
 	r.Sink = sink
-	if err := fleet.Each(r.Machines, func(m *fleet.Machine) error { return m.Ask(ctx, node.Ask{}) }); err != nil {
+	if err := fleet.Each(r.Machines, func(m *fleet.Machine) error { return m.Ask(ctx, node.FactsRequest{}) }); err != nil {
 		return "", err
 	}
-	err = lock.Alone(ctx, r, "undelete", func(ctx context.Context) (err error) {
+	err = lock.WithCluster(ctx, r, "undelete", func(ctx context.Context) (err error) {
 		if snapshot, err = admin.RequireSnapshot(ctx, r, admin.BeforeUndelete); err != nil {
 			return err
 		}

@@ -107,7 +107,7 @@ Until the upgrade is finished, no machine can join. If it is interrupted, run it
 				return err
 			}
 			var u upgrade.Progress
-			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{Here: here.Name}, func(r *fleet.Fleet) (err error) {
+			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
 				u, err = upgrade.New(r).Apply(cmd.Context(), strings.TrimPrefix(args[0], "v"))
 				return err
 			})
@@ -146,13 +146,13 @@ again.`,
 			}
 			var u upgrade.Progress
 			if here.Role == config.ControlPlane {
-				feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{Here: here.Name}, func(r *fleet.Fleet) (err error) {
+				feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
 					u, err = upgrade.New(r).Node(cmd.Context())
 					return err
 				})
 				return flags.upgraded(o, feed, here.Name, u, err)
 			}
-			feed := o.Follow(live.Course{Title: "upgrade " + here.Name, Nodes: []string{here.Name}})
+			feed := o.StartProgress(live.Options{Title: "upgrade " + here.Name, Nodes: []string{here.Name}})
 			u, err = upgrade.Worker(cmd.Context(), c, here.Name, feed, flags.timeout)
 			feed.Close()
 			return flags.upgraded(o, feed, here.Name, u, coded(err))
@@ -181,7 +181,7 @@ then, those pods run in their old version, which is safe.`,
 				return err
 			}
 			var u upgrade.Progress
-			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{Here: here.Name}, func(r *fleet.Fleet) (err error) {
+			feed, err := followOn(o, c, flags.timeout, "upgrade", false, fleet.Options{LocalNode: here.Name}, func(r *fleet.Fleet) (err error) {
 				u, err = upgrade.New(r).Finish(cmd.Context())
 				return err
 			})

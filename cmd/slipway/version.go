@@ -41,8 +41,8 @@ func newVersion(supported []string) *cobra.Command {
 }
 
 func thisVersion(supported []string) version {
-	v := version{Build: release.This(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH, Kubernetes: supported}
-	v.ReleaseKey, _ = release.Key() // one that cannot be read is told where a bundle is opened
+	v := version{Build: release.CurrentBuild(), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH, Kubernetes: supported}
+	v.ReleaseKey, _ = release.KeyFingerprint() // one that cannot be read is told where a bundle is opened
 	return v
 }
 

@@ -17,7 +17,7 @@ import (
 
 func main() {
 	govulncheck := flag.String("govulncheck", filepath.Join("build", "tools", "govulncheck"), "the program govulncheck")
-	database := flag.String("vulndb", vulncheck.Online, "database of flaws: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]")
+	database := flag.String("vulndb", vulncheck.DatabaseURL, "database of flaws: a URL, or "+vulncheck.DatabaseModule+"[@VERSION]")
 	bundle := flag.String("bundle", "", "bundle whose programs are checked, besides the executables in the arguments")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

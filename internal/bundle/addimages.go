@@ -32,8 +32,8 @@ func AddImages(b *Bundle, path string, files ...*imagefile.File) (string, error)
 	return sum, writeFile(path, func(w io.Writer) error { return writeArchive(w, m, b.signature, named) })
 }
 
-// OfImages writes a bundle to path that holds only the images from files, so that they can be sent to machines.
-func OfImages(path, arch string, files ...*imagefile.File) error {
+// WriteImages writes a bundle to path that holds only the images from files, so that they can be sent to machines.
+func WriteImages(path, arch string, files ...*imagefile.File) error {
 	m, blobs := Manifest{Format: FormatVersion, Arch: arch}, blobSet{}
 	if err := m.addImages(blobs, files); err != nil {
 		return err

@@ -61,7 +61,7 @@ func pinPatch(ctx context.Context, o Options, pinned pin.Module, sink event.Sink
 		subject := "modules of Kubernetes " + o.Kubernetes
 		sink.Emit(event.Event{Kind: event.Started, Subject: subject})
 		m.Modfile = filepath.Join(dir, "kube.mod")
-		if err := m.Kubernetes(ctx, o.Kubernetes, pinned, minimums); err != nil {
+		if err := m.PinKubernetes(ctx, o.Kubernetes, pinned, minimums); err != nil {
 			return err
 		}
 		sink.Emit(event.Event{Kind: event.Done, Subject: subject})

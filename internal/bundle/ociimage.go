@@ -18,9 +18,9 @@ const registry = node.OwnRegistry
 
 var notInTag = regexp.MustCompile(`[^A-Za-z0-9_.-]`)
 
-// Reference returns the reference of a bundled image, such as slipway.local/etcd:v3.6.14. It replaces characters of
+// ImageRef returns the reference of a bundled image, such as slipway.local/etcd:v3.6.14. It replaces characters of
 // version that a tag does not allow.
-func Reference(name, version string) string {
+func ImageRef(name, version string) string {
 	return registry + "/" + name + ":v" + notInTag.ReplaceAllString(strings.TrimPrefix(version, "v"), "-")
 }
 
@@ -59,7 +59,7 @@ func (r imageRecipe) assemble(version, arch string, layers []packed, blobs blobS
 	}
 	blobs.addBytes(configBytes)
 	blobs.addBytes(manifestBytes)
-	image := Image{Name: r.name, Ref: Reference(r.name, version), Roles: r.roles,
+	image := Image{Name: r.name, Ref: ImageRef(r.name, version), Roles: r.roles,
 		Manifest: node.Blob{Digest: digest.FromBytes(manifestBytes).String(), Size: int64(len(manifestBytes)), MediaType: v1.MediaTypeImageManifest},
 		Blobs:    []node.Blob{blobOf(manifest.Config)},
 	}

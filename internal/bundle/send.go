@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Select returns the binaries and images for machines with the given role, in the manifest's order.
-func (b *Bundle) Select(role string) (binaries []Binary, images []Image) {
+// ForRole returns the binaries and images for machines with the given role, in the manifest's order.
+func (b *Bundle) ForRole(role string) (binaries []Binary, images []Image) {
 	return b.manifest.forRole(role)
 }
 

@@ -17,7 +17,7 @@ func TestSelectGivesEachRoleItsOwn(t *testing.T) {
 	for role, want := range map[string]string{
 		controlPlane: "hello bonjour; hello tools", worker: "hello; tools", loadBalancer: "; ",
 	} {
-		binaries, images := b.Select(role)
+		binaries, images := b.ForRole(role)
 		var names, refs []string
 		for _, x := range binaries {
 			names = append(names, x.Name)

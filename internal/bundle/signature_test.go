@@ -93,7 +93,7 @@ func TestAddedImagesCannotReplaceSignedOnes(t *testing.T) {
 		"the name of a signed image":      add(own.Name, app),
 		"the name as a reference":         add(own.Name, own.Name),
 		"the reference of a signed image": add(own.Ref, own.Ref),
-		"the image of the next version":   add(Reference(own.Name, "9.9.9"), Reference(own.Name, "9.9.9")),
+		"the image of the next version":   add(ImageRef(own.Name, "9.9.9"), ImageRef(own.Name, "9.9.9")),
 		"the ID of a signed image":        add(own.Blobs[0].Digest, own.Blobs[0].Digest),
 		"a workload's pinned image":       add("docker.io/team/app@"+own.Manifest.Digest, "docker.io/team/app@"+own.Manifest.Digest),
 		"control characters":              add(app+"\x1b[2J", app+"\x1b[2J"),

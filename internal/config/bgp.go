@@ -22,8 +22,8 @@ type Peer struct {
 	PasswordFile   string            // absolute path on the operator's machine; "" in a stored declaration
 }
 
-// Has reports whether node n peers with the router: n is no load-balancer node, and has all labels in p.Nodes.
-func (p Peer) Has(n Node) bool { return n.isOneOf(p.Nodes) }
+// Selects reports whether node n peers with the router: n is no load-balancer node, and has all labels in p.Nodes.
+func (p Peer) Selects(n Node) bool { return n.isOneOf(p.Nodes) }
 
 // Peers returns the BGP peers of all pools in the file's order, with each router once.
 func Peers(pools []AddressPool) (out []Peer) {
@@ -87,7 +87,7 @@ func (d *draft) readPeers(pool hclfile.Section, seen map[netip.Addr]declaredPeer
 func (d *draft) readSession(s hclfile.Section) Peer {
 	// Routers refuse 0 and the last one, 4294967295.
 	p := Peer{HoldTime: defaultHoldTime, Nodes: labels(s, "nodes", Worker)}
-	if s.Has("nodes") && !d.partial && !d.opts.NoSSH && !slices.ContainsFunc(d.Nodes, p.Has) {
+	if s.Has("nodes") && !d.partial && !d.opts.NoSSH && !slices.ContainsFunc(d.Nodes, p.Selects) {
 		d.Errorf(s.At("nodes"), "No node for the routers", "No control plane or worker in this file has these labels, so nobody would announce the addresses there. Add them to a node's labels.")
 	}
 	p.ASN, _ = s.Int("asn", 1, 1<<32-2, "The cluster's autonomous system number")

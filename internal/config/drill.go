@@ -29,9 +29,9 @@ func readDrill(s hclfile.Section) (d Drill) {
 	return d
 }
 
-// Agree returns nil if the drill may run: the drill block allows it, or named, the value of --agree, is the cluster's
+// CheckDrillAllowed returns nil if the drill may run: the drill block allows it, or named, the value of --agree, is the cluster's
 // name. Otherwise it returns an error that says how to allow the drill.
-func (c *Cluster) Agree(drill, named string) error {
+func (c *Cluster) CheckDrillAllowed(drill, named string) error {
 	if slices.Contains(c.Drill.Allow, drill) || named == c.Name {
 		return nil
 	}

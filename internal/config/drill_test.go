@@ -18,12 +18,12 @@ func TestDrillsAreAgreedTo(t *testing.T) {
 		err  error
 		want string
 	}{
-		"the file allows it":     {willing.Agree("upgrade", ""), ""},
-		"another drill":          {willing.Agree("watch", ""), `drill { allow = ["watch"] }`},
-		"nobody said so":         {silent.Agree("upgrade", ""), "--agree prod"},
-		"the cluster is named":   {silent.Agree("upgrade", "prod"), ""},
-		"another one is named":   {silent.Agree("upgrade", "test"), `--agree names "test", and the file's cluster is "prod"`},
-		"the place is told, too": {silent.Agree("upgrade", ""), "cluster.hcl line 2"},
+		"the file allows it":     {willing.CheckDrillAllowed("upgrade", ""), ""},
+		"another drill":          {willing.CheckDrillAllowed("watch", ""), `drill { allow = ["watch"] }`},
+		"nobody said so":         {silent.CheckDrillAllowed("upgrade", ""), "--agree prod"},
+		"the cluster is named":   {silent.CheckDrillAllowed("upgrade", "prod"), ""},
+		"another one is named":   {silent.CheckDrillAllowed("upgrade", "test"), `--agree names "test", and the file's cluster is "prod"`},
+		"the place is told, too": {silent.CheckDrillAllowed("upgrade", ""), "cluster.hcl line 2"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			switch {

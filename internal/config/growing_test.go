@@ -45,8 +45,8 @@ func TestPast(t *testing.T) {
 	}{
 		"as it is":           {LoadOptions{}, ""},
 		"with another":       {LoadOptions{Kubernetes: kubeversion.Default()}, ""},
-		"of the past":        {LoadOptions{Past: true}, ""},
-		"of the past, as of": {LoadOptions{Past: true, Kubernetes: kubeversion.Default()}, kubeversion.Default()},
+		"of the past":        {LoadOptions{AllowUnsupported: true}, ""},
+		"of the past, as of": {LoadOptions{AllowUnsupported: true, Kubernetes: kubeversion.Default()}, kubeversion.Default()},
 	} {
 		got, err := ReadStored("c.hcl", text, c.opts)
 		if (err == nil) != (c.want != "") || err == nil && got.Kubernetes != c.want {

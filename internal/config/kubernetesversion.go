@@ -20,7 +20,7 @@ func (d *draft) readVersion(s hclfile.Section) {
 	if !ok {
 		return
 	}
-	if d.opts.Past && d.opts.Kubernetes != "" {
+	if d.opts.AllowUnsupported && d.opts.Kubernetes != "" {
 		d.Kubernetes = d.opts.Kubernetes
 		return
 	}

@@ -28,8 +28,8 @@ type LoadOptions struct {
 	StateDir, Bundle string
 	// Kubernetes is a supported version that overrides the file's, unless it is "".
 	Kubernetes string
-	// Past accepts a file with an unsupported version, if Kubernetes overrides that version.
-	Past bool
+	// AllowUnsupported accepts a file with an unsupported version, if Kubernetes overrides that version.
+	AllowUnsupported bool
 }
 
 // Load reads and validates the cluster file at path. It returns all diagnostics in the file's order, and a nil Cluster

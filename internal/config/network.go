@@ -74,7 +74,7 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	}
 	n.Proxy = s.Choice("proxy", n.Proxy, "nftables", "iptables", "ipvs", None)
 	n.Backend = s.Choice("backend", n.Backend, "vxlan", "host-gw")
-	n.MTU, _ = s.Int("mtu", LeastMTU, 65535, "The MTU of pods")
+	n.MTU, _ = s.Int("mtu", MinMTU, 65535, "The MTU of pods")
 	if dns, ok := s.Text("dns"); ok {
 		if wrong := validation.IsDNS1123Subdomain(dns); len(wrong) > 0 {
 			d.Errorf(s.At("dns"), "Bad cluster domain", "%q is not a DNS domain: expected lower-case names joined by dots, such as cluster.local.", dns)
@@ -97,8 +97,8 @@ func (d *draft) readNetwork(s hclfile.Section) {
 	}
 }
 
-// LeastMTU is the smallest MTU that the network block accepts, in bytes. Every IPv4 host takes packets of this size.
-const LeastMTU = 576
+// MinMTU is the smallest MTU that the network block accepts, in bytes. Every IPv4 host takes packets of this size.
+const MinMTU = 576
 
 // Overhead returns the bytes that the flannel backend adds to each packet between nodes: 50 for VXLAN, otherwise 0.
 func (n Network) Overhead() int {

@@ -26,17 +26,17 @@ type OIDC struct {
 	RequiredClaims map[string]string // a token without these values is refused
 }
 
-// TrustsSystem reports whether any OIDC provider has no CA of its own, so that the API servers need the system's CA
+// NeedsSystemCAs reports whether any OIDC provider has no CA of its own, so that the API servers need the system's CA
 // certificates.
-func (c *Cluster) TrustsSystem() bool {
+func (c *Cluster) NeedsSystemCAs() bool {
 	return slices.ContainsFunc(c.OIDC, func(p OIDC) bool { return p.CA == "" })
 }
 
 const maxProviders = 64 // the API server's limit
 
-// ReservedNames returns the prefixes of user and group names that belong to the cluster, such as "system:". No OIDC
+// ReservedUserPrefixes returns the prefixes of user and group names that belong to the cluster, such as "system:". No OIDC
 // user or group may have one.
-func ReservedNames() []string {
+func ReservedUserPrefixes() []string {
 	return []string{"system:", "kubeadm:", "slipway:", layout.APIServer, "kubernetes-admin", "kubernetes-super-admin"}
 }
 
@@ -138,14 +138,14 @@ func claim(s hclfile.Section, name, otherwise string) string {
 	return claim
 }
 
-// identityPrefix reads a prefix for user or group names, and rejects one that begins with any of [ReservedNames]. The
+// identityPrefix reads a prefix for user or group names, and rejects one that begins with any of [ReservedUserPrefixes]. The
 // API server rejects names that become reserved only together with a token's claim.
 func identityPrefix(s hclfile.Section, name, otherwise string) string {
 	prefix, ok := s.Text(name)
 	if !ok {
 		prefix = otherwise
 	}
-	for _, own := range ReservedNames() {
+	for _, own := range ReservedUserPrefixes() {
 		if strings.HasPrefix(prefix, own) {
 			s.Errorf(s.At(name), "Prefix of the cluster's own", "Names that begin with %q are the cluster's own, and some of them may do everything. Write another %s.", own, name)
 			break

@@ -41,7 +41,7 @@ func readPKI(s hclfile.Section) PKI {
 		if !leafOK {
 			at = s.At("ca_lifetime")
 		}
-		s.Errorf(at, "Certificates would outlive their CA", "lifetime is %s and ca_lifetime is %s; a certificate is worth nothing once its CA has ended. Make ca_lifetime the longer.", hclfile.Span(p.Lifetime), hclfile.Span(p.CALifetime))
+		s.Errorf(at, "Certificates would outlive their CA", "lifetime is %s and ca_lifetime is %s; a certificate is worth nothing once its CA has ended. Make ca_lifetime the longer.", hclfile.FormatDuration(p.Lifetime), hclfile.FormatDuration(p.CALifetime))
 	}
 	names, _ := s.List("extra_sans")
 	for _, n := range names {

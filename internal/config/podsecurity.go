@@ -17,8 +17,8 @@ type PodSecurity struct {
 	ExemptNamespaces []string
 }
 
-// Declared reports whether any level or exempt namespace is set.
-func (p PodSecurity) Declared() bool {
+// IsSet reports whether any level or exempt namespace is set.
+func (p PodSecurity) IsSet() bool {
 	return p.Enforce != "" || p.Warn != "" || p.Audit != "" || len(p.ExemptNamespaces) > 0
 }
 

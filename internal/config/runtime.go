@@ -55,7 +55,7 @@ func (d *draft) readRuntimes(top hclfile.Section) {
 		}
 		r.Nodes = labels(s, "nodes", Worker)
 		// A machine that knows itself only may belong to a cluster that has such nodes.
-		if !d.partial && !d.opts.NoSSH && !slices.ContainsFunc(d.Nodes, r.Has) {
+		if !d.partial && !d.opts.NoSSH && !slices.ContainsFunc(d.Nodes, r.Selects) {
 			d.Errorf(s.At("nodes"), "No node for the runtime", "No control plane or worker in this file has these labels, so no pod could use %s. Add them to a node's labels.", b.Label)
 		}
 		d.Runtimes = append(d.Runtimes, r)
@@ -71,8 +71,8 @@ func onNodes(s hclfile.Section, name, example string) string {
 	return file
 }
 
-// Has reports whether node n has the runtime: n is no load-balancer node, and has all labels in r.Nodes.
-func (r Runtime) Has(n Node) bool { return n.isOneOf(r.Nodes) }
+// Selects reports whether node n has the runtime: n is no load-balancer node, and has all labels in r.Nodes.
+func (r Runtime) Selects(n Node) bool { return n.isOneOf(r.Nodes) }
 
 func (w writer) runtime(r Runtime) {
 	b := w.block("runtime", r.Name)

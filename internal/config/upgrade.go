@@ -21,9 +21,9 @@ func defaultUpgrade() Upgrade {
 	return Upgrade{MaxUnavailable: "1", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute}
 }
 
-// Batch returns how many workers may be unavailable at once, given the total number of workers. A percentage is rounded
+// BatchSize returns how many workers may be unavailable at once, given the total number of workers. A percentage is rounded
 // down, and the result is at least 1.
-func (u Upgrade) Batch(workers int) int {
+func (u Upgrade) BatchSize(workers int) int {
 	if percent, ok := strings.CutSuffix(u.MaxUnavailable, "%"); ok {
 		if n, err := strconv.Atoi(percent); err == nil {
 			return max(1, workers*n/100)

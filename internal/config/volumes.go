@@ -49,8 +49,8 @@ func shared() []string {
 	return []string{"/bin", "/boot", "/etc", "/home", "/lib", "/lib64", "/media", "/mnt", "/opt", "/root", "/sbin", "/srv", "/usr", "/usr/local", "/var", "/var/lib", "/var/local", "/var/log"}
 }
 
-// VolumesOn returns the directory of local volumes on node n: the node's own, or else the cluster's.
-func (c *Cluster) VolumesOn(n Node) string {
+// VolumesDir returns the directory of local volumes on node n: the node's own, or else the cluster's.
+func (c *Cluster) VolumesDir(n Node) string {
 	if n.Volumes != "" {
 		return n.Volumes
 	}

@@ -113,7 +113,7 @@ func (w writer) prefix(name string, value netip.Prefix) {
 
 func (w writer) duration(name string, value time.Duration) {
 	if value != 0 {
-		w.text(name, hclfile.Span(value))
+		w.text(name, hclfile.FormatDuration(value))
 	}
 }
 

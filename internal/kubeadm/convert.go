@@ -43,9 +43,9 @@ func (r *reading) add(f Finding) {
 	}
 }
 
-// Spec converts the kubeadm cluster to a Slipway cluster, without defaults. It also returns a finding for each setting
+// Convert converts the kubeadm cluster to a Slipway cluster, without defaults. It also returns a finding for each setting
 // that changes or is unsupported, with the refusals first. It does no I/O.
-func (f *Observed) Spec() (*config.Cluster, []Finding) {
+func (f *Observed) Convert() (*config.Cluster, []Finding) {
 	r := &reading{Observed: f}
 	r.cluster.Name = cmp.Or(f.config.ClusterName, "kubernetes")
 	r.version()
@@ -155,8 +155,8 @@ func (r *reading) runsCloudController() bool {
 }
 
 // controlPlane is the control plane at that address, nil where there is none.
-func (r *reading) controlPlane(a netip.Addr) *kube.LiveNode {
-	i := slices.IndexFunc(r.live, func(l kube.LiveNode) bool { return l.ControlPlane && l.Address == a.String() })
+func (r *reading) controlPlane(a netip.Addr) *kube.ExportedNode {
+	i := slices.IndexFunc(r.live, func(l kube.ExportedNode) bool { return l.ControlPlane && l.Address == a.String() })
 	if i < 0 {
 		return nil
 	}

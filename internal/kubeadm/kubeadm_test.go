@@ -62,7 +62,7 @@ func TestExportedFiles(t *testing.T) {
 		"login": {"--enable-admission-plugins=NodeRestriction", "--enable-admission-plugins=AlwaysPullImages,NodeRestriction", "- --allow-privileged=true", strings.Join([]string{"- --allow-privileged=true",
 			"--oidc-issuer-url=https://id.example.com", "--oidc-client-id=kubernetes", "--oidc-groups-claim=groups", "--oidc-required-claim=hd=example.com", "--oidc-required-claim=a=b", "--runtime-config=api/alpha=true"}, "\n    - ")},
 	} {
-		c, findings := found(t, "cluster", edit...).Spec()
+		c, findings := found(t, "cluster", edit...).Convert()
 		if err := Refused(findings); err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -108,7 +108,7 @@ func TestRefused(t *testing.T) {
 		"swap on":                                 {"failSwapOn: true", "failSwapOn: false"},
 		"certificates lie in /opt/pki":            {"certificatesDir: /etc/kubernetes/pki", "certificatesDir: /opt/pki"},
 	} {
-		_, findings := found(t, "cluster", edit...).Spec()
+		_, findings := found(t, "cluster", edit...).Convert()
 		refused := 0
 		for _, f := range findings {
 			if !f.Refused {
@@ -138,7 +138,7 @@ func TestLoginFlags(t *testing.T) {
 			}
 		}
 	}
-	c, findings := found(t, "cluster", "- --allow-privileged=true", "- --allow-privileged=true\n    - --oidc-issuer-url=https://x\n    - --oidc-client-id=a\n    - --oidc-ca-file=/etc/kubernetes/pki/id.pem").Spec()
+	c, findings := found(t, "cluster", "- --allow-privileged=true", "- --allow-privileged=true\n    - --oidc-issuer-url=https://x\n    - --oidc-client-id=a\n    - --oidc-ca-file=/etc/kubernetes/pki/id.pem").Convert()
 	if len(c.OIDC) != 1 || c.OIDC[0].CA != "/etc/kubernetes/pki/id.pem" {
 		t.Errorf("%+v", c.OIDC)
 	}
@@ -157,7 +157,7 @@ func TestServersThatDiffer(t *testing.T) {
 	other.Spec.NodeName = "cp-2"
 	other.Spec.Containers[0].Command = []string{"kube-apiserver", "--runtime-config=api/alpha=true"}
 	f.system = append(f.system, *other)
-	_, findings := f.Spec()
+	_, findings := f.Convert()
 	for _, want := range []string{"--runtime-config=api/beta=true on one control plane, and api/alpha=true on another", "people log in to the API server of cp-2 otherwise"} {
 		if !slices.ContainsFunc(findings, func(f Finding) bool { return f.Refused && strings.Contains(f.What, want) }) {
 			t.Errorf("not refused: %s\n%+v", want, findings)

@@ -35,10 +35,10 @@ func (l LeftoverList) Objects() (out []*unstructured.Unstructured) {
 	return out
 }
 
-// Leftovers queries the API for the objects that a takeover must remove, and deletes nothing. They are upstream
+// FindLeftovers queries the API for the objects that a takeover must remove, and deletes nothing. They are upstream
 // flannel's DaemonSet, if network uses Slipway's flannel, and the ConfigMap [ConfigName], with which kubeadm could
 // overwrite Slipway's files.
-func Leftovers(ctx context.Context, client *kube.Client, network config.Network) (LeftoverList, error) {
+func FindLeftovers(ctx context.Context, client *kube.Client, network config.Network) (LeftoverList, error) {
 	var out LeftoverList
 	daemons, err := client.Typed.AppsV1().DaemonSets("").List(ctx, metav1.ListOptions{})
 	if err != nil {

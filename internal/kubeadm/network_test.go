@@ -26,7 +26,7 @@ func TestOtherNetworksStay(t *testing.T) {
 		"VNI 7":              {"iptables", pods, []string{`"vxlan"`, `"vxlan", "VNI": 7`}},
 		"without kube-proxy": {"none", pods, []string{"name: kube-proxy}", "name: other}"}},
 	} {
-		c, findings := found(t, "cluster", test.edit...).Spec()
+		c, findings := found(t, "cluster", test.edit...).Convert()
 		if Refused(findings) != nil || !strings.Contains(fmt.Sprint(findings), told) {
 			t.Errorf("%s: %+v", told, findings)
 		}
@@ -43,7 +43,7 @@ func TestOtherNetworksStay(t *testing.T) {
 func TestTheUsersFlannelIsNoLeftover(t *testing.T) {
 	client := &kube.Client{Typed: fake.NewClientset(FlannelDaemonSet(found(t, "cluster").daemons))}
 	for plugin, want := range map[string]int{config.Flannel: 1, config.None: 0} {
-		if gone, err := Leftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
+		if gone, err := FindLeftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
 			t.Errorf("%s: %v, %v", plugin, gone, err)
 		}
 	}

@@ -32,7 +32,7 @@ type Observed struct {
 	proxy       map[string]any
 	corefile    string
 	flannelConf string
-	live        []kube.LiveNode
+	live        []kube.ExportedNode
 	nodes       []corev1.Node
 	system      []corev1.Pod // of kube-system
 	daemons     []appsv1.DaemonSet
@@ -88,7 +88,7 @@ func Read(ctx context.Context, client *kube.Client) (*Observed, error) {
 	if f.corefile, err = configMap(ctx, client, metav1.NamespaceSystem, dnsName, "Corefile"); err != nil {
 		return nil, err
 	}
-	if f.live, err = client.LiveNodes(ctx); err != nil {
+	if f.live, err = client.ExportNodes(ctx); err != nil {
 		return nil, err
 	}
 	return f, f.list(ctx, client)

@@ -75,11 +75,11 @@ func (l *Lab) locked(do func() error) error {
 // MachineStatus is the current power and network state of a lab machine.
 type MachineStatus struct {
 	Machine
-	On     bool   `json:"on"`
-	Cut    bool   `json:"cut,omitempty"`    // the network link is down
-	PID    int    `json:"pid,omitempty"`    // host process ID of the machine's init
-	Bridge string `json:"bridge,omitempty"` // name of the lab's bridge
-	Veth   string `json:"veth,omitempty"`   // name of the host's end of the veth pair
+	On           bool   `json:"on"`
+	Disconnected bool   `json:"cut,omitempty"`    // the network link is down
+	PID          int    `json:"pid,omitempty"`    // host process ID of the machine's init
+	Bridge       string `json:"bridge,omitempty"` // name of the lab's bridge
+	Veth         string `json:"veth,omitempty"`   // name of the host's end of the veth pair
 }
 
 // List returns the status of each machine, in the order of declaration.
@@ -92,7 +92,7 @@ func (l *Lab) List() ([]MachineStatus, error) {
 		}
 		s := MachineStatus{Machine: m.Machine, On: pid != 0, PID: pid, Bridge: l.bridge().name, Veth: m.network().veth}
 		if s.On {
-			if s.Cut, err = m.network().isCut(); err != nil {
+			if s.Disconnected, err = m.network().isCut(); err != nil {
 				return nil, err
 			}
 		}

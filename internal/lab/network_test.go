@@ -22,7 +22,7 @@ func testNetwork(t *testing.T, l *Lab) {
 }
 
 func testCable(t *testing.T, l *Lab) {
-	if err := l.Cut("a"); err != nil {
+	if err := l.Disconnect("a"); err != nil {
 		t.Fatal(err)
 	}
 	if client, err := login(t, l, "root", l.Machines()[0].Address.String()); err == nil {
@@ -33,10 +33,10 @@ func testCable(t *testing.T, l *Lab) {
 		t.Errorf("a says %q", got)
 	}
 	all, err := l.List()
-	if err != nil || !all[0].Cut || all[1].Cut {
+	if err != nil || !all[0].Disconnected || all[1].Disconnected {
 		t.Errorf("list: %+v, %v; want only a cut", all, err)
 	}
-	if err := l.Mend("a"); err != nil {
+	if err := l.Reconnect("a"); err != nil {
 		t.Fatal(err)
 	}
 	client, err := login(t, l, "root", l.Machines()[0].Address.String())

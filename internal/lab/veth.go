@@ -12,13 +12,13 @@ import (
 	"github.com/vishvananda/netns"
 )
 
-// Cut takes the named machine off the network by setting its link down. The machine keeps running. It is idempotent.
-func (l *Lab) Cut(name string) error {
+// Disconnect takes the named machine off the network by setting its link down. The machine keeps running. It is idempotent.
+func (l *Lab) Disconnect(name string) error {
 	return l.onCable(name, "cut", netlink.LinkSetDown)
 }
 
-// Mend restores the network link that [Lab.Cut] took down. It is idempotent.
-func (l *Lab) Mend(name string) error {
+// Reconnect restores the network link that [Lab.Disconnect] took down. It is idempotent.
+func (l *Lab) Reconnect(name string) error {
 	return l.onCable(name, "mend", netlink.LinkSetUp)
 }
 

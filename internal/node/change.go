@@ -29,13 +29,13 @@ type Change struct {
 	Blobs  []Blob `json:"blobs,omitempty"`  // must be in the machine's blob store before the change is made
 }
 
-// Unfinished is the [Change.ID] of a pseudo-change. It says that partial states were applied to the machine and no
+// UnfinishedID is the [Change.ID] of a pseudo-change. It says that partial states were applied to the machine and no
 // complete one followed, so a revert would still undo them. Converging a complete state clears it.
-const Unfinished ResourceID = "unfinished change"
+const UnfinishedID ResourceID = "unfinished change"
 
-// IsUnfinished reports whether changes contains the [Unfinished] change.
+// IsUnfinished reports whether changes contains the [UnfinishedID] change.
 func IsUnfinished(changes []Change) bool {
-	return slices.ContainsFunc(changes, func(c Change) bool { return c.ID == Unfinished })
+	return slices.ContainsFunc(changes, func(c Change) bool { return c.ID == UnfinishedID })
 }
 
 // OwnRegistry is the registry host in the names of Slipway's own images. No user's image has it.

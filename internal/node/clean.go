@@ -1,7 +1,7 @@
 package node
 
-// Cleaning asks a machine to remove the cluster and everything that Slipway installed.
-type Cleaning struct {
+// CleanRequest asks a machine to remove the cluster and everything that Slipway installed.
+type CleanRequest struct {
 	Owner     Owner    `json:"owner"`               // a machine of another cluster or node is refused
 	Purge     bool     `json:"purge,omitempty"`     // delete etcd's data instead of moving it aside
 	Force     bool     `json:"force,omitempty"`     // clean even if the inventory is lost

@@ -7,33 +7,33 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// Kill asks a machine to send SIGKILL to programs in its pods, to simulate a crash. The kubelet restarts them.
-type Kill struct {
+// KillRequest asks a machine to send SIGKILL to programs in its pods, to simulate a crash. The kubelet restarts them.
+type KillRequest struct {
 	Programs []string `json:"programs"`
 }
 
-// Killed is the response to a [Kill]: the number of processes that were killed.
-type Killed struct {
+// KillResult is the response to a [KillRequest]: the number of processes that were killed.
+type KillResult struct {
 	Processes int `json:"processes"`
 }
 
-// Sever asks a machine to drop all network traffic for a time, except SSH from one peer. The isolation ends by itself.
-type Sever struct {
+// IsolateRequest asks a machine to drop all network traffic for a time, except SSH from one peer. The isolation ends by itself.
+type IsolateRequest struct {
 	Peer    netip.Addr    `json:"peer"`             // the address whose SSH connections keep working
 	Port    uint16        `json:"port"`             // of sshd, on the machine
 	Address netip.Addr    `json:"address,omitzero"` // a virtual IP for which the machine stops answering ARP
 	For     time.Duration `json:"for"`              // nanoseconds
 }
 
-// Disk describes the file system that holds etcd's data.
-type Disk struct {
-	Own  bool  `json:"own"`  // etcd's directory is a file system of its own
-	Size int64 `json:"size"` // bytes
-	Free int64 `json:"free"` // bytes, including those reserved for root
+// EtcdDisk describes the file system that holds etcd's data.
+type EtcdDisk struct {
+	Dedicated bool  `json:"own"`  // etcd's directory is a file system of its own
+	Size      int64 `json:"size"` // bytes
+	Free      int64 `json:"free"` // bytes, including those reserved for root
 }
 
-// Fill asks a machine to fill the file system of etcd's data for a time. The space is freed again by itself.
-type Fill struct {
+// FillRequest asks a machine to fill the file system of etcd's data for a time. The space is freed again by itself.
+type FillRequest struct {
 	For time.Duration `json:"for"` // nanoseconds
 }
 

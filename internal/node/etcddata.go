@@ -1,13 +1,13 @@
 package node
 
-// EtcdData says whether a control plane still has the data of its etcd member.
-type EtcdData string
+// EtcdDataState says whether a control plane still has the data of its etcd member.
+type EtcdDataState string
 
-// The values of [EtcdData].
+// The values of [EtcdDataState].
 const (
-	NoEtcdData      EtcdData = ""        // the machine never had any
-	EtcdDataHere    EtcdData = "here"    // // the data is in its place
-	EtcdDataAside   EtcdData = "aside"   // Slipway has moved it aside
-	EtcdDataMissing EtcdData = "missing" // the data or its log is gone; the disk may not be mounted
-	EtcdDataOther   EtcdData = "other"   // the data is another member's, or from an unfinished restore
+	NoEtcdData      EtcdDataState = ""        // the machine never had any
+	EtcdDataPresent EtcdDataState = "here"    // // the data is in its place
+	EtcdDataAside   EtcdDataState = "aside"   // Slipway has moved it aside
+	EtcdDataMissing EtcdDataState = "missing" // the data or its log is gone; the disk may not be mounted
+	EtcdDataForeign EtcdDataState = "other"   // the data is another member's, or from an unfinished restore
 )

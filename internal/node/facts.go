@@ -6,7 +6,7 @@ import (
 )
 
 // Facts describes a machine: its operating system, hardware, network and cluster membership. It holds no secrets. Some
-// fields are filled only if [Ask] requests them.
+// fields are filled only if [FactsRequest] requests them.
 type Facts struct {
 	Time         time.Time         `json:"time"`
 	Hostname     string            `json:"hostname"`
@@ -25,7 +25,7 @@ type Facts struct {
 	DiskFree     map[string]int64  `json:"diskFree"` // bytes free by path: /, /var/lib/containerd, /var/lib/etcd, /var/lib/kubelet
 	DiskTotal    map[string]int64  `json:"diskTotal"`
 	FileSystem   map[string]uint64 `json:"fileSystem"` // device number by path: equal where one file system holds both
-	// SyncTime is the 99th percentile of the fsync latency on etcd's disk. It is 0 unless [Ask.Sync] was set and the
+	// SyncTime is the 99th percentile of the fsync latency on etcd's disk. It is 0 unless [FactsRequest.Sync] was set and the
 	// machine is in no cluster.
 	SyncTime    time.Duration     `json:"syncTime,omitempty"`
 	Swap        []string          `json:"swap"`                  // active swap devices and files
@@ -33,7 +33,7 @@ type Facts struct {
 	MTU         map[string]int    `json:"mtu"`                   // interface → MTU
 	Resolvers   []string          `json:"resolvers"`             // nameservers of ResolvConf that are not loopback
 	ResolvConf  string            `json:"resolvConf"`            // file for the kubelet: /run/systemd/resolve/resolv.conf under systemd-resolved
-	Roots       string            `json:"roots"`                 // path of the system's CA certificates; "" if there are none
+	CABundle    string            `json:"roots"`                 // path of the system's CA certificates; "" if there are none
 	Missing     []string          `json:"missing"`               // kernel features or programs looked for and absent: "overlay", "br_netfilter", …
 	Modular     bool              `json:"modular"`               // kernel with loadable modules
 	Ports       map[int]string    `json:"ports"`                 // listening TCP ports of those asked for → process name
@@ -44,7 +44,7 @@ type Facts struct {
 	Unreachable map[string]string `json:"unreachable"`           // asked-for addresses without a route → error
 	Running     []string          `json:"running"`               // asked-for programs of which a process lives
 	Connected   []netip.AddrPort  `json:"connected"`             // asked-for servers to which a TCP connection is open
-	EtcdData    EtcdData          `json:"etcdData,omitempty"`    // on a control plane
+	EtcdData    EtcdDataState     `json:"etcdData,omitempty"`    // on a control plane
 	EtcdUser    Account           `json:"etcdUser"`              // the user that etcd runs as; it may not exist yet
 	Copy        bool              `json:"copy,omitempty"`        // the cluster is a restored copy, and the original may still run
 
@@ -58,7 +58,7 @@ type Facts struct {
 	// Routers are the next hops of those asked-for addresses that are not on a link of the machine.
 	Routers map[string]string `json:"routers,omitempty"`
 
-	// Schedules has systemd's error for each of [Ask.Schedules] that it rejects.
+	// Schedules has systemd's error for each of [FactsRequest.Schedules] that it rejects.
 	Schedules map[string]string `json:"schedules,omitempty"`
 
 	// Overrides has the file names of the systemd drop-ins that replace a unit's ExecStart, by unit.
@@ -70,8 +70,8 @@ func (f Facts) Owner() Owner {
 	return Owner{Cluster: f.Cluster, ClusterName: f.ClusterName, Node: f.Node}
 }
 
-// Ask lists the additional checks to make while gathering [Facts].
-type Ask struct {
+// FactsRequest lists the additional checks to make while gathering [Facts].
+type FactsRequest struct {
 	Ports    []int    `json:"ports"`             // TCP ports to check for listeners
 	Routes   []string `json:"routes"`            // addresses that must have a route from here
 	Programs []string `json:"programs"`          // names of processes to look for, at most 15 bytes each
@@ -86,6 +86,6 @@ type Ask struct {
 	Sync      bool     `json:"sync,omitempty"` // measure Facts.SyncTime, which takes up to a second
 }
 
-// NoOverride is the content of a systemd drop-in that masks another of the same name, which would replace a unit's
+// EmptyDropIn is the content of a systemd drop-in that masks another of the same name, which would replace a unit's
 // ExecStart.
-const NoOverride = "# Written by slipway: it hides the drop-in of this name, which would run another program.\n"
+const EmptyDropIn = "# Written by slipway: it hides the drop-in of this name, which would run another program.\n"

@@ -1,7 +1,7 @@
 package node
 
-// HeldImage describes an image in a machine's containerd.
-type HeldImage struct {
+// ImageInfo describes an image in a machine's containerd.
+type ImageInfo struct {
 	Ref    string `json:"ref"`
 	Digest string `json:"digest"` // of its manifest
 	Pinned bool   `json:"pinned"` // the kubelet does not delete it

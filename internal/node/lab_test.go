@@ -59,7 +59,7 @@ func TestLab(t *testing.T) {
 	}
 	t.Run("clean", func(t *testing.T) {
 		m := &machine{t, m.lab}
-		if out, err := m.verb(node.Cleaning{Owner: node.Owner{Cluster: "one", Node: "n1"}, Purge: true, Addresses: []string{"10.80.0.100"}}, "clean"); err != nil {
+		if out, err := m.verb(node.CleanRequest{Owner: node.Owner{Cluster: "one", Node: "n1"}, Purge: true, Addresses: []string{"10.80.0.100"}}, "clean"); err != nil {
 			t.Fatal(out, err)
 		}
 		if d := cmp.Diff(before, m.snapshot("after")); d != "" {
@@ -72,7 +72,7 @@ func TestLab(t *testing.T) {
 }
 
 func testFacts(t *testing.T, m *machine) {
-	out, err := m.verb(node.Ask{Ports: []int{22, 6443}, Routes: []string{"10.80.0.1", "240.0.0.1"}}, "observe")
+	out, err := m.verb(node.FactsRequest{Ports: []int{22, 6443}, Routes: []string{"10.80.0.1", "240.0.0.1"}}, "observe")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,9 +5,9 @@ import "encoding/json"
 // Observation is what a machine reports before a plan is made: its facts, and whether it has drifted.
 type Observation struct {
 	Facts Facts `json:"facts"`
-	// Settled is the [State.Digest] of the last applied state if the machine still matches that, and "" otherwise. A
+	// InSyncDigest is the [State.Digest] of the last applied state if the machine still matches that, and "" otherwise. A
 	// state with this digest needs no diff.
-	Settled string `json:"settled,omitempty"`
+	InSyncDigest string `json:"settled,omitempty"`
 }
 
 // Digest returns the SHA-256 digest of s as JSON. It changes when anything in s does.

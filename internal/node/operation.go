@@ -17,23 +17,23 @@ const OperationVariable = "SLIPWAY_OPERATION"
 // Operation describes a running command that changes the cluster. Control planes store it as a lock that also works
 // while the API is down. As long as a machine stores one, only its operator can change that machine.
 type Operation struct {
-	Verb     string    `json:"verb"`     // such as "apply"
+	Command  string    `json:"verb"`     // such as "apply"
 	Operator string    `json:"operator"` // identifies the user, the computer and the state directory
 	Begun    time.Time `json:"begun"`
 	Step     string    `json:"step,omitempty"`
 	Cluster  string    `json:"cluster"`        // the cluster's ID
-	Kept     bool      `json:"kept,omitempty"` // the machine must have it stored, or refuse the request
+	Claimed  bool      `json:"kept,omitempty"` // the machine must have it stored, or refuse the request
 }
 
-// ApplyVerb is the [Operation.Verb] of apply and rollback.
-const ApplyVerb = "apply"
+// ApplyCommand is the [Operation.Command] of apply and rollback.
+const ApplyCommand = "apply"
 
 // ApplyTimeout is how long the OperationFile of an apply stays valid after it was last touched. Then any operator may
 // finish the apply. Other operations never time out.
 const ApplyTimeout = time.Minute
 
-// ReadOperation decodes the content of [OperationFile].
-func ReadOperation(text []byte) (*Operation, error) {
+// ParseOperation decodes the content of [OperationFile].
+func ParseOperation(text []byte) (*Operation, error) {
 	o := new(Operation)
 	if err := json.Unmarshal(text, o); err != nil {
 		return nil, fmt.Errorf("%s is damaged: %w; if nobody is changing this cluster, delete the file", OperationFile, err)
@@ -43,21 +43,21 @@ func ReadOperation(text []byte) (*Operation, error) {
 
 // String describes the command, its operator, its start and its step, for messages.
 func (o Operation) String() string {
-	text := fmt.Sprintf("slipway %s by %s, begun %s", o.Verb, o.Operator, o.Begun.UTC().Format("2006-01-02 15:04:05 MST"))
+	text := fmt.Sprintf("slipway %s by %s, begun %s", o.Command, o.Operator, o.Begun.UTC().Format("2006-01-02 15:04:05 MST"))
 	if o.Step != "" {
 		text += ", at the step " + o.Step
 	}
 	return text
 }
 
-// Claim asks a machine to store an [Operation], which locks other operators out.
-type Claim struct {
+// ClaimRequest asks a machine to store an [Operation], which locks other operators out.
+type ClaimRequest struct {
 	Operation Operation `json:"operation"`
 	Break     bool      `json:"break,omitempty"` // replace another operator's operation
 }
 
-// Claimed is the response to [Claim]. It is zero if the machine belongs to another cluster.
-type Claimed struct {
-	Kept  bool       `json:"kept"`            // the machine has stored the operation
-	Other *Operation `json:"other,omitempty"` // another operator's operation, which prevented that
+// ClaimResult is the response to [ClaimRequest]. It is zero if the machine belongs to another cluster.
+type ClaimResult struct {
+	Granted bool       `json:"kept"`            // the machine has stored the operation
+	Other   *Operation `json:"other,omitempty"` // another operator's operation, which prevented that
 }

@@ -2,15 +2,15 @@ package node
 
 import "net/netip"
 
-// Ping asks a machine whether packets of a given size reach an IPv4 address without fragmentation.
-type Ping struct {
+// PingRequest asks a machine whether packets of a given size reach an IPv4 address without fragmentation.
+type PingRequest struct {
 	To   netip.Addr `json:"to"`
 	Size int        `json:"size"` // bytes, with the IP header
 }
 
-// PingResult is the response to a [Ping].
+// PingResult is the response to a [PingRequest].
 type PingResult struct {
-	// Largest is the largest packet size that was answered, in bytes, and at most [Ping.Size]. It is 0 if even small
+	// Largest is the largest packet size that was answered, in bytes, and at most [PingRequest.Size]. It is 0 if even small
 	// packets got no answer.
 	Largest int `json:"largest"`
 }

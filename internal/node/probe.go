@@ -2,8 +2,8 @@ package node
 
 import "net/netip"
 
-// Probe asks a machine to test the connections to a Service, to DNS and to other pods.
-type Probe struct {
+// ProbeRequest asks a machine to test the connections to a Service, to DNS and to other pods.
+type ProbeRequest struct {
 	Pod     netip.Addr     `json:"pod,omitzero"` // test from the pod with this address; zero for the machine itself
 	Service netip.AddrPort `json:"service"`      // must accept a TCP connection
 	DNS     netip.AddrPort `json:"dns,omitzero"` // must resolve Name to Service's address; zero to skip
@@ -11,8 +11,8 @@ type Probe struct {
 	Peers   []netip.Addr   `json:"peers"` // must answer pings
 }
 
-// Probed is the response to a [Probe]. It is zero if everything works.
-type Probed struct {
+// ProbeResult is the response to a [ProbeRequest]. It is zero if everything works.
+type ProbeResult struct {
 	Service string       `json:"service,omitempty"` // why the connection failed
 	DNS     string       `json:"dns,omitempty"`     // why the lookup failed
 	Silent  []netip.Addr `json:"silent,omitempty"`  // the peers that did not answer

@@ -38,12 +38,12 @@ type File struct {
 	// converging fails with this text as its error.
 	Once string `json:"once,omitempty"`
 	// Data is the data directory of the static pod whose manifest this file is, or nil.
-	Data *Data `json:"data,omitempty"`
+	Data *DataDir `json:"data,omitempty"`
 }
 
-// Data is the data directory of a static pod, with the user and the group that must own everything in it. Converging
+// DataDir is the data directory of a static pod, with the user and the group that must own everything in it. Converging
 // stops the pod while it corrects the ownership.
-type Data struct {
+type DataDir struct {
 	Path  string `json:"path"`
 	User  int    `json:"user"`
 	Group int    `json:"group"`

@@ -15,10 +15,10 @@ type State struct {
 	ClusterName string     `json:"clusterName,omitempty"` // "" leaves the name that the machine knows
 	Node        string     `json:"node"`                  // declared name
 	Resources   []Resource `json:"resources"`
-	// Part means that Resources is incomplete. Slipway's other resources on the machine are not deleted.
-	Part bool `json:"part,omitempty"`
+	// Partial means that Resources is incomplete. Slipway's other resources on the machine are not deleted.
+	Partial bool `json:"part,omitempty"`
 	// TakeOver is set while a node that kubeadm made is taken over. kubeadm's files then count as the cluster's: they
-	// are copied to [KeptDir] before any is replaced, and are deleted with the cluster.
+	// are copied to [KubeadmBackupDir] before any is replaced, and are deleted with the cluster.
 	TakeOver bool `json:"takeOver,omitempty"`
 	// Spared lists, by resource ID, images that are no longer wanted but must not be deleted yet. The cluster's own
 	// pods run from them until all machines have the new ones.

@@ -6,7 +6,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// KeptDir returns the directory that holds a copy of kubeadm's files after the cluster with that ID was taken over.
-func KeptDir(cluster string) string {
+// KubeadmBackupDir returns the directory that holds a copy of kubeadm's files after the cluster with that ID was taken over.
+func KubeadmBackupDir(cluster string) string {
 	return filepath.Join(layout.Removed, "kubeadm-"+cluster[:min(12, len(cluster))])
 }

@@ -9,8 +9,8 @@ import (
 type Vitals struct {
 	Time         time.Time            `json:"time"`
 	Name         string               `json:"name"` // of its node
-	Services     []Program            `json:"services"`
-	StaticPods   []Program            `json:"staticPods"`
+	Services     []ProgramStatus      `json:"services"`
+	StaticPods   []ProgramStatus      `json:"staticPods"`
 	Gauges       []Gauge              `json:"gauges"`
 	Kernel       []string             `json:"kernel,omitempty"` // alarming messages of the last hour
 	Certificates map[string]time.Time `json:"certificates"`     // expiry time, by path
@@ -21,16 +21,16 @@ type Vitals struct {
 	Unchecked    []string             `json:"unchecked,omitempty"` // checks that failed, with the reason
 }
 
-// Program is the health of one systemd service or static pod.
-type Program struct {
-	Name     string `json:"name"`
-	Trouble  string `json:"trouble,omitempty"` // continues a sentence that begins with Name; "" if it works
-	Detail   string `json:"detail,omitempty"`
-	Said     string `json:"said,omitempty"`     // the last error in its log
-	Restarts int    `json:"restarts,omitempty"` // 0 unless the last was a few minutes ago
+// ProgramStatus is the health of one systemd service or static pod.
+type ProgramStatus struct {
+	Name      string `json:"name"`
+	Trouble   string `json:"trouble,omitempty"` // continues a sentence that begins with Name; "" if it works
+	Detail    string `json:"detail,omitempty"`
+	LastError string `json:"said,omitempty"`     // the last error in its log
+	Restarts  int    `json:"restarts,omitempty"` // 0 unless the last was a few minutes ago
 }
 
-// TwoManifests is the [Program.Trouble] of a static pod that two files declare.
+// TwoManifests is the [ProgramStatus.Trouble] of a static pod that two files declare.
 const TwoManifests = "has two manifests"
 
 // Gauge is the usage of one resource that can run out, such as disk space or memory.

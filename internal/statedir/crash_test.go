@@ -38,7 +38,7 @@ func saveForever(dir string) error {
 }
 
 func readSet(dir string, i int) (*pki.Set, error) {
-	d, err := View(dir + ".set" + strconv.Itoa(i))
+	d, err := OpenReadOnly(dir + ".set" + strconv.Itoa(i))
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func TestKilledWhileSaving(t *testing.T) {
 		} else if _, err := os.Stat(filepath.Join(dir, journalDir)); err == nil {
 			seen["not committed"]++
 		}
-		view, err := View(dir)
+		view, err := OpenReadOnly(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -193,7 +193,7 @@ func TestViewWhileSaving(t *testing.T) {
 	sets, _ := twoSets(t, dir)
 	cmd := second(t, "save", dir)
 	for seen := 0; seen < 20; {
-		view, err := View(dir)
+		view, err := OpenReadOnly(dir)
 		if err != nil {
 			t.Fatal(err)
 		}

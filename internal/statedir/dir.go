@@ -56,9 +56,9 @@ func (d *Dir) ignoreInGit() error {
 	return durable.WriteFile(path, []byte("# This directory holds the keys of a cluster.\n*\n"), 0o600)
 }
 
-// View opens the state directory at path for reading, without the lock, so another process may be using it. Reads never
+// OpenReadOnly opens the state directory at path for reading, without the lock, so another process may be using it. Reads never
 // see a partial [Dir.Save]. A missing directory reads as empty.
-func View(path string) (*Dir, error) {
+func OpenReadOnly(path string) (*Dir, error) {
 	path = filepath.Clean(path)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
 		return &Dir{path: path}, nil

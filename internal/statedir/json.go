@@ -55,8 +55,8 @@ func (d *Dir) Get(name string, v any) (bool, error) {
 	return true, nil
 }
 
-// Drop deletes the file NAME.json that [Dir.Put] wrote. A missing file is not an error.
-func (d *Dir) Drop(name string) error {
+// Delete deletes the file NAME.json that [Dir.Put] wrote. A missing file is not an error.
+func (d *Dir) Delete(name string) error {
 	if err := d.writable(); err != nil {
 		return err
 	}

@@ -20,7 +20,7 @@ func TestJSON(t *testing.T) {
 	if got, err := d.Nodes(); got != nil || err != nil {
 		t.Errorf("before any: %v, %v", got, err)
 	}
-	left := []Left{{config.Node{Name: "w-1", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.21")}, "0123"}}
+	left := []RemovedNode{{config.Node{Name: "w-1", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.21")}, "0123"}}
 	if err := d.PutNodes(nodes, left...); err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func TestJSON(t *testing.T) {
 	if got, err := d.Nodes(); err != nil || !cmp.Equal(nodes, got, same) {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if got, err := d.Left(); err != nil || !cmp.Equal(left, got, same) {
+	if got, err := d.RemovedNodes(); err != nil || !cmp.Equal(left, got, same) {
 		t.Errorf("%+v, %v", got, err)
 	}
 	timings := []Timing{{Stage: "payload", Started: time.Unix(1700000000, 0).UTC(), Took: 3 * time.Second}}

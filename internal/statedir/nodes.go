@@ -19,14 +19,14 @@ type storedNode struct {
 	Left       string      `json:"left,omitempty"` // ID of its former cluster, until the machine is cleaned
 }
 
-// Left is a node that is no longer part of its cluster, but whose machine has not been cleaned yet.
-type Left struct {
+// RemovedNode is a node that is no longer part of its cluster, but whose machine has not been cleaned yet.
+type RemovedNode struct {
 	config.Node
 	Cluster string // ID of the node's former cluster; the directory may belong to another by now
 }
 
 // PutNodes replaces the stored list of nodes with the applied nodes, and the removed nodes that still need cleaning.
-func (d *Dir) PutNodes(nodes []config.Node, left ...Left) error {
+func (d *Dir) PutNodes(nodes []config.Node, left ...RemovedNode) error {
 	out := make([]storedNode, 0, len(nodes)+len(left))
 	for _, n := range nodes {
 		out = append(out, storedNode{n.Name, n.Role, n.Address, n.SSHAddress, n.SSH, n.BMC, ""})
@@ -44,13 +44,13 @@ func (d *Dir) Nodes() ([]config.Node, error) {
 	return nodes, err
 }
 
-// Left returns the nodes that are no longer part of their cluster, and whose machines still need cleaning.
-func (d *Dir) Left() ([]Left, error) {
+// RemovedNodes returns the nodes that are no longer part of their cluster, and whose machines still need cleaning.
+func (d *Dir) RemovedNodes() ([]RemovedNode, error) {
 	_, left, err := d.nodes()
 	return left, err
 }
 
-func (d *Dir) nodes() (nodes []config.Node, left []Left, err error) {
+func (d *Dir) nodes() (nodes []config.Node, left []RemovedNode, err error) {
 	var kept []storedNode
 	if found, err := d.Get(nodesName, &kept); err != nil || !found {
 		return nil, nil, err
@@ -61,7 +61,7 @@ func (d *Dir) nodes() (nodes []config.Node, left []Left, err error) {
 		if n.Left == "" {
 			nodes = append(nodes, one)
 		} else {
-			left = append(left, Left{one, n.Left})
+			left = append(left, RemovedNode{one, n.Left})
 		}
 	}
 	return nodes, left, nil

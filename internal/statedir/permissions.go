@@ -19,7 +19,7 @@ func checkModes(dir string) error {
 	if !info.IsDir() {
 		return fmt.Errorf("state directory %s is not a directory: name another by \"state\" in the cluster block, or move the file away", dir)
 	}
-	if err := safefile.Owned(dir, info); err != nil {
+	if err := safefile.CheckOwner(dir, info); err != nil {
 		return fmt.Errorf("the state directory holds the cluster's keys, which its owner can read and exchange: %w: if it is this cluster's, run chown -R %d %s", err, os.Geteuid(), dir)
 	}
 	var loose []string

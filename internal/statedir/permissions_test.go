@@ -31,7 +31,7 @@ func TestModes(t *testing.T) {
 	}
 	_, err = Open(path)
 	wantError(t, err, key+" (0640)", "chmod")
-	_, err = View(path)
+	_, err = OpenReadOnly(path)
 	wantError(t, err, key+" (0640)")
 
 	file := filepath.Join(t.TempDir(), "file")
@@ -57,7 +57,7 @@ func TestAnothersDirectory(t *testing.T) {
 	}
 	_, err := Open(path)
 	wantError(t, err, path+" belongs to user 7002", "chown -R 0 "+path)
-	_, err = View(path)
+	_, err = OpenReadOnly(path)
 	wantError(t, err, path+" belongs to user 7002")
 	t.Setenv("SUDO_UID", "7002")
 	open(t, path)

@@ -23,8 +23,8 @@ func (o *Output) Drill(r *report.Report) error {
 type drillText struct{ look.Look }
 
 func (s drillText) report(r *report.Report) string {
-	api := func(st report.Stage) report.Figures { return st.API }
-	service := func(st report.Stage) report.Figures { return st.Service }
+	api := func(st report.Stage) report.Stats { return st.API }
+	service := func(st report.Stage) report.Stats { return st.Service }
 	parts := []string{
 		s.head(r),
 		s.Bold.Render("API") + s.Dim.Render(fmt.Sprintf("  %s from %s, %g requests per second, a new connection each", r.Endpoint, r.Via, r.Rate)) + "\n" +
@@ -58,15 +58,15 @@ func (s drillText) head(r *report.Report) string {
 }
 
 // stages is what was seen during each stage, and over all.
-func (s drillText) stages(r *report.Report, total report.Figures, of func(report.Stage) report.Figures) string {
+func (s drillText) stages(r *report.Report, total report.Stats, of func(report.Stage) report.Stats) string {
 	var rows [][]string
 	for _, st := range r.Stages {
 		if of(st).Requests == 0 {
 			continue
 		}
-		nodes := strings.Join(st.Names(), ", ")
-		if len(st.Names()) > 2 {
-			nodes = look.Plural(len(st.Names()), "node")
+		nodes := strings.Join(st.NodeNames(), ", ")
+		if len(st.NodeNames()) > 2 {
+			nodes = look.Plural(len(st.NodeNames()), "node")
 		}
 		rows = append(rows, s.figures([]string{st.Name, nodes, look.Seconds(st.Seconds)}, of(st)))
 	}
@@ -74,7 +74,7 @@ func (s drillText) stages(r *report.Report, total report.Figures, of func(report
 	return s.Table([]string{"stage", "node", "time", "requests", "failed", "twice", "slow", "outage", "p50", "p99", "max"}, rows)
 }
 
-func (s drillText) figures(row []string, f report.Figures) []string {
+func (s drillText) figures(row []string, f report.Stats) []string {
 	bad := func(n int, style interface{ Render(...string) string }) string {
 		if n == 0 {
 			return s.Dim.Render(s.Rule)
@@ -121,12 +121,12 @@ func (s drillText) recovery(r *report.Report) string {
 		}
 		return []string{name, at, style.Render(say)}
 	}
-	writes := again("writes again", broken.Resumed, broken.Unending, broken.WritesAgain())
+	writes := again("writes again", broken.Resumed, broken.Unending, broken.DescribeWriteGap())
 	end := 0.0
 	if broken.Whole > 0 {
 		end = broken.Broke + broken.Whole
 	}
-	whole := again("whole again", end, broken.Whole == 0, broken.WholeAgain())
+	whole := again("whole again", end, broken.Whole == 0, broken.DescribeRecoveryTime())
 	window := s.Good.Render(r.Window())
 	switch {
 	case len(r.Writes.Lost) > 0 || r.Writes.Unchecked != "":

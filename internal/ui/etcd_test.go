@@ -15,7 +15,7 @@ func ms(n float64) *float64 { n /= 1000; return &n }
 
 func wellEtcd() *status.Etcd {
 	e := &status.Etcd{Cluster: "prod", ID: "cdf818194e3a8c32", Time: noon, Health: status.Healthy, Voters: 3, Voting: 3, Quorum: 2, Tolerates: 1, KnownFrom: "cp-1",
-		Compared: &status.Comparison{Revision: 5012, Members: 3, Agree: true, Hash: "9f31aa02"}}
+		Compared: &status.DataComparison{Revision: 5012, Members: 3, Agree: true, Hash: "9f31aa02"}}
 	for i, id := range []string{"8e9e05c52164694d", "91bc3c398fb3c146", "fd422379fda50e48"} {
 		address := "https://10.0.0.1" + string(rune('1'+i))
 		e.Members = append(e.Members, status.EtcdMember{
@@ -29,7 +29,7 @@ func wellEtcd() *status.Etcd {
 
 func sickEtcd() *status.Etcd {
 	e := wellEtcd()
-	e.Health, e.Voting, e.Tolerates, e.Compared = status.Degraded, 2, 0, &status.Comparison{Revision: 5012, Members: 2}
+	e.Health, e.Voting, e.Tolerates, e.Compared = status.Degraded, 2, 0, &status.DataComparison{Revision: 5012, Members: 2}
 	e.Members[0].Hash, e.Members[0].Lag, e.Members[0].Fsync, e.Members[0].Commit = "00c0ffee", 12, ms(61), ms(14)
 	e.Members[1] = status.EtcdMember{Name: "cp-2", Node: "cp-2", ID: "91bc3c398fb3c146", Peer: "https://10.0.0.12:2380", Client: "https://10.0.0.12:2379", Error: "dial tcp 10.0.0.12:2379: i/o timeout"}
 	e.Members[2].Used, e.Members[2].Alarms, e.Members[2].DBBytes, e.Members[2].Fsync = 0.99, []string{"NOSPACE"}, 8<<30, nil
@@ -44,7 +44,7 @@ func sickEtcd() *status.Etcd {
 
 func lostEtcd() *status.Etcd {
 	e := sickEtcd()
-	e.Health, e.Voting, e.Compared, e.Members = status.Down, 0, &status.Comparison{Members: 1, Why: "there are no two members that answer"}, e.Members[:2]
+	e.Health, e.Voting, e.Compared, e.Members = status.Down, 0, &status.DataComparison{Members: 1, Why: "there are no two members that answer"}, e.Members[:2]
 	return e
 }
 
@@ -100,8 +100,8 @@ func TestEtcdActs(t *testing.T) {
 	for _, err := range []error{
 		o.EtcdSnapshot(&status.Snapshot{Path: "/b/e.db", Member: "cp-2", Bytes: 21_300_000, Revision: 5012, Hash: "9f31aa02", Compared: true, Quorum: true, Seconds: 1.24}),
 		o.EtcdSnapshot(&status.Snapshot{Path: "/b/e.db", Member: "cp-2", Bytes: 21_300_000, Revision: 5012, Hash: "9f31aa02", Seconds: 1.24}),
-		o.EtcdDefragmented([]status.Defragmented{{Member: "cp-2", Before: 400 << 20, After: 20 << 20, Freed: 380 << 20, Seconds: 0.83}, {Member: "cp-1", Before: 20 << 20, After: 20 << 20, Skipped: "1 of 20 MiB could be freed, which is not worth it"}}),
-		o.EtcdMembership(&status.MembershipChange{Member: "cp-3", ID: "1f", Before: status.Count(3, 2), After: status.Count(2, 2), Notes: []string{"Keep it off the network."}, Snapshot: "/s/20261129T161155Z-before-remove.db"}, "removed"),
+		o.EtcdDefragmented([]status.DefragResult{{Member: "cp-2", Before: 400 << 20, After: 20 << 20, Freed: 380 << 20, Seconds: 0.83}, {Member: "cp-1", Before: 20 << 20, After: 20 << 20, Skipped: "1 of 20 MiB could be freed, which is not worth it"}}),
+		o.EtcdMembership(&status.MembershipChange{Member: "cp-3", ID: "1f", Before: status.NewMajority(3, 2), After: status.NewMajority(2, 2), Notes: []string{"Keep it off the network."}, Snapshot: "/s/20261129T161155Z-before-remove.db"}, "removed"),
 		o.EtcdAlarms([]status.Alarm{{Kind: "NOSPACE", Member: "cp-1", ID: "1f"}}),
 		o.EtcdAlarms(nil),
 	} {
@@ -121,7 +121,7 @@ func TestCountMajority(t *testing.T) {
 	for _, test := range []struct{ voters, healthy, quorum, tolerates int }{
 		{0, 0, 0, 0}, {1, 1, 1, 0}, {2, 2, 2, 0}, {3, 3, 2, 1}, {3, 2, 2, 0}, {3, 1, 2, 0}, {5, 5, 3, 2}, {5, 4, 3, 1},
 	} {
-		if m := status.Count(test.voters, test.healthy); m.Quorum != test.quorum || m.Tolerates != test.tolerates {
+		if m := status.NewMajority(test.voters, test.healthy); m.Quorum != test.quorum || m.Tolerates != test.tolerates {
 			t.Errorf("%+v: %+v", test, m)
 		}
 	}

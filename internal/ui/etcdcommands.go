@@ -24,7 +24,7 @@ func (o *Output) EtcdSnapshot(t *status.Snapshot) error {
 }
 
 // EtcdDefragmented prints each member's database size before and after defragmentation, or done as JSON.
-func (o *Output) EtcdDefragmented(done []status.Defragmented) error {
+func (o *Output) EtcdDefragmented(done []status.DefragResult) error {
 	var rows [][]string
 	var freed int64
 	for _, d := range done {
@@ -36,7 +36,7 @@ func (o *Output) EtcdDefragmented(done []status.Defragmented) error {
 		rows = append(rows, []string{o.out.Bold.Render(look.Clean(d.Member)), look.Bytes(d.Before), look.Bytes(d.After), look.Bytes(max(0, d.Freed)), fmt.Sprintf("%.1f s", d.Seconds), ""})
 	}
 	if done == nil {
-		done = []status.Defragmented{}
+		done = []status.DefragResult{}
 	}
 	if err := o.Table(done, []string{"member", "before", "after", "freed", "took", ""}, rows); err != nil {
 		return err
@@ -91,5 +91,5 @@ func (o *Output) EtcdAlarms(alarms []status.Alarm) error {
 	return o.Table(alarms, []string{"alarm", "member", "id"}, rows)
 }
 
-// Majority describes etcd's voters for a confirmation prompt, such as "2 of 3 voters healthy, none may fail".
-func Majority(m status.Majority) string { return majority(m) }
+// DescribeMajority describes etcd's voters for a confirmation prompt, such as "2 of 3 voters healthy, none may fail".
+func DescribeMajority(m status.Majority) string { return majority(m) }

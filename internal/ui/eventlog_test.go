@@ -15,7 +15,7 @@ func TestLogIsToldMore(t *testing.T) {
 		var out, errs, log bytes.Buffer
 		o := New(&out, &errs, format)
 		o.Log, o.Quiet = event.NewEncoder(&log), true
-		feed := o.Follow(live.Course{Title: "apply prod"})
+		feed := o.StartProgress(live.Options{Title: "apply prod"})
 		feed.Emit(event.Event{Kind: event.Started, Stage: "connect"})
 		feed.Emit(event.Event{Kind: event.Ran, Node: "cp-1", Subject: "test -x /var/lib/slipway/bin", Message: "exit status 1"})
 		feed.Emit(event.Event{Kind: event.Warning, Message: "slow disk"})

@@ -37,7 +37,7 @@ func ParseFormat(s string) (Format, error) {
 }
 
 // Output prints the results, progress and errors of one command in the chosen [Format]. Its methods must not be called
-// while a feed from [Output.Follow] is open.
+// while a feed from [Output.StartProgress] is open.
 type Output struct {
 	Quiet    bool       // print only results, warnings and errors
 	Log      event.Sink // receives every event of a feed, even if it is not shown; may be nil
@@ -94,9 +94,9 @@ func (o *Output) Table(v any, head []string, rows [][]string) error {
 	return err
 }
 
-// Follow starts a progress display, and returns the feed that takes its events. The caller must close the feed before
+// StartProgress starts a progress display, and returns the feed that takes its events. The caller must close the feed before
 // it prints anything else.
-func (o *Output) Follow(c live.Course) live.Feed {
+func (o *Output) StartProgress(c live.Options) live.Feed {
 	c.Quiet = o.Quiet
 	if o.format == JSON {
 		w := o.out.W

@@ -14,7 +14,7 @@ import (
 // A failure is told once: when it comes, that there is one, and why in the error at the end.
 func TestFailuresAreToldOnce(t *testing.T) {
 	o, _, stderr := output(Text)
-	f := o.Follow(live.Course{Title: "apply prod"})
+	f := o.StartProgress(live.Options{Title: "apply prod"})
 	err := errors.New("w-2: unit kubelet.service: exit status 1")
 	for _, node := range []string{"w-2", "w-2", ""} {
 		f.Emit(event.Event{Kind: event.Failed, Node: node, Stage: "join", Message: err.Error()})
@@ -30,7 +30,7 @@ func TestFailuresAreToldOnce(t *testing.T) {
 // TestJSONActs: events are the answer of a verb that acts, and nothing else is written.
 func TestJSONActs(t *testing.T) {
 	o, stdout, stderr := output(JSON)
-	f := o.Follow(live.Course{Title: "apply prod"})
+	f := o.StartProgress(live.Options{Title: "apply prod"})
 	f.Emit(event.Event{Kind: event.Started, Stage: "objects"})
 	f.Close()
 	o.Times(f.Times())
@@ -42,7 +42,7 @@ func TestJSONActs(t *testing.T) {
 // The answer of a verb that answers stands alone on stdout.
 func TestJSONQuery(t *testing.T) {
 	o, stdout, stderr := output(JSON)
-	f := o.Follow(live.Course{Title: "status", Query: true})
+	f := o.StartProgress(live.Options{Title: "status", Query: true})
 	f.Emit(event.Event{Kind: event.Started, Stage: "observe"})
 	f.Close()
 	if err := o.Value(map[string]int{"answer": 42}, nil); err != nil {

@@ -42,8 +42,8 @@ func healthy() *status.Status {
 		{Name: "apiserver", Node: "cp-1", Expires: noon.Add(364 * day)}, {Name: "kubelet-client", Node: "w-1", Expires: noon.Add(364 * day)},
 	}
 	st.Backups = &status.Backups{Schedule: "*-*-* 02:00:00", Verify: "Sun 04:00",
-		Made: &status.Turn{Node: "cp-2", Began: noon.Add(-10 * time.Hour), Seconds: 3.5, Archive: "prod-20260314T020000Z.slipway", Bytes: 21_307_392, Revision: 48211},
-		Proven: &status.Turn{Node: "cp-3", Began: noon.Add(-6 * day), Bytes: 20_900_000, Revision: 41007,
+		Made: &status.BackupRun{Node: "cp-2", Began: noon.Add(-10 * time.Hour), Seconds: 3.5, Archive: "prod-20260314T020000Z.slipway", Bytes: 21_307_392, Revision: 48211},
+		Proven: &status.BackupRun{Node: "cp-3", Began: noon.Add(-6 * day), Bytes: 20_900_000, Revision: 41007,
 			Found: "its data and every Secret (104), with this machine's key", Open: []string{"that its sealed keys can be opened: that was not tried, for want of an identity"}},
 	}
 	return st
@@ -65,7 +65,7 @@ func degraded() *status.Status {
 	st.Etcd[2].Learner, st.Etcd[2].Lag = true, 1200
 	st.Certificates[2].Expires = noon.Add(5 * 24 * time.Hour)
 	st.Certificates[3].Expires = noon.Add(-time.Hour)
-	st.Backups.MakeFailed = &status.Turn{Node: "cp-1", Began: noon.Add(-time.Minute), Error: "write /var/backups/slipway: no space left on device"}
+	st.Backups.MakeFailed = &status.BackupRun{Node: "cp-1", Began: noon.Add(-time.Minute), Error: "write /var/backups/slipway: no space left on device"}
 	st.Backups.Proven = nil
 	st.Problems = []check.Problem{
 		{Node: "cp-2", What: "ssh: connect to 10.0.0.12:22: connection timed out", Remedy: "power it on, or take it out of the file and apply"},

@@ -21,7 +21,7 @@ func (s statusText) backups(b *status.Backups, now time.Time) string {
 }
 
 // lastTurn tells of the last one that went well, and of one that failed since.
-func (s statusText) lastTurn(good, failed *status.Turn, now time.Time) string {
+func (s statusText) lastTurn(good, failed *status.BackupRun, now time.Time) string {
 	text := s.Dim.Render("none yet")
 	if good != nil {
 		when := ago(good.Began, now)
@@ -36,7 +36,7 @@ func (s statusText) lastTurn(good, failed *status.Turn, now time.Time) string {
 			text += s.Dim.Render(" (but for: " + look.Clean(strings.Join(good.Open, "; ")) + ")")
 		}
 	}
-	if failed.Since(good) {
+	if failed.IsNewerThan(good) {
 		text += "; " + s.Bad.Render(fmt.Sprintf("failed %s on %s", ago(failed.Began, now), look.Clean(failed.Node)))
 	}
 	return text

@@ -12,7 +12,7 @@ import (
 func TestABackupInTheFutureIsNotOfNow(t *testing.T) {
 	st := healthy()
 	st.Backups.Made.Began, st.Backups.Made.Ahead = noon.Add(21*24*time.Hour), true
-	st.Backups.MakeFailed = &status.Turn{Node: "cp-1", Began: noon.Add(-time.Hour), Error: "x"}
+	st.Backups.MakeFailed = &status.BackupRun{Node: "cp-1", Began: noon.Add(-time.Hour), Error: "x"}
 	o, stdout, _ := output(Text)
 	if err := o.Status(st); err != nil {
 		t.Fatal(err)

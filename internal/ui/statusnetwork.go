@@ -28,7 +28,7 @@ func (s statusText) network(n *status.Network) string {
 }
 
 // function is what was tried of the cluster, in one line.
-func (s statusText) function(f *status.Function) string {
+func (s statusText) function(f *status.FunctionalTests) string {
 	mark := func(passed bool) string {
 		if passed {
 			return "  " + s.Good.Render(s.OK)

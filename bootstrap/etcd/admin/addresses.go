@@ -36,7 +36,7 @@ func peerAddress(peer string) (netip.Addr, error) {
 
 // MemberAddress returns the address in the named member's own certificate.
 func MemberAddress(certs *pki.Set, name string) (netip.Addr, error) {
-	address, err := certs.Node(name)[pki.EtcdPeer].Address()
+	address, err := certs.NodeLeaves(name)[pki.EtcdPeer].Address()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("find out this machine's address among the nodes: %w", err)
 	}

@@ -24,7 +24,7 @@ func compareData(ctx context.Context, q *Members, s *status.Etcd) {
 			asked = append(asked, i)
 		}
 	}
-	s.Compared = &status.Comparison{Members: len(asked)}
+	s.Compared = &status.DataComparison{Members: len(asked)}
 	if len(asked) < 2 {
 		s.Compared.Why = "there are no two members that answer"
 		return
@@ -90,7 +90,7 @@ func hashesAt(ctx context.Context, q *Members, asked []int, revision int64) ([]e
 
 // judgeHashes puts comparable hashes into s.
 func judgeHashes(s *status.Etcd, asked []int, hashes []etcd.Hash) {
-	s.Compared = &status.Comparison{Revision: hashes[0].Revision, Members: len(asked), Agree: true}
+	s.Compared = &status.DataComparison{Revision: hashes[0].Revision, Members: len(asked), Agree: true}
 	for at, i := range asked {
 		s.Members[i].Hash = sum(hashes[at])
 		s.Compared.Agree = s.Compared.Agree && hashes[at].Sum == hashes[0].Sum

@@ -30,7 +30,7 @@ func openQuorum(ctx context.Context, f *fleet.Fleet, act string) (*Members, erro
 // open connects to the control planes, finds etcd's members, and asks each for its state. It returns an error only if no member can be
 // asked at all, or a control plane belongs to another cluster. A member that does not answer keeps its own error.
 func open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
-	if f.Here != "" && f.LoadCerts() == nil { // the next step reports missing keys
+	if f.LocalNode != "" && f.LoadCerts() == nil { // the next step reports missing keys
 		declaration.TryRefresh(ctx, f)
 	}
 	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
@@ -39,7 +39,7 @@ func open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if f.Here == "" && relay(f) == nil {
+	if f.LocalNode == "" && relay(f) == nil {
 		return nil, fleet.Unreached(f)
 	}
 	return lookAtEtcd(ctx, f)
@@ -83,7 +83,7 @@ func (e *Member) look(ctx context.Context) {
 	case e.Learner && seen.Leader == 0:
 		e.err = errors.New("it follows no leader")
 	case !e.Learner:
-		e.err = e.Conn.Voting(ctx)
+		e.err = e.Conn.CheckHealthy(ctx)
 	}
 }
 
@@ -140,7 +140,7 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 
 // memberOn connects to the member at url: through its own machine, through another machine that was reached, or directly.
 func memberOn(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error) {
-	name := f.Here
+	name := f.LocalNode
 	if name == "" {
 		name = f.Machines[0].Node.Name
 	}
@@ -162,7 +162,7 @@ func memberOn(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error
 // directly.
 func relay(f *fleet.Fleet) *fleet.Machine {
 	i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host != nil })
-	if f.Here != "" || i < 0 {
+	if f.LocalNode != "" || i < 0 {
 		return nil
 	}
 	return f.Machines[i]

@@ -45,7 +45,7 @@ func unhealthyError(name string, err error) error {
 // Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it has handed over its
 // leadership. It refuses unless all voters are healthy. If it is interrupted, it can be run again.
 // snapshot is the path of the snapshot that was taken first, or "".
-func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) (done []status.Defragmented, snapshot string, err error) {
+func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "defragment")
 	if err != nil {
 		return nil, "", err
@@ -63,19 +63,19 @@ func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) (don
 	return defragmentAll(ctx, f, q, how)
 }
 
-func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how DefragmentOptions) (done []status.Defragmented, snapshot string, err error) {
+func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
 	if err := q.allHealthy(); err != nil {
 		return nil, "", err
 	}
 	order := q.HealthyVoters()
-	done = []status.Defragmented{}
+	done = []status.DefragResult{}
 	worth := func(e *Member) bool { return how.worthIt(e.seen.DBSize, e.seen.DBSizeInUse) }
 	if !how.NoSnapshot && slices.ContainsFunc(order, worth) { // it rewrites the only copy that a member has
 		if snapshot, err = SnapshotFirstFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
 			return nil, "", err
 		}
 	}
-	err = lock.Alone(ctx, f, "etcd defrag", func(ctx context.Context) error {
+	err = lock.WithCluster(ctx, f, "etcd defrag", func(ctx context.Context) error {
 		return f.Stage("defragment", func(sink event.Sink) error {
 			for _, e := range order {
 				one, err := defragmentOne(ctx, f, q, e, how, event.On(sink, e.name(), "defragment"))
@@ -101,7 +101,7 @@ func (q *Members) allHealthy() error {
 	return errors.Join(sick...)
 }
 
-func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, how DefragmentOptions, sink event.Sink) (out status.Defragmented, err error) {
+func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, how DefragmentOptions, sink event.Sink) (out status.DefragResult, err error) {
 	if err := waitHealthy(ctx, f, q, sink); err != nil {
 		return out, err
 	}
@@ -109,7 +109,7 @@ func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, h
 	if err != nil {
 		return out, err
 	}
-	out = status.Defragmented{Member: e.name(), Before: seen.DBSize, After: seen.DBSize}
+	out = status.DefragResult{Member: e.name(), Before: seen.DBSize, After: seen.DBSize}
 	if !how.worthIt(seen.DBSize, seen.DBSizeInUse) {
 		out.Skipped = fmt.Sprintf("%d of %d MiB could be freed, which is not worth it", (seen.DBSize-seen.DBSizeInUse)>>20, seen.DBSize>>20)
 		return out, nil
@@ -136,7 +136,7 @@ func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, h
 
 // waitHealthy waits until every voter is healthy and has caught up with the others.
 func waitHealthy(ctx context.Context, f *fleet.Fleet, q *Members, sink event.Sink) error {
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "every member is healthy and up to date", Test: func(ctx context.Context) error {
 		var newest uint64

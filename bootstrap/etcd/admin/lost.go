@@ -130,7 +130,7 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 	}
 	a := m.MemberAccess()
 	a.Endpoint = components.PeerURL(m.Node)
-	members, peerErr := etcd.AskPeer(ctx, a)
+	members, peerErr := etcd.MembersFromPeer(ctx, a)
 	if peerErr != nil {
 		return nil, false, errors.Join(err, peerErr, client.Close())
 	}

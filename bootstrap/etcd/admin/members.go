@@ -55,7 +55,7 @@ func (q *Members) majority() status.Majority {
 			healthy++
 		}
 	}
-	return status.Count(voters, healthy)
+	return status.NewMajority(voters, healthy)
 }
 
 func (q *Members) hasQuorum() bool {

@@ -14,7 +14,7 @@ const MountHint = "mount the disk that belongs at " + layout.Etcd + "; etcd then
 // MoveDataAside stops etcd and the API server on m, and moves the data of its removed member to another directory: etcd refuses to start
 // from it. Nothing is deleted.
 func MoveDataAside(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	if err := m.StopPods(ctx, sink, "etcd", fleet.APIServerPod); err != nil {
+	if err := m.StopPods(ctx, sink, "etcd", layout.APIServer); err != nil {
 		return err
 	}
 	to, err := m.Agent.MoveEtcdDataAside(ctx)

@@ -33,13 +33,13 @@ func Promote(ctx context.Context, f *fleet.Fleet, called string) (*status.Member
 		return nil, unhealthyError(e.name(), e.err)
 	}
 	before := q.majority()
-	out := &status.MembershipChange{Member: e.name(), ID: fmt.Sprintf("%x", e.ID), Before: before, After: status.Count(before.Voters+1, before.Voting+1)}
-	return out, lock.Alone(ctx, f, "etcd promote", func(ctx context.Context) error {
+	out := &status.MembershipChange{Member: e.name(), ID: fmt.Sprintf("%x", e.ID), Before: before, After: status.NewMajority(before.Voters+1, before.Voting+1)}
+	return out, lock.WithCluster(ctx, f, "etcd promote", func(ctx context.Context) error {
 		if err := record.Amend(ctx, f, nil, "etcd promote", record.Amendment{}); err != nil {
 			fleet.Warn(f.Sink, err.Error()) // the record is no reason to leave a learner without its vote
 		}
 		return f.Stage("vote", func(sink event.Sink) error {
-			within, cancel := f.Within(ctx)
+			within, cancel := f.WithTimeout(ctx)
 			defer cancel()
 			by := q.HealthyVoters()
 			return wait.Wait(within, sink, wait.Condition{Name: "the learner has caught up and votes", Node: e.name(), Test: func(ctx context.Context) error {

@@ -63,7 +63,7 @@ func removeMemberOf(ctx context.Context, f *fleet.Fleet, q *Members, how RemoveO
 		}
 	}
 	var peers []*kube.Client
-	if f.Here != "" {
+	if f.LocalNode != "" {
 		if peers, err = lock.PeerAPIs(ctx, f, q.otherVoters(e)); err != nil {
 			return nil, err
 		}
@@ -74,10 +74,10 @@ func removeMemberOf(ctx context.Context, f *fleet.Fleet, q *Members, how RemoveO
 		}
 	}
 	remove := func(ctx context.Context) error { return removeFromCluster(ctx, f, q, e, peers, out) }
-	if f.Here == "" {
-		return out, lock.Alone(ctx, f, "etcd remove", remove)
+	if f.LocalNode == "" {
+		return out, lock.WithCluster(ctx, f, "etcd remove", remove)
 	}
-	return out, lock.InTurn(ctx, f, peers, f.Here, remove)
+	return out, lock.InTurn(ctx, f, peers, f.LocalNode, remove)
 }
 
 // otherVoters returns the nodes of the healthy voters without e.
@@ -94,11 +94,11 @@ func (q *Members) otherVoters(e *Member) (out []config.Node) {
 // before an interruption.
 func findToRemove(f *fleet.Fleet, q *Members, called string) (*Member, error) {
 	e, err := q.find(called)
-	if err == nil || f.Here == "" || q.from == nil {
+	if err == nil || f.LocalNode == "" || q.from == nil {
 		return e, err
 	}
 	for _, e := range q.All {
-		if e.ID == 0 && e.name() == called && called != f.Here {
+		if e.ID == 0 && e.name() == called && called != f.LocalNode {
 			return e, nil
 		}
 	}
@@ -115,7 +115,7 @@ func (q *Members) without(e *Member) status.Majority {
 	if e.healthy() {
 		healthy--
 	}
-	return status.Count(is.Voters-1, healthy)
+	return status.NewMajority(is.Voters-1, healthy)
 }
 
 func mayRemove(f *fleet.Fleet, q *Members, e *Member, after status.Majority, force bool) error {
@@ -128,7 +128,7 @@ func mayRemove(f *fleet.Fleet, q *Members, e *Member, after status.Majority, for
 			"bring another member back first, or remove one that is dead: slipway etcd members shows them")
 	case e.healthy() && e.M != nil && !force:
 		hint := "--force removes it all the same"
-		if f.Here != "" {
+		if f.LocalNode != "" {
 			hint = "slipway reset on that machine takes it out of the cluster in order; " + hint
 		}
 		return exit.New(exit.Failed, "remove "+e.name()+": it is healthy, and a declared control plane: "+
@@ -149,7 +149,7 @@ func removeFromCluster(ctx context.Context, f *fleet.Fleet, q *Members, e *Membe
 				}
 			}
 			by := slices.DeleteFunc(q.HealthyVoters(), func(o *Member) bool { return o == e })
-			if err := by[0].Conn.Remove(ctx, e.ID); err != nil {
+			if err := by[0].Conn.RemoveMember(ctx, e.ID); err != nil {
 				return err
 			}
 			sink.Emit(event.Event{Kind: event.Changed, Node: e.name(), Subject: "etcd member " + out.ID, Message: "removed"})
@@ -161,7 +161,7 @@ func removeFromCluster(ctx context.Context, f *fleet.Fleet, q *Members, e *Membe
 	}
 	var api *kube.Client
 	var change record.Amendment // with a cluster file, the node stays declared
-	if f.Here != "" {
+	if f.LocalNode != "" {
 		api, change.Removed = peers[0], e.name()
 	}
 	if err := record.Amend(ctx, f, api, "etcd remove", change); err != nil {
@@ -169,7 +169,7 @@ func removeFromCluster(ctx context.Context, f *fleet.Fleet, q *Members, e *Membe
 	}
 	switch {
 	case e.M == nil:
-	case f.Here == "":
+	case f.LocalNode == "":
 		out.Notes = append(out.Notes, fmt.Sprintf("%s still declares %s a control plane. Its etcd cannot start with the data that it has, since that is of a removed member.", f.Cluster.File, e.name()))
 	case e.healthy():
 		out.Notes = append(out.Notes, "Run slipway reset on "+e.name()+": its etcd does not start any more, and its Node and its place among the control planes go with that.")

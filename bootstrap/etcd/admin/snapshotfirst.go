@@ -72,7 +72,7 @@ func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) (path s
 func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (*Members, error) {
 	q, of, asked := &Members{}, map[*fleet.Machine]*Member{}, []*fleet.Machine(nil)
 	for _, m := range machines {
-		if !m.Elsewhere() && (m.Host == nil || f.Here == "" && m.Facts.Cluster != f.Certs.ClusterID()) {
+		if !m.IsRemote() && (m.Host == nil || f.LocalNode == "" && m.Facts.Cluster != f.Certs.ClusterID()) {
 			continue
 		}
 		client, err := m.Etcd()
@@ -92,7 +92,7 @@ func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machi
 // CheckVote checks whether the member votes, and records its state.
 func (e *Member) CheckVote(ctx context.Context) error {
 	if e.seen, e.err = e.Conn.Status(ctx); e.err == nil {
-		e.ID, e.err = e.seen.ID, e.Conn.Voting(ctx)
+		e.ID, e.err = e.seen.ID, e.Conn.CheckHealthy(ctx)
 	}
 	return e.err
 }

@@ -30,7 +30,7 @@ func snapshotLatest(ctx context.Context, f *fleet.Fleet, q *Members, path string
 	var members []*fleet.Machine
 	for _, m := range reached {
 		switch s := m.DataCheck; {
-		case s == nil || !s.Data:
+		case s == nil || !s.HasData:
 			reasons = append(reasons, fleet.NodeError(m.Node.Name, errors.New("it has no etcd data")))
 		case s.Broken+s.Untried != "":
 			reasons = append(reasons, fleet.NodeError(m.Node.Name, errors.New(cmp.Or(s.Broken, s.Untried))))
@@ -60,7 +60,7 @@ func snapshotLatest(ctx context.Context, f *fleet.Fleet, q *Members, path string
 func SnapshotStopped(ctx context.Context, m *fleet.Machine, path string) (*status.Snapshot, error) {
 	out := &status.Snapshot{Path: path, Member: m.Node.Name, Compared: true}
 	var err error
-	out.Bytes, err = etcd.Keep(path, func(to io.Writer) error { return m.Agent.SnapshotEtcd(ctx, to) }, func(draft string) error {
+	out.Bytes, err = etcd.SaveSnapshot(path, func(to io.Writer) error { return m.Agent.SnapshotEtcd(ctx, to) }, func(draft string) error {
 		found, err := etcd.HashFile(draft)
 		out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, sum(found)
 		return err

@@ -17,7 +17,7 @@ import (
 // history, defragments the members one by one, clears the alarms and tries a write. If it is interrupted, it can be run again. See
 // https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota
 // snapshot is the path of the snapshot that was taken first, or "".
-func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []status.Defragmented, snapshot string, err error) {
+func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []status.DefragResult, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "recover space")
 	if err != nil {
 		return nil, "", err
@@ -30,14 +30,14 @@ func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []
 			return nil, "", err
 		}
 	}
-	err = lock.Alone(ctx, f, "etcd alarm recover", func(ctx context.Context) (err error) {
+	err = lock.WithCluster(ctx, f, "etcd alarm recover", func(ctx context.Context) (err error) {
 		done, err = makeRoom(ctx, f, q)
 		return err
 	})
 	return done, snapshot, err
 }
 
-func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.Defragmented, error) {
+func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragResult, error) {
 	err := f.Stage("compact", func(sink event.Sink) error { return q.compact(ctx, sink) })
 	if err != nil {
 		return nil, err
@@ -53,9 +53,9 @@ func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.Defragm
 		return done, err
 	}
 	return done, f.Stage("write", func(sink event.Sink) error {
-		within, cancel := f.Within(ctx)
+		within, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		return wait.Wait(within, sink, wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.TryWrite})
+		return wait.Wait(within, sink, wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.CheckWritable})
 	})
 }
 

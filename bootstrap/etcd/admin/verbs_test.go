@@ -132,7 +132,7 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.Here = "" // as if with a file: no API has to be told
+	r.LocalNode = "" // as if with a file: no API has to be told
 	if out, err := removeMemberOf(ctx, r, q, RemoveOptions{Member: "cp-3"}); err != nil || out.Snapshot != keptOne(l, beforeRemove) {
 		t.Fatalf("%+v, %v", out, err)
 	}

@@ -22,7 +22,7 @@ type OtherWriter struct {
 func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
 	return owned(ctx, f, func(owner schedule.Owner, _ *etcd.Client) error {
 		for _, a := range l.Archives {
-			if !owner.Related(a.Manifest) || owner.Owns(a.Manifest) {
+			if !owner.SameCluster(a.Manifest) || owner.Owns(a.Manifest) {
 				continue
 			}
 			i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == a.Manifest.Etcd.Cluster })
@@ -35,16 +35,16 @@ func (l *ArchiveList) others(ctx context.Context, f *fleet.Fleet) error {
 	})
 }
 
-// Replace records in etcd that this cluster has permanently replaced writer, which must be in l.Others, and removes
+// AdoptArchives records in etcd that this cluster has permanently replaced writer, which must be in l.Others, and removes
 // writer from l.Others. The writer's archives then count as this cluster's own, so retention may delete them.
-func Replace(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string) error {
+func AdoptArchives(ctx context.Context, f *fleet.Fleet, l *ArchiveList, writer string) error {
 	i := slices.IndexFunc(l.Others, func(o OtherWriter) bool { return o.Writer == writer })
 	if i < 0 {
 		return fleet.FlagErrorf("replaces", "no archive that was found is of another etcd with the ID %s, and of this cluster: slipway etcd backups tells of those that are",
 			writer)
 	}
-	err := lock.Alone(ctx, f, "etcd backups --replaces", func(ctx context.Context) error {
-		return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Replace(ctx, member, writer) })
+	err := lock.WithCluster(ctx, f, "etcd backups --replaces", func(ctx context.Context) error {
+		return owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) error { return owner.Adopt(ctx, member, writer) })
 	})
 	if err == nil {
 		l.Others = slices.Delete(l.Others, i, i+1)
@@ -68,7 +68,7 @@ func owned(ctx context.Context, f *fleet.Fleet, work func(schedule.Owner, *etcd.
 		if err != nil {
 			return err
 		}
-		owner, err := schedule.OwnerOf(ctx, member, f.Certs)
+		owner, err := schedule.ReadOwner(ctx, member, f.Certs)
 		if err == nil {
 			return errors.Join(work(owner, member), member.Close())
 		}

@@ -32,24 +32,24 @@ type Options struct {
 	Store      store.Store         // if not nil, the archive is uploaded there and Path is ignored
 }
 
-// Made describes the archive that [Create] wrote.
-type Made struct {
-	Path     string           `json:"path"`
-	Bytes    int64            `json:"bytes"`
-	Seconds  float64          `json:"seconds"`
-	Deleted  []string         `json:"deleted,omitempty"` // paths of the older archives that retention deleted
-	Kept     string           `json:"kept,omitempty"`    // why retention deleted nothing although archives were due
-	Manifest archive.Manifest `json:"manifest"`
+// Result describes the archive that [Create] wrote.
+type Result struct {
+	Path      string           `json:"path"`
+	Bytes     int64            `json:"bytes"`
+	Seconds   float64          `json:"seconds"`
+	Deleted   []string         `json:"deleted,omitempty"` // paths of the older archives that retention deleted
+	NotPruned string           `json:"kept,omitempty"`    // why retention deleted nothing although archives were due
+	Manifest  archive.Manifest `json:"manifest"`
 }
 
 // Create writes a backup archive of the cluster, and then deletes older archives according to [Options.Keep]. It tries
 // the etcd followers before the leader, and uses the first control plane that succeeds.
-func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Made, err error) {
+func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err error) {
 	began := time.Now()
 	if err := fleet.RequireCluster(ctx, f); err != nil {
 		return nil, err
 	}
-	name := schedule.FileName(f.Cluster.Name, began, "")
+	name := schedule.ArchiveName(f.Cluster.Name, began, "")
 	path, done, err := backupPath(f, how, name)
 	if err != nil {
 		return nil, err
@@ -73,16 +73,16 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Made, err erro
 	if err != nil {
 		return nil, err
 	}
-	made := &Made{Path: path, Bytes: info.Size(), Manifest: m}
+	made := &Result{Path: path, Bytes: info.Size(), Manifest: m}
 	in := store.Dir(filepath.Dir(path))
 	if how.Store != nil {
 		in, made.Path = how.Store, how.Store.Path(name)
-		if err := store.Keep(ctx, in, name, path); err != nil {
+		if err := store.PutVerified(ctx, in, name, path); err != nil {
 			return nil, err
 		}
 	}
 	if how.Keep > 0 {
-		if made.Deleted, made.Kept, err = retain(ctx, f, in, filepath.Base(made.Path), m, how.Keep); err != nil {
+		if made.Deleted, made.NotPruned, err = retain(ctx, f, in, filepath.Base(made.Path), m, how.Keep); err != nil {
 			return nil, fmt.Errorf("%s is made, and older archives are not deleted: %w", made.Path, err)
 		}
 	}
@@ -99,16 +99,16 @@ func retain(ctx context.Context, f *fleet.Fleet, in store.Store, name string, ma
 		return nil, "", err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
-	h, err := schedule.Recall(ctx, client)
+	h, err := schedule.ReadHistory(ctx, client)
 	if err != nil {
 		return nil, "", err
 	}
-	owner, err := schedule.OwnerOf(ctx, client, f.Certs)
+	owner, err := schedule.ReadOwner(ctx, client, f.Certs)
 	if err != nil {
 		return nil, "", err
 	}
 	proofs := f.Cluster.Backup != nil && f.Cluster.Backup.Verify != ""
-	return schedule.Retain(ctx, in, h.Retention(owner, name, keep, proofs))
+	return schedule.Prune(ctx, in, h.Retention(owner, name, keep, proofs))
 }
 
 // backupPath returns the file to write. For an object store this is a temporary file, which done deletes after the upload.
@@ -129,7 +129,7 @@ func backupPath(f *fleet.Fleet, how Options, name string) (path string, done fun
 }
 
 func backupOf(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, path string, how Options) (_ archive.Manifest, err error) {
-	files, err := fleet.Fetch(ctx, m, pki.LastingPaths())
+	files, err := fleet.Fetch(ctx, m, pki.IrreplaceablePaths())
 	if err != nil {
 		return archive.Manifest{}, err
 	}
@@ -145,7 +145,7 @@ func backupOf(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, path string
 		return archive.Manifest{}, err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
-	return schedule.Take(ctx, schedule.Source{
+	return schedule.CreateArchive(ctx, schedule.Source{
 		Node: m.Node.Name, Member: client, Cluster: archive.Cluster{Name: f.Cluster.Name, ID: node.OriginalID(f.Certs.ClusterID())}, CAHash: f.Certs.CAHash(),
 		Kubernetes: version, Slipway: how.Slipway, Spec: config.Write(f.Cluster), Files: files, Recipients: how.Recipients,
 	}, path)

@@ -28,7 +28,7 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 		return "", nil, err
 	}
 	certs := f.Certs
-	f = f.Beside(f.Sink)
+	f = f.Fork(f.Sink)
 	f.Certs = certs
 	defer f.Disconnect()
 	list, err := List(ctx, f, false)
@@ -38,7 +38,7 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 	for _, u := range list.Unread {
 		fleet.Warn(f.Sink, "archives in "+u.Place+" could not be listed: "+u.Error)
 	}
-	sound := slices.DeleteFunc(list.Archives, func(a KeptArchive) bool { return a.Error != "" || a.Foreign || a.Manifest == nil })
+	sound := slices.DeleteFunc(list.Archives, func(a Archive) bool { return a.Error != "" || a.Foreign || a.Manifest == nil })
 	if name == "" {
 		if name, sound, err = newest(ctx, f, sound); err != nil {
 			return "", nil, err
@@ -58,12 +58,12 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 }
 
 // newest leaves out the archives of the cluster's copies, which have the same keys.
-func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (name string, own []KeptArchive, _ error) {
+func newest(ctx context.Context, f *fleet.Fleet, archives []Archive) (name string, own []Archive, _ error) {
 	var history schedule.History
 	if f.Cluster.Backup != nil {
 		err := owned(ctx, f, func(owner schedule.Owner, member *etcd.Client) (err error) {
-			archives = slices.DeleteFunc(slices.Clone(archives), func(a KeptArchive) bool { return !owner.Owns(a.Manifest) || a.Ahead })
-			history, err = schedule.Recall(ctx, member)
+			archives = slices.DeleteFunc(slices.Clone(archives), func(a Archive) bool { return !owner.Owns(a.Manifest) || a.InFuture })
+			history, err = schedule.ReadHistory(ctx, member)
 			return err
 		})
 		if err != nil {
@@ -74,7 +74,7 @@ func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (name s
 		return "", nil, exit.New(exit.Input, "no backup of this cluster was found", "name an archive with --from")
 	}
 	latest := archives[0].Name
-	if p := history.Proven; p != nil && slices.ContainsFunc(archives, func(a KeptArchive) bool { return a.Name == p.Archive }) {
+	if p := history.Verification; p != nil && slices.ContainsFunc(archives, func(a Archive) bool { return a.Name == p.Archive }) {
 		if p.Archive != latest {
 			fleet.Warn(f.Sink, "a newer backup is not proven yet; to use it: --from "+latest)
 		}
@@ -84,7 +84,7 @@ func newest(ctx context.Context, f *fleet.Fleet, archives []KeptArchive) (name s
 	return latest, archives, nil
 }
 
-func fetch(ctx context.Context, f *fleet.Fleet, a KeptArchive, dir *scratch.Dir) (string, error) {
+func fetch(ctx context.Context, f *fleet.Fleet, a Archive, dir *scratch.Dir) (string, error) {
 	name := filepath.Base(a.Name)
 	if i := slices.Index(fleet.Names(f.Machines), a.Node); i >= 0 {
 		r, w := io.Pipe()
@@ -99,7 +99,7 @@ func fetch(ctx context.Context, f *fleet.Fleet, a KeptArchive, dir *scratch.Dir)
 		return a.Path, nil
 	}
 	objects, err := bucket(f)
-	if err = errors.Join(err, scratch.Room(dir.Path(""), "the archive", a.Bytes, scratch.Free)); err != nil {
+	if err = errors.Join(err, scratch.CheckFreeSpace(dir.Path(""), "the archive", a.Bytes, scratch.FreeBytes)); err != nil {
 		return "", err
 	}
 	return dir.Path(name), store.Fetch(ctx, objects, a.Name, dir.Path(name), a.Bytes)

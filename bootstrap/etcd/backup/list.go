@@ -16,21 +16,21 @@ import (
 
 // ArchiveList lists the archives that were found, newest first, as "slipway etcd backups -o json" prints it.
 type ArchiveList struct {
-	Archives []KeptArchive   `json:"archives"`
-	Others   []OtherWriter   `json:"others,omitempty"` // other clusters with the same CA whose archives retention never deletes
-	Unread   []UnreadArchive `json:"unread,omitempty"` // locations that could not be listed
-	signer   string          // hash of the cluster's authority; "" where it is not known
+	Archives []Archive        `json:"archives"`
+	Others   []OtherWriter    `json:"others,omitempty"` // other clusters with the same CA whose archives retention never deletes
+	Unread   []UnreadLocation `json:"unread,omitempty"` // locations that could not be listed
+	signer   string           // hash of the cluster's authority; "" where it is not known
 }
 
-// KeptArchive is an archive file that [List] found, with the machine that stores it.
-type KeptArchive struct {
+// Archive is an archive file that [List] found, with the machine that stores it.
+type Archive struct {
 	Node string `json:"node,omitempty"` // "" for the local machine and for object stores
-	schedule.Listed
+	schedule.ArchiveInfo
 	Foreign bool `json:"foreign,omitempty"` // signed by another CA than the cluster's
 }
 
-// UnreadArchive is a directory or bucket whose archives could not be listed.
-type UnreadArchive struct {
+// UnreadLocation is a directory or bucket whose archives could not be listed.
+type UnreadLocation struct {
 	Node  string `json:"node,omitempty"`
 	Place string `json:"place"`
 	Error string `json:"error"`
@@ -38,22 +38,22 @@ type UnreadArchive struct {
 
 // Add adds the archives found in one location and sorts the list, newest first. If err is not nil, Add also records the
 // location in [ArchiveList.Unread].
-func (l *ArchiveList) Add(node, place string, found []schedule.Listed, err error) {
+func (l *ArchiveList) Add(node, place string, found []schedule.ArchiveInfo, err error) {
 	if err != nil {
-		l.Unread = append(l.Unread, UnreadArchive{node, place, err.Error()})
+		l.Unread = append(l.Unread, UnreadLocation{node, place, err.Error()})
 	}
 	for _, a := range found {
 		foreign := l.signer != "" && a.Manifest != nil && a.Manifest.SignedBy() != "" && a.Manifest.SignedBy() != l.signer
-		l.Archives = append(l.Archives, KeptArchive{node, a, foreign})
+		l.Archives = append(l.Archives, Archive{node, a, foreign})
 	}
-	slices.SortStableFunc(l.Archives, func(a, b KeptArchive) int { return schedule.NewestFirst(a.Listed, b.Listed) })
+	slices.SortStableFunc(l.Archives, func(a, b Archive) int { return schedule.NewestFirst(a.ArchiveInfo, b.ArchiveInfo) })
 }
 
 // List finds the archives in the state directory, in the backup block's directory on every control plane, and in its object store. A
 // place that cannot be read is part of the list. It fails only if ctx ends, or a control plane belongs to another cluster. Archives in the
 // object store are read to their end only if whole is set.
 func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error) {
-	list := &ArchiveList{Archives: []KeptArchive{}}
+	list := &ArchiveList{Archives: []Archive{}}
 	b := f.Cluster.Backup
 	var err error
 	if b == nil {
@@ -66,18 +66,18 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 	}
 	list.signer = f.Certs.CAHash()
 	own := store.Dir(filepath.Join(f.Dir.Path(), "backups"))
-	found, err := schedule.Catalogue(ctx, own, whole)
+	found, err := schedule.ListArchives(ctx, own, whole)
 	list.Add("", own.Path(""), found, err)
 	if b == nil {
 		return list, nil
 	}
-	f.Drop((*fleet.Machine).Elsewhere)
+	f.Drop((*fleet.Machine).IsRemote)
 	var mu sync.Mutex
 	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told in the list
-		var found []schedule.Listed
+		var found []schedule.ArchiveInfo
 		err := m.Unreached
 		if err == nil {
-			err = m.Agent.Archives(ctx, b.Directory, &found)
+			err = m.Agent.ListArchives(ctx, b.Directory, &found)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -103,7 +103,7 @@ func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, whole bool
 		l.Add("", place, nil, err)
 		return
 	}
-	found, err := schedule.Catalogue(ctx, objects, whole)
+	found, err := schedule.ListArchives(ctx, objects, whole)
 	l.Add("", place, found, err)
 }
 

@@ -23,14 +23,14 @@ import (
 // Reader reads the Kubernetes objects in an archive, after checking who signed the archive.
 type Reader struct {
 	verify.Options
-	Namespace string            // limits what is read, as in kube.Reading
+	Namespace string            // limits what is read, as in kube.ListAllOptions
 	Listed    *archive.Manifest // by which the archive was chosen; nil if the user named the file
 	Trust     bool              // the archive needs no known signature
 	Fleet     *fleet.Fleet      // gives the keys, and a control plane to read on; nil for none
 }
 
-// Past holds the Kubernetes objects that were read from an archive.
-type Past struct {
+// ArchivedObjects holds the Kubernetes objects that were read from an archive.
+type ArchivedObjects struct {
 	Archive  string // file name
 	Taken    time.Time
 	Contents []kube.Collection
@@ -38,7 +38,7 @@ type Past struct {
 
 // Read returns the Kubernetes objects in the archive at file. It starts a temporary etcd and API server on this machine
 // if it runs Linux and has a suitable bundle, and otherwise on a control plane.
-func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
+func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err error) {
 	query := verify.Query{Namespace: r.Namespace}
 	if r.Fleet != nil {
 		if err := loadKeys(ctx, r.Fleet); err != nil {
@@ -58,18 +58,18 @@ func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 	if err := errors.Join(r.trusted(m, filepath.Base(file)), a.Close()); err != nil {
 		return nil, err
 	}
-	past := &Past{Archive: filepath.Base(file), Taken: m.Taken}
+	past := &ArchivedObjects{Archive: filepath.Base(file), Taken: m.Taken}
 	r.Path, r.Quota = file, config.MaxEtcdQuota
-	past.Contents, err = verify.Read(ctx, r.Options, query)
+	past.Contents, err = verify.ReadObjects(ctx, r.Options, query)
 	switch {
-	case errors.Is(err, release.ErrUntrusted) && r.Fleet != nil && verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+	case errors.Is(err, release.ErrUntrusted) && r.Fleet != nil && verify.CanRead(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
 		// A control plane reads the archive with the programs that it runs already.
 	case !errors.Is(err, verify.ErrNoPrograms):
 		return past, err
-	case r.Fleet == nil || !verify.Reads(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
+	case r.Fleet == nil || !verify.CanRead(r.Fleet.Cluster.Kubernetes, m.Versions.Kubernetes):
 		return nil, exit.New(exit.Input, err.Error(), "on a Linux machine, name a bundle of Kubernetes "+m.Versions.Kubernetes+" or of the next minor version with --bundle")
 	}
-	if err := Reach(ctx, r.Fleet); err != nil {
+	if err := ConnectControlPlanes(ctx, r.Fleet); err != nil {
 		return nil, err
 	}
 	return past, r.Fleet.EachStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
@@ -79,7 +79,7 @@ func (r Reader) Read(ctx context.Context, file string) (_ *Past, err error) {
 
 // trusted refuses what the cluster's authority has not signed: whoever can write to the store could bring his own RoleBindings.
 func (r Reader) trusted(m archive.Manifest, name string) error {
-	called, dated := schedule.TimeOf(name)
+	called, dated := schedule.ParseArchiveTime(name)
 	switch by := m.SignedBy(); {
 	case by != "" && r.CAHash != "" && by != r.CAHash:
 		return exit.New(exit.Input, name+" is of another cluster, or forged: this cluster's authority has not signed it",
@@ -91,16 +91,16 @@ func (r Reader) trusted(m archive.Manifest, name string) error {
 	case by == "" || r.CAHash == "":
 		return exit.New(exit.Input, "nothing proves who made "+name,
 			"use a signed archive, with the cluster file or --ca-hash; if you know where this one comes from: --trust-archive")
-	case dated && m.Taken.Sub(called).Abs() > schedule.TurnWithin:
+	case dated && m.Taken.Sub(called).Abs() > schedule.RunTimeout:
 		return exit.New(exit.Input, name+" was taken at another time than its name says: "+m.Taken.Local().Format(time.DateTime),
 			"if it is the one that you want: --trust-archive")
 	}
 	return nil
 }
 
-// Reach connects to the control planes, loads the cluster's keys, and keeps the machines that answer in f. It fails if
+// ConnectControlPlanes connects to the control planes, loads the cluster's keys, and keeps the machines that answer in f. It fails if
 // none answers or they hold no cluster. It does nothing if f already has machines.
-func Reach(ctx context.Context, f *fleet.Fleet) error {
+func ConnectControlPlanes(ctx context.Context, f *fleet.Fleet) error {
 	if len(f.Machines) > 0 {
 		return nil
 	}
@@ -126,5 +126,5 @@ func loadKeys(ctx context.Context, f *fleet.Fleet) error {
 	if err := f.LoadCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		return err
 	}
-	return Reach(ctx, f)
+	return ConnectControlPlanes(ctx, f)
 }

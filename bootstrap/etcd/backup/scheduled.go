@@ -15,21 +15,21 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// CreateHere runs the scheduled backup on the local control plane. A systemd timer calls it. The result is nil if no
+// CreateScheduled runs the scheduled backup on the local control plane. A systemd timer calls it. The result is nil if no
 // backup is due. Success and failure are both recorded for slipway status. slipway is this program's version.
-func CreateHere(ctx context.Context, slipway string) (*schedule.Turn, error) {
-	return turnFilesHere().inTurn(ctx, schedule.Making, func(m *schedule.Maker) (*schedule.Turn, error) {
+func CreateScheduled(ctx context.Context, slipway string) (*schedule.Run, error) {
+	return turnFilesHere().inTurn(ctx, schedule.KindBackup, func(m *schedule.Runner) (*schedule.Run, error) {
 		m.Slipway = slipway
-		return m.Make(ctx)
+		return m.Backup(ctx)
 	})
 }
 
-// VerifyHere runs the scheduled verification of the newest archive on the local control plane. The result is nil if no
-// verification is due here. prove does the work: see [schedule.Maker.Prove].
-func VerifyHere(ctx context.Context, prove func(ctx context.Context, path string, keys map[string][]byte, quota int64) (schedule.Proof, error)) (*schedule.Turn, error) {
-	return turnFilesHere().inTurn(ctx, schedule.Proving, func(m *schedule.Maker) (*schedule.Turn, error) {
-		m.Prove = prove
-		return m.Check(ctx)
+// VerifyScheduled runs the scheduled verification of the newest archive on the local control plane. The result is nil if no
+// verification is due here. prove does the work: see [schedule.Runner.VerifyArchive].
+func VerifyScheduled(ctx context.Context, prove func(ctx context.Context, path string, keys map[string][]byte, quota int64) (schedule.Verification, error)) (*schedule.Run, error) {
+	return turnFilesHere().inTurn(ctx, schedule.KindVerify, func(m *schedule.Runner) (*schedule.Run, error) {
+		m.VerifyArchive = prove
+		return m.Verify(ctx)
 	})
 }
 
@@ -42,12 +42,12 @@ func turnFilesHere() turnFiles {
 
 // inTurn runs work with this machine's files. If a file is missing, that is recorded for slipway status, too: nobody reads the output of
 // a timer, and the other machines' turns do not show that this one fails.
-func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*schedule.Maker) (*schedule.Turn, error)) (_ *schedule.Turn, err error) {
+func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*schedule.Runner) (*schedule.Run, error)) (_ *schedule.Run, err error) {
 	s, err := schedule.ReadSettings(f.settings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w: this machine makes no archives by schedule; the backup block of the cluster's file says when it is to", err)
 	}
-	var m *schedule.Maker
+	var m *schedule.Runner
 	if err == nil {
 		m, err = f.maker(ctx, s)
 	}
@@ -55,16 +55,16 @@ func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*sc
 		if s.Node == "" { // nothing of the settings can be relied upon
 			s.Node, _ = os.Hostname() // a machine without a name is told of without one
 		}
-		t, unkept := kind.NotBegun(f.history, s.Node, err)
+		t, unkept := kind.RecordStartFailure(f.history, s.Node, err)
 		return t, errors.Join(err, unkept)
 	}
 	defer func() { err = errors.Join(err, m.Member.Close()) }()
 	return work(m)
 }
 
-// maker returns the [schedule.Maker] of this machine. The caller closes its Member.
-func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Maker, error) {
-	files, err := readFiles(append(pki.LastingPaths(), etcdClientPaths()...))
+// maker returns the [schedule.Runner] of this machine. The caller closes its Member.
+func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Runner, error) {
+	files, err := readFiles(append(pki.IrreplaceablePaths(), etcdClientPaths()...))
 	if err != nil {
 		return nil, fmt.Errorf("%w: apply the cluster's file again", err)
 	}
@@ -74,12 +74,12 @@ func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Ma
 		return nil, err
 	}
 	lasting := map[string][]byte{}
-	for _, path := range pki.LastingPaths() {
+	for _, path := range pki.IrreplaceablePaths() {
 		lasting[path] = files[path]
 	}
-	return &schedule.Maker{
+	return &schedule.Runner{
 		Settings: s, Member: member, Files: lasting, Kubernetes: runningHere(ctx, s), Credentials: f.credentials, History: f.history,
-		Due: schedule.Due, Free: scratch.Free,
+		Due: schedule.IsDue, Free: scratch.FreeBytes,
 	}, nil
 }
 
@@ -104,7 +104,7 @@ func readFiles(paths []string) (map[string][]byte, error) {
 // runningHere returns the version of the running API server. The declared version stands in if it does not answer: a backup is made all
 // the same.
 func runningHere(ctx context.Context, s schedule.Settings) string {
-	client, err := kube.ConnectAs(layout.AdminConf)
+	client, err := kube.ConnectWithKubeconfig(layout.AdminConf)
 	if err != nil {
 		return s.Kubernetes
 	}

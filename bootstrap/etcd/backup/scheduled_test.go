@@ -11,7 +11,7 @@ import (
 
 // TestWhatEndsBeforeTheTurnIsKept: a machine that comes to no turn leaves word of it, under its own name, as of a turn that failed.
 func TestWhatEndsBeforeTheTurnIsKept(t *testing.T) {
-	never := func(*schedule.Maker) (*schedule.Turn, error) {
+	never := func(*schedule.Runner) (*schedule.Run, error) {
 		t.Error("the turn was taken")
 		return nil, nil
 	}
@@ -30,7 +30,7 @@ func TestWhatEndsBeforeTheTurnIsKept(t *testing.T) {
 			if err := os.WriteFile(f.settings, []byte(c.settings), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			for _, kind := range []schedule.Kind{schedule.Making, schedule.Proving} {
+			for _, kind := range []schedule.Kind{schedule.KindBackup, schedule.KindVerify} {
 				turn, err := f.inTurn(t.Context(), kind, never)
 				if err == nil || !strings.Contains(err.Error(), c.want) || turn == nil || turn.Error != err.Error() {
 					t.Errorf("%+v, %v", turn, err)
@@ -41,16 +41,16 @@ func TestWhatEndsBeforeTheTurnIsKept(t *testing.T) {
 				t.Fatal(err)
 			}
 			h, err := schedule.DecodeHistory(text)
-			if err != nil || h.Made != nil || h.Proven != nil || h.MakeFailed == nil || h.ProofFailed == nil {
+			if err != nil || h.Backup != nil || h.Verification != nil || h.FailedBackup == nil || h.FailedVerification == nil {
 				t.Fatalf("%+v, %v", h, err)
 			}
-			if h.MakeFailed.Node != c.node || h.ProofFailed.Node != c.node || h.ProofFailed.Against || !strings.Contains(h.MakeFailed.Error, c.want) {
-				t.Errorf("%+v, %+v", h.MakeFailed, h.ProofFailed)
+			if h.FailedBackup.Node != c.node || h.FailedVerification.Node != c.node || h.FailedVerification.BadArchive || !strings.Contains(h.FailedBackup.Error, c.want) {
+				t.Errorf("%+v, %+v", h.FailedBackup, h.FailedVerification)
 			}
 		})
 	}
 	gone := turnFiles{settings: filepath.Join(t.TempDir(), "backup.json"), history: filepath.Join(t.TempDir(), "last.json")}
-	if turn, err := gone.inTurn(t.Context(), schedule.Making, never); turn != nil || err == nil {
+	if turn, err := gone.inTurn(t.Context(), schedule.KindBackup, never); turn != nil || err == nil {
 		t.Errorf("a machine that makes no archives: %+v, %v", turn, err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -23,7 +24,7 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 		return nil, err
 	}
 	if !found { // one that was cut off before it changed anything is known to the control planes alone, until the next operation ends
-		err := lock.Alone(ctx, f, "etcd recover --abandon", func(context.Context) error { return nil })
+		err := lock.WithCluster(ctx, f, "etcd recover --abandon", func(context.Context) error { return nil })
 		return nil, errors.Join(err, journal.RecoveryError(exit.Failed, "no recovery is unfinished",
 			"there is nothing to call off"))
 	}
@@ -66,19 +67,19 @@ func replaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (boo
 // survivor gets its manifests back. If it is a cluster of its own already, its data is moved to another directory instead, and the next apply
 // joins it again. If it is interrupted, it can be run again.
 func Abandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return lock.Alone(ctx, f, "etcd recover --abandon", func(ctx context.Context) error { return callOff(ctx, f, p) })
+	return lock.WithCluster(ctx, f, "etcd recover --abandon", func(ctx context.Context) error { return callOff(ctx, f, p) })
 }
 
 func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	if p.Replaced { // how members entered since, the next apply learns from them
-		if err := f.Dir.Drop(journal.MembersFile); err != nil {
+		if err := f.Dir.Delete(journal.MembersFile); err != nil {
 			return err
 		}
-		return f.Dir.Drop(journal.RecoveryFile)
+		return f.Dir.Delete(journal.RecoveryFile)
 	}
 	err := f.EachStage("abandon", []*fleet.Machine{planeOf(f, p.Survivor)}, func(m *fleet.Machine, sink event.Sink) error {
 		// A copy that was not used goes first: once the member runs again, it has more than the copy.
-		if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecovery{Abandon: true}, sink); err != nil {
+		if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{Abandon: true}, sink); err != nil {
 			return err
 		}
 		if p.Forced {
@@ -87,7 +88,7 @@ func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 		if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
 			return err
 		}
-		return putManifest(ctx, f, m, fleet.APIServerPod, p.APIServer, sink)
+		return putManifest(ctx, f, m, layout.APIServer, p.APIServer, sink)
 	})
 	if err != nil {
 		return err
@@ -97,12 +98,12 @@ func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 			return err
 		}
 	}
-	return f.Dir.Drop(journal.RecoveryFile)
+	return f.Dir.Delete(journal.RecoveryFile)
 }
 
 // waitWithout waits until the other members have a leader again. They had stopped, because the survivor told them that they were removed.
 func waitWithout(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, sink event.Sink) error {
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "the others have a leader", Test: func(ctx context.Context) error {
 		back, err := backWithData(ctx, f, p)

@@ -56,7 +56,7 @@ func othersHere(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *
 
 // guardHere refuses to recover on this machine while another control plane accepts connections, or is not named with --gone.
 func guardHere(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []string) error {
-	if f.Here == "" {
+	if f.LocalNode == "" {
 		return nil // the machines were asked themselves
 	}
 	var unsaid []string

@@ -20,7 +20,7 @@ func TestGuardHere(t *testing.T) {
 	if err := guardGivenUp(t.Context(), r, []string{"cp-3", "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9, which is no control plane") {
 		t.Errorf("--gone with a file: %v", err)
 	}
-	r.Here, r.Machines = "cp-1", r.Machines[:1]
+	r.LocalNode, r.Machines = "cp-1", r.Machines[:1]
 	for name, address := range map[string]string{"cp-2": "127.0.0.92", "cp-3": "127.0.0.93"} {
 		r.Former = append(r.Former, r.NewMachine(config.Node{Name: name, Role: config.ControlPlane, Address: netip.MustParseAddr(address)}))
 	}

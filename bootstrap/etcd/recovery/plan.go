@@ -108,7 +108,7 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 
 // guardGivenUp refuses names in --gone whose member runs, or that are no control plane.
 func guardGivenUp(ctx context.Context, f *fleet.Fleet, names []string) error {
-	if f.Here != "" { // where guardHere looks at the others
+	if f.LocalNode != "" { // where guardHere looks at the others
 		return nil
 	}
 	for _, name := range names {
@@ -138,7 +138,7 @@ func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (kept *jou
 	if begun, err = f.Dir.Get(journal.RecoveryFile, kept); err != nil {
 		return nil, false, err
 	}
-	if f.Here == "" {
+	if f.LocalNode == "" {
 		err = reachPlanes(ctx, f, slices.Concat(gone, kept.GivenUp))
 	} else if err = f.LoadCerts(); err == nil {
 		err = reachHere(ctx, f, kept)

@@ -18,6 +18,7 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
@@ -28,7 +29,7 @@ import (
 // server there. The cluster keeps its identity. Its data says that the others were removed, so an old member that starts again learns
 // this and stops. If it is interrupted, it continues when it is run again.
 func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return lock.Alone(ctx, f, "etcd recover", func(ctx context.Context) error {
+	return lock.WithCluster(ctx, f, "etcd recover", func(ctx context.Context) error {
 		if err := lock.KeepOnMachines(ctx, f); err != nil {
 			return err
 		}
@@ -58,7 +59,7 @@ func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
 			}),
 		step.OnMachines(f, "stop", "etcd and API server stop", only,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return m.StopPods(ctx, sink, fleet.APIServerPod, "etcd")
+				return m.StopPods(ctx, sink, layout.APIServer, "etcd")
 			}),
 		step.OnMachines(f, "recover", "its member becomes the only one", only,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
@@ -78,7 +79,7 @@ func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 		if _, err := guardLeader(ctx, f); err != nil {
 			return err
 		}
-		if f.Here != "" {
+		if f.LocalNode != "" {
 			return guardHere(ctx, f, p, p.GivenUp)
 		}
 		silent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
@@ -114,7 +115,7 @@ func makeOnly(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.
 	if err := f.Dir.Put(journal.RecoveryFile, p); err != nil {
 		return err
 	}
-	return m.Agent.RecoverEtcd(ctx, node.EtcdRecovery{ID: p.Id(), Member: m.Node.Name, Revision: p.Base}, sink)
+	return m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{ID: p.Id(), Member: m.Node.Name, Revision: p.Base}, sink)
 }
 
 // startAlone starts the survivor's etcd with its old manifest, and then its API server.
@@ -125,7 +126,7 @@ func startAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journa
 	if err := waitAlone(ctx, f, m, sink); err != nil {
 		return err
 	}
-	if err := putManifest(ctx, f, m, fleet.APIServerPod, p.APIServer, sink); err != nil {
+	if err := putManifest(ctx, f, m, layout.APIServer, p.APIServer, sink); err != nil {
 		return err
 	}
 	return install.WaitWhole(ctx, f, m, sink)
@@ -133,19 +134,19 @@ func startAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journa
 
 // putManifest writes the old manifest of a static pod back to the survivor.
 func putManifest(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, pod string, manifest []byte, sink event.Sink) error {
-	return m.Agent.Converge(ctx, components.Manifest(f.Certs.ClusterID(), m.Node.Name, pod, manifest), sink)
+	return m.Agent.Converge(ctx, components.StaticPodState(f.Certs.ClusterID(), m.Node.Name, pod, manifest), sink)
 }
 
 // waitAlone waits until m's member votes and is the only member.
 func waitAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd member is the only one, and votes", Node: m.Node.Name, Test: func(ctx context.Context) error {
 		client, err := m.Etcd()
 		if err != nil {
 			return err
 		}
-		err = client.Voting(ctx)
+		err = client.CheckHealthy(ctx)
 		if err == nil {
 			members, listErr := client.Members(ctx)
 			if err = listErr; err == nil && len(members) != 1 {
@@ -172,5 +173,5 @@ func finishRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) er
 	if err := record.Amend(ctx, f, nil, "etcd recover", record.Amendment{Members: kept}); err != nil {
 		fleet.Warn(f.Sink, err.Error()) // the cluster serves, and an unfinished recovery would block its repair
 	}
-	return f.Dir.Drop(journal.RecoveryFile)
+	return f.Dir.Delete(journal.RecoveryFile)
 }

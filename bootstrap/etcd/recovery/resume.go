@@ -54,7 +54,7 @@ func mayGoOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from stri
 	if err != nil {
 		return fleet.NodeError(p.Survivor, err)
 	}
-	p.Forced = !has.Member || has.ID == p.Id()
+	p.Forced = !has.HasData || has.ID == p.Id()
 	return nil
 }
 

@@ -42,7 +42,7 @@ func (holder) Dial(context.Context, string, string) (net.Conn, error) {
 // makeHolder makes m such a machine.
 func makeHolder(m *fleet.Machine, says map[string]string) {
 	m.Host = holder{m.Host, says}
-	m.Agent = agent.New(m.Host, agent.Known(strings.Repeat("0", 64)))
+	m.Agent = agent.New(m.Host, agent.BinaryFromDigest(strings.Repeat("0", 64)))
 }
 
 // TestGuardLiving: a recovery is not gone on with while those that were lost are back with their data and may be the cluster.
@@ -66,7 +66,7 @@ func TestGuardLiving(t *testing.T) {
 			r := threePlanes(t)
 			if c.back {
 				makeHolder(r.Machines[1], nil)
-				r.Machines[1].DataCheck = &node.EtcdCheck{Data: true, Broken: c.broken}
+				r.Machines[1].DataCheck = &node.EtcdCheck{HasData: true, Broken: c.broken}
 			}
 			c.p.Survivor = "cp-1"
 			err := guardLiving(t.Context(), r, &c.p, c.p.GivenUp)

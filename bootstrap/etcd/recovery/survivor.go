@@ -40,7 +40,7 @@ func choose(f *fleet.Fleet, left []string, from string) (*journal.Recovery, erro
 		case s.Untried != "":
 			return nil, journal.RecoveryError(exit.Failed, "whether "+m.Node.Name+" has the latest data cannot be told: "+s.Untried,
 				"see to that, or name the survivor with --from; what the others have is moved aside, not deleted")
-		case s.Data && s.Broken == "":
+		case s.HasData && s.Broken == "":
 			members = append(members, m)
 		}
 	}
@@ -80,7 +80,7 @@ func others(f *fleet.Fleet, survivor string) (out []journal.Other) {
 			other.Is, other.Silent = "does not answer", true
 		case m.Facts.Cluster != f.Certs.ClusterID():
 			other.Is = "is in no cluster, and stays as it is"
-		case m.DataCheck != nil && m.DataCheck.Data:
+		case m.DataCheck != nil && m.DataCheck.HasData:
 			other.Is = holds(m.DataCheck) + ": its etcd and API server are stopped, and the data moved aside"
 		default:
 			other.Is = "its etcd and API server are stopped, and what data it has is moved aside"

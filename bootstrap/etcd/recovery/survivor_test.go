@@ -36,8 +36,8 @@ func threePlanes(t *testing.T) *fleet.Fleet {
 func TestChooseSurvivor(t *testing.T) {
 	r := threePlanes(t)
 	at := time.Date(2026, 3, 4, 5, 6, 7, 0, time.UTC)
-	r.Machines[0].DataCheck = &node.EtcdCheck{Data: true, Last: etcd.Entry{Term: 2, Index: 900}, Revision: 800, Written: at}
-	r.Machines[1].DataCheck = &node.EtcdCheck{Data: true, Last: etcd.Entry{Term: 3, Index: 90}, Revision: 80, Written: at.Add(time.Minute)} // longer logs of earlier terms were never decided
+	r.Machines[0].DataCheck = &node.EtcdCheck{HasData: true, Last: etcd.LogPosition{Term: 2, Index: 900}, Revision: 800, Written: at}
+	r.Machines[1].DataCheck = &node.EtcdCheck{HasData: true, Last: etcd.LogPosition{Term: 3, Index: 90}, Revision: 80, Written: at.Add(time.Minute)} // longer logs of earlier terms were never decided
 	both := []string{"cp-1", "cp-2"}
 	p, err := choose(r, both, "")
 	if err != nil {

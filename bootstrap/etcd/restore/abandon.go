@@ -27,7 +27,7 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if !j.Unfinished() {
 		return exit.New(exit.Input, "no restore is unfinished", "there is nothing to abandon")
 	}
-	if members := (&components.Input{Cluster: f.Cluster}).EtcdEntry(config.Node{}).Initial; f.Here == "" && (j.Members != members || len(j.Former) > 0) {
+	if members := (&components.Input{Cluster: f.Cluster}).EtcdEntry(config.Node{}).Initial; f.LocalNode == "" && (j.Members != members || len(j.Former) > 0) {
 		return exit.New(exit.Input, j.HalfWay()+", and it exchanged machines", journal.ReadBack(f))
 	}
 	if err := f.LoadCerts(); err != nil {
@@ -54,10 +54,10 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 		return cmp.Or(err, error(exit.New(exit.Input, j.HalfWay()+", and "+old, journal.ReadBack(f))))
 	}
 	j.Finished = time.Now().UTC().Truncate(time.Second) // it stays, for the revisions that it may have given out
-	if err := f.Dir.Drop(journal.MembersFile); err != nil {
+	if err := f.Dir.Delete(journal.MembersFile); err != nil {
 		return err
 	}
-	if err := f.Dir.Drop(journal.RecoveryFile); err != nil {
+	if err := f.Dir.Delete(journal.RecoveryFile); err != nil {
 		return err
 	}
 	return f.Dir.Put(journal.RestoreFile, j)
@@ -65,7 +65,7 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 
 // connect reaches the declared machines, or only this one in a cluster made by hand.
 func connect(ctx context.Context, f *fleet.Fleet) error {
-	if f.Here == "" {
+	if f.LocalNode == "" {
 		return f.Connect(ctx)
 	}
 	_, err := fleet.ReachHere(ctx, f)
@@ -78,7 +78,7 @@ func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
 	if err != nil {
 		return err
 	}
-	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.EtcdData != node.EtcdDataHere }) {
+	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.EtcdData != node.EtcdDataPresent }) {
 		return nil
 	}
 	return exit.New(exit.Input, j.HalfWay()+", and nobody has taken its place: the cluster may be partly restored",

@@ -18,22 +18,22 @@ func TestAbandonRefused(t *testing.T) {
 
 	j := &journal.Restore{File: "a.slipway", Begun: time.Now()}
 	for _, m := range r.fleet.ControlPlanes() {
-		m.Facts.EtcdData = node.EtcdDataHere
+		m.Facts.EtcdData = node.EtcdDataPresent
 	}
 	if err := guardReplaced(r.fleet, j); err != nil {
 		t.Errorf("nobody keeps it: %v", err)
 	}
 	var self string
-	err := lock.Alone(t.Context(), r.fleet, "restore", func(context.Context) error {
+	err := lock.WithCluster(t.Context(), r.fleet, "restore", func(context.Context) error {
 		self = r.fleet.Operation().Operator
 		return nil
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.fleet.Machines[0].Facts.Operation = &node.Operation{Verb: "restore", Operator: self}
+	r.fleet.Machines[0].Facts.Operation = &node.Operation{Command: "restore", Operator: self}
 	fleettest.Says(t, guardReplaced(r.fleet, j), "the cluster may be partly restored")
-	r.fleet.Machines[0].Facts.Operation, r.fleet.Machines[0].Facts.EtcdData = nil, node.EtcdDataOther
+	r.fleet.Machines[0].Facts.Operation, r.fleet.Machines[0].Facts.EtcdData = nil, node.EtcdDataForeign
 	fleettest.Says(t, guardReplaced(r.fleet, j), "the cluster may be partly restored")
 
 	if err := r.fleet.Dir.Put(journal.RestoreFile, &journal.Restore{File: "a.slipway", Begun: time.Now(), Members: "cp-9=https://10.0.0.19:2380"}); err != nil {

@@ -30,10 +30,10 @@ func aheadSteps(f *fleet.Fleet) []plan.Step {
 // which restore the data. On a new machine it is everything but the kubelet and its static pods.
 func ahead(m *fleet.Machine) node.State {
 	s := install.Part(m.State)
-	fresh := slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == install.KubeletUnit && c.Action != node.Restart })
+	fresh := slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == node.KubeletUnitID && c.Action != node.Restart })
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {
 		if fresh {
-			return res.ID() == install.KubeletUnit || res.File != nil && path.Dir(res.File.Path) == layout.Manifests
+			return res.ID() == node.KubeletUnitID || res.File != nil && path.Dir(res.File.Path) == layout.Manifests
 		}
 		return res.Image == nil && (res.Binary == nil || !strings.HasPrefix(path.Base(res.Binary.Path), "etcd"))
 	})

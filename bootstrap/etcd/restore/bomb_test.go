@@ -46,8 +46,8 @@ func TestLargestSnapshot(t *testing.T) {
 	if got := maxSnapshotSize(r); got != 40<<30 {
 		t.Errorf("%d bytes with a flag of 32 GiB", got)
 	}
-	r.Here = "cp-1" // which is in no cluster yet
-	if got := maxSnapshotSize(r); got != etcd.LargestSnapshot(config.MaxEtcdQuota) {
+	r.LocalNode = "cp-1" // which is in no cluster yet
+	if got := maxSnapshotSize(r); got != etcd.MaxSnapshotSize(config.MaxEtcdQuota) {
 		t.Errorf("%d bytes by what the archive declares", got)
 	}
 }

@@ -49,7 +49,7 @@ func guardFromFile(ctx context.Context, client *kube.Client) error {
 // keepHere saves the cluster's declaration on this machine, in a cluster made by hand. A machine that was in no cluster saves it before the first
 // step. One that was in the cluster waits until the journal lists the former machines: journaled says that it does.
 func keepHere(f *fleet.Fleet, journaled bool) error {
-	if f.Here == "" || !journaled && fleet.Exists(declaration.File) {
+	if f.LocalNode == "" || !journaled && fleet.Exists(declaration.File) {
 		return nil
 	}
 	return declaration.SaveHere(f)

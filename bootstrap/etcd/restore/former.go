@@ -55,7 +55,7 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 		return nil, err
 	}
 	switch {
-	case r.fleet.Here != "": // a machine of a cluster made by hand may know nothing of the others
+	case r.fleet.LocalNode != "": // a machine of a cluster made by hand may know nothing of the others
 		archived, err := r.archivedPlanes()
 		if err != nil {
 			return nil, err
@@ -102,7 +102,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 		if slices.ContainsFunc(candidates, func(n config.Node) bool { return n.Name == name }) {
 			continue
 		}
-		if r.fleet.Here != "" {
+		if r.fleet.LocalNode != "" {
 			if here, err := r.wasHere(name); err != nil {
 				return err
 			} else if here {
@@ -126,7 +126,7 @@ func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
 	refuse := func(what, remedy string) error {
 		return fleet.Unfit(m.Node.Name, what, remedy)
 	}
-	if r.fleet.Here != "" {
+	if r.fleet.LocalNode != "" {
 		return judgeHere(ctx, r.fleet, m, confirmed)
 	}
 	if m.Unreached = m.ReachAny(ctx); ctx.Err() != nil {
@@ -175,10 +175,10 @@ func (r *Restore) cleanFormer(ctx context.Context) error {
 			reached = append(reached, f)
 			continue
 		}
-		known := slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Node.Name == f.Node.Name && m.Left != "" })
-		if r.fleet.Here == "" && !r.fleet.Declares(f.Node.Name) && !known {
+		known := slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Node.Name == f.Node.Name && m.FormerClusterID != "" })
+		if r.fleet.LocalNode == "" && !r.fleet.Declares(f.Node.Name) && !known {
 			left := r.fleet.NewMachine(f.Node)
-			left.Left, left.Unreached = cmp.Or(r.copyOf, r.fleet.Certs.ClusterID()), f.Unreached
+			left.FormerClusterID, left.Unreached = cmp.Or(r.copyOf, r.fleet.Certs.ClusterID()), f.Unreached
 			r.removal.Gone = append(r.removal.Gone, left)
 		}
 		if r.copyOf != "" {

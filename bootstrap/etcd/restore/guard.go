@@ -60,14 +60,14 @@ func (r *Restore) guardSpec() error {
 	if err != nil {
 		return err
 	}
-	if r.fleet.Here != "" && archived != nil && shared(r.fleet.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
+	if r.fleet.LocalNode != "" && archived != nil && shared(r.fleet.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
 		return exit.New(exit.Input, s.path+" changed while it was read",
 			"copy it to where nobody else can write, and restore it from there")
 	}
 	if !found && archived != nil {
-		was = journal.Wished(archived)
+		was = journal.AppliedFrom(archived)
 	}
-	if r.fleet.Here == "" {
+	if r.fleet.LocalNode == "" {
 		r.fleet.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
 	}
 	objections, err := journal.GuardSkipped(r.fleet)
@@ -94,7 +94,7 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 	if s.kubernetes == "" {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
 	} else if !kubeversion.SameMinor(s.kubernetes, f.Cluster.Kubernetes) {
-		if f.Here != "" {
+		if f.LocalNode != "" {
 			return exit.New(exit.Input, fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
 				"go back to that with --kubernetes "+s.kubernetes+", and the bundle of it; upgrade afterwards")
 		}
@@ -130,7 +130,7 @@ func guardCluster(s *source, certs *pki.Set) error {
 	if s.ca == "" {
 		return nil
 	}
-	if trusted, err := pki.Trusted([]byte(s.ca)); err != nil || trusted.CAHash() != certs.CAHash() {
+	if trusted, err := pki.FromCACertificate([]byte(s.ca)); err != nil || trusted.CAHash() != certs.CAHash() {
 		return exit.New(exit.Input, s.path+" is of another cluster: the authority that its pods trust is not the one here",
 			remedy)
 	}
@@ -140,7 +140,7 @@ func guardCluster(s *source, certs *pki.Set) error {
 // guardDiskSpace refuses control planes without space for a snapshot of size bytes and the new data: the old data stays beside them.
 func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	var unfit []error
-	need := node.EtcdRestore{Size: size}.Room()
+	need := node.EtcdRestoreRequest{Size: size}.SpaceNeeded()
 	for _, m := range f.ControlPlanes() {
 		if free, known := m.Facts.DiskFree[layout.Etcd]; known && free < need {
 			unfit = append(unfit, fleet.Unfit(m.Node.Name, fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there", layout.Etcd, free>>20, need>>20),
@@ -167,7 +167,7 @@ func (r *Restore) live(ctx context.Context) (*Live, error) {
 		if err != nil {
 			return nil, err
 		}
-		revision, keys, err := client.Extent(ctx)
+		revision, keys, err := client.RevisionAndKeyCount(ctx)
 		if err == nil {
 			out = &Live{revision, keys}
 		}
@@ -181,7 +181,7 @@ func (r *Restore) live(ctx context.Context) (*Live, error) {
 // guardServing refuses a running cluster if its version is being changed by hand, or, on a machine of a cluster made by hand, if a cluster
 // file elsewhere looks after it. There an unfinished upgrade is allowed: it may be the reason for the restore.
 func guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
-	if f.Here == "" {
+	if f.LocalNode == "" {
 		if err := guardVersionChange(f); err != nil {
 			return err
 		}
@@ -209,7 +209,7 @@ func (r *Restore) findGoneWorkers() error {
 	for _, n := range nodes {
 		if n.Role != config.ControlPlane {
 			m := r.fleet.NewMachine(n)
-			m.Left = r.copyOf // a copy neither drains nor cleans it
+			m.FormerClusterID = r.copyOf // a copy neither drains nor cleans it
 			r.removal.Gone = append(r.removal.Gone, m)
 		}
 	}

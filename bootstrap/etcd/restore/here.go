@@ -75,7 +75,7 @@ func (h Here) guardSameCluster(own *config.Cluster) error {
 	if err != nil {
 		return nil //nolint:nilerr // see above
 	}
-	text := a.Spec()
+	text := a.ClusterFile()
 	if err := a.Close(); err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
 	if err != nil {
 		return nil, "", nil, err
 	}
-	from, text := a.Manifest().Node, a.Spec()
+	from, text := a.Manifest().Node, a.ClusterFile()
 	if err := a.Close(); err != nil {
 		return nil, "", nil, err
 	}

@@ -171,7 +171,7 @@ func TestRestoreHereAgain(t *testing.T) {
 // TestJudgeHere: whoever cannot be asked must not look alive, and has to be said to be dead.
 func TestJudgeHere(t *testing.T) {
 	r := fleettest.New(t)
-	r.Here, r.Machines = "cp-1", nil
+	r.LocalNode, r.Machines = "cp-1", nil
 	m := &fleet.Machine{Node: config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.94")}}
 	fleettest.Says(t, judgeHere(t.Context(), r, m, false), "cannot be told from here")
 	if err := judgeHere(t.Context(), r, m, true); err != nil {
@@ -186,7 +186,7 @@ func TestJudgeHere(t *testing.T) {
 	server.Config.ErrorLog = stdlog.New(io.Discard, "", 0) // whoever only looks hangs up
 	server.Listener.Close()
 	server.Listener = alive
-	leaf := r.Certs.Node("cp-1")[pki.APIServer]
+	leaf := r.Certs.NodeLeaves("cp-1")[pki.APIServer]
 	own, err := tls.X509KeyPair(leaf.Cert, leaf.Key)
 	if err != nil {
 		t.Fatal(err)
@@ -225,7 +225,7 @@ func TestRestoreHereExchanged(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		on := New(&fleet.Fleet{Cluster: c, Options: fleet.Options{Here: here}, Sink: r.Sink, Dir: r.Dir}, Options{})
+		on := New(&fleet.Fleet{Cluster: c, Options: fleet.Options{LocalNode: here}, Sink: r.Sink, Dir: r.Dir}, Options{})
 		on.source = s
 		if err := on.guardInputs(); want != "" {
 			fleettest.Says(t, err, want)

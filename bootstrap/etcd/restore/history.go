@@ -44,7 +44,7 @@ func (r *Restore) readRecord(ctx context.Context) error {
 // A restore applies the file to the machines.
 func (h history) guardReverts(overrule string) error {
 	reverts, serial := h.log.Reverts(h.inputs, true), strconv.FormatInt(h.log.Last().Serial, 10)
-	if h.fleet.Here != "" || len(reverts) == 0 || overrule == serial {
+	if h.fleet.LocalNode != "" || len(reverts) == 0 || overrule == serial {
 		return nil
 	}
 	return exit.New(exit.Input, "nothing was changed: "+strings.Join(reverts, ". "),

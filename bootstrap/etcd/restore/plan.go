@@ -138,9 +138,9 @@ func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 // maxSnapshotSize is the largest database that the cluster's etcd could have written, in bytes. On a machine that is in no cluster yet, the
 // quota comes from the archive, which may be forged: so the limit is the highest quota that a cluster file can set.
 func maxSnapshotSize(f *fleet.Fleet) int64 {
-	largest := etcd.LargestSnapshot(f.Cluster.EtcdQuota())
-	if f.Here != "" && !fleet.Exists(declaration.File) {
-		largest = min(largest, etcd.LargestSnapshot(config.MaxEtcdQuota))
+	largest := etcd.MaxSnapshotSize(f.Cluster.EtcdQuota())
+	if f.LocalNode != "" && !fleet.Exists(declaration.File) {
+		largest = min(largest, etcd.MaxSnapshotSize(config.MaxEtcdQuota))
 	}
 	return largest
 }
@@ -208,7 +208,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	for _, m := range r.removal.Gone {
-		if m.Left == "" {
+		if m.FormerClusterID == "" {
 			p.Leaving = append(p.Leaving, nameAndAddress(m))
 		}
 	}

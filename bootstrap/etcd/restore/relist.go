@@ -36,21 +36,21 @@ func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 		if err != nil {
 			return err
 		}
-		return client.LeasesRenewed(ctx, names, base)
+		return client.CheckLeasesRenewed(ctx, names, base)
 	}}}
 	return f.Stage("relist", func(sink event.Sink) (err error) {
 		client, address, err := probe(ctx, f)
 		if err != nil {
 			return err
 		}
-		defer func() { err = errors.Join(err, client.DropProbe(context.WithoutCancel(ctx), relistProbe)) }()
+		defer func() { err = errors.Join(err, client.DeleteProbeService(context.WithoutCancel(ctx), relistProbe)) }()
 		for _, m := range nodes {
 			conditions = append(conditions, wait.Condition{Name: "a new Service answers through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return serviceAnswers(ctx, f, m, address) }})
-			if f.Here == "" { // in a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods are evicted
+			if f.LocalNode == "" { // in a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods are evicted
 				conditions = append(conditions, wait.Condition{Name: "Services answer through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return install.ServicesAnswer(ctx, f, m) }})
 			}
 		}
-		ctx, cancel := f.Within(ctx)
+		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, conditions...)
 	})
@@ -65,7 +65,7 @@ func probe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address st
 	for _, m := range f.ControlPlanes() {
 		servers = append(servers, m.Node.Address)
 	}
-	address, err = client.AddProbe(ctx, relistProbe, layout.APIServerPort, servers...)
+	address, err = client.CreateProbeService(ctx, relistProbe, layout.APIServerPort, servers...)
 	return client, address, err
 }
 
@@ -76,7 +76,7 @@ func serviceAnswers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, addre
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return h.Dial(ctx, network, address)
 		},
-		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.Kubernetes), ServerName: "kubernetes", MinVersion: tls.VersionTLS12},
+		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.KubernetesCA), ServerName: "kubernetes", MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true,
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

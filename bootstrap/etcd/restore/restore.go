@@ -26,7 +26,7 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 	if err := r.guardMisnamed(); err != nil {
 		return err
 	}
-	return lock.Alone(ctx, r.fleet, "restore", func(ctx context.Context) error {
+	return lock.WithCluster(ctx, r.fleet, "restore", func(ctx context.Context) error {
 		if err := r.history.log.GuardUnchanged(ctx); err != nil {
 			return err
 		}
@@ -91,9 +91,9 @@ func (r *Restore) restoreData(ctx context.Context, m *fleet.Machine, sink event.
 		return err
 	}
 	membership := r.desired.Members[m.Node.Name]
-	return m.Agent.RestoreEtcd(ctx, node.EtcdRestore{
-		ID: j.ID, SHA256: s.sum, Size: s.size, Member: m.Node.Name, Peer: components.PeerURL(m.Node), Initial: membership.Initial, Token: membership.Token, Revision: j.Bump,
-		Mark: components.MemberMark(membership.Token, m.Node.Name),
+	return m.Agent.RestoreEtcd(ctx, node.EtcdRestoreRequest{
+		ID: j.ID, SHA256: s.sum, Size: s.size, Member: m.Node.Name, PeerURL: components.PeerURL(m.Node), InitialCluster: membership.Initial, Token: membership.Token, Revision: j.Bump,
+		Mark: components.EtcdMarkFile(membership.Token, m.Node.Name),
 	}, s.write, sink)
 }
 
@@ -115,7 +115,7 @@ func (r *Restore) start(ctx context.Context) error {
 // finish records the restored cluster, and drops the journals of changes that it has replaced.
 func (r *Restore) finish(ctx context.Context) error {
 	j := &r.journal
-	if err := r.removal.Remember(journal.Wished(r.fleet.Cluster)); err != nil {
+	if err := r.removal.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		return err
 	}
 	var change journal.VersionChange
@@ -123,12 +123,12 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.Here != "") { // the restored data knows nothing of that change
-		if err := r.fleet.Dir.Drop(journal.VersionChangeFile); err != nil {
+	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") { // the restored data knows nothing of that change
+		if err := r.fleet.Dir.Delete(journal.VersionChangeFile); err != nil {
 			return err
 		}
 	}
-	if err := r.fleet.Dir.Drop(journal.RecoveryFile); err != nil { // the restore has replaced what was being recovered
+	if err := r.fleet.Dir.Delete(journal.RecoveryFile); err != nil { // the restore has replaced what was being recovered
 		return err
 	}
 	if err := declaration.Update(ctx, r.fleet, r.desired); err != nil {
@@ -144,5 +144,5 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err := r.fleet.Dir.Put(journal.RestoreFile, j); err != nil {
 		return err
 	}
-	return r.fleet.Dir.Drop(journal.NewCopyFile)
+	return r.fleet.Dir.Delete(journal.NewCopyFile)
 }

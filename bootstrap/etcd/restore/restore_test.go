@@ -15,7 +15,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -71,7 +70,7 @@ func TestRestoreKeys(t *testing.T) {
 	if err := r.findCerts(context.Background()); err != nil { // the state directory is empty
 		t.Fatal(err)
 	}
-	if r.fleet.Certs.ClusterID() != id || string(r.fleet.Certs.EncryptionKey) != key || len(r.fleet.Certs.Node("w-1")) == 0 {
+	if r.fleet.Certs.ClusterID() != id || string(r.fleet.Certs.EncryptionKey) != key || len(r.fleet.Certs.NodeLeaves("w-1")) == 0 {
 		t.Error("the keys in the archive were not taken")
 	}
 	set, secrets := r.fleet.Certs, r.source.secrets
@@ -150,7 +149,7 @@ func TestAhead(t *testing.T) {
 	}}}
 	ids := func() (out []string) {
 		s := ahead(m)
-		if !s.Part {
+		if !s.Partial {
 			t.Error("it would take away the rest")
 		}
 		for _, res := range s.Resources {
@@ -161,7 +160,7 @@ func TestAhead(t *testing.T) {
 	if got := ids(); !slices.Equal(got, []string{"image etcd", "binary /usr/local/bin/etcdutl"}) {
 		t.Errorf("a machine at work gets %q", got)
 	}
-	m.Changes = []node.Change{{ID: install.KubeletUnit, Action: node.Start}}
+	m.Changes = []node.Change{{ID: node.KubeletUnitID, Action: node.Start}}
 	want := []string{"dir /etc/kubernetes", "image etcd", "binary /usr/local/bin/etcdutl", "binary /usr/bin/runc", "unit containerd.service", "file /etc/kubernetes/pki/ca.key"}
 	if got := ids(); !slices.Equal(got, want) {
 		t.Errorf("a fresh machine gets %q", got)
@@ -178,7 +177,7 @@ func TestSnapshotAlone(t *testing.T) {
 	}
 	_, err := openSource(path, nil, 1<<20)
 	fleettest.Says(t, err, path)
-	if _, err := etcd.Inspect(path); err == nil {
+	if _, err := etcd.InspectSnapshot(path); err == nil {
 		t.Error("no database was taken for one")
 	}
 	if err := os.WriteFile(path, page, 0o600); err != nil {

@@ -37,7 +37,7 @@ func (r *Restore) resume() error {
 	r.replaces = j.Unfinished()
 	now := time.Now().UTC()
 	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken, Kubernetes: r.fleet.Cluster.Kubernetes,
-		Members: members, Former: j.Pending(r.fleet.Here != ""), Base: j.Base}
+		Members: members, Former: j.Pending(r.fleet.LocalNode != ""), Base: j.Base}
 	return nil
 }
 

@@ -32,7 +32,7 @@ func (r *Restore) guardSigned(known bool) error {
 		return exit.New(exit.Input, fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
 			"give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway join-command print it, and the manual says how to get it from any kubeconfig; or say that you know where the archive comes from: --trust-archive")
 	}
-	if called, ok := schedule.TimeOf(filepath.Base(s.path)); ok && s.taken.Sub(called).Abs() > schedule.TurnWithin {
+	if called, ok := schedule.ParseArchiveTime(filepath.Base(s.path)); ok && s.taken.Sub(called).Abs() > schedule.RunTimeout {
 		r.misnamed = fmt.Sprintf("%s was taken at %s, and is called as one of another time: somebody may have put an old archive in the place of a newer",
 			s.path, s.taken.Local().Format(time.DateTime))
 	}

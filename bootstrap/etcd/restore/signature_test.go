@@ -135,7 +135,7 @@ func TestRestoreOfAnotherTime(t *testing.T) {
 	}
 	sink := &fleettest.Log{}
 	r.fleet.Sink, r.options.CAHash = sink, r.fleet.Certs.CAHash()
-	r.source.path = schedule.FileName(r.fleet.Cluster.Name, time.Now().AddDate(0, 0, 1), "")
+	r.source.path = schedule.ArchiveName(r.fleet.Cluster.Name, time.Now().AddDate(0, 0, 1), "")
 	if err := r.findCerts(t.Context()); err != nil {
 		t.Fatal(err)
 	}

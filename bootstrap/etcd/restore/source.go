@@ -98,7 +98,7 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 			sum: m.Snapshot.SHA256, size: m.Snapshot.Size, taken: m.Taken, revision: m.Etcd.Revision,
 			kubernetes: m.Versions.Kubernetes, etcd: m.Versions.Etcd,
 		},
-		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.Spec(), signedBy: m.SignedBy()},
+		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.ClusterFile(), signedBy: m.SignedBy()},
 		close:  a.Close,
 		write:  func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
 	}
@@ -127,7 +127,7 @@ func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 		}
 		keys = append(keys, found...)
 	}
-	return a.Secrets(keys...)
+	return a.DecryptKeys(keys...)
 }
 
 // tooLarge refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to fill disks.
@@ -153,7 +153,7 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 	if size > largest {
 		return nil, tooLarge(f.Name(), size, largest)
 	}
-	found, err := etcd.Inspect(f.Name())
+	found, err := etcd.InspectSnapshot(f.Name())
 	if err != nil {
 		return nil, damaged(err)
 	}

@@ -42,7 +42,7 @@ func (r *Restore) waitReady(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	if err := install.WaitReady(ctx, r.fleet, r.desired, r.fleet.Here); err != nil {
+	if err := install.WaitReady(ctx, r.fleet, r.desired, r.fleet.LocalNode); err != nil {
 		return err
 	}
 	return waitRelisted(ctx, r.fleet, r.journal.Base)
@@ -64,7 +64,7 @@ func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*f
 	if err != nil {
 		return nil, err
 	}
-	applied, err := client.MadeNodes(ctx)
+	applied, err := client.ManagedNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -73,15 +73,15 @@ func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*f
 		var isStale bool
 		switch {
 		case r.fleet.Declares(n.Name):
-		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 && fleet.OfOriginal(r.fleet, r.removal.Gone[gone].Left):
+		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 && fleet.OfOriginal(r.fleet, r.removal.Gone[gone].FormerClusterID):
 			isStale = true
-		case r.fleet.Here != "": // such a restore waits for no worker
+		case r.fleet.LocalNode != "": // such a restore waits for no worker
 		case r.copyOf != "": // every worker belongs to the original
 			isStale = true
 		case gone >= 0: // RemoveGone takes out those that have not left yet
-			isStale = r.removal.Gone[gone].Left != ""
+			isStale = r.removal.Gone[gone].FormerClusterID != ""
 		default: // the control planes' record lacks a worker that was removed after the archive was taken
-			isStale = r.inPlace && slices.ContainsFunc(applied, func(a kube.MadeNode) bool { return a.Name == n.Name })
+			isStale = r.inPlace && slices.ContainsFunc(applied, func(a kube.NodeSummary) bool { return a.Name == n.Name })
 		}
 		if isStale {
 			stale = append(stale, r.fleet.NewMachine(config.Node{Name: n.Name, Role: config.ControlPlane}))
@@ -100,7 +100,7 @@ func dropStale(ctx context.Context, r *Restore, client *kube.Client) error {
 		if err := client.DeleteNode(ctx, m.Node.Name); err != nil {
 			return err
 		}
-		ctx, cancel := r.fleet.Within(ctx)
+		ctx, cancel := r.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, fleet.PodsDropped(client, m.Node.Name)) // DaemonSets create pods on it until the Node is gone
 	})

@@ -17,7 +17,7 @@ import (
 func TestDropStale(t *testing.T) {
 	goneWorker := func(r *Restore, left string) {
 		m := r.fleet.NewMachine(fleettest.Declare("w-2", config.Worker, "10.0.0.22"))
-		m.Left = left
+		m.FormerClusterID = left
 		r.removal.Gone = append(r.removal.Gone, m)
 	}
 	for name, test := range map[string]struct {
@@ -28,7 +28,7 @@ func TestDropStale(t *testing.T) {
 		"w-2 was dead when removed":   {func(r *Restore) { goneWorker(r, r.fleet.Certs.ClusterID()) }, []string{"w-3"}},
 		"this restore removes w-2":    {func(r *Restore) { r.inPlace = true; goneWorker(r, "") }, []string{"w-2", "w-3"}},
 		"new machines have no record": {func(*Restore) {}, []string{"w-2", "w-3"}},
-		"by hand":                     {func(r *Restore) { r.inPlace, r.fleet.Here = true, "cp-1" }, []string{"w-2", "w-3"}},
+		"by hand":                     {func(r *Restore) { r.inPlace, r.fleet.LocalNode = true, "cp-1" }, []string{"w-2", "w-3"}},
 		"a copy from an empty folder": {func(r *Restore) {
 			r.copyOf = r.fleet.Certs.ClusterID()
 			if err := r.fleet.Certs.SetClusterID(node.NewCopyID(r.copyOf)); err != nil {

@@ -34,10 +34,10 @@ func (r *Restore) stopStep(name, does string, planes []*fleet.Machine, pods, for
 		}
 	}
 	return step.OnMachines(r.fleet, name, does, machines, func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-		h := node.Halt{Pods: pods, Aside: "restore-" + r.journal.ID, Grace: stopGrace}
+		h := node.StopRequest{Pods: pods, AsideDir: "restore-" + r.journal.ID, Grace: stopGrace}
 		if former[m] {
-			h.Pods, h.Kubelet = append(slices.Clone(pods), formerOnly...), true
+			h.Pods, h.StopKubelet = append(slices.Clone(pods), formerOnly...), true
 		}
-		return m.Agent.Halt(ctx, h, sink)
+		return m.Agent.StopStaticPods(ctx, h, sink)
 	})
 }

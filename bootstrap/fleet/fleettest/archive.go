@@ -20,7 +20,7 @@ import (
 
 const Recipient = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa"
 
-// LastingFiles are those of pki.LastingPaths on a control plane of the cluster.
+// LastingFiles are those of pki.IrreplaceablePaths on a control plane of the cluster.
 func LastingFiles(certs *pki.Set) map[string][]byte {
 	files := map[string][]byte{
 		pki.ServiceAccountPath + ".pub": certs.ServiceAccount.Cert, pki.ServiceAccountPath + ".key": certs.ServiceAccount.Key,
@@ -59,7 +59,7 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 		},
 		Spec: config.Write(r.Cluster), Secrets: LastingFiles(r.Certs), Snapshot: snapshot, Recipients: []archive.Recipient{recipient},
 	}
-	if c.Signer, err = r.Certs.Signer(); err != nil {
+	if c.Signer, err = r.Certs.CASigner(); err != nil {
 		t.Fatal(err)
 	}
 	if change != nil {

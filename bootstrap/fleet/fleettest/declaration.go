@@ -9,6 +9,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -35,7 +36,7 @@ func Declaring(t *testing.T, version string, more ...corev1.Node) *kube.Client {
 	declared := Begun(t, "10.0.0.100:6443")
 	declared.Kubernetes = version
 	m := &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: components.DeclarationName, Namespace: metav1.NamespaceSystem},
+		ObjectMeta: metav1.ObjectMeta{Name: layout.DeclarationConfigMap, Namespace: metav1.NamespaceSystem},
 		Data:       map[string]string{components.DeclarationKey: string(config.Write(declared))},
 	}
 	client := &kube.Client{Typed: fake.NewClientset(m)}

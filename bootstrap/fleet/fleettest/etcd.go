@@ -128,7 +128,7 @@ func (l *EtcdLab) start(n config.Node) *embed.Etcd {
 		}
 		return path
 	}
-	ca, pairs := file("ca.crt", l.Certs.CA(pki.Etcd).Cert), l.Certs.Node(n.Name)
+	ca, pairs := file("ca.crt", l.Certs.CA(pki.EtcdCA).Cert), l.Certs.NodeLeaves(n.Name)
 	config := embed.NewConfig()
 	config.Name, config.Dir = n.Name, filepath.Join(dir, "data")
 	config.ListenClientUrls, config.AdvertiseClientUrls = at(l.T, n.Address, 2379), at(l.T, n.Address, 2379)
@@ -159,11 +159,11 @@ func (l *EtcdLab) On() *fleet.Fleet {
 	if os.Geteuid() != 0 {
 		withoutSudo(l.T)
 	}
-	dir, err := statedir.View(l.Cluster.StateDir)
+	dir, err := statedir.OpenReadOnly(l.Cluster.StateDir)
 	if err != nil {
 		l.T.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.Known(strings.Repeat("0", 64)), Options: fleet.Options{Here: "cp-1", Timeout: 20 * time.Second}}
+	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)), Options: fleet.Options{LocalNode: "cp-1", Timeout: 20 * time.Second}}
 	l.T.Cleanup(r.Close)
 	return r
 }
@@ -181,13 +181,13 @@ func withoutSudo(t *testing.T) {
 // Api is a plain client of cp-1's member.
 func (l *EtcdLab) Api() *clientv3.Client {
 	l.T.Helper()
-	pair := l.Certs.Node("cp-1")[pki.EtcdHealthcheckClient]
+	pair := l.Certs.NodeLeaves("cp-1")[pki.EtcdHealthcheckClient]
 	own, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
 		l.T.Fatal(err)
 	}
 	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(l.Certs.CA(pki.Etcd).Cert)
+	roots.AppendCertsFromPEM(l.Certs.CA(pki.EtcdCA).Cert)
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{fleet.ClientURL(l.Cluster.Nodes[0].Address)}, Logger: zap.NewNop(),
 		TLS: &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots, MinVersion: tls.VersionTLS12},

@@ -65,7 +65,7 @@ func New(t *testing.T) *fleet.Fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binary: agent.Known(strings.Repeat("0", 64)), Bundle: b, Dir: dir}
+	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)), Bundle: b, Dir: dir}
 	t.Cleanup(r.Close)
 	if r.Certs, err = pki.Create(c, time.Now()); err != nil {
 		t.Fatal(err)
@@ -126,7 +126,7 @@ func (d Dialled) Run(context.Context, host.Command) error { return nil }
 // ServeNodes gives cp-1 of r an API server with its right certificate that knows these nodes, which Slipway made.
 func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	t.Helper()
-	pair := r.Certs.Node("cp-1")[pki.APIServer]
+	pair := r.Certs.NodeLeaves("cp-1")[pki.APIServer]
 	cert, err := tls.X509KeyPair(pair.Cert, pair.Key)
 	if err != nil {
 		t.Fatal(err)
@@ -187,8 +187,8 @@ func (f Files) Write(t *testing.T, files map[string]string) {
 func Deploy(r *fleet.Fleet, certs *pki.Set) {
 	for _, m := range r.Machines {
 		m.Facts.Certificates = map[string][]byte{}
-		for _, l := range pki.Table() {
-			if block, _ := pem.Decode(certs.Node(m.Node.Name)[l.Name].Cert); block != nil {
+		for _, l := range pki.Leaves() {
+			if block, _ := pem.Decode(certs.NodeLeaves(m.Node.Name)[l.Name].Cert); block != nil {
 				m.Facts.Certificates[cmp.Or(l.Kubeconfig, l.Path+".crt")] = block.Bytes
 			}
 		}

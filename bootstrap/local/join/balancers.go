@@ -31,7 +31,7 @@ const DeclarationVariable = "SLIPWAY_DECLARATION"
 // and waits for each: two keepalived that do not know each other would both take the shared address. Each node is updated by slipway in a
 // pod that runs once, because this machine has no other access to it.
 func updateBalancers(ctx context.Context, f *fleet.Fleet, api *kube.Client, this *fleet.Machine, sink event.Sink) error {
-	program, err := this.Agent.Path()
+	program, err := this.Agent.BinaryPath()
 	if err != nil {
 		return err
 	}
@@ -67,7 +67,7 @@ func balancerNodes(ctx context.Context, f *fleet.Fleet, api *kube.Client) (toUpd
 	}
 	for _, n := range nodes.Items {
 		switch local := f.Cluster.LoadBalancer.Kind == config.NodeLocal; {
-		case local && kube.NotReady(&n) != "":
+		case local && kube.NotReadyReason(&n) != "":
 			f.Sink.Emit(event.Event{Kind: event.Warning, Node: n.Name, Message: "it is not Ready, so its balancer is not told of the control planes; it is when the next joins or leaves"})
 		case local, holders[n.Name]:
 			toUpdate = append(toUpdate, n.Name)
@@ -78,10 +78,10 @@ func balancerNodes(ctx context.Context, f *fleet.Fleet, api *kube.Client) (toUpd
 
 // updateBalancer runs slipway on one node, from the image that the node has, and waits until its load balancer runs with the new settings.
 func updateBalancer(ctx context.Context, f *fleet.Fleet, api *kube.Client, name, version, program string, sink event.Sink) error {
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	once := kube.OneShot{
-		Name: "slipway-balancer-" + name, Node: name, Image: bundle.Reference("kube", version),
+		Name: "slipway-balancer-" + name, Node: name, Image: bundle.ImageRef("kube", version),
 		Command: []string{path.Join(kube.HostMount, program), "node", "balancer", name, "--root", kube.HostMount},
 		Env:     map[string]string{DeclarationVariable: string(config.Write(f.Cluster))},
 	}
@@ -99,7 +99,7 @@ func updateBalancer(ctx context.Context, f *fleet.Fleet, api *kube.Client, name,
 	var running []wait.Condition
 	for _, pod := range slices.Sorted(maps.Keys(wanted)) {
 		running = append(running, wait.Condition{Name: pod + " runs with all control planes", Node: name, Test: func(ctx context.Context) error {
-			return api.Mirrored(ctx, pod, name, components.InputsAnnotation, wanted[pod])
+			return api.CheckMirrorPod(ctx, pod, name, components.InputsAnnotation, wanted[pod])
 		}})
 	}
 	if err := wait.Wait(ctx, sink, running...); err != nil {
@@ -124,7 +124,7 @@ type BalancerSeen struct {
 // BalancerPaths are the files whose contents BalancerSeen needs.
 func BalancerPaths() (ca, manifest string) {
 	for _, a := range pki.Authorities() {
-		if a.Name == pki.Kubernetes {
+		if a.Name == pki.KubernetesCA {
 			ca = a.Path + ".crt"
 		}
 	}
@@ -138,7 +138,7 @@ func Balancer(declared []byte, name string, seen BalancerSeen) (s node.State, ma
 	if err != nil {
 		return s, nil, err
 	}
-	certs, err := pki.Trusted(seen.CA)
+	certs, err := pki.FromCACertificate(seen.CA)
 	if err != nil {
 		return s, nil, err
 	}
@@ -163,7 +163,7 @@ func Balancer(declared []byte, name string, seen BalancerSeen) (s node.State, ma
 			n = declared
 		}
 	}
-	if s, err = in.Balancer(n); err != nil {
+	if s, err = in.BalancerState(n); err != nil {
 		return s, nil, err
 	}
 	if marks, err = fleet.StaticPods(s); err != nil {

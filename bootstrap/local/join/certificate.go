@@ -74,7 +74,7 @@ func clientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.In
 	if err != nil {
 		return fmt.Errorf("ask for the kubelet's certificate: %w", err)
 	}
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	text, err := csr.WaitForCertificate(ctx, client, name, uid)
 	if ctx.Err() != nil {
@@ -94,6 +94,6 @@ func validFor(f *fleet.Fleet, pair *tls.Certificate, user string, least time.Dur
 	if pair.Leaf == nil || pair.Leaf.Subject.CommonName != user || time.Until(pair.Leaf.NotAfter) < least {
 		return false
 	}
-	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.Roots(pki.Kubernetes), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.Roots(pki.KubernetesCA), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	return err == nil
 }

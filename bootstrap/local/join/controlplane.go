@@ -68,7 +68,7 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 		if err := claim(ctx, m, sink); err != nil {
 			return err
 		}
-		return m.Agent.Send(ctx, f.Bundle, m.Changes, sink)
+		return m.Agent.SendBlobs(ctx, f.Bundle, m.Changes, sink)
 	})
 	if err != nil {
 		return err

@@ -49,7 +49,7 @@ func TestBalancer(t *testing.T) {
 		Cluster: c, Certs: r.Certs, Facts: map[string]node.Facts{"cp-1": {Addresses: map[string]string{"10.0.0.11": "eth0"}}},
 		Payload: components.Payload{Images: map[string]node.Image{"loadbalancer": {Ref: "example/lb:v1", Manifest: node.Blob{Digest: "sha256:12"}}}},
 	}
-	want, err := in.Balancer(c.Nodes[0])
+	want, err := in.BalancerState(c.Nodes[0])
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,8 +62,8 @@ func TestBalancer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !got.Part || len(got.Resources) != len(want.Resources) || marks["haproxy"] == "" || marks["keepalived"] == "" {
-		t.Fatalf("part %v, %d resources, marks %v", got.Part, len(got.Resources), marks)
+	if !got.Partial || len(got.Resources) != len(want.Resources) || marks["haproxy"] == "" || marks["keepalived"] == "" {
+		t.Fatalf("part %v, %d resources, marks %v", got.Partial, len(got.Resources), marks)
 	}
 	for i, w := range want.Resources {
 		if g := got.Resources[i]; g.ID() != w.ID() || w.File != nil && string(g.File.Content) != string(w.File.Content) {

@@ -19,7 +19,7 @@ const discoverTimeout = 20 * time.Second
 
 // discover asks the endpoint for the cluster's certificate authority. It tries again while the endpoint is unreachable, but not after a refusal.
 func discover(ctx context.Context, f *fleet.Fleet, j Options, sink event.Sink) (found *kube.Discovery, err error) {
-	within, cancel := context.WithTimeout(ctx, min(discoverTimeout, f.Patience()))
+	within, cancel := context.WithTimeout(ctx, min(discoverTimeout, f.WaitTimeout()))
 	defer cancel()
 	waited := wait.Wait(within, sink, wait.Condition{Name: "the endpoint answers", Test: func(context.Context) error {
 		found, err = kube.Discover(ctx, j.Endpoint, j.Token, j.CAHashes)

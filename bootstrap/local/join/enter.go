@@ -57,11 +57,11 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 		return err
 	}
 	return f.Stage("ready", func(sink event.Sink) error {
-		ctx, cancel := f.Within(ctx)
+		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		all := append(m.ReadyConditions(), install.Joined(f, m.Node.Name, f.NodesReady))
 		for _, wish := range desired.Nodes(f) {
-			all = append(all, wait.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error { return api.SetNode(ctx, wish) }})
+			all = append(all, wait.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error { return api.UpdateNode(ctx, wish) }})
 		}
 		if e := f.EndpointCondition(); e != nil {
 			all = append(all, *e)

@@ -22,7 +22,7 @@ func Export(ctx context.Context, f *fleet.Fleet) ([]byte, error) {
 	if err := declaration.GuardUpgrade(ctx, client); err != nil {
 		return nil, err
 	}
-	live, err := client.LiveNodes(ctx)
+	live, err := client.ExportNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func Export(ctx context.Context, f *fleet.Fleet) ([]byte, error) {
 }
 
 // DeclaredNode is the node as declared. If it is not declared, it is built from its Node in the API.
-func DeclaredNode(f *fleet.Fleet, l kube.LiveNode) (config.Node, error) {
+func DeclaredNode(f *fleet.Fleet, l kube.ExportedNode) (config.Node, error) {
 	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == l.Name })
 	if i >= 0 {
 		return f.Cluster.Nodes[i], nil

@@ -28,7 +28,7 @@ const certificateKeySize = 32
 
 // offerCertificates stores the certificates that a new control plane needs in the API, encrypted. The key is returned and saved nowhere.
 func offerCertificates(ctx context.Context, client *kube.Client, in *components.Input) (key string, err error) {
-	files, err := in.Handover()
+	files, err := in.ControlPlaneSecrets()
 	if err != nil {
 		return "", err
 	}
@@ -40,7 +40,7 @@ func offerCertificates(ctx context.Context, client *kube.Client, in *components.
 	if err != nil {
 		return "", err
 	}
-	return hex.EncodeToString(secret), client.HandOver(ctx, components.CertificatesName, sealed, time.Now().Add(handoverLifetime))
+	return hex.EncodeToString(secret), client.WriteExpiringSecret(ctx, layout.CertificatesSecret, sealed, time.Now().Add(handoverLifetime))
 }
 
 // takeCertificates fetches and decrypts the offered certificates. It refuses those of another cluster than the one that answered.
@@ -49,7 +49,7 @@ func takeCertificates(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err != nil || len(secret) != certificateKeySize {
 		return kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits", 2*certificateKeySize))
 	}
-	sealed, err := kube.HandedOver(ctx, client, components.CertificatesName, now)
+	sealed, err := kube.ReadExpiringSecret(ctx, client, layout.CertificatesSecret, now)
 	if err != nil {
 		return err
 	}

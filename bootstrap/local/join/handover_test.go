@@ -15,7 +15,7 @@ import (
 func TestHandover(t *testing.T) {
 	r := fleettest.New(t)
 	in := components.Input{Cluster: r.Cluster, Certs: r.Certs}
-	files, err := in.Handover()
+	files, err := in.ControlPlaneSecrets()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -245,7 +245,7 @@ func TestInitKeepsAnEarlierCluster(t *testing.T) {
 		}
 	}
 	for _, again := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
-		if got, err := again.keep(home); err != nil || got.PodSecurity.Declared() || got.Network.DenyExternalIPs {
+		if got, err := again.keep(home); err != nil || got.PodSecurity.IsSet() || got.Network.DenyExternalIPs {
 			t.Errorf("file %q: %+v, %v", again.File, got, err)
 		}
 	}

@@ -73,7 +73,7 @@ func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration
 	if err != nil {
 		return err
 	}
-	if r.Certs, err = pki.Trusted(found.CA); err != nil {
+	if r.Certs, err = pki.FromCACertificate(found.CA); err != nil {
 		return err
 	}
 	declared, err := declaration.ConfigMap(ctx, client)
@@ -123,7 +123,7 @@ func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface
 		return err
 	}
 	return f.Stage("ready", func(sink event.Sink) error {
-		ready, cancel := f.Within(ctx)
+		ready, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		err := wait.Wait(ready, sink, install.Joined(f, n.Name, func(ctx context.Context) error {
 			return nodeReady(ctx, found, n.Name)
@@ -184,7 +184,7 @@ func nodeReady(ctx context.Context, found *kube.Discovery, name string) error {
 	if err != nil {
 		return err
 	}
-	if why := kube.NotReady(n); why != "" {
+	if why := kube.NotReadyReason(n); why != "" {
 		return errors.New(why)
 	}
 	return nil

@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -35,7 +36,7 @@ func declared(t *testing.T) *fake.Clientset {
 		t.Fatal(err)
 	}
 	return fake.NewClientset(
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: components.DeclarationName}, Data: map[string]string{components.DeclarationKey: string(config.Write(c))}},
+		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: layout.DeclarationConfigMap}, Data: map[string]string{components.DeclarationKey: string(config.Write(c))}},
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "other"}},
 	)
 }
@@ -132,7 +133,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 	} {
 		client := declared(t)
 		declarations := client.CoreV1().ConfigMaps("kube-system")
-		kept, err := declarations.Get(t.Context(), components.DeclarationName, metav1.GetOptions{})
+		kept, err := declarations.Get(t.Context(), layout.DeclarationConfigMap, metav1.GetOptions{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -150,7 +151,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 				return err
 			},
 			"slipway token create": func(r *fleet.Fleet) error {
-				r.Here = "cp-1"
+				r.LocalNode = "cp-1"
 				_, err := declaration.Refresh(t.Context(), r, &kube.Client{Typed: client})
 				return err
 			},
@@ -170,7 +171,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 				t.Errorf("%s, %s: %v", name, who, err)
 			}
 		}
-		kept, err = declarations.Get(t.Context(), components.DeclarationName, metav1.GetOptions{})
+		kept, err = declarations.Get(t.Context(), layout.DeclarationConfigMap, metav1.GetOptions{})
 		if err != nil || kept.Data[components.DeclarationKey] != before {
 			t.Errorf("%s: something was written back: %v\n%s", name, err, kept.Data[components.DeclarationKey])
 		}

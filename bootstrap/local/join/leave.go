@@ -86,7 +86,7 @@ func removeMember(ctx context.Context, client *etcd.Client, peer string) error {
 	}
 	for _, other := range members {
 		if other.Peer == peer {
-			return client.Remove(ctx, other.ID)
+			return client.RemoveMember(ctx, other.ID)
 		}
 	}
 	return nil

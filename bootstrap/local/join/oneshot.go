@@ -18,7 +18,7 @@ func RunOnce(ctx context.Context, api *kube.Client, once kube.OneShot, what, pro
 	}
 	var failed error
 	err = wait.Wait(ctx, sink, wait.Condition{Name: what, Node: once.Node, Test: func(ctx context.Context) error {
-		text, err := api.OneShotSaid(ctx, once.Name)
+		text, err := api.OneShotResult(ctx, once.Name)
 		if err == nil || errors.Is(err, kube.ErrFailed) {
 			said, failed = text, err
 			return nil
@@ -31,5 +31,5 @@ func RunOnce(ctx context.Context, api *kube.Client, once kube.OneShot, what, pro
 	if errors.Is(failed, kube.ErrNotStarted) {
 		return "", fmt.Errorf("it has not the very slipway that runs here (%s): use the one that it was made with; %w", program, failed)
 	}
-	return said, errors.Join(failed, api.DropOneShot(ctx, once.Name))
+	return said, errors.Join(failed, api.DeleteOneShot(ctx, once.Name))
 }

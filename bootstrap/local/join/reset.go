@@ -43,7 +43,7 @@ func Reset(ctx context.Context, sink event.Sink, how ResetOptions) error {
 	}
 	defer f.Close()
 	m := f.DeclareLocal(config.Node{})
-	if m.Facts, err = m.Agent.Facts(ctx, node.Ask{}); err != nil {
+	if m.Facts, err = m.Agent.GatherFacts(ctx, node.FactsRequest{}); err != nil {
 		return err
 	}
 	if o := m.Facts.Operation; o != nil {
@@ -52,7 +52,7 @@ func Reset(ctx context.Context, sink event.Sink, how ResetOptions) error {
 		}
 		m.Agent.Operation = func() node.Operation { return *o }
 	}
-	m.Node.Name, f.Here, m.Left = m.Facts.Node, m.Facts.Node, m.Facts.Cluster // on the machine itself, any owner is meant
+	m.Node.Name, f.LocalNode, m.FormerClusterID = m.Facts.Node, m.Facts.Node, m.Facts.Cluster // on the machine itself, any owner is meant
 	if err := identify(ctx, f, m); err != nil {
 		return err
 	}
@@ -99,13 +99,13 @@ func identify(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 		}
 	}
 	// After an interrupted join, the machine has the certificates, but nothing runs yet.
-	if dir, err := statedir.View(declaration.StateDir); err == nil {
+	if dir, err := statedir.OpenReadOnly(declaration.StateDir); err == nil {
 		if certs, err := dir.Load(); err == nil && m.Facts.Cluster == certs.ClusterID() {
 			f.Certs, m.Node.Role = certs, config.ControlPlane
 			return nil
 		}
 	}
-	files, err := fleet.Fetch(ctx, m, pki.RecoverPaths(config.ControlPlane))
+	files, err := fleet.Fetch(ctx, m, pki.RebuildPaths(config.ControlPlane))
 	if err != nil {
 		return err
 	}
@@ -114,7 +114,7 @@ func identify(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 		f.Certs, err = pki.Rebuild(map[string]map[string][]byte{m.Node.Name: files})
 	} else if ca := files[layout.PKI+"/ca.crt"]; len(ca) > 0 {
 		m.Node.Role = config.Worker
-		f.Certs, err = pki.Trusted(ca)
+		f.Certs, err = pki.FromCACertificate(ca)
 	}
 	if err != nil || f.Certs == nil {
 		return err
@@ -176,7 +176,7 @@ func KubeletClient(f *fleet.Fleet, m *fleet.Machine) (*kube.Client, error) {
 		return nil, err
 	}
 	in := components.Input{Cluster: f.Cluster, Certs: f.Certs}
-	return kube.Connect(kube.Access{Server: in.Server(m.Node), CA: f.Certs.CA(pki.Kubernetes).Cert, Cert: pair, Key: pair})
+	return kube.Connect(kube.Access{Server: in.ServerURL(m.Node), CA: f.Certs.CA(pki.KubernetesCA).Cert, Cert: pair, Key: pair})
 }
 
 // leaveTimeout is how long Reset tries to reach a cluster that may be gone.

@@ -27,7 +27,7 @@ func (j Options) self() (n config.Node, err error) {
 		return n, err
 	}
 	for key := range n.Labels {
-		if !components.OwnLabel(key) {
+		if !components.KubeletMaySetLabel(key) {
 			return n, fleet.FlagErrorf("label", "a node may not give itself the label %s; once it has joined, on a control plane: kubectl label node %s %s=%s",
 				key, n.Name, key, n.Labels[key])
 		}

@@ -86,13 +86,13 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Tic
 	}
 	// The bundle may be gone by now, and only the name of one image is needed.
 	in := &components.Input{Cluster: f.Cluster, Certs: f.Certs, Payload: components.Payload{Images: map[string]node.Image{
-		"kube": {Ref: bundle.Reference("kube", version)},
+		"kube": {Ref: bundle.ImageRef("kube", version)},
 	}}}
 	objects, err := declaration.JoinObjects(in, s.Open && s.UpToDate)
 	if err != nil {
 		return Ticket{}, err
 	}
-	if err := client.Retire(ctx, components.Weakening()); err != nil {
+	if err := client.DeleteRetired(ctx, components.InsecureObjects()); err != nil {
 		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
 	}
 	if err := client.Apply(ctx, objects); err != nil {
@@ -115,10 +115,10 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Tic
 	if t.Token, err = client.CreateToken(ctx, components.JoinersGroup, wanted.Description, t.Expires); err != nil {
 		return Ticket{}, err
 	}
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return t, wait.Wait(ctx, event.Discard, wait.Condition{Name: "the token can be used", Test: func(ctx context.Context) error {
-		return client.Signed(ctx, t.Token)
+		return client.CheckTokenSigned(ctx, t.Token)
 	}})
 }
 

@@ -24,14 +24,14 @@ func inTurn(ctx context.Context, f *fleet.Fleet, do func(context.Context) error)
 	if len(f.Cluster.ControlPlanes()) == 1 {
 		return do(ctx)
 	}
-	peers, err := lock.PeerAPIs(ctx, f, lock.Peers(f, f.Here))
+	peers, err := lock.PeerAPIs(ctx, f, lock.Peers(f, f.LocalNode))
 	if err != nil && len(f.Machines[0].Changes) == 0 {
 		return do(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	return lock.InTurn(ctx, f, peers, f.Here, do)
+	return lock.InTurn(ctx, f, peers, f.LocalNode, do)
 }
 
 // Apply starts an upgrade on this control plane, or continues it here. All checks, the snapshot and the images come first; then, in this
@@ -42,7 +42,7 @@ func (r *Upgrade) Apply(ctx context.Context, to string) (u Progress, err error) 
 	if err != nil {
 		return u, err
 	}
-	if c := r.declared; c != nil && c.To == to && c.By != r.fleet.Here {
+	if c := r.declared; c != nil && c.To == to && c.By != r.fleet.LocalNode {
 		return u, exit.New(exit.Input, c.String(), "on this machine, go on with: slipway upgrade node")
 	}
 	if err := r.chooseTarget(to); err != nil {
@@ -114,7 +114,7 @@ func prepare(ctx context.Context, f *fleet.Fleet) error {
 // changeHere upgrades this machine, and waits until it is healthy enough for the next one to be upgraded.
 func (r *Upgrade) changeHere(ctx context.Context) error {
 	here := r.fleet.Machines[0]
-	gate, err := install.Before(ctx, r.fleet, here, event.Discard) // faults are reported when the machine is changed
+	gate, err := install.NewHealthGate(ctx, r.fleet, here, event.Discard) // faults are reported when the machine is changed
 	if err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (r *Upgrade) changeHere(ctx context.Context) error {
 		}
 	}
 	return r.fleet.Stage("ready", func(sink event.Sink) error {
-		ctx, cancel := r.fleet.Within(ctx)
+		ctx, cancel := r.fleet.WithTimeout(ctx)
 		defer cancel()
 		all := append(here.ReadyConditions(), gate.Conditions()...)
 		if e := r.fleet.EndpointCondition(); e != nil {
@@ -142,7 +142,7 @@ func (r *Upgrade) recordChanged(ctx context.Context) (u Progress, err error) {
 	if err := declaration.SaveHere(r.fleet); err != nil {
 		return u, err
 	}
-	if err := r.fleet.Dir.Put(journal.AppliedFile, journal.Wished(r.fleet.Cluster)); err != nil {
+	if err := r.fleet.Dir.Put(journal.AppliedFile, journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		return u, err
 	}
 	if err := r.fleet.Dir.Put(journal.VersionChangeFile, &j); err != nil {

@@ -51,7 +51,7 @@ func (r *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 		switch other, err := declaration.ReadUpgrade(kept); {
 		case err != nil:
 			return err
-		case other != nil && other.To == j.To && other.By == r.fleet.Here:
+		case other != nil && other.To == j.To && other.By == r.fleet.LocalNode:
 			return nil
 		case other != nil:
 			return exit.New(exit.Input, other.String()+", since this run began",
@@ -60,7 +60,7 @@ func (r *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 			return exit.New(exit.Input, fmt.Sprintf("the cluster is of %s by now, not %s", c.Kubernetes, j.From),
 				"slipway upgrade plan shows what is possible")
 		}
-		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: r.fleet.Here, Begun: j.Begun, Snapshot: j.Snapshot})
+		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: r.fleet.LocalNode, Begun: j.Begun, Snapshot: j.Snapshot})
 		if err != nil {
 			return err
 		}
@@ -126,5 +126,5 @@ func (r *Upgrade) withdraw(ctx context.Context) error {
 	if err := r.endUpgrade(ctx, client, r.change.From); err != nil {
 		return err
 	}
-	return r.fleet.Dir.Drop(journal.VersionChangeFile)
+	return r.fleet.Dir.Delete(journal.VersionChangeFile)
 }

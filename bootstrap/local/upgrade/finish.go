@@ -75,7 +75,7 @@ func (r *Upgrade) finish(ctx context.Context, client *kube.Client) error {
 	}
 	objects = slices.DeleteFunc(objects, install.Late)
 	err = r.fleet.Stage("objects", func(sink event.Sink) error {
-		ctx, cancel := r.fleet.Within(ctx)
+		ctx, cancel := r.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: "the API holds the cluster's objects", Test: func(ctx context.Context) error {
 			return install.PutObjects(ctx, client, in, objects)
@@ -98,7 +98,7 @@ func (r *Upgrade) finish(ctx context.Context, client *kube.Client) error {
 
 // allObjects lists the cluster's objects for all nodes that it has, with those that machines need to join.
 func (r *Upgrade) allObjects(ctx context.Context, in *components.Input, client *kube.Client) ([]*unstructured.Unstructured, error) {
-	live, err := client.LiveNodes(ctx)
+	live, err := client.ExportNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -165,14 +165,14 @@ func (r *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) e
 
 // deleteImagesOn deletes old images on another node, by slipway in a pod that runs once.
 func (r *Upgrade) deleteImagesOn(ctx context.Context, client *kube.Client, name string, sink event.Sink) error {
-	ctx, cancel := r.fleet.Within(ctx)
+	ctx, cancel := r.fleet.WithTimeout(ctx)
 	defer cancel()
-	program, err := r.fleet.Machines[0].Agent.Path()
+	program, err := r.fleet.Machines[0].Agent.BinaryPath()
 	if err != nil {
 		return err
 	}
 	_, err = join.RunOnce(ctx, client, kube.OneShot{
-		Name: "slipway-settle-" + name, Node: name, Image: bundle.Reference("kube", r.change.To),
+		Name: "slipway-settle-" + name, Node: name, Image: bundle.ImageRef("kube", r.change.To),
 		Command: []string{path.Join(kube.HostMount, program), "node", "delete-images-in-pod", "--root", kube.HostMount},
 	}, "it gives up the images of the version before", program, sink)
 	return err

@@ -47,8 +47,8 @@ func aheadSteps(f *fleet.Fleet) []plan.Step {
 
 // selfStep returns the step in which the named command changes this control plane, while no other machine changes.
 func (r *Upgrade) selfStep(command string, change func(context.Context) error) []plan.Step {
-	return step.New("control-planes", "here: "+command+": "+install.Disturbs(r.fleet.Machines[0].Changes),
-		func(ctx context.Context) error { return inTurn(ctx, r.fleet, change) }, r.fleet.Here)
+	return step.New("control-planes", "here: "+command+": "+install.DescribeRestarts(r.fleet.Machines[0].Changes),
+		func(ctx context.Context) error { return inTurn(ctx, r.fleet, change) }, r.fleet.LocalNode)
 }
 
 func (r *Upgrade) recordStep(progress *Progress) []plan.Step {

@@ -62,7 +62,7 @@ func (r *Upgrade) Possible(ctx context.Context) (u Versions, err error) {
 			continue
 		}
 		next := Version{Version: v, Bundle: bundles[v]}
-		if preflight.Hop(u.From, v) != "" {
+		if preflight.UpgradeObstacle(u.From, v) != "" {
 			for _, w := range u.Versions {
 				if !kubeversion.SameMinor(w.Version, v) {
 					next.After = w.Version // the newest of the minor version before it
@@ -126,10 +126,10 @@ func (r *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Pl
 	if err != nil {
 		return err
 	}
-	install.TellObjects(p, changes)
+	install.AddObjectChanges(p, changes)
 	switch {
 	case len(r.fleet.Machines[0].Changes) == 0 && !r.change.Begun.IsZero(): // this machine is done
-	case r.declared == nil || r.declared.By == r.fleet.Here:
+	case r.declared == nil || r.declared.By == r.fleet.LocalNode:
 		p.Steps = r.applySteps(true, new(Progress))
 	default:
 		p.Steps = r.nodeSteps(new(Progress))
@@ -138,7 +138,7 @@ func (r *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Pl
 		p.Steps = append(p.Steps, step.New(name, does, nil, nodes...)...)
 	}
 	for _, name := range left.ControlPlanes {
-		if name != r.fleet.Here {
+		if name != r.fleet.LocalNode {
 			add("control-planes", "there: slipway upgrade node", name)
 		}
 	}

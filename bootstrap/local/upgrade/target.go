@@ -30,7 +30,7 @@ func guardHop(from, to string) error {
 		return exit.New(exit.Input, strings.TrimSuffix(err.Error(), "."),
 			"slipway upgrade plan shows what is possible from here")
 	}
-	if preflight.Hop(from, to) == "" {
+	if preflight.UpgradeObstacle(from, to) == "" {
 		return nil
 	}
 	if kubeversion.Older(to, from) {

@@ -65,7 +65,7 @@ func (r *Upgrade) refresh(ctx context.Context) (heard bool, err error) {
 // setMachines makes the control planes the fleet's machines, with this one first.
 func setMachines(f *fleet.Fleet) error {
 	if f.DeclareLocalControlPlanes() == nil {
-		return fleet.Unfit(f.Here, "the cluster's declaration does not know this machine among its control planes", "slipway reset, then join it again")
+		return fleet.Unfit(f.LocalNode, "the cluster's declaration does not know this machine among its control planes", "slipway reset, then join it again")
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func setMachines(f *fleet.Fleet) error {
 func hereFirst(f *fleet.Fleet, nodes []config.Node) []config.Node {
 	out := slices.Clone(nodes)
 	slices.SortStableFunc(out, func(a, b config.Node) int {
-		switch f.Here {
+		switch f.LocalNode {
 		case b.Name:
 			return 1
 		case a.Name:

@@ -52,7 +52,7 @@ func TestGuardHop(t *testing.T) {
 // begin begins an upgrade in the cluster that client leads to.
 func begin(t *testing.T, client *kube.Client, c declaration.Upgrade) {
 	t.Helper()
-	r := New(&fleet.Fleet{Options: fleet.Options{Here: c.By}})
+	r := New(&fleet.Fleet{Options: fleet.Options{LocalNode: c.By}})
 	r.opened, r.change = true, &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 	if err := r.declare(t.Context(), client); err != nil {
 		t.Fatal(err)
@@ -66,7 +66,7 @@ func handRun(t *testing.T, here string) *Upgrade {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = dir.Close() })
-	return New(&fleet.Fleet{Cluster: fleettest.Begun(t, "10.0.0.100:6443"), Options: fleet.Options{Here: here}, Dir: dir})
+	return New(&fleet.Fleet{Cluster: fleettest.Begun(t, "10.0.0.100:6443"), Options: fleet.Options{LocalNode: here}, Dir: dir})
 }
 
 // TestChange: a change is the cluster's from the first machine on, is declared once, and ends with the version that there is then.
@@ -126,7 +126,7 @@ func TestSpareImages(t *testing.T) {
 }
 
 func TestHereFirst(t *testing.T) {
-	r := &fleet.Fleet{Options: fleet.Options{Here: "cp-2"}}
+	r := &fleet.Fleet{Options: fleet.Options{LocalNode: "cp-2"}}
 	var names []string
 	for _, n := range hereFirst(r, []config.Node{{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3"}}) {
 		names = append(names, n.Name)

@@ -32,7 +32,7 @@ import (
 // Worker upgrades the machine that it runs on, the named worker of c, to the declared version. It needs only the rights of the machine's
 // own kubelet: to cordon the node, evict its pods, and uncordon it. Interrupted, it is finished by running it again.
 func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink, timeout time.Duration) (u Progress, err error) {
-	f, err := fleet.New(c, sink, fleet.Options{Here: name, Timeout: timeout})
+	f, err := fleet.New(c, sink, fleet.Options{LocalNode: name, Timeout: timeout})
 	if err != nil {
 		return u, err
 	}
@@ -87,7 +87,7 @@ func useKubeletRights(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) err
 		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
 			`write kubernetes = "…" into the cluster's file and apply it`)
 	}
-	if f.Certs, err = pki.Trusted(files[authority]); err != nil {
+	if f.Certs, err = pki.FromCACertificate(files[authority]); err != nil {
 		return err
 	}
 	if err := m.ReadOwner(ctx); err != nil {
@@ -112,7 +112,7 @@ func (r *Upgrade) guardControlPlanes(ctx context.Context) error {
 	behind := map[string]error{}
 	for _, n := range r.fleet.Cluster.ControlPlanes() {
 		client, err := kube.Connect(kube.Access{
-			Server: fleet.ApiURL(n.Address), CA: r.fleet.Certs.CA(pki.Kubernetes).Cert, Cert: pair, Key: pair,
+			Server: fleet.APIURL(n.Address), CA: r.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: pair, Key: pair,
 		})
 		if err != nil {
 			return err

@@ -17,6 +17,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -36,12 +37,12 @@ func FromConfigMap(kept *corev1.ConfigMap, bundle string) (*config.Cluster, erro
 }
 
 // place is where the API keeps the declaration, for errors.
-const place = "ConfigMap " + metav1.NamespaceSystem + "/" + components.DeclarationName
+const place = "ConfigMap " + metav1.NamespaceSystem + "/" + layout.DeclarationConfigMap
 
 // ConfigMap reads the ConfigMap with the declaration, and an unfinished upgrade beside it. The error is apierrors.IsNotFound if the cluster
 // is not open for joining.
 func ConfigMap(ctx context.Context, client kubernetes.Interface) (*corev1.ConfigMap, error) {
-	kept, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, components.DeclarationName, metav1.GetOptions{})
+	kept, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's declaration: %w", err)
 	}
@@ -74,7 +75,7 @@ func Edit(ctx context.Context, client kubernetes.Interface, change func(*config.
 
 // putCluster writes the declaration of c into its ConfigMap. What stands beside it stays.
 func putCluster(kept *corev1.ConfigMap, c *config.Cluster) error {
-	declaration, err := components.Declaration(c)
+	declaration, err := components.DeclarationData(c)
 	maps.Copy(kept.Data, declaration)
 	return err
 }
@@ -83,7 +84,7 @@ func putCluster(kept *corev1.ConfigMap, c *config.Cluster) error {
 func editConfigMap(ctx context.Context, client kubernetes.Interface, change func(*corev1.ConfigMap) error) error {
 	configs := client.CoreV1().ConfigMaps(metav1.NamespaceSystem)
 	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		before, err := configs.Get(ctx, components.DeclarationName, metav1.GetOptions{})
+		before, err := configs.Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
@@ -106,11 +107,11 @@ func editConfigMap(ctx context.Context, client kubernetes.Interface, change func
 // JoinObjects lists the objects that machines need to join the cluster of in. If declared, it leaves out the declaration: it is in the API
 // already, and a machine may be joining with it.
 func JoinObjects(in *components.Input, declared bool) ([]*unstructured.Unstructured, error) {
-	objects, err := in.Joining()
+	objects, err := in.JoinObjects()
 	if !declared {
 		return objects, err
 	}
 	return slices.DeleteFunc(objects, func(o *unstructured.Unstructured) bool {
-		return o.GetKind() == "ConfigMap" && o.GetName() == components.DeclarationName
+		return o.GetKind() == "ConfigMap" && o.GetName() == layout.DeclarationConfigMap
 	}), err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -27,7 +28,7 @@ import (
 func TestRedeclare(t *testing.T) {
 	c := fleettest.Begun(t, "10.0.0.100:6443")
 	client := fake.NewClientset(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: components.DeclarationName, Namespace: metav1.NamespaceSystem},
+		ObjectMeta: metav1.ObjectMeta{Name: layout.DeclarationConfigMap, Namespace: metav1.NamespaceSystem},
 		Data:       map[string]string{components.DeclarationKey: string(config.Write(c))},
 	})
 	for _, n := range []config.Node{fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("cp-3", config.ControlPlane, "10.0.0.13")} {

@@ -107,7 +107,7 @@ func GuardRollbackHere() error {
 	what := "a change of version that is made by hand is not taken back"
 	remedy := "it goes forward: slipway upgrade plan, on a control plane, shows what is left; a machine that does not come through is put back by itself"
 	var j journal.VersionChange
-	if dir, err := statedir.View(StateDir); err == nil && here.Role == config.ControlPlane {
+	if dir, err := statedir.OpenReadOnly(StateDir); err == nil && here.Role == config.ControlPlane {
 		if there, err := dir.Get(journal.VersionChangeFile, &j); there && err == nil && j.Snapshot != "" {
 			remedy += fmt.Sprintf("; what etcd held before %s is in %s", j.To, j.Snapshot)
 		}

@@ -18,5 +18,5 @@ func ReadStored(where string, text []byte, bundle string) (*config.Cluster, erro
 
 // ReadPast is ReadStored for a declaration whose version of Kubernetes may no longer be supported: it reads it as one of the given version.
 func ReadPast(where string, text []byte, kubernetes string) (*config.Cluster, error) {
-	return config.ReadStored("the declaration in "+where, text, config.LoadOptions{Growing: true, StateDir: StateDir, Kubernetes: kubernetes, Past: true})
+	return config.ReadStored("the declaration in "+where, text, config.LoadOptions{Growing: true, StateDir: StateDir, Kubernetes: kubernetes, AllowUnsupported: true})
 }

@@ -34,7 +34,7 @@ func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status
 	if err != nil {
 		return s, err
 	}
-	if f.Here != "" {
+	if f.LocalNode != "" {
 		c.StateDir = f.Cluster.StateDir
 		f.Cluster, s.UpToDate = c, true
 		s.Upgrade, err = ReadUpgrade(kept)
@@ -79,7 +79,7 @@ func RemoveNode(ctx context.Context, f *fleet.Fleet, api *kube.Client, name stri
 // TryRefresh refreshes f.Cluster on a machine of the cluster, from the first API server that answers. If none does, f.Cluster stays as it
 // is. It returns an unfinished upgrade by hand, or nil.
 func TryRefresh(ctx context.Context, f *fleet.Fleet) *Upgrade {
-	if f.Here == "" {
+	if f.LocalNode == "" {
 		return nil
 	}
 	for _, n := range f.Cluster.ControlPlanes() {

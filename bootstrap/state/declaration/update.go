@@ -34,7 +34,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 			return err
 		}
 		kept.Data[components.ClusterIDKey] = f.Certs.ClusterID()
-		return setDeclaration(kept, whole, f.Here == "")
+		return setDeclaration(kept, whole, f.LocalNode == "")
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
 		return nil
@@ -73,7 +73,7 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 				all.Nodes = append(all.Nodes, n)
 			}
 		}
-		facts, err := components.Declaration(&all)
+		facts, err := components.DeclarationData(&all)
 		delete(facts, components.DeclarationKey)
 		maps.Copy(kept.Data, facts)
 		return err

@@ -13,8 +13,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -48,7 +48,7 @@ func ReadUpgrade(kept *corev1.ConfigMap) (*Upgrade, error) {
 	}
 	c := new(Upgrade)
 	if err := json.Unmarshal([]byte(text), c); err != nil {
-		return nil, fmt.Errorf("ConfigMap %s: %s: %w", components.DeclarationName, UpgradeKey, err)
+		return nil, fmt.Errorf("ConfigMap %s: %s: %w", layout.DeclarationConfigMap, UpgradeKey, err)
 	}
 	return c, nil
 }

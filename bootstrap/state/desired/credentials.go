@@ -67,7 +67,7 @@ func registryPasswords(c *config.Cluster) (map[string]string, error) {
 			if err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return nil, err
 			}
-			passwords[r.Host] = components.PasswordIn(hosts)
+			passwords[r.Host] = components.ParseRegistryPassword(hosts)
 		}
 	}
 	return passwords, nil
@@ -77,7 +77,7 @@ func registryPasswords(c *config.Cluster) (map[string]string, error) {
 func bmcs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
 	all = map[string]bmc.BMC{}
 	for _, n := range f.Cluster.Nodes {
-		if n.BMC == nil || n.Role == config.LoadBalancer || f.Here != "" {
+		if n.BMC == nil || n.Role == config.LoadBalancer || f.LocalNode != "" {
 			continue
 		}
 		if all[n.Name], err = fleet.BMCOf(n); err != nil {
@@ -91,7 +91,7 @@ func bmcs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
 // There are none on a machine of the cluster, which does not have the operator's files.
 func Credentials(f *fleet.Fleet) (map[string][]byte, error) {
 	all := map[string][]byte{}
-	if f.Here != "" {
+	if f.LocalNode != "" {
 		return all, nil
 	}
 	files := map[string]string{}

@@ -20,15 +20,15 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 	planes := f.ControlPlanes()
 	in := &components.Input{
 		Cluster: f.Cluster, Certs: f.Certs, Payload: Payload(f.Bundle.Manifest()), Members: entries,
-		Facts: map[string]node.Facts{}, Copy: fleet.IsCopy(f), Away: fleet.SkipLost(f),
+		Facts: map[string]node.Facts{}, Copy: fleet.IsCopy(f), Unreachable: fleet.SkipLost(f),
 		// API servers that kubeadm still manages could not read encrypted Secrets.
-		Unsealed: len(planes) > 1 && slices.ContainsFunc(planes, func(m *fleet.Machine) bool { return m.Taken }),
+		WritesPlaintext: len(planes) > 1 && slices.ContainsFunc(planes, func(m *fleet.Machine) bool { return m.FromKubeadm }),
 	}
 	in.Payload.CRDs = f.Bundle.CRDs()
 	for _, m := range f.Machines {
 		in.Facts[m.Node.Name] = m.Facts
 		if m.Unreached != nil {
-			in.Away = append(in.Away, m.Node.Name)
+			in.Unreachable = append(in.Unreachable, m.Node.Name)
 		}
 	}
 	return in
@@ -38,7 +38,7 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 // It reads them from the operator's files.
 func Read(f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *components.Input, err error) {
 	in := Input(f, entries)
-	if in.Program, err = f.Binary.Installed(); err != nil {
+	if in.ProgramPath, err = f.Binary.InstallPath(); err != nil {
 		return nil, err
 	}
 	if in.ObjectStore, err = ObjectStore(f.Cluster); err != nil {
@@ -68,7 +68,7 @@ func Compare(ctx context.Context, in *components.Input, m *fleet.Machine) error 
 		return err
 	}
 	// After an interrupted takeover the machine belongs to this cluster already, and knows whether it was kubeadm's.
-	wanted.TakeOver = m.Taken || in.TakingOver && m.Facts.Cluster != ""
+	wanted.TakeOver = m.FromKubeadm || in.TakingOver && m.Facts.Cluster != ""
 	return m.Diff(ctx, wanted)
 }
 

@@ -9,11 +9,11 @@ import (
 )
 
 // Nodes returns the labels, taints and provider IDs that the Nodes of f's machines must have.
-func Nodes(f *fleet.Fleet) []kube.NodeWish {
+func Nodes(f *fleet.Fleet) []kube.DesiredNode {
 	in := components.Input{Cluster: f.Cluster}
-	var out []kube.NodeWish
+	var out []kube.DesiredNode
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
-		wish := kube.NodeWish{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
+		wish := kube.DesiredNode{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
 		for k, v := range m.Node.Labels {
 			wish.Labels[k] = v
 		}

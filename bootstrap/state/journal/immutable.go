@@ -28,7 +28,7 @@ type Applied struct {
 	DenyExternalIPs bool `json:"denyExternalIPs,omitempty"`
 }
 
-func Wished(c *config.Cluster) Applied {
+func AppliedFrom(c *config.Cluster) Applied {
 	n := c.Network
 	return Applied{
 		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.None), Services: n.Services.String(), DNS: n.DNS,
@@ -40,7 +40,7 @@ func Wished(c *config.Cluster) Applied {
 // It reads the state directory, and reports whether that knows an applied cluster. A cluster that was made by hand has
 // these settings in its declaration, and is left alone.
 func Inherit(f *fleet.Fleet) (found bool, err error) {
-	if f.Here != "" || f.Dir == nil {
+	if f.LocalNode != "" || f.Dir == nil {
 		return false, nil
 	}
 	var was Applied
@@ -54,7 +54,7 @@ func Inherit(f *fleet.Fleet) (found bool, err error) {
 // the cluster back unasked. A machine of a cluster made by hand applies nothing.
 func Outdated(ctx context.Context, f *fleet.Fleet, api *kube.Client) (string, error) {
 	var was Applied
-	if found, err := f.Dir.Get(AppliedFile, &was); err != nil || !found || f.Here != "" {
+	if found, err := f.Dir.Get(AppliedFile, &was); err != nil || !found || f.LocalNode != "" {
 		return "", err
 	}
 	runs, err := api.Version(ctx)
@@ -80,7 +80,7 @@ func GuardFamily(f *fleet.Fleet) []config.Objection {
 
 // GuardApplied refuses other ranges, which objects in the API would not follow, and another domain or pod network, which running pods would not.
 func GuardApplied(f *fleet.Fleet, was Applied) (out []config.Objection) {
-	now, at := Wished(f.Cluster), f.Cluster.Places
+	now, at := AppliedFrom(f.Cluster), f.Cluster.Places
 	for _, v := range []struct {
 		what, was, now string
 		place          config.Objection

@@ -14,7 +14,7 @@ import (
 // GuardSkipped refuses machines that were skipped when the cluster before was destroyed: a control plane among them
 // would be taken for that cluster, still there, and the others for members that have lost their data.
 func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
-	left, err := f.Dir.Left()
+	left, err := f.Dir.RemovedNodes()
 	if err != nil || len(left) == 0 {
 		return nil, err
 	}

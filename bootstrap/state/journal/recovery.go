@@ -75,7 +75,7 @@ func (p *Recovery) Needless(back []*fleet.Machine) bool {
 
 // RecoverCommand is what finishes a recovery.
 func RecoverCommand(f *fleet.Fleet) string {
-	if f.Here != "" {
+	if f.LocalNode != "" {
 		return "slipway etcd recover"
 	}
 	return "slipway etcd recover -f " + f.Cluster.File

@@ -13,7 +13,7 @@ import (
 
 // RestoreRemedy is what goes on with a restore that is unfinished.
 func RestoreRemedy(f *fleet.Fleet, j *Restore) string {
-	if f.Here == "" {
+	if f.LocalNode == "" {
 		return fmt.Sprintf("slipway restore -f %s %s finishes it", f.Cluster.File, j.File)
 	}
 	command := "slipway restore " + j.File

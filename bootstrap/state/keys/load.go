@@ -54,20 +54,20 @@ func Ensure(ctx context.Context, f *fleet.Fleet) error {
 
 // keepDeployed reads the keys of those machines whose certificates f.Certs does not have.
 func keepDeployed(ctx context.Context, f *fleet.Fleet) error {
-	differs := func(m *fleet.Machine) bool { return f.Certs.Differs(m.Node, m.Facts.Certificates) }
+	differs := func(m *fleet.Machine) bool { return f.Certs.DiffersFromDeployed(m.Node, m.Facts.Certificates) }
 	// Control planes share the administrator's certificate. If all are read, its choice does not depend on the cache.
 	allPlanes := slices.ContainsFunc(f.ControlPlanes(), differs)
 	machines := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool {
-		ours := m.Taken || m.Facts.Cluster == f.Certs.ClusterID()
+		ours := m.FromKubeadm || m.Facts.Cluster == f.Certs.ClusterID()
 		return !ours || !differs(m) && (m.Node.Role != config.ControlPlane || !allPlanes)
 	})
 	found := make([]map[string][]byte, len(machines))
 	err := fleet.Each(machines, func(m *fleet.Machine) (err error) {
-		found[slices.Index(machines, m)], err = fleet.Fetch(ctx, m, pki.RecoverPaths(m.Node.Role))
+		found[slices.Index(machines, m)], err = fleet.Fetch(ctx, m, pki.RebuildPaths(m.Node.Role))
 		return err
 	})
 	for i, m := range machines {
-		f.Certs.Keep(f.Cluster, m.Node, found[i], time.Now())
+		f.Certs.AdoptLeaves(f.Cluster, m.Node, found[i], time.Now())
 	}
 	return err
 }

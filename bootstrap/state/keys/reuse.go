@@ -59,7 +59,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	for _, m := range f.ControlPlanes() {
 		has := f.Certs.DeployedAPIServerNames(m.Facts.Certificates)
 		deployed = append(deployed, has...)
-		if m.Taken || slices.Contains(has, m.Node.Name) {
+		if m.FromKubeadm || slices.Contains(has, m.Node.Name) {
 			names, planes = without(names, NodeNames(m.Node)), append(planes, m.Node)
 		}
 	}
@@ -67,7 +67,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	g := NewReuseGuard(f.Cluster, planes, without(names, deployed), allowed)
 	for _, m := range f.WithRole(config.Worker) {
 		isNew := !slices.ContainsFunc(applied, func(n config.Node) bool { return n.Name == m.Node.Name })
-		if isNew && m.Facts.Cluster != f.Certs.ClusterID() && !m.Taken && !slices.Contains(allowed, m.Node.Name) {
+		if isNew && m.Facts.Cluster != f.Certs.ClusterID() && !m.FromKubeadm && !slices.Contains(allowed, m.Node.Name) {
 			g.newWorkers = append(g.newWorkers, m.Node.Name)
 		}
 	}

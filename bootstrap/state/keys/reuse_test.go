@@ -25,7 +25,7 @@ func applied(t *testing.T, certificates ...issued.Certificate) *fleet.Fleet {
 	f := fleettest.New(t)
 	fleettest.Deploy(f, f.Certs)
 	for _, m := range f.Machines {
-		m.Facts.Cluster, m.Facts.EtcdData = f.Certs.ClusterID(), node.EtcdDataHere
+		m.Facts.Cluster, m.Facts.EtcdData = f.Certs.ClusterID(), node.EtcdDataPresent
 	}
 	if err := f.Dir.PutNodes(f.Cluster.Nodes); err != nil {
 		t.Fatal(err)

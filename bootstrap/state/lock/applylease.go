@@ -38,7 +38,7 @@ func renewOnMachines(ctx context.Context, machines []*fleet.Machine) {
 
 // mayFinishApply reports whether o replaces or finishes an interrupted apply.
 func mayFinishApply(o *fleet.Operation) bool {
-	return o != nil && slices.Contains([]string{apply, destroy, "restore", "etcd recover"}, o.Verb)
+	return o != nil && slices.Contains([]string{apply, destroy, "restore", "etcd recover"}, o.Command)
 }
 
 // takeOverApply waits until another operator's note has timed out, and replaces it. It fails if the note is renewed.

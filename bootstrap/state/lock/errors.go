@@ -19,12 +19,12 @@ func heldError(what, remedy string) error {
 }
 
 // atWork is the error that another operator or machine holds the lock. A machine that joins by hand leaves no note.
-func atWork(t kube.Taken) error {
+func atWork(t kube.LockInfo) error {
 	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder), t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
 	if by := new(node.Operation); t.Note != "" && json.Unmarshal([]byte(t.Note), by) == nil {
 		what = sanitize.Line(by.String()) + " is at work"
 	}
-	if t.Ended {
+	if t.Released {
 		return heldError(what+", or was until just now",
 			"it may have changed what this run has looked at: run this again")
 	}
@@ -33,7 +33,7 @@ func atWork(t kube.Taken) error {
 
 // HalfWayBy is the error of an operation that control planes keep.
 func HalfWayBy(o node.Operation) error {
-	if o.Verb == apply {
+	if o.Command == apply {
 		return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
 			"wait until it has ended; then any operator can finish it with slipway apply")
 	}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -17,7 +17,7 @@ import (
 
 // ownPlanes are the control planes that there are or were, as far as they were reached.
 func ownPlanes(f *fleet.Fleet) []*fleet.Machine {
-	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.Elsewhere() })
+	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
 }
 
 // GuardKept refuses while control planes keep another operator's operation, or takes its place.
@@ -31,11 +31,11 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 	err = fleet.Each(planes, func(m *fleet.Machine) error {
 		files, err := fleet.Fetch(ctx, m, []string{node.OperationFile})
 		if text := files[node.OperationFile]; err == nil && len(text) > 0 {
-			o, err := node.ReadOperation(text)
+			o, err := node.ParseOperation(text)
 			if err != nil {
 				return err
 			}
-			m.Kept = o.Operator == self
+			m.HoldsLock = o.Operator == self
 			found[slices.Index(planes, m)] = o
 		}
 		return err
@@ -46,11 +46,11 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 	for i, o := range found {
 		switch {
 		case o == nil:
-		case planes[i].Kept:
-			if f.Operation() != nil && (o.Verb == apply || o.Verb == destroy) {
+		case planes[i].HoldsLock:
+			if f.Operation() != nil && (o.Command == apply || o.Command == destroy) {
 				f.Operation().Unfinished = true
 			}
-		case !f.BreakLock && o.Verb == apply && mayFinishApply(f.Operation()):
+		case !f.BreakLock && o.Command == apply && mayFinishApply(f.Operation()):
 			return takeOverApply(ctx, f, *o)
 		case !f.BreakLock:
 			return HalfWayBy(*o)
@@ -71,10 +71,10 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 	if f.Operation() == nil {
 		return nil
 	}
-	claim := node.Claim{Operation: f.Operation().Now(), Break: f.BreakLock}
+	claim := node.ClaimRequest{Operation: f.Operation().Now(), Break: f.BreakLock}
 	err := fleet.Each(ownPlanes(f), func(m *fleet.Machine) error {
-		claimed, err := m.Agent.Claim(ctx, claim)
-		m.Kept = m.Kept || claimed.Kept
+		claimed, err := m.Agent.ClaimOperation(ctx, claim)
+		m.HoldsLock = m.HoldsLock || claimed.Granted
 		if claimed.Other != nil {
 			err = HalfWayBy(*claimed.Other)
 		}
@@ -83,29 +83,29 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil {
 		return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, false))
 	}
-	if !f.Operation().OnMachines.Swap(true) && f.Operation().Verb == apply {
+	if !f.Operation().OnMachines.Swap(true) && f.Operation().Command == apply {
 		renewOnMachines(ctx, ownPlanes(f))
 	}
-	f.Operation().Unfinished = f.Operation().Unfinished || f.Operation().Verb == destroy
+	f.Operation().Unfinished = f.Operation().Unfinished || f.Operation().Command == destroy
 	return nil
 }
 
 // These verbs keep no journal. What they have begun, machines know, until they are clean or whole again.
-const apply, destroy = node.ApplyVerb, "destroy"
+const apply, destroy = node.ApplyCommand, "destroy"
 
 // forgetOnMachines lets the control planes forget it, unless something is unfinished that only this operator can finish. done is whether
 // this run came to its end.
 func forgetOnMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
-	whole := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Verb)
+	whole := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Command)
 	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !whole {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	kept := slices.DeleteFunc(ownPlanes(f), func(m *fleet.Machine) bool { return !m.Kept })
+	kept := slices.DeleteFunc(ownPlanes(f), func(m *fleet.Machine) bool { return !m.HoldsLock })
 	return fleet.Each(kept, func(m *fleet.Machine) error {
-		m.Kept = false
-		return m.Agent.Release(ctx, f.Operation().Operation)
+		m.HoldsLock = false
+		return m.Agent.ReleaseOperation(ctx, f.Operation().Operation)
 	})
 }
 
@@ -117,7 +117,7 @@ func GuardFacts(f *fleet.Fleet, looks bool) error {
 		return err
 	}
 	half := HalfWayBy(*o)
-	if looks || o.Verb == apply { // GuardKept finds out whether an apply still runs
+	if looks || o.Command == apply { // GuardKept finds out whether an apply still runs
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: half.Error()})
 		return nil
 	}
@@ -149,7 +149,7 @@ func AtWork(ctx context.Context, f *fleet.Fleet) string {
 	if err != nil {
 		return "" // which is told elsewhere
 	}
-	other, err := client.LockHolder(ctx, components.TurnName)
+	other, err := client.LockHolder(ctx, layout.OperationLease)
 	if err != nil || other == nil {
 		return ""
 	}

@@ -10,17 +10,17 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Alone runs do, which changes the cluster, while no other verb does, of whatever operator. Every verb that changes more than its own
+// WithCluster runs do, which changes the cluster, while no other verb does, of whatever operator. Every verb that changes more than its own
 // machine comes through here, when it knows the cluster's machines and before it changes anything. What interrupts it half way stays known on
 // the control planes: the same operator can go on, and another with BreakLock.
-func Alone(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Context) error) error {
+func WithCluster(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Context) error) error {
 	if f.Operation() != nil || f.Certs.ClusterID() == "" {
 		return do(ctx)
 	}
@@ -31,7 +31,7 @@ func Alone(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Con
 	if err != nil {
 		return err
 	}
-	o := &fleet.Operation{Operation: node.Operation{Verb: verb, Operator: operator, Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
+	o := &fleet.Operation{Operation: node.Operation{Command: verb, Operator: operator, Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	release, err := lease(ctx, f, o, stop)
@@ -62,11 +62,11 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	keeping, end := context.WithCancel(ctx)
 	had, full, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	isFull := sync.OnceFunc(func() { close(full) })
-	lock := kube.Lock{Lease: components.TurnName, Holder: o.Operator, Servers: servers, Note: o.Note, Full: isFull, Taken: func(other kube.Taken) error {
+	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.Note, OnEtcdFull: isFull, OnHeld: func(other kube.LockInfo) error {
 		switch {
 		case o.OnMachines.Load(): // whoever has the lease finds that on the control planes, and gives it back
 			return nil
-		case other.Lives, other.Ended, o.Leased.Load(): // also what has just ended: this run has looked at the cluster before
+		case other.Renewed, other.Released, o.Leased.Load(): // also what has just ended: this run has looked at the cluster before
 			return atWork(other)
 		}
 		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: atWork(other).Error() + ", or was cut off less than a minute ago: that is being found out"})
@@ -76,7 +76,7 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	go func() {
 		defer exit.OnPanic()
 		defer close(ended)
-		lost = lock.Keep(keeping, func() {
+		lost = lock.Hold(keeping, func() {
 			if o.Leased.CompareAndSwap(false, true) {
 				close(had)
 			}
@@ -98,8 +98,8 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	case <-ended:
 		release()
 		return nil, context.Cause(ctx)
-	case <-time.After(max(f.Patience(), leaseWithin)):
-		what := fmt.Sprintf("the lease kube-system/%s cannot be had, so nothing tells whether somebody else is changing the cluster", components.TurnName)
+	case <-time.After(max(f.WaitTimeout(), leaseWithin)):
+		what := fmt.Sprintf("the lease kube-system/%s cannot be had, so nothing tells whether somebody else is changing the cluster", layout.OperationLease)
 		if f.BreakLock {
 			f.Sink.Emit(event.Event{Kind: event.Warning, Message: what})
 			return release, nil
@@ -120,7 +120,7 @@ func servers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready boo
 		if err != nil {
 			return err
 		}
-		well := client.Ready(ctx) == nil
+		well := client.CheckReady(ctx) == nil
 		mu.Lock()
 		defer mu.Unlock()
 		if well {

@@ -24,7 +24,7 @@ func TestOthersOperation(t *testing.T) {
 	if again, err := Operator(r); again != self || err != nil || !strings.Contains(self, r.Dir.Path()) {
 		t.Errorf("%q, then %q, %v", self, again, err)
 	}
-	left := &node.Operation{Verb: "restore", Operator: self, Begun: time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC), Step: "stop-etcd", Kept: true}
+	left := &node.Operation{Command: "restore", Operator: self, Begun: time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC), Step: "stop-etcd", Claimed: true}
 	r.Machines[0].Facts.Operation = left
 	if err := GuardFacts(r, false); err != nil {
 		t.Errorf("its own: %v", err)

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -16,16 +16,16 @@ import (
 // InTurn is one machine's turn to enter the cluster, or to leave it. It waits for other machines, and not for operators. The turn lasts
 // while one of the peers takes its renewals.
 func InTurn(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name string, do func(context.Context) error) error {
-	return kube.Lock{Lease: components.TurnName, Holder: name, Servers: peers, Taken: func(other kube.Taken) error {
-		if other.Ended {
+	return kube.Lock{Lease: layout.OperationLease, Holder: name, Servers: peers, OnHeld: func(other kube.LockInfo) error {
+		if other.Released {
 			return nil
 		}
-		if other.Lives && other.Note != "" {
+		if other.Renewed && other.Note != "" {
 			return atWork(other)
 		}
 		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: atWork(other).Error() + ": one at a time"})
 		return nil
-	}}.Take(ctx, do)
+	}}.Run(ctx, do)
 }
 
 // Peers are the control planes other than the named one.
@@ -45,7 +45,7 @@ func PeerAPIs(ctx context.Context, f *fleet.Fleet, nodes []config.Node) ([]*kube
 	}
 	var reasons []error
 	for i, n := range nodes {
-		err := peers[i].Ready(ctx)
+		err := peers[i].CheckReady(ctx)
 		if err == nil {
 			peers[0], peers[i] = peers[i], peers[0]
 			return peers, nil

@@ -93,7 +93,7 @@ func (r *Record) version() string {
 // UpdateCache replaces what the state directory knows of the cluster, if somebody else has written the record since.
 // A machine of a cluster made by hand follows the declaration instead.
 func (l *Log) UpdateCache() error {
-	if !l.HasState() || l.fleet.Here != "" || l.cursor.Cached == l.last.version() {
+	if !l.HasState() || l.fleet.LocalNode != "" || l.cursor.Cached == l.last.version() {
 		return nil
 	}
 	l.cursor.Cached = "" // first, or an interruption would make the cached files look like this directory's own apply

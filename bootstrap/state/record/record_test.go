@@ -87,7 +87,7 @@ func (o *operator) apply() {
 	o.t.Helper()
 	l, in := o.plan()
 	o.must(o.f.Dir.PutNodes(o.f.Cluster.Nodes))
-	o.must(o.f.Dir.Put(journal.AppliedFile, journal.Wished(o.f.Cluster)))
+	o.must(o.f.Dir.Put(journal.AppliedFile, journal.AppliedFrom(o.f.Cluster)))
 	o.must(l.Begin(o.t.Context(), "apply", in))
 	o.must(l.End(o.t.Context(), true))
 }

@@ -44,7 +44,7 @@ func readState(dir *statedir.Dir) (*State, error) {
 	if err != nil || nodes == nil {
 		return nil, err
 	}
-	left, err := dir.Left()
+	left, err := dir.RemovedNodes()
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +101,7 @@ func writeNodes(f *fleet.Fleet, recorded []Node) error {
 	if err != nil {
 		return err
 	}
-	left, err := f.Dir.Left()
+	left, err := f.Dir.RemovedNodes()
 	if err != nil {
 		return err
 	}
@@ -110,7 +110,7 @@ func writeNodes(f *fleet.Fleet, recorded []Node) error {
 	}
 	known = slices.Concat(f.Cluster.Nodes, known)
 	// What an earlier cluster has left behind may be known here alone.
-	left = slices.DeleteFunc(left, func(l statedir.Left) bool {
+	left = slices.DeleteFunc(left, func(l statedir.RemovedNode) bool {
 		return node.OriginalID(l.Cluster) == node.OriginalID(f.Certs.ClusterID()) ||
 			slices.ContainsFunc(recorded, func(r Node) bool { return r.Address == l.Address })
 	})
@@ -125,7 +125,7 @@ func writeNodes(f *fleet.Fleet, recorded []Node) error {
 		if r.Left == "" {
 			nodes = append(nodes, n)
 		} else {
-			left = append(left, statedir.Left{Node: n, Cluster: r.Left})
+			left = append(left, statedir.RemovedNode{Node: n, Cluster: r.Left})
 		}
 	}
 	return f.Dir.PutNodes(nodes, left...)

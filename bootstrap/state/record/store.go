@@ -14,13 +14,13 @@ import (
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// configMapKey is where the ConfigMap components.RecordName holds the record.
+// configMapKey is where the ConfigMap layout.RecordConfigMap holds the record.
 const configMapKey = "record.json"
 
 // apiTimeout limits one request for the ConfigMap. The control planes have the record, too.
@@ -64,14 +64,14 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 	}
 	// A cluster without an API must still be repaired, so a failure here is no error.
 	_ = withAPI(ctx, f, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
-		kept, err := configMaps.Get(ctx, components.RecordName, metav1.GetOptions{})
+		kept, err := configMaps.Get(ctx, layout.RecordConfigMap, metav1.GetOptions{})
 		if err == nil {
-			consider("ConfigMap kube-system/"+components.RecordName, []byte(kept.Data[configMapKey]), true)
+			consider("ConfigMap kube-system/"+layout.RecordConfigMap, []byte(kept.Data[configMapKey]), true)
 		}
 		return err
 	})
 	if newest != nil && newest.Format > format {
-		return nil, nil, newerSlipway(newest.Entry, release.This().Version)
+		return nil, nil, newerSlipway(newest.Entry, release.CurrentBuild().Version)
 	}
 	return newest, ignored, ctx.Err()
 }
@@ -85,14 +85,14 @@ func store(ctx context.Context, f *fleet.Fleet, api *kube.Client, r *Record, api
 	}
 	var stored atomic.Bool
 	failed := fleet.Each(holders(f), func(m *fleet.Machine) error {
-		err := m.Agent.KeepRecord(ctx, text)
+		err := m.Agent.WriteRecord(ctx, text)
 		if err == nil {
 			stored.Store(true)
 		}
 		return err
 	})
 	err = withAPI(ctx, f, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
-		wanted := corev1ac.ConfigMap(components.RecordName, metav1.NamespaceSystem).WithData(map[string]string{configMapKey: string(text)})
+		wanted := corev1ac.ConfigMap(layout.RecordConfigMap, metav1.NamespaceSystem).WithData(map[string]string{configMapKey: string(text)})
 		_, err := configMaps.Apply(ctx, wanted, metav1.ApplyOptions{FieldManager: kube.FieldManager, Force: true})
 		return err
 	})

@@ -68,7 +68,7 @@ func (l *Log) advance(command string) error {
 	r.Format, r.Cluster, r.Revision = format, f.Certs.ClusterID(), 0
 	r.Entry = Entry{
 		Serial: serial + 1, Time: time.Now().UTC(), Command: command, Operator: operator,
-		Slipway: release.This().Version, Kubernetes: cmp.Or(r.Kubernetes, f.Cluster.Kubernetes),
+		Slipway: release.CurrentBuild().Version, Kubernetes: cmp.Or(r.Kubernetes, f.Cluster.Kubernetes),
 	}
 	return nil
 }

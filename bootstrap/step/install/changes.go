@@ -9,8 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Disturbing reports whether changes are felt by what runs: static pods and units that start again.
-func Disturbing(changes []node.Change) bool {
+// RestartsWorkloads reports whether changes are felt by what runs: static pods and units that start again.
+func RestartsWorkloads(changes []node.Change) bool {
 	return ChangesPods(changes) || slices.ContainsFunc(changes, func(c node.Change) bool {
 		return c.ID.Kind() == node.KindUnit && !IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start)
 	})
@@ -19,28 +19,25 @@ func Disturbing(changes []node.Change) bool {
 // IsTimer tells timers from what runs: what they start next time is all that changes with them.
 func IsTimer(c node.Change) bool { return strings.HasSuffix(c.ID.Name(), ".timer") }
 
-// Disruptive reports whether a machine has to come through its changes: it is disturbed by them, or was by those that a run before began.
-func Disruptive(changes []node.Change) bool { return Disturbing(changes) || node.IsUnfinished(changes) }
+// NeedsRollout reports whether a machine has to come through its changes: it is disturbed by them, or was by those that a run before began.
+func NeedsRollout(changes []node.Change) bool {
+	return RestartsWorkloads(changes) || node.IsUnfinished(changes)
+}
 
 func IsImage(c node.Change) bool { return c.ID.Kind() == node.KindImage && c.Action != node.Delete }
 
 // startsContainerd reports whether containerd does not run before the changes are made.
 func startsContainerd(changes []node.Change) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool {
-		return c.ID == ContainerdUnit && (c.Action == node.Create || c.Action == node.Start)
+		return c.ID == node.ContainerdUnitID && (c.Action == node.Create || c.Action == node.Start)
 	})
 }
 
 // Part is s as a part: what of the machine s no longer has stays, to go back to.
 func Part(s node.State) node.State {
-	s.Part = true
+	s.Partial = true
 	return s
 }
-
-const (
-	KubeletUnit    = node.KubeletUnitID
-	ContainerdUnit = node.ContainerdUnitID
-)
 
 func ChangesPods(changes []node.Change) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID.StaticPod() != "" })
@@ -52,25 +49,25 @@ func changesPod(changes []node.Change, name string) bool {
 }
 
 func RestartsKubelet(changes []node.Change) bool {
-	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == KubeletUnit && c.Action == node.Restart })
+	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.KubeletUnitID && c.Action == node.Restart })
 }
 
 // WithoutKubelet is the State of all but the kubelet's unit. What of it the kubelet reads anew by itself does no harm.
 func WithoutKubelet(s node.State) node.State {
-	s.Part = true
-	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.ID() == KubeletUnit })
+	s.Partial = true
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.ID() == node.KubeletUnitID })
 	return s
 }
 
 // WithoutPods is the State of all but the static pods.
 func WithoutPods(s node.State) node.State {
-	s.Part = true
+	s.Partial = true
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.File != nil && path.Dir(r.File.Path) == layout.Manifests })
 	return s
 }
 
-// Disturbs is what of changes is felt: static pods and units that restart.
-func Disturbs(changes []node.Change) string {
+// DescribeRestarts is what of changes is felt: static pods and units that restart.
+func DescribeRestarts(changes []node.Change) string {
 	var what []string
 	for _, c := range changes {
 		switch {

@@ -10,7 +10,7 @@ func TestDisturbing(t *testing.T) {
 	for id, want := range map[string]bool{
 		"file /etc/kubernetes/manifests/etcd.yaml": true, "unit kubelet.service": true, "unit slipway-backup.timer": false, "file /etc/sysctl.d/1.conf": false, "image a": false,
 	} {
-		if got := Disturbing([]node.Change{{ID: node.ResourceID(id), Action: node.Restart}}); got != want {
+		if got := RestartsWorkloads([]node.Change{{ID: node.ResourceID(id), Action: node.Restart}}); got != want {
 			t.Errorf("%s: %t", id, got)
 		}
 	}
@@ -51,7 +51,7 @@ func TestPodsBeforeTheKubelet(t *testing.T) {
 	}
 	whole := node.State{Resources: []node.Resource{{Unit: &node.Unit{Name: "containerd.service"}}, {Unit: &node.Unit{Name: "kubelet.service"}}, {File: &node.File{Path: "/etc/a"}}}}
 	part := WithoutKubelet(whole)
-	if !part.Part || len(part.Resources) != 2 || whole.Part || len(whole.Resources) != 3 {
+	if !part.Partial || len(part.Resources) != 2 || whole.Partial || len(whole.Resources) != 3 {
 		t.Errorf("a part of %v: %v", whole, part)
 	}
 }

@@ -41,7 +41,7 @@ func TestRequireCRDsWithABundleThatHasNone(t *testing.T) {
 			fmt.Fprintf(w, `{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition", "metadata": {%s}}`, c.metadata)
 		}))
 		t.Cleanup(server.Close)
-		client, err := kube.ConnectBy(&rest.Config{Host: server.URL})
+		client, err := kube.ConnectWithConfig(&rest.Config{Host: server.URL})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,20 +20,20 @@ import (
 // patience is how long something may be in trouble before it counts as broken.
 const patience = 10 * time.Second
 
-// Gate is how a node was before its change. It has to come back to that, and not to more.
-type Gate struct {
+// HealthGate is how a node was before its change. It has to come back to that, and not to more.
+type HealthGate struct {
 	fleet     *fleet.Fleet
 	m         *fleet.Machine
 	notReady  bool
 	workloads []string // of kube-system, which did not run on it
 	services  bool     // did not answer through it
-	pods      *kube.PodsReady
+	pods      *kube.ReadyPods
 }
 
-// Before finds out how m's node is. What is broken already is told, and not waited for behind the change: nothing could tell whether
+// NewHealthGate finds out how m's node is. What is broken already is told, and not waited for behind the change: nothing could tell whether
 // the change did it.
-func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) (*Gate, error) {
-	g := &Gate{fleet: f, m: m}
+func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) (*HealthGate, error) {
+	g := &HealthGate{fleet: f, m: m}
 	short, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	var workloads []string
@@ -48,7 +48,7 @@ func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Si
 		},
 		func(ctx context.Context) error { return ServicesAnswer(ctx, f, m) },
 		asking(f, func(ctx context.Context, c *kube.Client) (err error) {
-			g.pods, err = c.PodsReady(ctx, m.Node.Name)
+			g.pods, err = c.RecordReadyPods(ctx, m.Node.Name)
 			return err
 		}),
 	}
@@ -74,13 +74,15 @@ func Before(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Si
 	return g, nil
 }
 
-// StrictGate returns a Gate that excuses nothing. Use it if the node was changed before anybody could look at it.
-func StrictGate(f *fleet.Fleet, m *fleet.Machine) *Gate { return &Gate{fleet: f, m: m} }
+// NewStrictHealthGate returns a Gate that excuses nothing. Use it if the node was changed before anybody could look at it.
+func NewStrictHealthGate(f *fleet.Fleet, m *fleet.Machine) *HealthGate {
+	return &HealthGate{fleet: f, m: m}
+}
 
 // Pass waits at most for timeout until the node is as healthy as before its change, and has the declared version.
 // Set kubeletRestarted if the kubelet has restarted without a new version: Pass then also waits until it has renewed
 // its lease and its pods are Ready again.
-func (g *Gate) Pass(ctx context.Context, timeout time.Duration, kubeletRestarted bool, sink event.Sink) error {
+func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRestarted bool, sink event.Sink) error {
 	if g.notReady {
 		return nil
 	}
@@ -98,11 +100,11 @@ func (g *Gate) Pass(ctx context.Context, timeout time.Duration, kubeletRestarted
 }
 
 // Conditions hold of a node that is as well as before.
-func (g *Gate) Conditions() []wait.Condition {
+func (g *HealthGate) Conditions() []wait.Condition {
 	name := g.m.Node.Name
 	out := []wait.Condition{
 		{Name: "the node is Ready at its version", Node: name, Test: asking(g.fleet, func(ctx context.Context, c *kube.Client) error {
-			return c.NodeRuns(ctx, name, g.fleet.Cluster.Kubernetes)
+			return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
 		})},
 		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error { _, err := g.systemRuns(ctx); return err }},
 	}
@@ -113,17 +115,17 @@ func (g *Gate) Conditions() []wait.Condition {
 }
 
 // kubeletConditions hold when a kubelet that was just started again tells of itself, and keeps the pods that it found.
-func (g *Gate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) {
+func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) {
 	client, err := g.fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, err
 	}
-	before, err := client.Renewed(ctx, g.m.Node.Name)
+	before, err := client.LastHeartbeat(ctx, g.m.Node.Name)
 	if err != nil {
 		return nil, err
 	}
 	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.m.Node.Name, Test: asking(g.fleet, func(ctx context.Context, c *kube.Client) error {
-		now, err := c.Renewed(ctx, g.m.Node.Name)
+		now, err := c.LastHeartbeat(ctx, g.m.Node.Name)
 		if err == nil && !now.After(before) {
 			err = errors.New("it has not renewed its lease yet")
 		}
@@ -132,7 +134,7 @@ func (g *Gate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) 
 	if g.pods == nil {
 		return out, nil
 	}
-	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.m.Node.Name, Test: asking(g.fleet, g.pods.Again)}), nil
+	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.m.Node.Name, Test: asking(g.fleet, g.pods.CheckRecovered)}), nil
 }
 
 // asking is a test that asks an API server that is ready, which may be another each time.
@@ -147,12 +149,12 @@ func asking(f *fleet.Fleet, what func(context.Context, *kube.Client) error) func
 }
 
 // systemRuns is nil when kube-system runs on the node, but for what was broken before. It also returns the workloads in trouble.
-func (g *Gate) systemRuns(ctx context.Context) ([]string, error) {
+func (g *HealthGate) systemRuns(ctx context.Context) ([]string, error) {
 	client, err := g.fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return client.SystemRunsOn(ctx, g.m.Node.Name, g.workloads...)
+	return client.CheckSystemPodsOn(ctx, g.m.Node.Name, g.workloads...)
 }
 
 // ServicesAnswer asks the cluster's DNS for the API's name, by the Service's address and from m: kubelet, proxy, pod network

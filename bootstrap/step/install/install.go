@@ -96,7 +96,7 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 // Send brings to machines what they lack.
 func Send(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
 	return f.EachStage("payload", machines, func(m *fleet.Machine, sink event.Sink) error {
-		return m.Agent.Send(ctx, f.Bundle, m.Changes, sink)
+		return m.Agent.SendBlobs(ctx, f.Bundle, m.Changes, sink)
 	})
 }
 

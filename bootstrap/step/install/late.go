@@ -15,7 +15,7 @@ import (
 // answers, whoever asks what the API offers, such as each controller that starts, waits for it in vain. MetalLB is not needed for the
 // cluster to work, and its objects are of kinds that the API must know first.
 func Late(o *unstructured.Unstructured) bool {
-	return o.GetKind() == "APIService" || o.GetNamespace() == components.AddressesNamespace
+	return o.GetKind() == "APIService" || o.GetNamespace() == components.MetalLBNamespace
 }
 
 // applyLate gives the API its late objects once that runs, or at least what is of it on the named node.
@@ -25,7 +25,7 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 		return err
 	}
 	if on != "" {
-		_, err = client.SystemRunsOn(ctx, on)
+		_, err = client.CheckSystemPodsOn(ctx, on)
 	} else {
 		err = systemReady(ctx, f, in, client)
 	}
@@ -47,7 +47,7 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	if err := client.Apply(ctx, workloads); err != nil {
 		return err
 	}
-	return client.Retire(ctx, slices.DeleteFunc(in.Retired(), func(o *unstructured.Unstructured) bool { return !Late(o) }))
+	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool { return !Late(o) }))
 }
 
 // lateOnes are the late objects, and those that they need: a MetalLB that is just being deleted may have taken its namespace and kinds away again.
@@ -56,7 +56,7 @@ func lateOnes(objects []*unstructured.Unstructured) (first, workloads []*unstruc
 		switch {
 		case Late(o) && kube.IsWorkload(o):
 			workloads = append(workloads, o)
-		case Late(o), o.GetKind() == "CustomResourceDefinition", o.GetKind() == "Namespace" && o.GetName() == components.AddressesNamespace:
+		case Late(o), o.GetKind() == "CustomResourceDefinition", o.GetKind() == "Namespace" && o.GetName() == components.MetalLBNamespace:
 			first = append(first, o)
 		}
 	}

@@ -21,7 +21,7 @@ func TestLateOnes(t *testing.T) {
 		o.SetName(name)
 		return o
 	}
-	const ours = components.AddressesNamespace
+	const ours = components.MetalLBNamespace
 	first, workloads := lateOnes([]*unstructured.Unstructured{
 		object("apps/v1", "Deployment", "kube-system", "coredns"), object("v1", "Namespace", "", "slipway-volumes"), object("apiregistration.k8s.io/v1", "APIService", "", "metrics"),
 		object("v1", "Namespace", "", ours), object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "pools"),

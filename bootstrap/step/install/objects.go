@@ -39,7 +39,7 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 	if err != nil {
 		return err
 	}
-	retired, err := client.DiffRetired(ctx, in.Retired())
+	retired, err := client.DiffRetired(ctx, in.RetiredObjects())
 	if err != nil {
 		return err
 	}
@@ -51,19 +51,19 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 		p.Warnings = append(p.Warnings, "the cluster uses no BMC: it was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
 	}
 	nodes, err := client.DiffNodes(ctx, desired.Nodes(f))
-	TellObjects(p, append(changes, nodes...))
+	AddObjectChanges(p, append(changes, nodes...))
 	return err
 }
 
-// TellObjects puts into p what objects differ by.
-func TellObjects(p *plan.Plan, changes []kube.Change) {
+// AddObjectChanges puts into p what objects differ by.
+func AddObjectChanges(p *plan.Plan, changes []kube.Change) {
 	for _, c := range changes {
-		p.Objects = append(p.Objects, Told(c))
+		p.Objects = append(p.Objects, ToPlanObject(c))
 	}
 }
 
-// Told is a change of an object as plans tell it.
-func Told(c kube.Change) plan.Object {
+// ToPlanObject is a change of an object as plans tell it.
+func ToPlanObject(c kube.Change) plan.Object {
 	action := node.Update
 	switch {
 	case c.Create:
@@ -79,7 +79,7 @@ func PutObjects(ctx context.Context, client *kube.Client, in *components.Input, 
 	if err := client.Apply(ctx, objects); err != nil {
 		return err
 	}
-	return client.Retire(ctx, slices.DeleteFunc(in.Retired(), Late))
+	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), Late))
 }
 
 // applyObjects gives the API its objects, again until it takes them: a fresh server installs its own roles first.
@@ -114,5 +114,5 @@ func systemReady(ctx context.Context, f *fleet.Fleet, in *components.Input, clie
 			own = append(own, o.GetName())
 		}
 	}
-	return client.SystemReadyWithout(ctx, fleet.SkipLost(f), own...)
+	return client.CheckSystemReadyExcept(ctx, fleet.SkipLost(f), own...)
 }

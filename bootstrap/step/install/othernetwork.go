@@ -38,7 +38,7 @@ func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
 	if missing, err := client.NetworkMissing(ctx); err != nil || !missing {
 		return err
 	}
-	return noNetworkError(f.Here != "")
+	return noNetworkError(f.LocalNode != "")
 }
 
 // WaitRegistered waits until all is there that a pod network of the user's may need: the nodes, their labels and taints, and the endpoint. With
@@ -60,7 +60,7 @@ func Joined(f *fleet.Fleet, name string, ready func(context.Context) error) wait
 		return wait.Condition{Name: "the node is Ready", Node: name, Test: ready}
 	}
 	return wait.Condition{Name: "the node is Ready, or waits for your pod network", Node: name, Test: func(ctx context.Context) error {
-		if err := ready(ctx); err != nil && !kube.LacksNetwork(err.Error()) {
+		if err := ready(ctx); err != nil && !kube.IsNetworkNotReady(err.Error()) {
 			return err
 		}
 		return nil

@@ -22,7 +22,7 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, in, on) }},
 	}
 	return f.Stage("ready", func(sink event.Sink) error {
-		ctx, cancel := f.Within(ctx)
+		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		err := wait.Wait(ctx, sink, append(conditions, setUp(f)...)...)
 		if err != nil && !f.Cluster.Network.HasFlannel() {
@@ -35,7 +35,7 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 // setUp are the conditions of a ready cluster that need no pod network.
 func setUp(f *fleet.Fleet) (conditions []wait.Condition) {
 	conditions = append(conditions, wait.Condition{Name: "labels and taints are set", Test: asking(f, func(ctx context.Context, client *kube.Client) error {
-		return client.SetNodes(ctx, desired.Nodes(f))
+		return client.UpdateNodes(ctx, desired.Nodes(f))
 	})})
 	if e := f.EndpointCondition(); e != nil {
 		conditions = append(conditions, *e)
@@ -95,7 +95,7 @@ func waitStageAfter(ctx context.Context, f *fleet.Fleet, name string, since <-ch
 // WaitWhole waits until m's etcd member and API server are ready. It waits as long as behind a change, so that a node which was put back has
 // as much time as one that was changed.
 func WaitWhole(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	long := f.Patience()
+	long := f.WaitTimeout()
 	if f.Timeout == 0 {
 		long = max(long, f.Cluster.Upgrade.GateTimeout)
 	}

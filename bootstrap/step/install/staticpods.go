@@ -35,7 +35,7 @@ func waitWithPods(ctx context.Context, m *fleet.Machine, timeout time.Duration, 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	run := func(ctx context.Context) error {
-		found, err := m.Agent.Await(ctx, node.Await{Annotation: components.InputsAnnotation, Pods: pods, Patience: podPatience})
+		found, err := m.Agent.WaitForStaticPods(ctx, node.WaitRequest{Annotation: components.InputsAnnotation, Pods: pods, Timeout: podPatience})
 		if hopeless(found, m.Changes) {
 			cancel()
 		}
@@ -61,8 +61,8 @@ const tooManyCrashes = 4
 const podPatience = 3 * time.Second
 
 // hopeless reports whether one of the pods that were changed ends again and again.
-func hopeless(found node.Awaited, changes []node.Change) bool {
-	for pod, times := range found.Ended {
+func hopeless(found node.WaitResult, changes []node.Change) bool {
+	for pod, times := range found.Exits {
 		if times >= tooManyCrashes && changesPod(changes, pod) {
 			return true
 		}

@@ -48,7 +48,7 @@ func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	client = client.ForUsers()
+	client = client.ForManifests()
 	if !m.compared {
 		if err := m.compareLate(ctx, client); err != nil || !m.pending {
 			return nil, err
@@ -154,12 +154,12 @@ func (m *Manifests) waitAvailable(ctx context.Context, client *kube.Client, sink
 		conditions[i] = wait.Condition{
 			Name: fmt.Sprintf("%s of %s is available", kube.ID(o.Unstructured), o.Place),
 			Test: func(ctx context.Context) error {
-				last[i] = client.Available(ctx, o.Unstructured)
+				last[i] = client.CheckAvailable(ctx, o.Unstructured)
 				return last[i]
 			},
 		}
 	}
-	ctx, cancel := m.fleet.Within(ctx)
+	ctx, cancel := m.fleet.WithTimeout(ctx)
 	defer cancel()
 	err := wait.Wait(ctx, sink, conditions...)
 	for i, o := range workloads {

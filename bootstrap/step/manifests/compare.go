@@ -26,7 +26,7 @@ import (
 func (m *Manifests) Compare(ctx context.Context, p *plan.Plan) error {
 	client, err := m.fleet.AnyAPI(ctx)
 	if err == nil {
-		return m.compare(ctx, client.ForUsers(), p)
+		return m.compare(ctx, client.ForManifests(), p)
 	}
 	if fleet.HasServed(m.fleet) {
 		return err
@@ -92,7 +92,7 @@ func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Pl
 
 // diff compares one object, and says what an operator should know of it. There is no change if the API holds it as declared.
 func (m *Manifests) diff(ctx context.Context, client *kube.Client, o usermanifest.Object) (*kube.Change, string, error) {
-	if _, err := client.Locate(o.Unstructured); err != nil {
+	if _, err := client.DefaultNamespace(o.Unstructured); err != nil {
 		return nil, "", err
 	}
 	changes, err := client.Diff(ctx, []*unstructured.Unstructured{o.Unstructured})
@@ -103,7 +103,7 @@ func (m *Manifests) diff(ctx context.Context, client *kube.Client, o usermanifes
 		if m.has(o.Unstructured) {
 			return nil, "", nil
 		}
-		if err = client.Try(ctx, o.Unstructured); apierrors.IsNotFound(err) && m.brings(o) {
+		if err = client.DryRunApply(ctx, o.Unstructured); apierrors.IsNotFound(err) && m.brings(o) {
 			err = nil
 		}
 	}
@@ -117,17 +117,17 @@ func (m *Manifests) diff(ctx context.Context, client *kube.Client, o usermanifes
 	case err != nil:
 		return nil, "", err
 	case len(changes) == 0 && kube.IsWorkload(o.Unstructured):
-		if why := client.Available(ctx, o.Unstructured); why != nil {
+		if why := client.CheckAvailable(ctx, o.Unstructured); why != nil {
 			return nil, "is in trouble, and apply does not wait for it, since it does not change: " + why.Error(), nil
 		}
 		return nil, "", nil
 	case len(changes) == 0:
 		return nil, "", nil
-	case len(changes[0].HandedOver) > 0 && !m.owned.trusts(o.Unstructured):
-		others := strings.Join(changes[0].HandedOver, " and ")
+	case len(changes[0].ConflictingManagers) > 0 && !m.owned.trusts(o.Unstructured):
+		others := strings.Join(changes[0].ConflictingManagers, " and ")
 		return &changes[0], fmt.Sprintf("is changed back, although %s wants it otherwise. %s", others, handOverRemedy(o.Unstructured)), nil
-	case len(changes[0].HandedOver) > 0:
-		return nil, fmt.Sprintf("is left as it is: %s applies it, too, and wants it otherwise. Remove it from your manifests; it stays in the cluster", strings.Join(changes[0].HandedOver, " and ")), nil
+	case len(changes[0].ConflictingManagers) > 0:
+		return nil, fmt.Sprintf("is left as it is: %s applies it, too, and wants it otherwise. Remove it from your manifests; it stays in the cluster", strings.Join(changes[0].ConflictingManagers, " and ")), nil
 	}
 	return &changes[0], "", nil
 }
@@ -162,10 +162,10 @@ func (m *Manifests) defines(o usermanifest.Object) bool {
 // tellLeft adds to p what becomes of objects that left the manifests, and of the inventory.
 func (m *Manifests) tellLeft(ctx context.Context, client *kube.Client, p *plan.Plan) error {
 	for _, l := range m.left {
-		c, err := kube.Deletion(l.Unstructured)
+		c, err := kube.DiffDelete(l.Unstructured)
 		reason := "no manifest declares it any more"
 		if l.stays != "" {
-			c, err = kube.Unlabelling(l.Unstructured, partOf)
+			c, err = kube.DiffRemoveLabel(l.Unstructured, partOf)
 			reason += ", and it stays: " + l.stays
 		}
 		if err != nil {
@@ -189,7 +189,7 @@ func (m *Manifests) tellLeft(ctx context.Context, client *kube.Client, p *plan.P
 }
 
 func tell(p *plan.Plan, c kube.Change, reason string) {
-	o := install.Told(c)
+	o := install.ToPlanObject(c)
 	o.Reason = reason
 	p.Manifests = append(p.Manifests, o)
 }

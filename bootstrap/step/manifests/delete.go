@@ -49,7 +49,7 @@ func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink ev
 				return err
 			}})
 		}
-		within, cancel := m.fleet.Within(ctx)
+		within, cancel := m.fleet.WithTimeout(ctx)
 		failures = errors.Join(failures, wait.Wait(within, sink, conditions...))
 		cancel()
 		for _, l := range tried {
@@ -103,9 +103,9 @@ func (m *Manifests) leave(ctx context.Context, client *kube.Client, l leaver) er
 	case live.GetDeletionTimestamp() != nil:
 		return fmt.Errorf("it waits for what has set its finalizers: %q", live.GetFinalizers())
 	case l.stays != "" || m.stays(live) != "":
-		return client.Unlabel(ctx, live, partOf)
+		return client.RemoveLabel(ctx, live, partOf)
 	}
-	remove := client.DeleteAsRead
+	remove := client.DeleteIfUnchanged
 	if m.owned.enforces(live) { // a tenant could change it between every read and deletion
 		remove = client.DeleteByUID
 	}

@@ -26,8 +26,8 @@ func (w *ownership) overwrittenTools(ctx context.Context, client *kube.Client, o
 	if w.trusts(o) || c.Create {
 		return nil, nil
 	}
-	if len(c.HandedOver) > 0 {
-		return c.HandedOver, nil
+	if len(c.ConflictingManagers) > 0 {
+		return c.ConflictingManagers, nil
 	}
 	live, err := client.Get(ctx, o)
 	switch {
@@ -35,10 +35,10 @@ func (w *ownership) overwrittenTools(ctx context.Context, client *kube.Client, o
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case c.After != "" && slices.Contains(kube.Appliers(live), kube.UserManager): // the API has found no conflict
+	case c.After != "" && slices.Contains(kube.Appliers(live), kube.ManifestFieldManager): // the API has found no conflict
 		return nil, nil
 	}
-	return kube.OtherTools(live), nil
+	return kube.OtherAppliers(live), nil
 }
 
 // Disputes are the disputed objects of one apply.

@@ -48,7 +48,7 @@ func newFakeAPI(t *testing.T) *fakeAPI {
 	}))
 	t.Cleanup(server.Close)
 	var err error
-	if api.client, err = kube.ConnectBy(&rest.Config{Host: server.URL, QPS: -1}); err != nil {
+	if api.client, err = kube.ConnectWithConfig(&rest.Config{Host: server.URL, QPS: -1}); err != nil {
 		t.Fatal(err)
 	}
 	return api

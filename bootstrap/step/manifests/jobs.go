@@ -63,10 +63,10 @@ func (w *ownership) makeWay(ctx context.Context, client *kube.Client, o *unstruc
 	if err != nil {
 		return err
 	}
-	if w.trusts(live) && len(kube.TakenBy(live)) > 0 {
+	if w.trusts(live) && len(kube.CoAppliers(live)) > 0 {
 		return refused
 	}
-	if err := client.DeleteAsRead(ctx, live); err != nil {
+	if err := client.DeleteIfUnchanged(ctx, live); err != nil {
 		return err
 	}
 	return fmt.Errorf("%s is being deleted, to be made again", kube.ID(o))

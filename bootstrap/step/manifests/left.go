@@ -77,7 +77,7 @@ func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []s
 func (w *ownership) listMembers(
 	ctx context.Context, client *kube.Client, kind schema.GroupKind, declared map[string]bool,
 ) ([]*unstructured.Unstructured, error) {
-	members, err := client.Labelled(ctx, kind, partOf, setID())
+	members, err := client.ListByLabel(ctx, kind, partOf, setID())
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (w *ownership) listMembers(
 		if its != kind || declared[key] || slices.ContainsFunc(members, func(o *unstructured.Unstructured) bool { return usermanifest.Key(o) == key }) {
 			continue
 		}
-		o, err := client.Named(ctx, kind, namespace, name)
+		o, err := client.GetByName(ctx, kind, namespace, name)
 		if err != nil {
 			return nil, err
 		}
@@ -126,7 +126,7 @@ func claim(o *unstructured.Unstructured) string {
 	if owner := metav1.GetControllerOf(o); owner != nil {
 		return owner.Kind + " " + owner.Name + " owns it"
 	}
-	others := slices.DeleteFunc(kube.Appliers(o), func(name string) bool { return name == kube.UserManager })
+	others := slices.DeleteFunc(kube.Appliers(o), func(name string) bool { return name == kube.ManifestFieldManager })
 	if len(others) > 0 {
 		return strings.Join(others, " and ") + " has applied it, too"
 	}

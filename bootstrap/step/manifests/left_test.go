@@ -17,7 +17,7 @@ func object(version, kind, namespace, name string) *unstructured.Unstructured {
 	o.SetKind(kind)
 	o.SetNamespace(namespace)
 	o.SetName(name)
-	o.SetManagedFields([]metav1.ManagedFieldsEntry{{Manager: kube.UserManager, Operation: metav1.ManagedFieldsOperationApply}})
+	o.SetManagedFields([]metav1.ManagedFieldsEntry{{Manager: kube.ManifestFieldManager, Operation: metav1.ManagedFieldsOperationApply}})
 	return o
 }
 

@@ -39,7 +39,7 @@ type Manifests struct {
 // Read reads the objects that the cluster's file names. The error shows all that is wrong with them. Nothing is connected to.
 func Read(c *config.Cluster) ([]usermanifest.Object, error) {
 	objects, objections := c.ReadManifests()
-	owns, err := (&components.Input{Cluster: c}).Owns()
+	owns, err := (&components.Input{Cluster: c}).ManagedObjectFilter()
 	if err != nil {
 		return nil, err
 	}

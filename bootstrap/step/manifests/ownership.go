@@ -29,7 +29,7 @@ type ownership struct {
 
 // readHandOver finds the namespaces that have [handOverLabel] in the cluster or in the manifests.
 func (w *ownership) readHandOver(ctx context.Context, client *kube.Client, declared []usermanifest.Object) error {
-	namespaces, err := client.Labelled(ctx, schema.GroupKind{Kind: "Namespace"}, handOverLabel, handOverAllowed)
+	namespaces, err := client.ListByLabel(ctx, schema.GroupKind{Kind: "Namespace"}, handOverLabel, handOverAllowed)
 	if err != nil {
 		return fmt.Errorf("list namespaces: %w", err)
 	}
@@ -61,7 +61,7 @@ func (w *ownership) enforces(o *unstructured.Unstructured) bool {
 func (w *ownership) owns(o *unstructured.Unstructured) bool {
 	_, listed := w.uids[usermanifest.Key(o)]
 	// Controllers copy labels to objects that they make, such as the EndpointSlices of a Service.
-	marked := o.GetLabels()[partOf] == setID() && slices.Contains(kube.Appliers(o), kube.UserManager)
+	marked := o.GetLabels()[partOf] == setID() && slices.Contains(kube.Appliers(o), kube.ManifestFieldManager)
 	return w.enforces(o) || marked && (w.trusts(o) || w.stored == "" || listed)
 }
 

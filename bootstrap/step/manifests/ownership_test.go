@@ -36,7 +36,7 @@ func (api *fakeAPI) run(t *testing.T, timeout time.Duration, keys ...string) (p 
 	t.Helper()
 	f := new(fleet.Fleet)
 	f.Timeout = timeout
-	m, client := newManifests(f, declare(keys...)), api.client.ForUsers()
+	m, client := newManifests(f, declare(keys...)), api.client.ForManifests()
 	if err := m.compare(t.Context(), client, &p); err != nil {
 		t.Fatal(err)
 	}
@@ -166,7 +166,7 @@ func TestHandedOverWithEarlierRelease(t *testing.T) {
 	for name, first := range map[string]func(*fakeAPI){
 		"keeps the object": func(api *fakeAPI) { api.mustRun(t, web, shop) },
 		"is interrupted": func(api *fakeAPI) {
-			if err := api.compared(t).put(t.Context(), api.client.ForUsers(), event.Discard, lastWave); err != nil {
+			if err := api.compared(t).put(t.Context(), api.client.ForManifests(), event.Discard, lastWave); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -186,7 +186,7 @@ func TestHandedOverWithEarlierRelease(t *testing.T) {
 func (api *fakeAPI) compared(t *testing.T, keys ...string) *Manifests {
 	t.Helper()
 	m := newManifests(new(fleet.Fleet), declare(keys...))
-	if err := m.compare(t.Context(), api.client.ForUsers(), new(plan.Plan)); err != nil {
+	if err := m.compare(t.Context(), api.client.ForManifests(), new(plan.Plan)); err != nil {
 		t.Fatal(err)
 	}
 	return m
@@ -222,7 +222,7 @@ func TestNothingIsTakenBackWithoutAPlan(t *testing.T) {
 	f := new(fleet.Fleet)
 	f.Sink = event.Discard
 	m := newManifests(f, declare(shop, other))
-	if err := m.compareLate(t.Context(), api.client.ForUsers()); err != nil || len(m.changed) != 1 || m.changed[0].GetName() != "other" {
+	if err := m.compareLate(t.Context(), api.client.ForManifests()); err != nil || len(m.changed) != 1 || m.changed[0].GetName() != "other" {
 		t.Errorf("%v; changed: %v", err, m.changed)
 	}
 }
@@ -254,7 +254,7 @@ func TestStuckDefinitionKeepsOnlyItsController(t *testing.T) {
 	for key := range stays {
 		m.left = append(m.left, leaver{Unstructured: api.get(key)})
 	}
-	if err := m.deleteLeft(t.Context(), api.client.ForUsers(), event.Discard); err == nil || !strings.Contains(err.Error(), "orders.example.com") {
+	if err := m.deleteLeft(t.Context(), api.client.ForManifests(), event.Discard); err == nil || !strings.Contains(err.Error(), "orders.example.com") {
 		t.Errorf("the definition is not reported: %v", err)
 	}
 	for key, want := range stays {

@@ -39,12 +39,12 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 		attempts[i].Object = o
 	}
 	began := time.Now()
-	within, cancel := m.fleet.Within(ctx)
+	within, cancel := m.fleet.WithTimeout(ctx)
 	defer cancel()
 	err := wait.Wait(within, sink, wait.Condition{
 		Name: fmt.Sprintf("the API holds %d objects of the manifests, from %s on", len(objects), kube.ID(objects[0].Unstructured)),
 		Test: func(ctx context.Context) error {
-			client.Rediscover()
+			client.ResetDiscovery()
 			var wg sync.WaitGroup
 			turns := make(chan struct{}, 16)
 			for i := range attempts {
@@ -90,14 +90,14 @@ func placed(a attempt) error { return fmt.Errorf("%s: %w", a.Place, a.err) }
 // putOne applies the object of a, and notes its UID there. A definition counts when its kind is served.
 func (m *Manifests) putOne(ctx context.Context, client *kube.Client, a *attempt) error {
 	o := a.Unstructured
-	served, err := client.Locate(o)
+	served, err := client.DefaultNamespace(o)
 	if err != nil {
 		return err
 	}
 	if !served {
 		return fmt.Errorf("apply %s: %w", kube.ID(o), errUnserved)
 	}
-	live, err := client.Put(ctx, o)
+	live, err := client.ApplyOne(ctx, o)
 	if err == nil {
 		a.uid = live.GetUID()
 	}

@@ -121,7 +121,7 @@ func votingClient(ctx context.Context, f *fleet.Fleet) (*etcd.Client, []etcd.Mem
 		if err != nil {
 			return nil, nil, err
 		}
-		if err = client.Voting(ctx); err == nil {
+		if err = client.CheckHealthy(ctx); err == nil {
 			var members []etcd.Member
 			if members, err = client.Members(ctx); err == nil {
 				return client, members, nil
@@ -150,7 +150,7 @@ func (c *Changes) findJoining(ctx context.Context) error {
 			c.staleData[m.Node.Name] = true
 		}
 		switch {
-		case known && m.Facts.EtcdData == node.EtcdDataOther: // the operator has said that its own is lost
+		case known && m.Facts.EtcdData == node.EtcdDataForeign: // the operator has said that its own is lost
 			c.lostData, c.staleData[m.Node.Name] = append(c.lostData, member), true
 			c.joining[m.Node.Name] = "anew, since its member has lost its data; what is there is moved aside"
 		case !known && data:

@@ -34,7 +34,7 @@ func LoadEntries(ctx context.Context, f *fleet.Fleet) (entries Entries, err erro
 	}
 	in := components.Input{Cluster: f.Cluster, Members: entries}
 	for _, m := range f.ControlPlanes() {
-		if m.Facts.Cluster != f.Certs.ClusterID() && !m.Taken {
+		if m.Facts.Cluster != f.Certs.ClusterID() && !m.FromKubeadm {
 			continue
 		}
 		was, there, err := ReadEntry(ctx, f, m)
@@ -60,7 +60,7 @@ func ReadEntry(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (was compo
 		return was, false, nil
 	}
 	was = components.EtcdEntry{Initial: fleet.Option(etcd, "--initial-cluster"), Existing: fleet.Option(etcd, "--initial-cluster-state") == "existing"}
-	if token := fleet.Option(etcd, "--initial-cluster-token"); token != f.Certs.ClusterID() && !m.Taken {
+	if token := fleet.Option(etcd, "--initial-cluster-token"); token != f.Certs.ClusterID() && !m.FromKubeadm {
 		was.Token = token
 	}
 	return was, was.Initial != "", nil

@@ -14,10 +14,10 @@ const forgotten = "forgotten as it is: should it ever start again, it still has 
 func (r *Removal) forgets(name string) bool { return slices.Contains(r.Forget, name) }
 
 // checkForget refuses names that are declared or unknown: a name is easily mistyped.
-func (r *Removal) checkForget(nodes []config.Node, left []statedir.Left) error {
+func (r *Removal) checkForget(nodes []config.Node, left []statedir.RemovedNode) error {
 	for _, name := range r.Forget {
 		known := slices.ContainsFunc(nodes, func(n config.Node) bool { return n.Name == name }) ||
-			slices.ContainsFunc(left, func(n statedir.Left) bool { return n.Name == name })
+			slices.ContainsFunc(left, func(n statedir.RemovedNode) bool { return n.Name == name })
 		if r.fleet.Declares(name) {
 			return exit.Errorf(exit.Input, "forget %s: it is in the file: take its block out first", name)
 		}

@@ -29,7 +29,7 @@ func (c *Changes) joinMember(ctx context.Context, in *components.Input, m *fleet
 	if votes, err := StartAndPromote(ctx, c.fleet, m, id, connect, sink); err != nil {
 		return stuckMemberError(m.Node.Name, votes, err)
 	}
-	waiting, cancel := c.fleet.Within(ctx)
+	waiting, cancel := c.fleet.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(waiting, sink, append(m.ReadyConditions(), install.Joined(c.fleet, m.Node.Name, m.NodeReady))...)
 }

@@ -26,7 +26,7 @@ func TestNewcomersWaitForAQuorum(t *testing.T) {
 		old, bare := f.Machines[0], f.NewMachine(fleettest.Plane(2).Node)
 		files := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 		files.Write(t, map[string]string{fleet.EtcdManifest: "spec: {containers: [{command: ['--initial-cluster=" + c.initial + "']}]}"})
-		old.Host, old.Facts.Cluster, old.Facts.EtcdData = files, f.Certs.ClusterID(), node.EtcdDataHere
+		old.Host, old.Facts.Cluster, old.Facts.EtcdData = files, f.Certs.ClusterID(), node.EtcdDataPresent
 		files.Root = t.TempDir()
 		bare.Host, f.Machines = files, append(f.Machines, bare)
 		if c.applied {

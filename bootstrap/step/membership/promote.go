@@ -84,7 +84,7 @@ func startMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 
 // promote waits until the learner on m has caught up, and gives it its vote.
 func promote(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, connect Connect, sink event.Sink) error {
-	ctx, cancel := f.Within(ctx)
+	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	err := wait.Wait(ctx, sink, wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
 		if err := m.FollowsLeader(ctx); err != nil {

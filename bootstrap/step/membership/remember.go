@@ -28,7 +28,7 @@ func (r *Removal) rememberNodes() error {
 	if r.AppliedUnknown {
 		return nil
 	}
-	nodes, left := append([]config.Node(nil), r.fleet.Cluster.Nodes...), []statedir.Left(nil)
+	nodes, left := append([]config.Node(nil), r.fleet.Cluster.Nodes...), []statedir.RemovedNode(nil)
 	known, err := r.fleet.Dir.Nodes()
 	if err != nil {
 		return err
@@ -38,8 +38,8 @@ func (r *Removal) rememberNodes() error {
 		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name })
 	})
 	for _, m := range r.Gone {
-		if m.Left != "" {
-			left = append(left, statedir.Left{Node: m.Node, Cluster: m.Left})
+		if m.FormerClusterID != "" {
+			left = append(left, statedir.RemovedNode{Node: m.Node, Cluster: m.FormerClusterID})
 		} else {
 			nodes = append(nodes, m.Node)
 		}

@@ -33,7 +33,7 @@ func (r *Removal) removeAll(ctx context.Context, machines []*fleet.Machine) erro
 func recordLeaving(ctx context.Context, f *fleet.Fleet, client *kube.Client, gone []*fleet.Machine) error {
 	var leaving []config.Node
 	for _, m := range gone {
-		if m.Left == "" {
+		if m.FormerClusterID == "" {
 			leaving = append(leaving, m.Node)
 		}
 	}
@@ -53,15 +53,15 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 	}
 	// A machine that left before may have joined again by itself. If it left another cluster, a Node of its name
 	// here belongs to another machine.
-	ours := m.Left == "" || m.Left == r.fleet.Certs.ClusterID()
+	ours := m.FormerClusterID == "" || m.FormerClusterID == r.fleet.Certs.ClusterID()
 	if ours && m.Node.Role != config.LoadBalancer && !r.fleet.Declares(m.Node.Name) {
 		if err := r.removeNode(ctx, client, m, sink); err != nil {
 			return err
 		}
 	}
-	m.Left = cmp.Or(m.Left, r.fleet.Certs.ClusterID())
+	m.FormerClusterID = cmp.Or(m.FormerClusterID, r.fleet.Certs.ClusterID())
 	var err error
-	if m.Unreached == nil && !m.Apart {
+	if m.Unreached == nil && !m.TornDown {
 		err = m.Clean(ctx, false, sink)
 	}
 	switch {
@@ -89,7 +89,7 @@ func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.
 	if m.Node.Role == config.ControlPlane {
 		return r.members.removeControlPlane(ctx, client, m, sink)
 	}
-	if err := client.Drain(ctx, m.Node.Name, r.fleet.Patience()); err != nil {
+	if err := client.Drain(ctx, m.Node.Name, r.fleet.WaitTimeout()); err != nil {
 		return err
 	}
 	return client.DeleteNode(ctx, m.Node.Name)
@@ -101,7 +101,7 @@ func removalOrder(gone []*fleet.Machine) (others, planes []*fleet.Machine) {
 	var dead, alive []*fleet.Machine
 	for _, m := range gone {
 		switch {
-		case m.Node.Role != config.ControlPlane || m.Left != "":
+		case m.Node.Role != config.ControlPlane || m.FormerClusterID != "":
 			others = append(others, m)
 		case m.Host == nil:
 			dead = append(dead, m)

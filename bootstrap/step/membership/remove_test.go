@@ -18,7 +18,7 @@ import (
 func TestRemovalOrder(t *testing.T) {
 	worker := &fleet.Machine{Node: fleettest.Declare("w-1", config.Worker, "10.0.0.21")}
 	alive, dead, left := fleettest.Plane(1), fleettest.Plane(2), fleettest.Plane(3)
-	dead.Host, left.Left = nil, "a cluster"
+	dead.Host, left.FormerClusterID = nil, "a cluster"
 	others, planes := removalOrder([]*fleet.Machine{alive, worker, left, dead})
 	if len(others) != 2 || others[0] != worker || others[1] != left || len(planes) != 2 || planes[0] != dead || planes[1] != alive {
 		t.Errorf("%v, %v", others, planes)
@@ -30,7 +30,7 @@ func TestRemovedWorkerIsRecorded(t *testing.T) {
 	client := fake.NewClientset()
 	f.KubeletAPI = &kube.Client{Typed: client}
 	worker := f.NewMachine(fleettest.Declare("w-9", config.Worker, "10.0.0.29"))
-	worker.Host, worker.Apart = fleettest.Dialled{}, true
+	worker.Host, worker.TornDown = fleettest.Dialled{}, true
 	r := NewRemoval(NoChanges(f, nil), nil)
 	r.Gone = []*fleet.Machine{worker}
 	if err := step.Run(t.Context(), f, r.Steps(func(context.Context) error { return nil })); err != nil {

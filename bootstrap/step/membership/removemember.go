@@ -34,7 +34,7 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 	if why := c.refusal(m); why != "" && !member.Learner {
 		return fleet.Unfit(m.Node.Name, why, "wait until slipway status shows the others healthy, or mend them, and apply again; if they are gone for good, too, slipway etcd recover -f "+c.fleet.Cluster.File)
 	}
-	if err := client.Remove(ctx, member.ID); err != nil {
+	if err := client.RemoveMember(ctx, member.ID); err != nil {
 		return err
 	}
 	sink.Emit(event.Event{Kind: event.Changed, Subject: "etcd member", Message: "is removed"})
@@ -57,7 +57,7 @@ func votesUnreached(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) bool 
 		if err != nil {
 			continue
 		}
-		err = client.Voting(ctx)
+		err = client.CheckHealthy(ctx)
 		if closing := client.Close(); err == nil && closing == nil {
 			return true
 		}
@@ -73,13 +73,13 @@ func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m
 		if err := m.Clean(ctx, false, sink); err != nil {
 			return err
 		}
-		m.Apart = true
+		m.TornDown = true
 		return fleet.Abandon(ctx, c.fleet, client, m, sink)
 	}
 	if c.refusal(m) != "" { // before anything is drained
 		return c.removeMember(ctx, m, sink)
 	}
-	if err := client.Drain(ctx, m.Node.Name, c.fleet.Patience()); err != nil {
+	if err := client.Drain(ctx, m.Node.Name, c.fleet.WaitTimeout()); err != nil {
 		return err
 	}
 	if err := m.YieldAddress(ctx); err != nil {

@@ -47,7 +47,7 @@ func (r *Removal) Steps(guard func(context.Context) error) (steps []plan.Step) {
 		}, fleet.Names(machines)...)...)
 	}
 	others, planes := removalOrder(slices.DeleteFunc(slices.Clone(r.Gone), func(m *fleet.Machine) bool {
-		return m.Left != "" && m.Host == nil // it has left, and cannot be cleaned now
+		return m.FormerClusterID != "" && m.Host == nil // it has left, and cannot be cleaned now
 	}))
 	if len(others) > 0 {
 		add("drained, deleted from the cluster, cleaned", others...)

@@ -45,7 +45,7 @@ func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 	}
 	r.AddLeft(left)
 	_ = fleet.Each(r.Gone, func(m *fleet.Machine) error { // each failure is kept in its machine
-		if fleet.OfOriginal(r.fleet, m.Left) {
+		if fleet.OfOriginal(r.fleet, m.FormerClusterID) {
 			m.Unreached = errOfOriginal
 		} else if m.Host == nil && m.Unreached == nil {
 			m.Unreached = m.Reach(ctx)
@@ -60,7 +60,7 @@ func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 // PlanGone adds the nodes in Gone to p, apart from those that have left and cannot be cleaned now.
 func (r *Removal) PlanGone(p *plan.Plan) {
 	for _, m := range r.Gone {
-		if m.Left == "" || m.Host != nil {
+		if m.FormerClusterID == "" || m.Host != nil {
 			p.Nodes = append(p.Nodes, plan.Node{
 				Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(),
 				Removed: true, Unreachable: m.Host == nil,
@@ -105,11 +105,11 @@ func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 }
 
 // AddLeft adds to Gone the machines that left the cluster and were not cleaned, unless they are declared again.
-func (r *Removal) AddLeft(left []statedir.Left) {
+func (r *Removal) AddLeft(left []statedir.RemovedNode) {
 	for _, n := range left {
 		if !cameBack(r.fleet, n) {
 			m := r.fleet.NewMachine(n.Node)
-			m.Left = n.Cluster
+			m.FormerClusterID = n.Cluster
 			r.Gone = append(r.Gone, m)
 		}
 	}
@@ -118,19 +118,19 @@ func (r *Removal) AddLeft(left []statedir.Left) {
 // judgeLeft decides about the machines that left the cluster and were not cleaned. Such a machine still has its
 // kubelet: if it was started since, it has joined again by itself, and its Node has to be removed once more.
 func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
-	if !slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.Left != "" }) {
+	if !slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID != "" }) {
 		return
 	}
 	registered := registered(ctx, r.fleet)
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool {
 		switch {
-		case m.Left == "" || m.Unreached == nil:
+		case m.FormerClusterID == "" || m.Unreached == nil:
 			return false
 		case fleet.IsForeign(m.Unreached):
 			p.Warnings = append(p.Warnings, m.Node.Name+": "+reused(m))
 			return true
-		case m.Left == r.fleet.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.fleet.Declares(m.Node.Name):
-			m.Left = ""
+		case m.FormerClusterID == r.fleet.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.fleet.Declares(m.Node.Name):
+			m.FormerClusterID = ""
 			return false
 		case r.forgets(m.Node.Name):
 			r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: forgotten})
@@ -165,7 +165,7 @@ func registered(ctx context.Context, f *fleet.Fleet) map[string]bool {
 }
 
 // cameBack reports whether the machine of n, which left the cluster, is declared again.
-func cameBack(f *fleet.Fleet, n statedir.Left) bool {
+func cameBack(f *fleet.Fleet, n statedir.RemovedNode) bool {
 	for _, m := range f.Machines {
 		if m.Node.Name == n.Name && m.Facts.Cluster == n.Cluster && m.Facts.Node == n.Name {
 			return true

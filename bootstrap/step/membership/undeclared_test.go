@@ -26,8 +26,8 @@ func gone(name string, how config.SSH) config.Node {
 }
 
 // out is the same as one that left the cluster before.
-func out(r *fleet.Fleet, name string, how config.SSH) statedir.Left {
-	return statedir.Left{Node: gone(name, how), Cluster: r.Certs.ClusterID()}
+func out(r *fleet.Fleet, name string, how config.SSH) statedir.RemovedNode {
+	return statedir.RemovedNode{Node: gone(name, how), Cluster: r.Certs.ClusterID()}
 }
 
 func kept(t *testing.T, r *fleet.Fleet) (nodes, left string) {
@@ -36,7 +36,7 @@ func kept(t *testing.T, r *fleet.Fleet) (nodes, left string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := r.Dir.Left()
+	l, err := r.Dir.RemovedNodes()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestLeftMachines(t *testing.T) {
 		!strings.Contains(p.Warnings[0], "bring it back and apply again") || !strings.Contains(p.Warnings[0], "slipway apply -f cluster.hcl --forget w-6") {
 		t.Errorf("%q", p.Warnings)
 	}
-	if err := r.Remember(journal.Wished(r.fleet.Cluster)); err != nil {
+	if err := r.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
 	if nodes, left := kept(t, r.fleet); nodes != "cp-1, lb-1, w-1, w-7" || left != "w-5, w-6" {
@@ -99,7 +99,7 @@ func TestForget(t *testing.T) {
 	if err := r.FindGone(t.Context(), p); err != nil || len(p.Warnings) > 0 {
 		t.Fatalf("%v, %q", err, p.Warnings)
 	}
-	if err := r.Remember(journal.Wished(r.fleet.Cluster)); err != nil {
+	if err := r.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
 	// Of w-4 the node is in the cluster yet; w-5 answers and will be cleaned.
@@ -115,7 +115,7 @@ func TestLeftAndDeclaredAgain(t *testing.T) {
 	_, down := fleettest.Reachable(t)
 	moved, other := out(r.fleet, "w-1", down), out(r.fleet, "w-8", down)
 	moved.Address, other.Address = netip.MustParseAddr("10.0.0.99"), r.fleet.Machines[2].Node.Address // its disk is new, and so is its name
-	for want, left := range map[string][]statedir.Left{"": {moved, other}, "w-2": {out(r.fleet, "w-2", down)}} {
+	for want, left := range map[string][]statedir.RemovedNode{"": {moved, other}, "w-2": {out(r.fleet, "w-2", down)}} {
 		if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, left...); err != nil {
 			t.Fatal(err)
 		}

@@ -139,7 +139,7 @@ func (g *gate) reachesPods(ctx context.Context, m *fleet.Machine, to kube.NodeNe
 	if len(nodes) != 2 {
 		return errors.New("one of them is not Ready")
 	}
-	ping := node.Ping{To: to.Pods.Addr().Next(), Size: max(min(nodes[0].MTU, nodes[1].MTU), config.LeastMTU)}
+	ping := node.PingRequest{To: to.Pods.Addr().Next(), Size: max(min(nodes[0].MTU, nodes[1].MTU), config.MinMTU)}
 	pong, err := m.Agent.Ping(ctx, ping)
 	switch {
 	case err != nil:

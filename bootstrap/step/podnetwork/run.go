@@ -63,7 +63,7 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 			steps = append(steps, gate.of(name, excused)...)
 			if m := gate.machines[name]; m != nil && (c.unfinished || c.from.proxy != c.to.proxy) {
 				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules", Test: func(ctx context.Context) error {
-					_, err := m.Agent.ForgetUntranslated(ctx, f.Cluster.Network.Services)
+					_, err := m.Agent.DeleteStaleConntrack(ctx, f.Cluster.Network.Services)
 					return err
 				}})
 			}
@@ -126,7 +126,7 @@ func hold(ctx context.Context, in *components.Input, client *kube.Client, excuse
 func troubledFirst(ctx context.Context, client *kube.Client, nodes []kube.NodeNetwork, daemons []string) []string {
 	var first, rest []string
 	for _, n := range nodes {
-		troubled, err := client.SystemRunsOn(ctx, n.Name)
+		troubled, err := client.CheckSystemPodsOn(ctx, n.Name)
 		if err != nil && slices.ContainsFunc(daemons, func(d string) bool { return slices.Contains(troubled, d) }) {
 			first = append(first, n.Name)
 		} else {

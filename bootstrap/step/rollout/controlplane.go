@@ -18,7 +18,7 @@ import (
 
 // RollControlPlane takes one control plane that serves to its new State, or back to what it was.
 func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if !install.Disruptive(m.Changes) {
+	if !install.NeedsRollout(m.Changes) {
 		if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
 			return err
 		}
@@ -81,7 +81,7 @@ func kubeletCatchesUp(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sin
 		if err != nil {
 			return err
 		}
-		return client.KnowsStaticPods(ctx, m.Node.Name)
+		return client.CheckStaticPodsRunning(ctx, m.Node.Name)
 	}})
 	if err != nil {
 		sink.Emit(event.Event{Kind: event.Warning, Message: "its static pods may take two minutes longer: " + err.Error()})
@@ -90,7 +90,7 @@ func kubeletCatchesUp(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sin
 
 // rollBalancer changes a machine that is nothing but a balancer. Another has the address meanwhile.
 func (r *Rollout) rollBalancer(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if !install.Disruptive(m.Changes) {
+	if !install.NeedsRollout(m.Changes) {
 		return m.Agent.Converge(ctx, m.State, sink)
 	}
 	if err := r.yield(ctx, m, fleet.YieldFor); err != nil {
@@ -113,7 +113,7 @@ func (r *Rollout) dispensable(ctx context.Context, m *fleet.Machine, sink event.
 	if len(others) < need || !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) {
 		return nil
 	}
-	ctx, cancel := r.Fleet.Within(ctx)
+	ctx, cancel := r.Fleet.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "etcd can do without this member", Node: m.Node.Name, Test: func(ctx context.Context) error {
 		failures := make([]error, len(others))
@@ -132,7 +132,7 @@ func (r *Rollout) dispensable(ctx context.Context, m *fleet.Machine, sink event.
 
 // restartsEtcd: its own manifest, and the kubelet's runtime.
 func restartsEtcd(id node.ResourceID) bool {
-	return id == node.KindFile.ID(fleet.EtcdManifest) || id == install.ContainerdUnit
+	return id == node.KindFile.ID(fleet.EtcdManifest) || id == node.ContainerdUnitID
 }
 
 // holdsAddress is what serves the shared address. Connections do not survive its move, so that it stays where only API servers restart: the
@@ -165,5 +165,5 @@ func (r *Rollout) yield(ctx context.Context, m *fleet.Machine, long time.Duratio
 		!slices.ContainsFunc(holders, func(n config.Node) bool { return n.Name == m.Node.Name }) {
 		return nil
 	}
-	return m.Agent.Yield(ctx, node.Yield{File: components.YieldFile, Address: r.Fleet.Cluster.Endpoint.Addr(), For: long})
+	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile, Address: r.Fleet.Cluster.Endpoint.Addr(), For: long})
 }

@@ -20,7 +20,7 @@ func (r *Rollout) Finish(ctx context.Context) error {
 		return nil
 	}
 	r.Change.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := r.Fleet.Dir.Put(journal.AppliedFile, journal.Wished(r.Fleet.Cluster)); err != nil {
+	if err := r.Fleet.Dir.Put(journal.AppliedFile, journal.AppliedFrom(r.Fleet.Cluster)); err != nil {
 		return err
 	}
 	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
@@ -28,7 +28,7 @@ func (r *Rollout) Finish(ctx context.Context) error {
 
 // Applied is what the cluster was made with, as long as a change of version is not finished.
 func (r *Rollout) Applied() journal.Applied {
-	w := journal.Wished(r.Fleet.Cluster)
+	w := journal.AppliedFrom(r.Fleet.Cluster)
 	switch {
 	case r.Change == nil:
 	case r.Change.Back:

@@ -12,14 +12,14 @@ import (
 // newGate returns the gate that m must pass after its change. A gate usually excuses what is broken before the change.
 // It does not if an interrupted upgrade has restarted everything on m already: the new version may be the cause.
 // A rollback and other changes keep the excuse, because they may be the repair of a broken cluster.
-func newGate(ctx context.Context, r *Rollout, m *fleet.Machine, sink event.Sink) (*install.Gate, error) {
-	if r.Change != nil && !r.Back() && node.IsUnfinished(m.Changes) && !install.Disturbing(m.Changes) {
-		return install.StrictGate(r.Fleet, m), nil
+func newGate(ctx context.Context, r *Rollout, m *fleet.Machine, sink event.Sink) (*install.HealthGate, error) {
+	if r.Change != nil && !r.Back() && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes) {
+		return install.NewStrictHealthGate(r.Fleet, m), nil
 	}
-	return install.Before(ctx, r.Fleet, m, sink)
+	return install.NewHealthGate(ctx, r.Fleet, m, sink)
 }
 
 // pass waits until m has passed its gate.
-func (r *Rollout) pass(ctx context.Context, gate *install.Gate, m *fleet.Machine, sink event.Sink) error {
+func (r *Rollout) pass(ctx context.Context, gate *install.HealthGate, m *fleet.Machine, sink event.Sink) error {
 	return gate.Pass(ctx, install.GateTimeout(r.Fleet), r.Change == nil && install.RestartsKubelet(m.Changes), sink)
 }

@@ -141,7 +141,7 @@ func drainable(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[st
 	for _, n := range f.Cluster.Workers() {
 		workers[n.Name] = true
 	}
-	if f.Here == "" || f.KubeletAPI != nil {
+	if f.LocalNode == "" || f.KubeletAPI != nil {
 		return workers, nil
 	}
 	nodes, err := client.NodeNames(ctx)
@@ -158,11 +158,11 @@ func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func
 		if err != nil {
 			return err
 		}
-		usage, err := client.Usage(ctx, r.Change.To)
+		usage, err := client.FetchMetrics(ctx, r.Change.To)
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}
-		for _, api := range usage.Removed {
+		for _, api := range usage.RemovedAPIs {
 			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more", "find the client in the audit log (k8s.io/deprecated) and update it; the count begins anew when the API server restarts")
 		}
 	}

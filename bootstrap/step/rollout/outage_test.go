@@ -9,7 +9,6 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
-	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -19,9 +18,9 @@ func stopped(t *testing.T) *Rollout {
 	t.Helper()
 	r := &Rollout{Fleet: fleettest.New(t)}
 	for _, m := range r.Fleet.Machines {
-		m.Facts.Cluster, m.Changes = r.Fleet.Certs.ClusterID(), []node.Change{{ID: install.KubeletUnit, Action: node.Restart}}
+		m.Facts.Cluster, m.Changes = r.Fleet.Certs.ClusterID(), []node.Change{{ID: node.KubeletUnitID, Action: node.Restart}}
 	}
-	r.Fleet.Machines[0].Facts.EtcdData = node.EtcdDataHere
+	r.Fleet.Machines[0].Facts.EtcdData = node.EtcdDataPresent
 	return r
 }
 

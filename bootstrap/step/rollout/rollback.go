@@ -20,11 +20,11 @@ func (r *Rollout) guardTakeBack(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			if client.Ready(ctx) != nil {
+			if client.CheckReady(ctx) != nil {
 				continue // what it wrote, another can tell of
 			}
 			answered = true
-			unknown, err := client.StoredBeyond(ctx, r.Change.Forms)
+			unknown, err := client.ResourcesUnreadableBy(ctx, r.Change.Forms)
 			if err != nil {
 				return fleet.NodeError(m.Node.Name, err)
 			}

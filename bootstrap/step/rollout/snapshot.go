@@ -38,7 +38,7 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if r.Change.Forms, err = client.Forms(ctx); err != nil {
+		if r.Change.Forms, err = client.StorageFormats(ctx); err != nil {
 			return err
 		}
 		dir := filepath.Join(r.Fleet.Dir.Path(), "snapshots")

@@ -49,7 +49,7 @@ func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.M
 	if r.Change != nil {
 		does = "drained, changed, Ready again, uncordoned"
 	}
-	for batch := range slices.Chunk(busy, r.Fleet.Cluster.Upgrade.Batch(len(r.Fleet.Cluster.Workers()))) {
+	for batch := range slices.Chunk(busy, r.Fleet.Cluster.Upgrade.BatchSize(len(r.Fleet.Cluster.Workers()))) {
 		steps = append(steps, step.New("workers", does, func(ctx context.Context) error {
 			return r.rollBatch(ctx, batch, batch[0] == busy[0])
 		}, fleet.Names(batch)...)...)

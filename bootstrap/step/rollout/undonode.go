@@ -74,5 +74,5 @@ func putBack(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.S
 	if back == nil && m.Node.Role == config.ControlPlane {
 		back = install.WaitWhole(ctx, f, m, sink)
 	}
-	return &RolloutError{m.Node.Name, why, back, f.Here != ""}
+	return &RolloutError{m.Node.Name, why, back, f.LocalNode != ""}
 }

@@ -49,7 +49,7 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 	if err != nil {
 		return err
 	}
-	if r.Change != nil && install.Disturbing(m.Changes) {
+	if r.Change != nil && install.RestartsWorkloads(m.Changes) {
 		if err := client.Cordon(ctx, m.Node.Name); err != nil {
 			return err
 		}

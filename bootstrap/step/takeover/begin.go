@@ -47,11 +47,11 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return err
 	}
 	if !found || !kept.Unfinished {
-		was, err := client.Foreign(ctx, slices.Concat(objects, in.Retired()))
+		was, err := client.ListForeign(ctx, slices.Concat(objects, in.RetiredObjects()))
 		if err != nil {
 			return err
 		}
-		gone, err := kubeadm.Leftovers(ctx, client, f.Cluster.Network)
+		gone, err := kubeadm.FindLeftovers(ctx, client, f.Cluster.Network)
 		if err != nil {
 			return err
 		}

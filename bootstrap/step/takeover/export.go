@@ -17,7 +17,7 @@ import (
 // Export writes the cluster file of a kubeadm cluster, for slipway plan --take-over. What Slipway would do differently stands in it as
 // comments. If Slipway cannot take over the cluster, the error lists all reasons.
 func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
-	client, err := kube.ConnectAs(kubeconfig)
+	client, err := kube.ConnectWithKubeconfig(kubeconfig)
 	if err != nil {
 		return nil, err
 	}
@@ -25,7 +25,7 @@ func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	ours, err := client.MadeNodes(ctx)
+	ours, err := client.ManagedNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
 	case found == nil:
 		return nil, fmt.Errorf("this cluster was made neither by Slipway nor by kubeadm: it has no ConfigMap kube-system/%s", kubeadm.ConfigName)
 	}
-	c, findings := found.Spec()
+	c, findings := found.Convert()
 	if err := kubeadm.Refused(findings); err != nil {
 		return nil, err
 	}

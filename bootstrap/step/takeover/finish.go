@@ -63,8 +63,8 @@ func finish(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 func encryptSecrets(ctx context.Context, f *fleet.Fleet, entries map[string]components.EtcdEntry) error {
 	planes := f.ControlPlanes()
 	err := fleet.Each(planes, func(m *fleet.Machine) (err error) {
-		m.Taken = false
-		m.Facts, err = m.Agent.Facts(ctx, preflight.Asks(f.Cluster, m.Node))
+		m.FromKubeadm = false
+		m.Facts, err = m.Agent.GatherFacts(ctx, preflight.FactsRequest(f.Cluster, m.Node))
 		return err
 	})
 	if err != nil {

@@ -22,7 +22,7 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 	var workers, planes []plan.Step
 	var balancers []*fleet.Machine
 	one := func(m *fleet.Machine, converge func(context.Context, *fleet.Fleet, *fleet.Machine, event.Sink) error) []plan.Step {
-		return step.OnMachines(f, "machines", "taken over; "+install.Disturbs(m.Changes), []*fleet.Machine{m},
+		return step.OnMachines(f, "machines", "taken over; "+install.DescribeRestarts(m.Changes), []*fleet.Machine{m},
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error { return converge(ctx, f, m, sink) })
 	}
 	for _, m := range machines {
@@ -51,14 +51,14 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 // convergeWorker takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop while the
 // kubelet still probes them, and their Services would have no endpoints until it is back.
 func convergeWorker(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
-	gate, err := install.Before(ctx, f, m, sink)
+	gate, err := install.NewHealthGate(ctx, f, m, sink)
 	if err != nil {
 		return err
 	}
 	if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
 		return err
 	}
-	return gate.Pass(ctx, f.Patience(), true, sink)
+	return gate.Pass(ctx, f.WaitTimeout(), true, sink)
 }
 
 // convergeControlPlane takes over m, and waits until it is ready. The static pods change first, under the kubelet that
@@ -68,7 +68,7 @@ func convergeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine,
 		if err := m.Agent.Converge(ctx, state, sink); err != nil {
 			return err
 		}
-		if err := install.WaitControlPlane(ctx, m, f.Patience(), sink); err != nil {
+		if err := install.WaitControlPlane(ctx, m, f.WaitTimeout(), sink); err != nil {
 			return err
 		}
 	}

@@ -21,14 +21,14 @@ func adoptObjects(ctx context.Context, f *fleet.Fleet, in *components.Input) err
 		if err != nil {
 			return err
 		}
-		if err := client.Claim(ctx, objects); err != nil {
+		if err := client.TakeOwnership(ctx, objects); err != nil {
 			return err
 		}
-		gone, err := kubeadm.Leftovers(ctx, client, f.Cluster.Network)
+		gone, err := kubeadm.FindLeftovers(ctx, client, f.Cluster.Network)
 		if err != nil {
 			return err
 		}
-		ctx, cancel := f.Within(ctx)
+		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		var conditions []wait.Condition
 		for _, g := range gone {

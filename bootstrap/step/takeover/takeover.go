@@ -28,14 +28,14 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 		return false, err
 	}
 	asked = asked || kept.Unfinished
-	ca := bytes.TrimSpace(f.Certs.CA(pki.Kubernetes).Cert)
+	ca := bytes.TrimSpace(f.Certs.CA(pki.KubernetesCA).Cert)
 	const caPath, kubeletPath = layout.PKI + "/ca.crt", layout.KubeletConf
 	err = fleet.Each(f.Machines, func(m *fleet.Machine) error {
 		if m.Facts.Cluster != "" || m.Node.Role == config.LoadBalancer || len(m.Facts.Leftovers) == 0 && !asked {
 			return nil // a bare machine needs no further check
 		}
 		files, err := fleet.Fetch(ctx, m, []string{caPath, kubeletPath})
-		m.Taken = err == nil && bytes.Equal(bytes.TrimSpace(files[caPath]), ca) && len(files[kubeletPath]) > 0
+		m.FromKubeadm = err == nil && bytes.Equal(bytes.TrimSpace(files[caPath]), ca) && len(files[kubeletPath]) > 0
 		return err
 	})
 	if err != nil {
@@ -49,7 +49,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	}
 	var out []config.Objection
 	for _, m := range f.Machines {
-		if m.Node.Role == config.ControlPlane && !m.Taken && m.Facts.Cluster != f.Certs.ClusterID() {
+		if m.Node.Role == config.ControlPlane && !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
 			out = append(out, journal.Objection(m.Node, "No control plane of the cluster", "%s (%s) is not a control plane of the cluster that is to be taken over. Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
 		}
 	}
@@ -78,7 +78,7 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if found == nil {
 		return fmt.Errorf("the cluster on these machines was not made by kubeadm: it has no ConfigMap kube-system/%s; only kubeadm's clusters can be taken over", kubeadm.ConfigName)
 	}
-	live, findings := found.Spec()
+	live, findings := found.Convert()
 	if err := f.Cluster.Refuse(guardLive(f, live)...); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		p.Warnings = append(p.Warnings, finding.What)
 	}
 	for _, m := range f.Machines {
-		if m.Taken {
+		if m.FromKubeadm {
 			if err := guardMachine(ctx, m, f.Cluster, p); err != nil {
 				return fleet.NodeError(m.Node.Name, err)
 			}
@@ -104,13 +104,13 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		}
 	}
 	p.Warnings = append(p.Warnings, fmt.Sprintf("kubeadm's files on each machine are copied to %s before the first is replaced; its objects that are replaced are kept in %s",
-		node.KeptDir(f.Certs.ClusterID()), f.Cluster.StateDir))
+		node.KubeadmBackupDir(f.Certs.ClusterID()), f.Cluster.StateDir))
 	return nil
 }
 
 // guardLive refuses a cluster file that differs from the running cluster.
 func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
-	out = journal.GuardApplied(f, journal.Wished(live))
+	out = journal.GuardApplied(f, journal.AppliedFrom(live))
 	at := f.Cluster.Places
 	if now, was := f.Cluster.Kubernetes, live.Kubernetes; !kubeversion.SameMinor(now, was) || kubeversion.Older(now, was) {
 		out = append(out, config.Objection{At: at.Kubernetes, Summary: "Changed version",
@@ -159,7 +159,7 @@ func ReplacedObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if err != nil {
 		return nil //nolint:nilerr // after an interruption it may be restarting: the plan says so already
 	}
-	gone, err := kubeadm.Leftovers(ctx, client, f.Cluster.Network)
+	gone, err := kubeadm.FindLeftovers(ctx, client, f.Cluster.Network)
 	for _, g := range gone {
 		p.Objects = append(p.Objects, plan.Object{ID: g.ID(), Action: node.Delete})
 	}
@@ -169,7 +169,7 @@ func ReplacedObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 // takenNames lists the machines that are being taken over.
 func takenNames(f *fleet.Fleet) (names []string) {
 	for _, m := range f.Machines {
-		if m.Taken {
+		if m.FromKubeadm {
 			names = append(names, m.Node.Name)
 		}
 	}

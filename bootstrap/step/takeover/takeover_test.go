@@ -32,7 +32,7 @@ func onKubeadm(t *testing.T) *fleet.Fleet {
 	for _, m := range r.Machines {
 		h := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 		m.Host = h
-		h.Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.Kubernetes).Cert), "/etc/kubernetes/kubelet.conf": "x"})
+		h.Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.KubernetesCA).Cert), "/etc/kubernetes/kubelet.conf": "x"})
 		if m.Node.Role != config.ControlPlane {
 			continue
 		}
@@ -68,19 +68,19 @@ func TestFindTaken(t *testing.T) {
 	if takingOver, err := Find(ctx, r, false); !errors.Is(err, fleet.ErrTakeOver) || takingOver { // as after a plan that was never applied
 		t.Fatalf("without being asked for: %v", err)
 	}
-	if takingOver, err := Find(ctx, r, true); err != nil || !takingOver || !r.Machines[0].Taken || !r.Machines[1].Taken || r.Bare() || !Starting(r) {
+	if takingOver, err := Find(ctx, r, true); err != nil || !takingOver || !r.Machines[0].FromKubeadm || !r.Machines[1].FromKubeadm || r.Bare() || !Starting(r) {
 		t.Fatalf("%v, %t", err, takingOver)
 	}
 	// The worker is another cluster's: it is not taken, and so preflight refuses what lies there.
-	r.Machines[1].Taken = false
+	r.Machines[1].FromKubeadm = false
 	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
-	if _, err := Find(ctx, r, true); err != nil || r.Machines[1].Taken {
+	if _, err := Find(ctx, r, true); err != nil || r.Machines[1].FromKubeadm {
 		t.Fatalf("another cluster's worker: %v", err)
 	}
 	// A control plane that is none of the cluster's.
-	r.Machines[0].Taken = false
+	r.Machines[0].FromKubeadm = false
 	r.Machines[0].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
-	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.Kubernetes).Cert)})
+	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.KubernetesCA).Cert)})
 	if _, err := Find(ctx, r, true); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {
 		t.Fatalf("another cluster's control plane: %v", err)
 	}
@@ -89,7 +89,7 @@ func TestFindTaken(t *testing.T) {
 	if err := r.Dir.Put(journal.TakeOverFile, journal.TakeOver{Unfinished: true}); err != nil {
 		t.Fatal(err)
 	}
-	if takingOver, err := Find(ctx, r, false); err != nil || !takingOver || !r.Machines[0].Taken {
+	if takingOver, err := Find(ctx, r, false); err != nil || !takingOver || !r.Machines[0].FromKubeadm {
 		t.Fatalf("begun: %v", err)
 	}
 }
@@ -160,16 +160,16 @@ func TestGuardMachine(t *testing.T) {
 
 func TestUnsealed(t *testing.T) {
 	r := onKubeadm(t)
-	r.Machines[0].Taken = true
-	if desired.Input(r, nil).Unsealed {
+	r.Machines[0].FromKubeadm = true
+	if desired.Input(r, nil).WritesPlaintext {
 		t.Error("the only API server is the one that seals")
 	}
 	r.Machines = append(r.Machines, r.NewMachine(fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12")))
-	if !desired.Input(r, nil).Unsealed {
+	if !desired.Input(r, nil).WritesPlaintext {
 		t.Error("cp-2 could not read what cp-1 seals")
 	}
-	r.Machines[0].Taken = false
-	if desired.Input(r, nil).Unsealed {
+	r.Machines[0].FromKubeadm = false
+	if desired.Input(r, nil).WritesPlaintext {
 		t.Error("both know the key")
 	}
 }

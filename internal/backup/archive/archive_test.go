@@ -106,10 +106,10 @@ func TestWhatGoesInComesOut(t *testing.T) {
 		t.Errorf("mode %v, %v", info.Mode(), err)
 	}
 	a := open(t, path)
-	if !bytes.Equal(a.Spec(), c.Spec) {
-		t.Errorf("spec: %s", a.Spec())
+	if !bytes.Equal(a.ClusterFile(), c.Spec) {
+		t.Errorf("spec: %s", a.ClusterFile())
 	}
-	secrets, err := a.Secrets(key)
+	secrets, err := a.DecryptKeys(key)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -186,7 +186,7 @@ func TestWrongKey(t *testing.T) {
 	stranger, _ := identity(t)
 	a := open(t, write(t, contents(t, recipient)))
 	for _, identities := range [][]Identity{nil, {stranger}, {stranger, stranger}} {
-		_, err := a.Secrets(identities...)
+		_, err := a.DecryptKeys(identities...)
 		tried := fmt.Sprintf("none of the %d identities", len(identities))
 		if len(identities) == 1 {
 			tried = "the identity that was given"

@@ -117,7 +117,7 @@ func FuzzOpen(f *testing.F) {
 			return
 		}
 		// What opens must be told of truly, or not at all.
-		if secrets, err := a.Secrets(key); err == nil && len(secrets) == 0 {
+		if secrets, err := a.DecryptKeys(key); err == nil && len(secrets) == 0 {
 			t.Error("no keys, and no error")
 		}
 		var snapshot bytes.Buffer

@@ -48,9 +48,9 @@ func seal(s sealed, recipients []Recipient) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// Secrets decrypts the cluster's key files and returns them by their path on a control plane, as pki.Rebuild takes
+// DecryptKeys decrypts the cluster's key files and returns them by their path on a control plane, as pki.Rebuild takes
 // them. It returns an input error if no identity matches a recipient.
-func (a *Archive) Secrets(identities ...Identity) (map[string][]byte, error) {
+func (a *Archive) DecryptKeys(identities ...Identity) (map[string][]byte, error) {
 	wrong := wrongKeyError(a.path, a.manifest.Recipients, len(identities))
 	if len(identities) == 0 {
 		return nil, wrong

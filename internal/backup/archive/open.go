@@ -65,8 +65,8 @@ func (a *Archive) Close() error { return a.close() }
 // Manifest returns the archive's manifest.
 func (a *Archive) Manifest() Manifest { return a.manifest }
 
-// Spec returns a copy of the cluster file in the archive, in HCL.
-func (a *Archive) Spec() []byte { return bytes.Clone(a.spec) }
+// ClusterFile returns a copy of the cluster file in the archive, in HCL.
+func (a *Archive) ClusterFile() []byte { return bytes.Clone(a.spec) }
 
 // Sum returns the SHA-256 checksum of the file without its trailer, in hex.
 func (a *Archive) Sum() string { return a.sum }

@@ -51,7 +51,7 @@ func TestKeysOfEachKind(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, err := open(t, write(t, contents(t, recipients...))).Secrets(identities...); err != nil {
+			if _, err := open(t, write(t, contents(t, recipients...))).DecryptKeys(identities...); err != nil {
 				t.Error(err)
 			}
 		})

@@ -134,11 +134,11 @@ func TestUnsigned(t *testing.T) {
 	if m, _, err := glance(bytesOf(t, path)); err != nil || m.SignedBy() != "" || a.Manifest().SignedBy() != "" {
 		t.Errorf("%+v, %v", m, err)
 	}
-	if secrets, err := a.Secrets(keys...); err != nil || len(secrets) != 2 {
+	if secrets, err := a.DecryptKeys(keys...); err != nil || len(secrets) != 2 {
 		t.Errorf("%d, %v", len(secrets), err)
 	}
 	a.spec = append(a.spec, '\n')
-	if _, err := a.Secrets(keys...); err == nil || !strings.Contains(err.Error(), "another archive") {
+	if _, err := a.DecryptKeys(keys...); err == nil || !strings.Contains(err.Error(), "another archive") {
 		t.Errorf("got %v", err)
 	}
 	if _, err := forged(t, path, func(body []byte) []byte { return bytes.Replace(body, []byte(`"format": 1`), []byte(`"format": 2`), 1) }); err == nil {

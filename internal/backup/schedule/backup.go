@@ -16,7 +16,7 @@ import (
 )
 
 // takeAndStore creates an archive and writes it to every store, even if some stores fail.
-func (m *Maker) takeAndStore(ctx context.Context, t *Turn, h History) (err error) {
+func (m *Runner) takeAndStore(ctx context.Context, t *Run, h History) (err error) {
 	recipients, err := m.Settings.recipients()
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func (m *Maker) takeAndStore(ctx context.Context, t *Turn, h History) (err error
 		return err
 	}
 	path := dir.Path(t.Archive)
-	made, err := Take(ctx, Source{
+	made, err := CreateArchive(ctx, Source{
 		Node: m.Settings.Node, Member: m.Member, Cluster: m.Settings.Cluster, Kubernetes: m.Kubernetes, Slipway: m.Slipway,
 		Spec: []byte(m.Settings.Spec), Files: m.Files, Recipients: recipients,
 	}, path)
@@ -63,24 +63,24 @@ func (m *Maker) takeAndStore(ctx context.Context, t *Turn, h History) (err error
 
 // retain prunes old archives in s. It notes failures in t without failing the run: the next control plane would only
 // make another archive.
-func (m *Maker) retain(ctx context.Context, s store.Store, t *Turn, h History) {
+func (m *Runner) retain(ctx context.Context, s store.Store, t *Run, h History) {
 	owner, err := m.owner(ctx)
 	if err != nil {
-		t.Kept = append(t.Kept, fmt.Sprintf("%s: no archive is deleted, since it is not known which are this cluster's own: %v", s.Path(""), err))
+		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: no archive is deleted, since it is not known which are this cluster's own: %v", s.Path(""), err))
 		return
 	}
-	deleted, withheld, err := Retain(ctx, s, h.Retention(owner, t.Archive, m.Settings.Retain, m.Settings.Verify != ""))
+	deleted, withheld, err := Prune(ctx, s, h.Retention(owner, t.Archive, m.Settings.Retain, m.Settings.Verify != ""))
 	t.Deleted = append(t.Deleted, deleted...)
 	if withheld != "" {
-		t.Kept = append(t.Kept, withheld)
+		t.NotPruned = append(t.NotPruned, withheld)
 	}
 	if err != nil {
-		t.Kept = append(t.Kept, fmt.Sprintf("%s: not all archives that were to go are deleted: %v", s.Path(""), err))
+		t.NotPruned = append(t.NotPruned, fmt.Sprintf("%s: not all archives that were to go are deleted: %v", s.Path(""), err))
 	}
 }
 
 // name sets t.Archive. Names have a resolution of one second, so it waits if the previous run used the same name.
-func (m *Maker) name(ctx context.Context, t *Turn, h History) error {
+func (m *Runner) name(ctx context.Context, t *Run, h History) error {
 	own, err := readHistoryFile(m.History) // what the cluster remembers may have been lost
 	if err != nil {
 		return err
@@ -90,7 +90,7 @@ func (m *Maker) name(ctx context.Context, t *Turn, h History) error {
 		return err
 	}
 	for {
-		t.Archive = FileName(m.Settings.Cluster.Name, t.Began, hex(status.ClusterID))
+		t.Archive = ArchiveName(m.Settings.Cluster.Name, t.Began, hex(status.ClusterID))
 		if !h.named(t.Archive) && !own.named(t.Archive) {
 			return nil
 		}
@@ -105,17 +105,17 @@ func (m *Maker) name(ctx context.Context, t *Turn, h History) error {
 }
 
 // keep writes the archive at path to s. For a directory, it checks the free space first.
-func (m *Maker) keep(ctx context.Context, s store.Store, t *Turn, path string) error {
+func (m *Runner) keep(ctx context.Context, s store.Store, t *Run, path string) error {
 	if store.IsLocal(s) {
 		if err := m.room(s.Path(""), "the archive", t.Bytes); err != nil {
 			return err
 		}
 	}
-	return store.Keep(ctx, s, t.Archive, path)
+	return store.PutVerified(ctx, s, t.Archive, path)
 }
 
 // scratch creates a temporary directory, and deletes those that killed runs have left.
-func (m *Maker) scratch() (*scratch.Dir, error) {
+func (m *Runner) scratch() (*scratch.Dir, error) {
 	if err := durable.MkdirAll(m.folder(), 0o700); err != nil {
 		return nil, err
 	}
@@ -123,21 +123,21 @@ func (m *Maker) scratch() (*scratch.Dir, error) {
 }
 
 // owner returns the [Owner] for this machine's cluster.
-func (m *Maker) owner(ctx context.Context) (Owner, error) {
-	certs, err := pki.Trusted(m.Files[layout.PKI+"/ca.crt"])
+func (m *Runner) owner(ctx context.Context) (Owner, error) {
+	certs, err := pki.FromCACertificate(m.Files[layout.PKI+"/ca.crt"])
 	if err != nil {
 		return Owner{}, err
 	}
 	if err := certs.SetClusterID(m.Settings.Cluster.ID); err != nil {
 		return Owner{}, err
 	}
-	return OwnerOf(ctx, m.Member, certs)
+	return ReadOwner(ctx, m.Member, certs)
 }
 
-func (m *Maker) folder() string { return filepath.Dir(m.History) }
+func (m *Runner) folder() string { return filepath.Dir(m.History) }
 
 // roomToTake checks that there is space for the snapshot and for one copy of it.
-func (m *Maker) roomToTake(ctx context.Context) error {
+func (m *Runner) roomToTake(ctx context.Context) error {
 	status, err := m.Member.Status(ctx)
 	if err != nil {
 		return err
@@ -146,6 +146,6 @@ func (m *Maker) roomToTake(ctx context.Context) error {
 }
 
 // room checks that the file system of path has the given bytes free, plus a reserve. path need not exist.
-func (m *Maker) room(path, what string, bytes int64) error {
-	return scratch.Room(path, what, bytes, m.Free)
+func (m *Runner) room(path, what string, bytes int64) error {
+	return scratch.CheckFreeSpace(path, what, bytes, m.Free)
 }

@@ -12,10 +12,10 @@ import (
 )
 
 // having is a machine with so many MB free, of which it is asked once the path is there.
-func having(t *testing.T, mb int64) *Maker {
+func having(t *testing.T, mb int64) *Runner {
 	t.Helper()
 	dir := t.TempDir()
-	return &Maker{
+	return &Runner{
 		Settings: Settings{Node: "cp-1", Cluster: archive.Cluster{Name: "prod", ID: "ours"}, Directory: filepath.Join(dir, "not", "yet")},
 		History:  filepath.Join(dir, "last.json"),
 		Free: func(path string) (int64, error) {
@@ -44,7 +44,7 @@ func TestRoom(t *testing.T) {
 	if err := m.room(m.Settings.Directory, "the archive", 1); err == nil {
 		t.Error("where it is not known it is taken for enough")
 	}
-	if free, err := scratch.Free(t.TempDir()); err != nil || free <= 0 {
+	if free, err := scratch.FreeBytes(t.TempDir()); err != nil || free <= 0 {
 		t.Errorf("%d bytes free here, %v", free, err)
 	}
 }
@@ -54,8 +54,8 @@ func TestNoRoomIsFoundOutBefore(t *testing.T) {
 	m := having(t, 100)
 	m.Settings.Directory = filepath.Dir(m.History)
 	put(t, filepath.Join(m.Settings.Directory, "a.slipway"), "ours", 1)
-	turn := &Turn{Archive: "b.slipway", Bytes: 10 << 20}
-	if err := m.check(t.Context(), turn, History{}, ours()); err == nil || !strings.Contains(err.Error(), "no room for a proof") || turn.Against {
+	turn := &Run{Archive: "b.slipway", Bytes: 10 << 20}
+	if err := m.check(t.Context(), turn, History{}, ours()); err == nil || !strings.Contains(err.Error(), "no room for a proof") || turn.BadArchive {
 		t.Errorf("%+v, %v", turn, err)
 	}
 	path := filepath.Join(t.TempDir(), "b.slipway")

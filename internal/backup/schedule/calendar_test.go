@@ -27,12 +27,12 @@ func TestDue(t *testing.T) {
 			// What was begun in the very second of its time was of that time.
 			{"2020-01-01 12:00:00 UTC", time.Date(2020, 1, 1, 12, 0, 0, 3e8, time.UTC), false},
 		} {
-			if got, err := Due(t.Context(), c.schedule, c.since); err != nil || got != c.want {
+			if got, err := IsDue(t.Context(), c.schedule, c.since); err != nil || got != c.want {
 				t.Errorf("%s: %q since %s: %t, %v", zone, c.schedule, c.since, got, err)
 			}
 		}
 	}
-	if _, err := Due(t.Context(), "whenever", now); err == nil {
+	if _, err := IsDue(t.Context(), "whenever", now); err == nil {
 		t.Error("no schedule was taken for one")
 	}
 }

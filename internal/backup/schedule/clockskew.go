@@ -18,10 +18,10 @@ func later(a, b, now time.Time) bool {
 	return a.After(b)
 }
 
-// Ahead reports whether the run started more than [MaxClockSkew] after now. It returns false for a nil t.
-func (t *Turn) Ahead(now time.Time) bool { return t != nil && inFuture(t.Began, now) }
+// InFuture reports whether the run started more than [MaxClockSkew] after now. It returns false for a nil t.
+func (t *Run) InFuture(now time.Time) bool { return t != nil && inFuture(t.Began, now) }
 
 // newer reports whether t started after other. It returns true if other is nil.
-func (t *Turn) newer(other *Turn, now time.Time) bool {
+func (t *Run) newer(other *Run, now time.Time) bool {
 	return other == nil || later(t.Began, other.Began, now)
 }

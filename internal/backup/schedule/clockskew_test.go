@@ -21,11 +21,11 @@ func weeksAhead() int {
 // TestOneClockAheadStopsNothing: a turn that is dated in the future does not count as the last one.
 func TestOneClockAheadStopsNothing(t *testing.T) {
 	now, asked := time.Now(), false
-	m := &Maker{Due: func(context.Context, string, time.Time) (bool, error) {
+	m := &Runner{Due: func(context.Context, string, time.Time) (bool, error) {
 		asked = true
 		return false, nil
 	}}
-	due := func(before *Turn) bool {
+	due := func(before *Run) bool {
 		t.Helper()
 		got, err := m.due(t.Context(), "hourly", before)
 		if err != nil {
@@ -33,14 +33,14 @@ func TestOneClockAheadStopsNothing(t *testing.T) {
 		}
 		return got
 	}
-	if !due(nil) || !due(&Turn{Began: now.Add(21 * 24 * time.Hour)}) || asked {
+	if !due(nil) || !due(&Run{Began: now.Add(21 * 24 * time.Hour)}) || asked {
 		t.Error("without a turn before, or with one in the future, it is not due")
 	}
-	if due(&Turn{Began: now.Add(-time.Minute)}) || due(&Turn{Began: now.Add(time.Minute)}) || !asked {
+	if due(&Run{Began: now.Add(-time.Minute)}) || due(&Run{Began: now.Add(time.Minute)}) || !asked {
 		t.Error("the schedule is not asked, or clocks that are nearly right are not let be")
 	}
 	m.Due = func(context.Context, string, time.Time) (bool, error) { return false, errors.New("no such schedule") }
-	if _, err := m.due(t.Context(), "x", &Turn{Began: now}); err == nil {
+	if _, err := m.due(t.Context(), "x", &Run{Began: now}); err == nil {
 		t.Error("the schedule's error is lost")
 	}
 }
@@ -48,15 +48,15 @@ func TestOneClockAheadStopsNothing(t *testing.T) {
 // TestMergeBelievesNoFuture: what is dated so gives way to what is not, and never the other way round.
 func TestMergeBelievesNoFuture(t *testing.T) {
 	now := time.Now()
-	far, farther := &Turn{Began: now.Add(500 * time.Hour)}, &Turn{Began: now.Add(501 * time.Hour)}
-	old, young := &Turn{Began: now.Add(-2 * time.Hour)}, &Turn{Began: now}
-	for _, c := range []struct{ had, comes, want *Turn }{
+	far, farther := &Run{Began: now.Add(500 * time.Hour)}, &Run{Began: now.Add(501 * time.Hour)}
+	old, young := &Run{Began: now.Add(-2 * time.Hour)}, &Run{Began: now}
+	for _, c := range []struct{ had, comes, want *Run }{
 		{far, young, young}, {young, far, young}, {old, young, young}, {young, old, young}, {far, farther, farther}, {nil, far, far}, {far, nil, far},
 	} {
-		h := History{Made: c.had, ProofFailed: c.had}
-		h.Merge(History{Made: c.comes, ProofFailed: c.comes})
-		if h.Made != c.want || h.ProofFailed != c.want {
-			t.Errorf("%+v and then %+v: %+v", c.had, c.comes, h.Made)
+		h := History{Backup: c.had, FailedVerification: c.had}
+		h.Merge(History{Backup: c.comes, FailedVerification: c.comes})
+		if h.Backup != c.want || h.FailedVerification != c.want {
+			t.Errorf("%+v and then %+v: %+v", c.had, c.comes, h.Backup)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func TestWhatWasJustMadeStays(t *testing.T) {
 	}
 	keep := func(made string, n int) (deleted []string) {
 		t.Helper()
-		deleted, _, err := Retain(t.Context(), store.Dir(dir), Retention{Owner: ours(), Keep: n, JustCreated: made})
+		deleted, _, err := Prune(t.Context(), store.Dir(dir), Retention{Owner: ours(), Keep: n, JustCreated: made})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -89,8 +89,8 @@ func TestWhatWasJustMadeStays(t *testing.T) {
 	if diff := cmp.Diff([]string{"future.slipway", "made.slipway"}, left(t, dir)); diff != "" {
 		t.Error(diff)
 	}
-	list, err := Catalogue(t.Context(), store.Dir(dir), true)
-	if err != nil || len(list) != 2 || list[0].Name != "made.slipway" || list[0].Ahead || !list[1].Ahead {
+	list, err := ListArchives(t.Context(), store.Dir(dir), true)
+	if err != nil || len(list) != 2 || list[0].Name != "made.slipway" || list[0].InFuture || !list[1].InFuture {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if newest, err := newestOf(list, ours(), History{}); err != nil || newest.Name != "made.slipway" {

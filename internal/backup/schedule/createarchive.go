@@ -18,7 +18,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Source describes the control plane that [Take] backs up, and what else goes into the archive.
+// Source describes the control plane that [CreateArchive] backs up, and what else goes into the archive.
 type Source struct {
 	Node       string
 	Member     *etcd.Client
@@ -27,21 +27,21 @@ type Source struct {
 	Kubernetes string            // version of the cluster
 	Slipway    string            // version of this program
 	Spec       []byte            // the cluster file
-	Files      map[string][]byte // contents of pki.LastingPaths on the machine
+	Files      map[string][]byte // contents of pki.IrreplaceablePaths on the machine
 	Recipients []archive.Recipient
 }
 
 // scratchPrefix starts the names of the temporary directories in which archives are made.
 const scratchPrefix = ".slipway-backup-"
 
-// Take takes an etcd snapshot from the source, atomically writes an archive to path, and returns its manifest. It fails
+// CreateArchive takes an etcd snapshot from the source, atomically writes an archive to path, and returns its manifest. It fails
 // if the member has no quorum, because its data could be stale.
-func Take(ctx context.Context, from Source, path string) (m archive.Manifest, err error) {
+func CreateArchive(ctx context.Context, from Source, path string) (m archive.Manifest, err error) {
 	signer, err := from.check()
 	if err != nil {
 		return m, err
 	}
-	if err := from.Member.Voting(ctx); err != nil {
+	if err := from.Member.CheckHealthy(ctx); err != nil {
 		return m, err
 	}
 	dir, err := scratch.New(filepath.Dir(path), scratchPrefix)
@@ -59,7 +59,7 @@ func Take(ctx context.Context, from Source, path string) (m archive.Manifest, er
 	}
 	now := time.Now().UTC().Truncate(time.Second)
 	snapshot := dir.Path("etcd.db")
-	taken, err := from.Member.Take(ctx, snapshot)
+	taken, err := from.Member.SnapshotVerified(ctx, snapshot)
 	if err != nil {
 		return m, err
 	}
@@ -88,7 +88,7 @@ func (from Source) check() (crypto.Signer, error) {
 		return nil, fmt.Errorf("the keys on %s are of another cluster than %s (%s)",
 			from.Node, from.Cluster.Name, from.Cluster.ID)
 	}
-	return set.Signer()
+	return set.CASigner()
 }
 
 func hex(id uint64) string { return strconv.FormatUint(id, 16) }

@@ -14,9 +14,9 @@ const (
 	lastKey = "/slipway/backup/last" // the cluster's History
 )
 
-// Recall reads the cluster's backup history from etcd. It reads the member's local copy, which may be stale.
-func Recall(ctx context.Context, member *etcd.Client) (History, error) {
-	text, err := member.Recall(ctx, lastKey, true)
+// ReadHistory reads the cluster's backup history from etcd. It reads the member's local copy, which may be stale.
+func ReadHistory(ctx context.Context, member *etcd.Client) (History, error) {
+	text, err := member.Get(ctx, lastKey, true)
 	if err != nil {
 		return History{}, err
 	}
@@ -25,8 +25,8 @@ func Recall(ctx context.Context, member *etcd.Client) (History, error) {
 
 // readHistory reads the cluster's history with a quorum. A corrupt history is not an error: it is rewritten after the
 // run.
-func (m *Maker) readHistory(ctx context.Context) (History, error) {
-	text, err := m.Member.Recall(ctx, lastKey, false)
+func (m *Runner) readHistory(ctx context.Context) (History, error) {
+	text, err := m.Member.Get(ctx, lastKey, false)
 	if err != nil {
 		return History{}, err
 	}
@@ -39,7 +39,7 @@ func (m *Maker) readHistory(ctx context.Context) (History, error) {
 
 // updateHistory merges add into the cluster's history, even if ctx has ended. It reads the history again, because a
 // slow run may have lost the lock.
-func (m *Maker) updateHistory(ctx context.Context, add History) error {
+func (m *Runner) updateHistory(ctx context.Context, add History) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	h, err := m.readHistory(ctx)
@@ -51,5 +51,5 @@ func (m *Maker) updateHistory(ctx context.Context, add History) error {
 	if err != nil {
 		return err
 	}
-	return m.Member.Remember(ctx, lastKey, text)
+	return m.Member.Put(ctx, lastKey, text)
 }

@@ -8,17 +8,17 @@ import (
 // Extension is the file name extension of archives.
 const Extension = ".slipway"
 
-// FileName returns the file name for an archive of cluster that was taken at the given time. writer is the etcd cluster
+// ArchiveName returns the file name for an archive of cluster that was taken at the given time. writer is the etcd cluster
 // ID, or "". It keeps the names of a cluster and a restored copy apart in a shared store.
-func FileName(cluster string, taken time.Time, writer string) string {
+func ArchiveName(cluster string, taken time.Time, writer string) string {
 	if writer != "" {
 		writer = "-" + writer
 	}
 	return cluster + "-" + taken.UTC().Format(stamp) + writer + Extension
 }
 
-// TimeOf returns the time in a file name from [FileName]. It returns false for any other name.
-func TimeOf(name string) (time.Time, bool) {
+// ParseArchiveTime returns the time in a file name from [ArchiveName]. It returns false for any other name.
+func ParseArchiveTime(name string) (time.Time, bool) {
 	found := named.FindStringSubmatch(name)
 	if found == nil {
 		return time.Time{}, false

@@ -14,42 +14,42 @@ import (
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
-// Turn is the record of one scheduled backup or verification, successful or not.
-type Turn struct {
-	Node     string       `json:"node"`
-	Began    time.Time    `json:"began"`
-	Seconds  float64      `json:"seconds"`
-	Archive  string       `json:"archive,omitempty"` // file name
-	Sums     archive.Sums `json:"sums,omitzero"`     // identifies the verified archive, whatever its name
-	Writer   string       `json:"writer,omitempty"`  // etcd cluster ID in the new archive
-	Places   []string     `json:"places,omitempty"`  // paths and URLs of the archive
-	Bytes    int64        `json:"bytes,omitempty"`
-	Revision int64        `json:"revision,omitempty"`
-	Deleted  []string     `json:"deleted,omitempty"` // older archives that retention deleted
-	Kept     []string     `json:"kept,omitempty"`    // stores where retention was skipped or failed, and why
-	Found    string       `json:"found,omitempty"`   // summary of what was verified
-	Open     []string     `json:"open,omitempty"`    // what could not be verified
-	Error    string       `json:"error,omitempty"`
-	Against  bool         `json:"against,omitempty"` // verification failed because of the archive itself
+// Run is the record of one scheduled backup or verification, successful or not.
+type Run struct {
+	Node       string       `json:"node"`
+	Began      time.Time    `json:"began"`
+	Seconds    float64      `json:"seconds"`
+	Archive    string       `json:"archive,omitempty"` // file name
+	Sums       archive.Sums `json:"sums,omitzero"`     // identifies the verified archive, whatever its name
+	Writer     string       `json:"writer,omitempty"`  // etcd cluster ID in the new archive
+	Places     []string     `json:"places,omitempty"`  // paths and URLs of the archive
+	Bytes      int64        `json:"bytes,omitempty"`
+	Revision   int64        `json:"revision,omitempty"`
+	Deleted    []string     `json:"deleted,omitempty"` // older archives that retention deleted
+	NotPruned  []string     `json:"kept,omitempty"`    // stores where retention was skipped or failed, and why
+	Verified   string       `json:"found,omitempty"`   // summary of what was verified
+	Unverified []string     `json:"open,omitempty"`    // what could not be verified
+	Error      string       `json:"error,omitempty"`
+	BadArchive bool         `json:"against,omitempty"` // verification failed because of the archive itself
 }
 
-// maxMessages limits each list of messages in a [Turn].
+// maxMessages limits each list of messages in a [Run].
 const maxMessages = 20
 
 // sanitize makes the texts safe to store and print. Some come from archives, programs and servers.
-func (t *Turn) sanitize() {
-	t.Node, t.Archive, t.Found, t.Error = sanitize.Line(t.Node), sanitize.Line(t.Archive), sanitize.Line(t.Found), sanitize.Line(t.Error)
-	t.Open, t.Kept = sanitize.Lines(t.Open, maxMessages), sanitize.Lines(t.Kept, maxMessages)
+func (t *Run) sanitize() {
+	t.Node, t.Archive, t.Verified, t.Error = sanitize.Line(t.Node), sanitize.Line(t.Archive), sanitize.Line(t.Verified), sanitize.Line(t.Error)
+	t.Unverified, t.NotPruned = sanitize.Lines(t.Unverified, maxMessages), sanitize.Lines(t.NotPruned, maxMessages)
 }
 
 // History holds the last successful and the last failed backup and verification, of one machine or of the cluster. A
 // field is nil if there was no such run. History holds no secrets.
 type History struct {
-	Made        *Turn `json:"made,omitempty"` // the last successful backup
-	MakeFailed  *Turn `json:"makeFailed,omitempty"`
-	Proven      *Turn `json:"proven,omitempty"` // the last successful verification
-	ProofFailed *Turn `json:"proofFailed,omitempty"`
-	lost        error // why the stored history could not be decoded
+	Backup             *Run  `json:"made,omitempty"` // the last successful backup
+	FailedBackup       *Run  `json:"makeFailed,omitempty"`
+	Verification       *Run  `json:"proven,omitempty"` // the last successful verification
+	FailedVerification *Run  `json:"proofFailed,omitempty"`
+	lost               error // why the stored history could not be decoded
 }
 
 // Merge replaces each run in h with the one from other, if that is newer. A run dated in the future counts as older
@@ -57,9 +57,9 @@ type History struct {
 func (h *History) Merge(other History) {
 	now := time.Now()
 	for _, pair := range []struct {
-		into **Turn
-		from *Turn
-	}{{&h.Made, other.Made}, {&h.MakeFailed, other.MakeFailed}, {&h.Proven, other.Proven}, {&h.ProofFailed, other.ProofFailed}} {
+		into **Run
+		from *Run
+	}{{&h.Backup, other.Backup}, {&h.FailedBackup, other.FailedBackup}, {&h.Verification, other.Verification}, {&h.FailedVerification, other.FailedVerification}} {
 		if pair.from != nil && pair.from.newer(*pair.into, now) {
 			*pair.into = pair.from
 		}
@@ -68,7 +68,7 @@ func (h *History) Merge(other History) {
 
 // named reports whether the last successful or failed backup used this archive name.
 func (h History) named(archive string) bool {
-	return h.Made != nil && h.Made.Archive == archive || h.MakeFailed != nil && h.MakeFailed.Archive == archive
+	return h.Backup != nil && h.Backup.Archive == archive || h.FailedBackup != nil && h.FailedBackup.Archive == archive
 }
 
 // DecodeHistory parses a [History] from JSON and sanitizes its texts. Empty input gives an empty history.
@@ -79,7 +79,7 @@ func DecodeHistory(text []byte) (h History, err error) {
 	if err := json.Unmarshal(text, &h); err != nil {
 		return h, fmt.Errorf("what is kept of backups: %w", err)
 	}
-	for _, t := range []*Turn{h.Made, h.MakeFailed, h.Proven, h.ProofFailed} {
+	for _, t := range []*Run{h.Backup, h.FailedBackup, h.Verification, h.FailedVerification} {
 		if t != nil { // any control plane may have written it
 			t.sanitize()
 		}

@@ -16,8 +16,8 @@ import (
 )
 
 // night is a turn of that many nights after the first.
-func night(n int, archive string) *Turn {
-	return &Turn{Node: "cp-1", Began: time.Date(2026, 1, n, 2, 0, 0, 0, time.UTC), Archive: archive}
+func night(n int, archive string) *Run {
+	return &Run{Node: "cp-1", Began: time.Date(2026, 1, n, 2, 0, 0, 0, time.UTC), Archive: archive}
 }
 
 // left are the names in a directory.
@@ -36,7 +36,7 @@ func left(t *testing.T, dir string) (out []string) {
 // TestTheLastProvenStays: that its sum is right says of an archive that it is as it was written, and not that it can be restored.
 func TestTheLastProvenStays(t *testing.T) {
 	against := night(9, "d.slipway")
-	against.Error, against.Against = "the restored data is not what cp-1 held", true
+	against.Error, against.BadArchive = "the restored data is not what cp-1 held", true
 	before := night(9, "")
 	before.Error = "no route to the object store"
 	for name, c := range map[string]struct {
@@ -46,32 +46,32 @@ func TestTheLastProvenStays(t *testing.T) {
 		withheld bool
 	}{
 		"no proof yet":                      {History{}, false, []string{"c.slipway", "d.slipway"}, false},
-		"an old one is proven":              {History{Proven: night(2, "a.slipway")}, false, []string{"a.slipway", "c.slipway", "d.slipway"}, false},
-		"one is proven that stays":          {History{Proven: night(3, "c.slipway")}, false, []string{"c.slipway", "d.slipway"}, false},
-		"one is proven that lies elsewhere": {History{Proven: night(3, "x.slipway")}, false, []string{"c.slipway", "d.slipway"}, false},
-		"the last is no good":               {History{Proven: night(2, "a.slipway"), ProofFailed: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
-		"none was ever good":                {History{ProofFailed: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
-		"one was good after it":             {History{Proven: night(10, "d.slipway"), ProofFailed: against}, false, []string{"c.slipway", "d.slipway"}, false},
-		"it failed before it saw any":       {History{Proven: night(2, "a.slipway"), ProofFailed: before}, false, []string{"a.slipway", "c.slipway", "d.slipway"}, false},
+		"an old one is proven":              {History{Verification: night(2, "a.slipway")}, false, []string{"a.slipway", "c.slipway", "d.slipway"}, false},
+		"one is proven that stays":          {History{Verification: night(3, "c.slipway")}, false, []string{"c.slipway", "d.slipway"}, false},
+		"one is proven that lies elsewhere": {History{Verification: night(3, "x.slipway")}, false, []string{"c.slipway", "d.slipway"}, false},
+		"the last is no good":               {History{Verification: night(2, "a.slipway"), FailedVerification: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
+		"none was ever good":                {History{FailedVerification: against}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
+		"one was good after it":             {History{Verification: night(10, "d.slipway"), FailedVerification: against}, false, []string{"c.slipway", "d.slipway"}, false},
+		"it failed before it saw any":       {History{Verification: night(2, "a.slipway"), FailedVerification: before}, false, []string{"a.slipway", "c.slipway", "d.slipway"}, false},
 		"what was proven is not known":      {History{lost: errors.New("d.slipway by cp-1 at 2026-01-09 02:00:00 UTC")}, false, []string{"a.slipway", "b.slipway", "c.slipway", "d.slipway"}, true},
-		"nobody proves any more":            {History{ProofFailed: against}, true, []string{"c.slipway", "d.slipway"}, false},
+		"nobody proves any more":            {History{FailedVerification: against}, true, []string{"c.slipway", "d.slipway"}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
 			for i, name := range []string{"a", "b", "c", "d"} {
 				put(t, filepath.Join(dir, name+".slipway"), "ours", i)
 			}
-			if p := c.history.Proven; p != nil {
-				all, err := Catalogue(t.Context(), store.Dir(dir), false)
+			if p := c.history.Verification; p != nil {
+				all, err := ListArchives(t.Context(), store.Dir(dir), false)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if i := slices.IndexFunc(all, func(a Listed) bool { return a.Name == p.Archive }); i >= 0 {
+				if i := slices.IndexFunc(all, func(a ArchiveInfo) bool { return a.Name == p.Archive }); i >= 0 {
 					p.Sums = all[i].Manifest.Sums
 				}
 				p.Archive = "0.slipway" // it was proven where it has another name, too
 			}
-			deleted, withheld, err := Retain(t.Context(), store.Dir(dir), c.history.Retention(ours(), "d.slipway", 2, !c.unproven))
+			deleted, withheld, err := Prune(t.Context(), store.Dir(dir), c.history.Retention(ours(), "d.slipway", 2, !c.unproven))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -100,7 +100,7 @@ func TestNobodyElseSaysWhichIsProven(t *testing.T) {
 	}
 	proven := func(h History) string {
 		t.Helper()
-		all, err := Catalogue(t.Context(), store.Dir(dir), false)
+		all, err := ListArchives(t.Context(), store.Dir(dir), false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -110,14 +110,14 @@ func TestNobodyElseSaysWhichIsProven(t *testing.T) {
 		}
 		return a.Name
 	}
-	if got := proven(History{Made: night(1, "made.slipway")}); got != "made.slipway" {
+	if got := proven(History{Backup: night(1, "made.slipway")}); got != "made.slipway" {
 		t.Errorf("%s is proven in the place of the one that was made", got)
 	}
-	if got := proven(History{Made: night(1, "before.slipway"), MakeFailed: night(2, "made.slipway")}); got != "made.slipway" {
+	if got := proven(History{Backup: night(1, "before.slipway"), FailedBackup: night(2, "made.slipway")}); got != "made.slipway" {
 		t.Errorf("%s is proven in the place of the one that was not made everywhere", got)
 	}
 	put(t, at("by-hand.slipway"), "ours", 3)
-	if got := proven(History{Made: night(1, "made.slipway")}); got != "by-hand.slipway" {
+	if got := proven(History{Backup: night(1, "made.slipway")}); got != "by-hand.slipway" {
 		t.Errorf("%s is proven, and there is a newer one", got)
 	}
 }

@@ -17,28 +17,28 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
-// Listed describes an archive file that [Catalogue] found in a store.
-type Listed struct {
-	Path     string            `json:"path"`
-	Name     string            `json:"name"`
-	Bytes    int64             `json:"bytes"`
-	Whole    bool              `json:"whole"`           // the whole file was read, and its checksum is correct
-	Error    string            `json:"error,omitempty"` // why the file is damaged or unreadable
-	Ahead    bool              `json:"ahead,omitempty"` // dated in the future by a wrong clock
-	Manifest *archive.Manifest `json:"manifest,omitempty"`
-	sum      string
+// ArchiveInfo describes an archive file that [ListArchives] found in a store.
+type ArchiveInfo struct {
+	Path       string            `json:"path"`
+	Name       string            `json:"name"`
+	Bytes      int64             `json:"bytes"`
+	ChecksumOK bool              `json:"whole"`           // the whole file was read, and its checksum is correct
+	Error      string            `json:"error,omitempty"` // why the file is damaged or unreadable
+	InFuture   bool              `json:"ahead,omitempty"` // dated in the future by a wrong clock
+	Manifest   *archive.Manifest `json:"manifest,omitempty"`
+	sum        string
 }
 
-// Catalogue lists the archives in s, sorted by [NewestFirst]. It verifies the checksums of archives in a directory. In
+// ListArchives lists the archives in s, sorted by [NewestFirst]. It verifies the checksums of archives in a directory. In
 // an object store it does so only if whole is set, and otherwise reads just the start and end of each archive.
 //
-// A damaged or unreadable archive is listed with [Listed.Error] set. An error means that the store itself failed.
-func Catalogue(ctx context.Context, s store.Store, whole bool) ([]Listed, error) {
+// A damaged or unreadable archive is listed with [ArchiveInfo.Error] set. An error means that the store itself failed.
+func ListArchives(ctx context.Context, s store.Store, whole bool) ([]ArchiveInfo, error) {
 	entries, err := s.List(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var out []Listed
+	var out []ArchiveInfo
 	for _, e := range entries {
 		if path.Ext(e.Name) != Extension {
 			continue
@@ -61,7 +61,7 @@ func Catalogue(ctx context.Context, s store.Store, whole bool) ([]Listed, error)
 	return out, nil
 }
 
-// describeDamage returns the text for [Listed.Error], or "" if err is nil.
+// describeDamage returns the text for [ArchiveInfo.Error], or "" if err is nil.
 func describeDamage(err error) string {
 	var damaged *archive.DamagedError
 	switch {
@@ -75,7 +75,7 @@ func describeDamage(err error) string {
 
 // NewestFirst is a comparison function that sorts archives from newest to oldest. Archives dated in the future follow
 // the others, and files without a manifest come last.
-func NewestFirst(a, b Listed) int {
+func NewestFirst(a, b ArchiveInfo) int {
 	if of := cmp.Compare(a.rank(), b.rank()); of != 0 || a.Manifest == nil {
 		return of
 	}
@@ -84,18 +84,18 @@ func NewestFirst(a, b Listed) int {
 }
 
 // rank returns the archive's group in the sort order.
-func (a Listed) rank() int {
+func (a ArchiveInfo) rank() int {
 	switch {
 	case a.Manifest == nil:
 		return 2
-	case a.Ahead:
+	case a.InFuture:
 		return 1
 	}
 	return 0
 }
 
-func inspect(ctx context.Context, s store.Store, e store.Entry, whole bool) (Listed, error) {
-	a := Listed{Path: s.Path(e.Name), Name: e.Name, Bytes: e.Size}
+func inspect(ctx context.Context, s store.Store, e store.Entry, whole bool) (ArchiveInfo, error) {
+	a := ArchiveInfo{Path: s.Path(e.Name), Name: e.Name, Bytes: e.Size}
 	m, sum, err := archive.ReadManifest(a.Path, e.Size, func(offset, length int64) ([]byte, error) {
 		r, err := s.Read(ctx, e.Name, offset, length)
 		if err != nil {
@@ -107,16 +107,16 @@ func inspect(ctx context.Context, s store.Store, e store.Entry, whole bool) (Lis
 	if err != nil {
 		return a, err
 	}
-	a.Manifest, a.sum, a.Ahead = &m, sum, inFuture(m.Taken, time.Now())
+	a.Manifest, a.sum, a.InFuture = &m, sum, inFuture(m.Taken, time.Now())
 	if whole {
 		err = verifyChecksum(ctx, s, a)
-		a.Whole = err == nil
+		a.ChecksumOK = err == nil
 	}
 	return a, err
 }
 
 // verifyChecksum reads the whole archive and compares its checksum with the one at its end.
-func verifyChecksum(ctx context.Context, s store.Store, a Listed) (err error) {
+func verifyChecksum(ctx context.Context, s store.Store, a ArchiveInfo) (err error) {
 	r, err := s.Read(ctx, a.Name, 0, -1)
 	if err != nil {
 		return err

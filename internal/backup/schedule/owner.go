@@ -21,15 +21,15 @@ type Owner struct {
 	Replaced []string // etcd cluster IDs of the clusters that this one has replaced
 }
 
-// OwnerOf returns the [Owner] for the cluster with these certificates. It asks member for the etcd cluster ID and for
+// ReadOwner returns the [Owner] for the cluster with these certificates. It asks member for the etcd cluster ID and for
 // the clusters that were replaced.
-func OwnerOf(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner, error) {
+func ReadOwner(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner, error) {
 	status, err := member.Status(ctx)
 	if err != nil {
 		return Owner{}, err
 	}
 	o := Owner{Cluster: node.OriginalID(certs.ClusterID()), SignedBy: certs.CAHash(), Writer: hex(status.ClusterID)}
-	text, err := member.Recall(ctx, o.replacedKey(), false)
+	text, err := member.Get(ctx, o.replacedKey(), false)
 	if err != nil || text == nil {
 		return o, err
 	}
@@ -39,9 +39,9 @@ func OwnerOf(ctx context.Context, member *etcd.Client, certs *pki.Set) (Owner, e
 	return o, nil
 }
 
-// Replace records in etcd that this cluster has permanently replaced the one with the etcd cluster ID writer. From the
-// next [OwnerOf] on, that writer's archives count as this cluster's own. It is idempotent.
-func (o Owner) Replace(ctx context.Context, member *etcd.Client, writer string) error {
+// Adopt records in etcd that this cluster has permanently replaced the one with the etcd cluster ID writer. From the
+// next [ReadOwner] on, that writer's archives count as this cluster's own. It is idempotent.
+func (o Owner) Adopt(ctx context.Context, member *etcd.Client, writer string) error {
 	if slices.Contains(o.Replaced, writer) {
 		return nil
 	}
@@ -49,20 +49,20 @@ func (o Owner) Replace(ctx context.Context, member *etcd.Client, writer string) 
 	if err != nil {
 		return err
 	}
-	return member.Remember(ctx, o.replacedKey(), text)
+	return member.Put(ctx, o.replacedKey(), text)
 }
 
 // replacedKey includes the etcd cluster ID, so that a restored copy does not inherit the list.
 func (o Owner) replacedKey() string { return "/slipway/backup/replaced/" + o.Writer }
 
-// Related reports whether the archive has this cluster's ID and CA signature. That includes archives of restored copies
+// SameCluster reports whether the archive has this cluster's ID and CA signature. That includes archives of restored copies
 // and of predecessors. It returns false for a nil m.
-func (o Owner) Related(m *archive.Manifest) bool {
+func (o Owner) SameCluster(m *archive.Manifest) bool {
 	return m != nil && m.Cluster.ID == o.Cluster && m.SignedBy() == o.SignedBy
 }
 
 // Owns reports whether this cluster, or one that it has replaced, wrote the archive. Retention deletes only such
 // archives.
 func (o Owner) Owns(m *archive.Manifest) bool {
-	return o.Related(m) && (m.Etcd.Cluster == o.Writer || slices.Contains(o.Replaced, m.Etcd.Cluster))
+	return o.SameCluster(m) && (m.Etcd.Cluster == o.Writer || slices.Contains(o.Replaced, m.Etcd.Cluster))
 }

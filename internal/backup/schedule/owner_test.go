@@ -46,7 +46,7 @@ func TestOnlyWhatItHasWrittenGoes(t *testing.T) {
 		want     []string
 	}{{nil, []string{at("own-3")}}, {[]string{"e1"}, []string{at("before-2"), at("before-1")}}, {[]string{"e1"}, nil}} {
 		owner.Replaced = c.replaced
-		got, _, err := Retain(t.Context(), store.Dir(dir), Retention{Owner: owner, Keep: 2})
+		got, _, err := Prune(t.Context(), store.Dir(dir), Retention{Owner: owner, Keep: 2})
 		if diff := cmp.Diff(c.want, got); diff != "" || err != nil {
 			t.Errorf("replaced %q: %s %v", c.replaced, diff, err)
 		}

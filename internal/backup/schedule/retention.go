@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
-// Retention is the policy by which [Retain] deletes old archives.
+// Retention is the policy by which [Prune] deletes old archives.
 type Retention struct {
 	Owner
 	Keep         int          // how many of the newest archives to keep
@@ -25,30 +25,30 @@ type Retention struct {
 // set and the last verification found a bad archive.
 func (h History) Retention(owner Owner, made string, keep int, proofs bool) Retention {
 	r := Retention{Owner: owner, JustCreated: made, Keep: keep}
-	if h.Proven != nil {
-		r.LastVerified = h.Proven.Sums
+	if h.Verification != nil {
+		r.LastVerified = h.Verification.Sums
 	}
 	if h.lost != nil {
 		r.SkipReason = fmt.Sprintf("which of them was proven last is not known: %v; they go with the next turn", h.lost)
 	}
-	if f := h.ProofFailed; proofs && f != nil && f.Against && f.newer(h.Proven, time.Now()) {
+	if f := h.FailedVerification; proofs && f != nil && f.BadArchive && f.newer(h.Verification, time.Now()) {
 		r.SkipReason = fmt.Sprintf("the last proof of one, of %s by %s at %s, found fault with it, and those before it may be the good ones; they go once one is proven",
 			f.Archive, f.Node, f.Began.Format(time.DateTime+" MST"))
 	}
 	return r
 }
 
-// Retain deletes the archives in s that the policy does not keep, and returns their paths. If [Retention.SkipReason]
+// Prune deletes the archives in s that the policy does not keep, and returns their paths. If [Retention.SkipReason]
 // prevents a deletion, it deletes nothing and returns the reason as withheld. Before deleting, it verifies the checksum
 // of the newest archive.
 //
 // Only intact, signed archives of the policy's [Owner] are counted or deleted. Copies under other names count once.
 // Archives dated in the future are ignored.
-func Retain(ctx context.Context, s store.Store, how Retention) (deleted []string, withheld string, err error) {
+func Prune(ctx context.Context, s store.Store, how Retention) (deleted []string, withheld string, err error) {
 	if how.Keep < 1 {
 		return nil, "", errors.New("at least one archive must be kept")
 	}
-	all, err := Catalogue(ctx, s, false)
+	all, err := ListArchives(ctx, s, false)
 	if err != nil {
 		return nil, "", err
 	}
@@ -74,14 +74,14 @@ func Retain(ctx context.Context, s store.Store, how Retention) (deleted []string
 }
 
 // sort returns the archives that count, newest first, and those among them to delete.
-func (how Retention) sort(all []Listed) (own, old []Listed) {
+func (how Retention) sort(all []ArchiveInfo) (own, old []ArchiveInfo) {
 	for _, a := range all { // newest first
-		copied := func(other Listed) bool { return other.Manifest.Sums == a.Manifest.Sums }
-		if a.Error == "" && !a.Ahead && how.Owns(a.Manifest) && !slices.ContainsFunc(own, copied) {
+		copied := func(other ArchiveInfo) bool { return other.Manifest.Sums == a.Manifest.Sums }
+		if a.Error == "" && !a.InFuture && how.Owns(a.Manifest) && !slices.ContainsFunc(own, copied) {
 			own = append(own, a)
 		}
 	}
-	old = slices.DeleteFunc(slices.Clone(own[min(how.Keep, len(own)):]), func(a Listed) bool {
+	old = slices.DeleteFunc(slices.Clone(own[min(how.Keep, len(own)):]), func(a ArchiveInfo) bool {
 		return a.Name == how.JustCreated || a.Manifest.Sums == how.LastVerified
 	})
 	return own, old

@@ -81,14 +81,14 @@ func TestOnlyOwnGoodOnesCountAndGo(t *testing.T) {
 	if err := os.Symlink(at("e.slipway"), at("link.slipway")); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := Retain(t.Context(), store.Dir(dir), Retention{Owner: ours()}); err == nil {
+	if _, _, err := Prune(t.Context(), store.Dir(dir), Retention{Owner: ours()}); err == nil {
 		t.Error("keeping none was not refused")
 	}
 	for _, c := range []struct {
 		keep int
 		want []string
 	}{{9, nil}, {3, []string{at("e.slipway")}}, {1, []string{at("c.slipway"), at("d.slipway")}}, {1, nil}} {
-		got, _, err := Retain(t.Context(), store.Dir(dir), Retention{Owner: ours(), Keep: c.keep})
+		got, _, err := Prune(t.Context(), store.Dir(dir), Retention{Owner: ours(), Keep: c.keep})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -124,7 +124,7 @@ func TestObjectsAreReadBeforeOthersGo(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := store.Keep(t.Context(), s, name, path); err != nil {
+		if err := store.PutVerified(t.Context(), s, name, path); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -132,17 +132,17 @@ func TestObjectsAreReadBeforeOthersGo(t *testing.T) {
 	keep("b.slipway", "ours", 2, false)
 	keep("foreign.slipway", "theirs", 0, false)
 	keep("newest.slipway", "ours", 9, true)
-	if deleted, _, err := Retain(t.Context(), s, Retention{Owner: ours(), Keep: 1}); err == nil || len(deleted) > 0 {
+	if deleted, _, err := Prune(t.Context(), s, Retention{Owner: ours(), Keep: 1}); err == nil || len(deleted) > 0 {
 		t.Errorf("%v, %v", deleted, err)
 	}
-	list, err := Catalogue(t.Context(), s, true)
-	if err != nil || len(list) != 4 || list[0].Name != "newest.slipway" || list[0].Error == "" || !list[1].Whole {
+	list, err := ListArchives(t.Context(), s, true)
+	if err != nil || len(list) != 4 || list[0].Name != "newest.slipway" || list[0].Error == "" || !list[1].ChecksumOK {
 		t.Errorf("%+v, %v", list, err)
 	}
 	if err := s.Delete(t.Context(), "newest.slipway"); err != nil {
 		t.Fatal(err)
 	}
-	deleted, _, err := Retain(t.Context(), s, Retention{Owner: ours(), Keep: 1})
+	deleted, _, err := Prune(t.Context(), s, Retention{Owner: ours(), Keep: 1})
 	if diff := cmp.Diff([]string{s.Path("a.slipway")}, deleted); diff != "" || err != nil {
 		t.Error(diff, err)
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// Maker runs the scheduled backups and verifications on one control plane.
-type Maker struct {
+// Runner runs the scheduled backups and verifications on one control plane.
+type Runner struct {
 	Settings    Settings
 	Member      *etcd.Client      // client of the local etcd member
-	Files       map[string][]byte // contents of pki.LastingPaths on this machine
+	Files       map[string][]byte // contents of pki.IrreplaceablePaths on this machine
 	Kubernetes  string            // running version
 	Slipway     string            // version of this program
 	Credentials string            // path of the object store's credentials
@@ -25,25 +25,25 @@ type Maker struct {
 	Due func(ctx context.Context, schedule string, since time.Time) (bool, error)
 	// Free returns the free bytes on the file system of path.
 	Free func(path string) (int64, error)
-	// Prove verifies the archive at path. keys is [Maker.Files], and quota is etcd's quota in bytes, which limits the
-	// snapshot's size. An error that wraps [ErrNotTried] does not mean that the archive is bad.
-	Prove func(ctx context.Context, path string, keys map[string][]byte, quota int64) (Proof, error)
+	// VerifyArchive verifies the archive at path. keys is [Runner.Files], and quota is etcd's quota in bytes, which limits the
+	// snapshot's size. An error that wraps [ErrNotVerified] does not mean that the archive is bad.
+	VerifyArchive func(ctx context.Context, path string, keys map[string][]byte, quota int64) (Verification, error)
 }
 
-// Make creates an archive, writes it to every store, and prunes old archives. It returns nil, nil if no backup is due,
+// Backup creates an archive, writes it to every store, and prunes old archives. It returns nil, nil if no backup is due,
 // for example because another control plane has made it. A failed run is returned together with its error. The run is
 // recorded on this machine and, if it got the lock, in etcd.
-func (m *Maker) Make(ctx context.Context) (*Turn, error) {
-	return m.runIfDue(ctx, Making, m.Settings.Schedule, m.takeAndStore)
+func (m *Runner) Backup(ctx context.Context) (*Run, error) {
+	return m.runIfDue(ctx, KindBackup, m.Settings.Schedule, m.takeAndStore)
 }
 
 // runIfDue takes the lock in etcd, calls work if the schedule has elapsed, and records the result.
-func (m *Maker) runIfDue(ctx context.Context, kind Kind, schedule string, work func(context.Context, *Turn, History) error) (*Turn, error) {
-	t := &Turn{Node: m.Settings.Node, Began: time.Now().UTC()}
+func (m *Runner) runIfDue(ctx context.Context, kind Kind, schedule string, work func(context.Context, *Run, History) error) (*Run, error) {
+	t := &Run{Node: m.Settings.Node, Began: time.Now().UTC()}
 	done := false
 	err := m.yield(ctx)
 	if err == nil {
-		err = m.Member.Turn(ctx, turnKey, etcd.Patience{Wait: lockTimeout, Work: TurnWithin, Grace: grace}, func(ctx context.Context) error {
+		err = m.Member.WithLock(ctx, turnKey, etcd.LockTimeouts{Wait: lockTimeout, Work: RunTimeout, Grace: grace}, func(ctx context.Context) error {
 			h, err := m.readHistory(ctx)
 			if err != nil {
 				return err
@@ -70,14 +70,14 @@ func (m *Maker) runIfDue(ctx context.Context, kind Kind, schedule string, work f
 
 // due reports whether the schedule has elapsed since the run before. It returns true if before is nil or is dated in
 // the future.
-func (m *Maker) due(ctx context.Context, schedule string, before *Turn) (bool, error) {
-	if before == nil || before.Ahead(time.Now()) {
+func (m *Runner) due(ctx context.Context, schedule string, before *Run) (bool, error) {
+	if before == nil || before.InFuture(time.Now()) {
 		return true, nil
 	}
 	return m.Due(ctx, schedule, before.Began)
 }
 
-func (t *Turn) finish(err error) {
+func (t *Run) finish(err error) {
 	t.Seconds = time.Since(t.Began).Seconds()
 	if err != nil {
 		t.Error = err.Error()
@@ -85,8 +85,8 @@ func (t *Turn) finish(err error) {
 	t.sanitize()
 }
 
-// yield waits for [Maker.LeaderDelay] if the local etcd member is the leader and has followers.
-func (m *Maker) yield(ctx context.Context) error {
+// yield waits for [Runner.LeaderDelay] if the local etcd member is the leader and has followers.
+func (m *Runner) yield(ctx context.Context) error {
 	status, err := m.Member.Status(ctx)
 	if err != nil {
 		return err
@@ -108,13 +108,13 @@ func (m *Maker) yield(ctx context.Context) error {
 
 // Time limits of a scheduled run.
 const (
-	// defaultLeaderDelay is the default of [Maker.LeaderDelay].
+	// defaultLeaderDelay is the default of [Runner.LeaderDelay].
 	defaultLeaderDelay = 5 * time.Second
-	// TurnWithin limits one backup or verification, counted from when it gets the lock.
-	TurnWithin = 2 * time.Hour
+	// RunTimeout limits one backup or verification, counted from when it gets the lock.
+	RunTimeout = 2 * time.Hour
 	// lockTimeout limits the wait for the lock. All timers fire at once, so it must outlast two runs that hang.
-	lockTimeout = 2*TurnWithin + time.Hour
+	lockTimeout = 2*RunTimeout + time.Hour
 	grace       = 5 * time.Minute
-	// StartWithin limits the whole process: the wait for the lock, the run, and the cleanup.
-	StartWithin = lockTimeout + TurnWithin + 2*grace
+	// ServiceTimeout limits the whole process: the wait for the lock, the run, and the cleanup.
+	ServiceTimeout = lockTimeout + RunTimeout + 2*grace
 )

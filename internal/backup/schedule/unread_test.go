@@ -53,16 +53,16 @@ func TestWhatCannotBeReadStopsNothing(t *testing.T) {
 		reads:   map[string]error{"cold.slipway": fs.ErrPermission, "bad.slipway": &fs.PathError{Op: "read", Path: "bad.slipway", Err: syscall.EIO}},
 		deletes: map[string]error{"b.slipway": fs.ErrPermission},
 	}
-	list, err := Catalogue(t.Context(), s, true)
+	list, err := ListArchives(t.Context(), s, true)
 	if err != nil || len(list) != 6 {
 		t.Fatalf("%+v, %v", list, err)
 	}
 	for _, a := range list {
-		if unread := s.reads[a.Name] != nil; unread != strings.Contains(a.Error, "it cannot be read") || unread == a.Whole {
+		if unread := s.reads[a.Name] != nil; unread != strings.Contains(a.Error, "it cannot be read") || unread == a.ChecksumOK {
 			t.Errorf("%+v", a)
 		}
 	}
-	deleted, _, err := Retain(t.Context(), s, Retention{Owner: ours(), Keep: 2})
+	deleted, _, err := Prune(t.Context(), s, Retention{Owner: ours(), Keep: 2})
 	if diff := cmp.Diff([]string{filepath.Join(dir, "a.slipway")}, deleted); diff != "" || !errors.Is(err, fs.ErrPermission) {
 		t.Error(diff, err)
 	}
@@ -71,10 +71,10 @@ func TestWhatCannotBeReadStopsNothing(t *testing.T) {
 	}
 
 	// The newest that can be read is proven, unless the one that cannot is the last that was made.
-	if newest, err := newestOf(list, ours(), History{Made: night(1, "d.slipway")}); err != nil || newest.Name != "d.slipway" {
+	if newest, err := newestOf(list, ours(), History{Backup: night(1, "d.slipway")}); err != nil || newest.Name != "d.slipway" {
 		t.Errorf("%+v, %v", newest, err)
 	}
-	if newest, err := newestOf(list, ours(), History{Made: night(1, "bad.slipway")}); err == nil || !strings.Contains(err.Error(), "bad.slipway, the last that was made: it cannot be read") {
+	if newest, err := newestOf(list, ours(), History{Backup: night(1, "bad.slipway")}); err == nil || !strings.Contains(err.Error(), "bad.slipway, the last that was made: it cannot be read") {
 		t.Errorf("%+v, %v", newest, err)
 	}
 	if _, err := newestOf(list, Owner{Cluster: "other"}, History{}); err == nil || !strings.Contains(err.Error(), "it cannot be read") {
@@ -90,7 +90,7 @@ func TestAPlaceThatIsLostIsNoEmptyOne(t *testing.T) {
 		{Store: store.Dir(dir), list: fs.ErrPermission},
 		{Store: store.Dir(dir), reads: map[string]error{"a.slipway": &url.Error{Op: "Get", URL: "https://s3", Err: syscall.ECONNREFUSED}}},
 	} {
-		if list, err := Catalogue(t.Context(), s, false); err == nil {
+		if list, err := ListArchives(t.Context(), s, false); err == nil {
 			t.Errorf("%+v", list)
 		}
 	}

@@ -9,39 +9,39 @@ import (
 	"github.com/slipway/slipway/internal/backup/store"
 )
 
-// Proof summarizes the verification of one archive.
-type Proof struct {
-	Found string   // what was verified
-	Open  []string // what could not be verified
+// Verification summarizes the verification of one archive.
+type Verification struct {
+	Verified   string   // what was verified
+	Unverified []string // what could not be verified
 }
 
-// ErrNotTried means that a verification could not be carried out. It says nothing about the archive.
-var ErrNotTried = errors.New("nothing of it was proven")
+// ErrNotVerified means that a verification could not be carried out. It says nothing about the archive.
+var ErrNotVerified = errors.New("nothing of it was proven")
 
-// Check verifies the cluster's newest archive, and records the run as [Maker.Make] does. It returns nil, nil if no
+// Verify verifies the cluster's newest archive, and records the run as [Runner.Backup] does. It returns nil, nil if no
 // verification is due, if the cluster has no archive yet, or if the archive exists only on another control plane.
-func (m *Maker) Check(ctx context.Context) (*Turn, error) {
+func (m *Runner) Verify(ctx context.Context) (*Run, error) {
 	owner, err := m.owner(ctx)
 	if err != nil {
-		t, unkept := Proving.NotBegun(m.History, m.Settings.Node, err)
+		t, unkept := KindVerify.RecordStartFailure(m.History, m.Settings.Node, err)
 		return t, errors.Join(err, unkept)
 	}
-	h, err := Recall(ctx, m.Member)
-	if err == nil && (h.Made == nil || h.Made.Writer != owner.Writer || m.Settings.Bucket == nil && h.Made.Node != m.Settings.Node) {
+	h, err := ReadHistory(ctx, m.Member)
+	if err == nil && (h.Backup == nil || h.Backup.Writer != owner.Writer || m.Settings.Bucket == nil && h.Backup.Node != m.Settings.Node) {
 		return nil, nil
 	}
-	return m.runIfDue(ctx, Proving, m.Settings.Verify, func(ctx context.Context, t *Turn, h History) error {
+	return m.runIfDue(ctx, KindVerify, m.Settings.Verify, func(ctx context.Context, t *Run, h History) error {
 		return m.check(ctx, t, h, owner)
 	})
 }
 
-func (m *Maker) check(ctx context.Context, t *Turn, h History, owner Owner) (err error) {
+func (m *Runner) check(ctx context.Context, t *Run, h History, owner Owner) (err error) {
 	stores, err := m.Settings.Stores(m.Credentials)
 	if err != nil {
 		return err
 	}
 	s := stores[len(stores)-1] // where all machines' archives are, if there is such a place
-	all, err := Catalogue(ctx, s, false)
+	all, err := ListArchives(ctx, s, false)
 	if err != nil {
 		return err
 	}
@@ -64,18 +64,18 @@ func (m *Maker) check(ctx context.Context, t *Turn, h History, owner Owner) (err
 	t.Archive, t.Places, t.Bytes, t.Revision = newest.Name, []string{newest.Path}, newest.Bytes, newest.Manifest.Etcd.Revision
 	t.Sums = newest.Manifest.Sums
 	path := dir.Path(newest.Name)
-	t.Against = true
+	t.BadArchive = true
 	if err := store.Fetch(ctx, s, newest.Name, path, newest.Bytes); err != nil {
 		return err
 	}
-	proof, err := m.Prove(ctx, path, m.Files, quota)
-	t.Found, t.Open = proof.Found, proof.Open
-	t.Against = err != nil && !errors.Is(err, ErrNotTried)
+	proof, err := m.VerifyArchive(ctx, path, m.Files, quota)
+	t.Verified, t.Unverified = proof.Verified, proof.Unverified
+	t.BadArchive = err != nil && !errors.Is(err, ErrNotVerified)
 	return err
 }
 
 // quota returns etcd's quota in bytes, or the size of the database if that is larger. A negative value means no quota.
-func (m *Maker) quota(ctx context.Context) (int64, error) {
+func (m *Runner) quota(ctx context.Context) (int64, error) {
 	status, err := m.Member.Status(ctx)
 	if err != nil || status.Quota < 0 {
 		return status.Quota, err
@@ -86,19 +86,19 @@ func (m *Maker) quota(ctx context.Context) (int64, error) {
 // newestOf returns the cluster's newest archive in all, even a damaged one. It fails if the last backup is unreadable,
 // and skips other unreadable files. Among copies with the same manifest it prefers the name in h, because an attacker
 // can put a signed manifest in front of other data.
-func newestOf(all []Listed, owner Owner, h History) (Listed, error) {
+func newestOf(all []ArchiveInfo, owner Owner, h History) (ArchiveInfo, error) {
 	unread := ""
 	for _, a := range all {
-		if a.Manifest == nil && h.Made != nil && a.Name == h.Made.Archive {
-			return Listed{}, fmt.Errorf("%s, the last that was made: %s", a.Name, a.Error)
+		if a.Manifest == nil && h.Backup != nil && a.Name == h.Backup.Archive {
+			return ArchiveInfo{}, fmt.Errorf("%s, the last that was made: %s", a.Name, a.Error)
 		}
 		if a.Manifest == nil && unread == "" {
 			unread = fmt.Sprintf("; %s: %s", a.Name, a.Error)
 		}
 	}
-	first := slices.IndexFunc(all, func(a Listed) bool { return owner.Owns(a.Manifest) })
+	first := slices.IndexFunc(all, func(a ArchiveInfo) bool { return owner.Owns(a.Manifest) })
 	if first < 0 {
-		return Listed{}, fmt.Errorf("there is no archive of this cluster to prove%s", unread)
+		return ArchiveInfo{}, fmt.Errorf("there is no archive of this cluster to prove%s", unread)
 	}
 	for _, a := range all[first:] {
 		if h.named(a.Name) && owner.Owns(a.Manifest) && a.Manifest.Sums == all[first].Manifest.Sums {

@@ -46,9 +46,9 @@ type Entry struct {
 	Modified time.Time
 }
 
-// Keep stores the file at path under name, reads it back, and compares the checksums. If they differ, it deletes the
+// PutVerified stores the file at path under name, reads it back, and compares the checksums. If they differ, it deletes the
 // stored file and returns an error.
-func Keep(ctx context.Context, s Store, name, path string) error {
+func PutVerified(ctx context.Context, s Store, name, path string) error {
 	if err := s.Put(ctx, name, path); err != nil {
 		return err
 	}

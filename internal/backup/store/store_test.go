@@ -135,7 +135,7 @@ func TestS3ChecksCertificates(t *testing.T) {
 	if err := os.WriteFile(path, []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := store.Keep(t.Context(), open(t, server), "a.slipway", path); err != nil {
+	if err := store.PutVerified(t.Context(), open(t, server), "a.slipway", path); err != nil {
 		t.Error(err)
 	}
 	for name, ca := range map[string][]byte{"the system's": nil, "another's": storetest.ServeTLS(t).CA} {

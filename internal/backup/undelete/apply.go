@@ -34,7 +34,7 @@ const (
 )
 
 // Apply creates and updates the planned objects in the cluster. An API error is recorded in the object's step (see
-// [Plan.Recoveries]) and blocks only the steps that depend on it. Apply returns an error only if ctx ends. After an
+// [Plan.Steps]) and blocks only the steps that depend on it. Apply returns an error only if ctx ends. After an
 // interruption, a new plan covers the remaining work.
 func (p *Plan) Apply(ctx context.Context, client *kube.Client, sink event.Sink) error {
 	var done atomic.Int64

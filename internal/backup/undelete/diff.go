@@ -14,15 +14,15 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Hasher renders objects for display, and replaces the values of Secrets with keyed hashes. The key is random, so
+// Redactor renders objects for display, and replaces the values of Secrets with keyed hashes. The key is random, so
 // guesses cannot be tested against the hashes. A nil value renders Secrets unredacted.
-type Hasher struct{ key []byte }
+type Redactor struct{ key []byte }
 
-// NewHasher returns a [Hasher] with a new random key.
-func NewHasher() *Hasher { return &Hasher{[]byte(rand.Text())} }
+// NewRedactor returns a [Redactor] with a new random key.
+func NewRedactor() *Redactor { return &Redactor{[]byte(rand.Text())} }
 
-// Show returns a copy of o without managedFields. In a Secret, hashes replace the values of data and annotations.
-func (h *Hasher) Show(o *Object) map[string]any {
+// Redact returns a copy of o without managedFields. In a Secret, hashes replace the values of data and annotations.
+func (h *Redactor) Redact(o *Object) map[string]any {
 	o = o.copy()
 	drop(o.table("metadata"), "managedFields")
 	if h == nil || o.kind() != "Secret" {
@@ -38,9 +38,9 @@ func (h *Hasher) Show(o *Object) map[string]any {
 	return o.Object
 }
 
-// YAML returns the result of [Hasher.Show] as YAML.
-func (h *Hasher) YAML(o *Object) string {
-	text, err := yaml.Marshal(h.Show(o))
+// YAML returns the result of [Redactor.Redact] as YAML.
+func (h *Redactor) YAML(o *Object) string {
+	text, err := yaml.Marshal(h.Redact(o))
 	if err != nil {
 		return "# " + err.Error()
 	}
@@ -49,7 +49,7 @@ func (h *Hasher) YAML(o *Object) string {
 
 // Diff returns the selected objects that were created, changed or deleted between before and after, sorted by ID. It
 // omits objects that the cluster generates itself, and kinds that either side could not read.
-func Diff(before, after *Set, sel Selection, secrets *Hasher) []plan.Object {
+func Diff(before, after *Set, sel Selection, secrets *Redactor) []plan.Object {
 	out := []plan.Object{}
 	for _, was := range before.all {
 		switch is := after.byKey[was.key()]; {

@@ -18,7 +18,7 @@ type Plan struct {
 	steps      []*step // in the order of their waves
 	byKey      map[key]*step
 	past, live *Set
-	secrets    *Hasher
+	secrets    *Redactor
 	options    Options
 }
 
@@ -49,11 +49,11 @@ type Options struct {
 // them back, together with their dependents and prerequisites. It changes nothing. It fails if sel names something that
 // past lacks.
 func NewPlan(past, live *Set, sel Selection, options Options) (*Plan, error) {
-	chosen, err := sel.Of(past)
+	chosen, err := sel.Filter(past)
 	if err != nil {
 		return nil, err
 	}
-	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewHasher(), options: options}
+	p := &Plan{byKey: map[key]*step{}, past: past, live: live, secrets: NewRedactor(), options: options}
 	for _, o := range withDependents(past, chosen) {
 		switch own := p.slipwaysOwn(o); {
 		case own && len(sel.Names) > 0 && sel.has(o) && o.kind() != namespaceKind:
@@ -189,9 +189,9 @@ func (s *step) holdBack() {
 	}
 }
 
-// Recoveries returns the plan's steps in order, for display. After [Plan.Apply], they include the errors of failed
+// Steps returns the plan's steps in order, for display. After [Plan.Apply], they include the errors of failed
 // steps.
-func (p *Plan) Recoveries() []plan.Recovery {
+func (p *Plan) Steps() []plan.Recovery {
 	out := []plan.Recovery{}
 	for _, s := range p.steps {
 		out = append(out, s.Recovery)

@@ -54,7 +54,7 @@ func TestData(t *testing.T) {
 			t.Fatal(err)
 		}
 		var got []string
-		for _, r := range p.Recoveries() {
+		for _, r := range p.Steps() {
 			if r.Refused != "" {
 				r.Action = "refused"
 			} else if r.Empty {
@@ -63,7 +63,7 @@ func TestData(t *testing.T) {
 			got = append(got, string(r.Action))
 		}
 		if strings.Join(got, " ") != c.want {
-			t.Errorf("%s: %+v, want %s", name, p.Recoveries(), c.want)
+			t.Errorf("%s: %+v, want %s", name, p.Steps(), c.want)
 		}
 	}
 }
@@ -75,7 +75,7 @@ func TestWhatStaysDeleted(t *testing.T) {
 		"kind: Secret, metadata: {name: token}, type: bootstrap.kubernetes.io/token", "kind: Node, metadata: {name: w}",
 	), set(t), Selection{}, Options{})
 	if err != nil || len(p.steps) > 0 {
-		t.Error(p.Recoveries(), err)
+		t.Error(p.Steps(), err)
 	}
 }
 
@@ -83,7 +83,7 @@ func TestSecretsAreHashed(t *testing.T) {
 	secret := func(value string) *Set {
 		return set(t, "kind: Secret, metadata: {name: a, annotations: {copy: "+value+"}}, data: {a: "+value+"}")
 	}
-	found := Diff(secret("hunter1"), secret("hunter2"), Selection{}, NewHasher())
+	found := Diff(secret("hunter1"), secret("hunter2"), Selection{}, NewRedactor())
 	if len(found) != 1 || found[0].Before == found[0].After || strings.Contains(fmt.Sprint(found), "hunter") {
 		t.Error(found)
 	}
@@ -93,7 +93,7 @@ func TestOverwriteDeletesNoVolume(t *testing.T) {
 	const db = "apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}, replicas: "
 	p, err := NewPlan(set(t, db+"3}"), set(t, db+"5}"), Selection{}, Options{Overwrite: true})
 	if err != nil || p.steps[0].Writes() {
-		t.Error(p.Recoveries(), err)
+		t.Error(p.Steps(), err)
 	}
 }
 
@@ -109,11 +109,11 @@ func TestOwnObjectsAreLeftAlone(t *testing.T) {
 	for name, live := range map[string]*Set{"changed": changed, "deleted": set(t, configMap("taken", applied, "new"))} {
 		p, err := NewPlan(past, live, Selection{}, options)
 		if err != nil || len(p.steps) != 1 || p.steps[0].ID != "ConfigMap default/users" {
-			t.Errorf("%s: %+v, %v", name, p.Recoveries(), err)
+			t.Errorf("%s: %+v, %v", name, p.Steps(), err)
 		}
 	}
 	p, err := NewPlan(past, changed, Selection{Names: []string{"configmap/record"}}, options)
 	if err != nil || len(p.steps) != 1 || !strings.Contains(p.steps[0].Refused, "belongs to Slipway") {
-		t.Errorf("named: %+v, %v", p.Recoveries(), err)
+		t.Errorf("named: %+v, %v", p.Steps(), err)
 	}
 }

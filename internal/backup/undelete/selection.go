@@ -23,8 +23,8 @@ func notFoundError(what string) error {
 		"if the backup was taken after the deletion, use an older one: slipway etcd backups lists them")
 }
 
-// Of returns the objects in s that sel selects. It returns an error if the namespace or a name matches nothing.
-func (sel Selection) Of(s *Set) ([]*Object, error) {
+// Filter returns the objects in s that sel selects. It returns an error if the namespace or a name matches nothing.
+func (sel Selection) Filter(s *Set) ([]*Object, error) {
 	if sel.Namespace != "" && s.byKey[key{namespaceKind, "", sel.Namespace}] == nil {
 		return nil, notFoundError("namespace " + sel.Namespace)
 	}

@@ -85,8 +85,8 @@ type Set struct {
 func NewSet(collections []kube.Collection) *Set {
 	s := &Set{byKey: map[key]*Object{}, byKind: map[string][]*Object{}, unread: map[string]string{}}
 	for i, c := range collections {
-		if c.Unread != "" {
-			s.unread[schema.GroupKind{Group: c.Resource.Group, Kind: c.Kind}.String()] = sanitize.Line(c.Unread)
+		if c.ListError != "" {
+			s.unread[schema.GroupKind{Group: c.Resource.Group, Kind: c.Kind}.String()] = sanitize.Line(c.ListError)
 		}
 		for _, u := range c.Objects {
 			o := &Object{u, &collections[i]}

@@ -43,7 +43,7 @@ type api struct {
 }
 
 // readBack runs the archive's API server over the restored etcd and reads every object through it.
-func (r *run) readBack(ctx context.Context, stored etcd.Stored) error {
+func (r *run) readBack(ctx context.Context, stored etcd.RegistryKeys) error {
 	began := time.Now()
 	port, token, err := r.writeServerFiles()
 	if err != nil {

@@ -53,7 +53,7 @@ func TestArchivesReadNoFiles(t *testing.T) {
 		for who, how := range map[string]Options{"a control plane": {Keys: files}, "the operator": {Identities: []archive.Identity{identity}}} {
 			var told strings.Builder
 			how.Path, how.Temp, how.Programs, how.Sink = path, t.TempDir(), t.TempDir(), event.NewEncoder(&told)
-			report, err := Prove(t.Context(), how)
+			report, err := Archive(t.Context(), how)
 			if err == nil || !strings.Contains(err.Error(), "line 3, endpoint in cluster: Not a literal") {
 				t.Errorf("%s, %s: %+v, %v", name, who, report, err)
 			}

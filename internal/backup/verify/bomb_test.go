@@ -20,7 +20,7 @@ func TestBomb(t *testing.T) {
 	}
 	var told []string
 	sink := event.SinkFunc(func(e event.Event) { told = append(told, e.Subject) })
-	_, err := Prove(t.Context(), Options{Path: path, Keys: files, Temp: t.TempDir(), Quota: 32 << 20, Sink: sink})
+	_, err := Archive(t.Context(), Options{Path: path, Keys: files, Temp: t.TempDir(), Quota: 32 << 20, Sink: sink})
 	if !errors.Is(err, archive.ErrTooLarge) {
 		t.Errorf("got %v", err)
 	}

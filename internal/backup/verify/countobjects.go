@@ -35,7 +35,7 @@ var (
 var internals = []string{"ranges/", "masterleases/", "peerserverleases/"}
 
 // countObjects reads every object at the archive's revision, and compares their number with the number of keys in etcd.
-func (r *run) countObjects(ctx context.Context, a *api, stored etcd.Stored) error {
+func (r *run) countObjects(ctx context.Context, a *api, stored etcd.RegistryKeys) error {
 	resources, err := r.resources(ctx, a)
 	if err != nil {
 		return err
@@ -55,7 +55,7 @@ func (r *run) countObjects(ctx context.Context, a *api, stored etcd.Stored) erro
 }
 
 // account compares the number of objects read with the number of stored keys.
-func (r *run) account(stored etcd.Stored) error {
+func (r *run) account(stored etcd.RegistryKeys) error {
 	own, sealed := 0, 0
 	for _, key := range stored.Keys {
 		switch {
@@ -70,7 +70,7 @@ func (r *run) account(stored etcd.Stored) error {
 		read += sealed
 		r.recordUnverified("that its %d Secrets can be read: they are encrypted, and the key is among the archive's keys", sealed)
 	} else {
-		r.report.Secrets.Sealed = stored.Sealed
+		r.report.Secrets.Sealed = stored.Encrypted
 		if n := r.report.Secrets.Objects; n != sealed {
 			return fmt.Errorf("archive %s: %d Secrets are stored, and %d were read", r.Path, sealed, n)
 		}

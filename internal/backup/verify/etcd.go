@@ -42,13 +42,13 @@ func (r *run) serve(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, client.Close()) }()
-	if err := r.await(ctx, server, "the restored etcd answers", client.Voting); err != nil {
+	if err := r.await(ctx, server, "the restored etcd answers", client.CheckHealthy); err != nil {
 		return err
 	}
 	if err := r.compare(ctx, client, began); err != nil {
 		return err
 	}
-	stored, err := client.Registry(ctx, r.report.Manifest.Etcd.Revision)
+	stored, err := client.ListRegistry(ctx, r.report.Manifest.Etcd.Revision)
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ func (r *run) openKeys(context.Context) error {
 	switch {
 	case len(r.Identities) > 0:
 		var err error
-		if files, err = r.archive.Secrets(r.Identities...); err != nil {
+		if files, err = r.archive.DecryptKeys(r.Identities...); err != nil {
 			return err
 		}
 		whose = "its keys"

@@ -78,7 +78,7 @@ func archiveOver(t *testing.T, files map[string][]byte, id, declared string, db 
 	if err != nil {
 		t.Fatal(err)
 	}
-	signer, err := set.Signer()
+	signer, err := set.CASigner()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,8 +145,8 @@ func TestKeysOfTheMachine(t *testing.T) {
 			} else if err != nil {
 				t.Fatal(err)
 			}
-			if !slices.Equal(r.report.Open, c.open) || r.report.UsedLocalKeys != c.given {
-				t.Errorf("open %q, given %t", r.report.Open, r.report.UsedLocalKeys)
+			if !slices.Equal(r.report.Unverified, c.open) || r.report.UsedLocalKeys != c.given {
+				t.Errorf("open %q, given %t", r.report.Unverified, r.report.UsedLocalKeys)
 			}
 			if has := r.keys != nil; has == (name == "neither") || has && !bytes.Equal(r.keys[pki.EncryptionPath], files[pki.EncryptionPath]) {
 				t.Error("other keys than those")
@@ -158,12 +158,12 @@ func TestKeysOfTheMachine(t *testing.T) {
 			} else {
 				r.report.Objects = 1
 			}
-			if err := r.account(etcd.Stored{Keys: []string{"secrets/a/b", "configmaps/a/b"}}); err != nil {
+			if err := r.account(etcd.RegistryKeys{Keys: []string{"secrets/a/b", "configmaps/a/b"}}); err != nil {
 				t.Error(err)
 			}
 			r.report.Restored = true
-			if read := len(r.report.Open) == len(c.open); read != (r.keys != nil) || strings.Contains(r.report.Found(), "every Secret (1)") != read || strings.Contains(r.report.Found(), "this machine's key") != c.given {
-				t.Errorf("%q, open %q", r.report.Found(), r.report.Open)
+			if read := len(r.report.Unverified) == len(c.open); read != (r.keys != nil) || strings.Contains(r.report.Summary(), "every Secret (1)") != read || strings.Contains(r.report.Summary(), "this machine's key") != c.given {
+				t.Errorf("%q, open %q", r.report.Summary(), r.report.Unverified)
 			}
 		})
 	}
@@ -198,9 +198,9 @@ func TestWhoMadeIt(t *testing.T) {
 		if err := r.openKeys(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		r.report.Open = nil
+		r.report.Unverified = nil
 		err := r.checkSigner(t.Context())
-		if said := strings.Join(r.report.Open, "; "); (err != nil) != (c.fails != "") || err != nil && !strings.Contains(err.Error(), c.fails) || (said != "") != (c.open != "") || !strings.Contains(said, c.open) {
+		if said := strings.Join(r.report.Unverified, "; "); (err != nil) != (c.fails != "") || err != nil && !strings.Contains(err.Error(), c.fails) || (said != "") != (c.open != "") || !strings.Contains(said, c.open) {
 			t.Errorf("%s: open %q, %v", name, said, err)
 		}
 	}
@@ -219,11 +219,11 @@ func TestProgramsOfAnotherVersionProveNothing(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	report, err := Prove(t.Context(), Options{Path: path, Keys: files, Programs: programs, Temp: t.TempDir()})
+	report, err := Archive(t.Context(), Options{Path: path, Keys: files, Programs: programs, Temp: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if report.Restored || report.Proven || report.Found() != "" || len(report.Open) != 2 || !strings.Contains(report.Open[1], "are of Kubernetes "+versiontest.Previous()+", and the archive of "+kubeversion.Default()) {
+	if report.Restored || report.Complete || report.Summary() != "" || len(report.Unverified) != 2 || !strings.Contains(report.Unverified[1], "are of Kubernetes "+versiontest.Previous()+", and the archive of "+kubeversion.Default()) {
 		t.Errorf("%+v", report)
 	}
 }
@@ -236,7 +236,7 @@ func TestUntrustedBundleEndsTheProof(t *testing.T) {
 	path, _ := archiveOf(t, files, id, declaration)
 	refusal := release.UntrustedError(release.Origin{})
 	find := func(string) (*bundle.Bundle, error) { return nil, refusal }
-	if _, err := Prove(t.Context(), Options{Path: path, Keys: files, FindBundle: find, Temp: t.TempDir()}); !errors.Is(err, refusal) {
+	if _, err := Archive(t.Context(), Options{Path: path, Keys: files, FindBundle: find, Temp: t.TempDir()}); !errors.Is(err, refusal) {
 		t.Errorf("error %v, expected the refusal", err)
 	}
 }

@@ -18,16 +18,16 @@ import (
 // ErrNoPrograms means that this machine has no etcd and API server that can read the archive.
 var ErrNoPrograms = errors.New("there are no programs to read the archive with")
 
-// Query selects what [Read] returns, and supplies the key for Secrets.
+// Query selects what [ReadObjects] returns, and supplies the key for Secrets.
 type Query struct {
 	Sum        string `json:"sum"`        // checksum that the archive must have; "" for any
-	Namespace  string `json:"namespace"`  // as in kube.Reading
+	Namespace  string `json:"namespace"`  // as in kube.ListAllOptions
 	Encryption []byte `json:"encryption"` // the API server's encryption configuration; nil for the keys in Options
 }
 
-// Read restores the archive into a temporary etcd and API server, and returns the Kubernetes objects that q selects.
+// ReadObjects restores the archive into a temporary etcd and API server, and returns the Kubernetes objects that q selects.
 // The caller must decide first whether to trust the archive.
-func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err error) {
+func ReadObjects(ctx context.Context, o Options, q Query) (found []kube.Collection, err error) {
 	r := &run{Options: o, sum: q.Sum}
 	if q.Encryption != nil {
 		r.keys = map[string][]byte{pki.EncryptionPath: q.Encryption}
@@ -36,10 +36,10 @@ func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err
 		if _, err := r.resources(ctx, a); err != nil { // which waits for the custom ones
 			return err
 		}
-		client, err := kube.ConnectBy(a.config)
+		client, err := kube.ConnectWithConfig(a.config)
 		if err == nil {
-			found, err = client.Contents(ctx,
-				kube.Reading{Namespace: q.Namespace, Revision: fmt.Sprint(r.report.Manifest.Etcd.Revision)})
+			found, err = client.ListAll(ctx,
+				kube.ListAllOptions{Namespace: q.Namespace, Revision: fmt.Sprint(r.report.Manifest.Etcd.Revision)})
 		}
 		return err
 	}
@@ -51,12 +51,12 @@ func Read(ctx context.Context, o Options, q Query) (found []kube.Collection, err
 // does. Reading also allows the next one.
 func (r *run) fits(version string) bool {
 	own := r.report.Manifest.Versions.Kubernetes
-	return kubeversion.SameMinor(version, own) || r.use != nil && Reads(version, own)
+	return kubeversion.SameMinor(version, own) || r.use != nil && CanRead(version, own)
 }
 
-// Reads reports whether an API server of the Kubernetes version reader can read data stored by the version written.
+// CanRead reports whether an API server of the Kubernetes version reader can read data stored by the version written.
 // That is the case for the same minor version and for the next one.
-func Reads(reader, written string) bool {
+func CanRead(reader, written string) bool {
 	ahead := kubeversion.MinorsBetween(written, reader)
 	return ahead == 0 || ahead == 1
 }
@@ -70,9 +70,9 @@ func (r *run) lacksPrograms(why error) error {
 	return nil
 }
 
-// ReadSent is like [Read], but runs on a control plane with the installed programs. in holds a [Query] as JSON,
+// ReadObjectsFrom is like [ReadObjects], but runs on a control plane with the installed programs. in holds a [Query] as JSON,
 // followed directly by the archive.
-func ReadSent(ctx context.Context, in io.Reader) (_ []kube.Collection, err error) {
+func ReadObjectsFrom(ctx context.Context, in io.Reader) (_ []kube.Collection, err error) {
 	var q Query
 	decoder := json.NewDecoder(in)
 	if err := decoder.Decode(&q); err != nil {
@@ -86,5 +86,5 @@ func ReadSent(ctx context.Context, in io.Reader) (_ []kube.Collection, err error
 	if err := dir.Receive("archive", io.MultiReader(decoder.Buffered(), in)); err != nil {
 		return nil, err
 	}
-	return Read(ctx, Options{Path: dir.Path("archive"), Programs: layout.Programs, Temp: layout.Home, Quota: config.MaxEtcdQuota}, q)
+	return ReadObjects(ctx, Options{Path: dir.Path("archive"), Programs: layout.Programs, Temp: layout.Home, Quota: config.MaxEtcdQuota}, q)
 }

@@ -6,13 +6,13 @@ import (
 	"github.com/slipway/slipway/internal/backup/archive"
 )
 
-// Report is the result of a verification that found no fault. [Report.Open] lists the checks that were skipped.
+// Report is the result of a verification that found no fault. [Report.Unverified] lists the checks that were skipped.
 type Report struct {
 	Path          string           `json:"path"`
-	Proven        bool             `json:"proven"`          // no check was skipped
+	Complete      bool             `json:"proven"`          // no check was skipped
 	Restored      bool             `json:"restored"`        // the data was restored and read back
 	UsedLocalKeys bool             `json:"given,omitempty"` // Options.Keys decrypted the Secrets
-	Open          []string         `json:"open,omitempty"`  // skipped checks, with reasons
+	Unverified    []string         `json:"open,omitempty"`  // skipped checks, with reasons
 	Notes         []string         `json:"notes,omitempty"` // remarks that do not affect the result
 	Bytes         int64            `json:"bytes"`           // of the file
 	Age           float64          `json:"ageSeconds"`
@@ -25,8 +25,8 @@ type Report struct {
 	Manifest      archive.Manifest `json:"manifest"`
 }
 
-// Found returns a short phrase that says which data was verified, or "" if the data was not restored.
-func (r *Report) Found() string {
+// Summary returns a short phrase that says which data was verified, or "" if the data was not restored.
+func (r *Report) Summary() string {
 	switch {
 	case !r.Restored:
 		return ""

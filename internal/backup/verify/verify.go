@@ -24,11 +24,11 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Options configures [Prove] and [Read].
+// Options configures [Archive] and [ReadObjects].
 type Options struct {
 	Path       string             // the archive
 	Identities []archive.Identity // decrypt the archive's keys; optional
-	// Keys holds the contents of pki.LastingPaths on this machine. They decrypt Secrets if Identities is empty.
+	// Keys holds the contents of pki.IrreplaceablePaths on this machine. They decrypt Secrets if Identities is empty.
 	Keys map[string][]byte
 	// CAHash is the pki.Set.CAHash of the CA that must have signed the archive. If it is empty and Keys is used, the CA
 	// in Keys is expected. Otherwise the signer stays unverified.
@@ -58,10 +58,10 @@ type run struct {
 	use     func(context.Context, *api) error // takes the place of the census; nil in a proof
 }
 
-// Prove verifies the archive at o.Path by restoring it into a temporary etcd and API server and reading every object.
+// Archive verifies the archive at o.Path by restoring it into a temporary etcd and API server and reading every object.
 // An error means that the archive is bad or that the verification could not run. Checks that had to be skipped are
-// listed in [Report.Open].
-func Prove(ctx context.Context, o Options) (*Report, error) { return (&run{Options: o}).prove(ctx) }
+// listed in [Report.Unverified].
+func Archive(ctx context.Context, o Options) (*Report, error) { return (&run{Options: o}).prove(ctx) }
 
 func (r *run) prove(ctx context.Context) (_ *Report, err error) {
 	began := time.Now()
@@ -89,7 +89,7 @@ func (r *run) prove(ctx context.Context) (_ *Report, err error) {
 		}
 	}
 	r.report.Seconds = time.Since(began).Seconds()
-	r.report.Proven = len(r.report.Open) == 0
+	r.report.Complete = len(r.report.Unverified) == 0
 	return r.report, nil
 }
 
@@ -109,13 +109,13 @@ func (r *run) recordStep(what, found string, began time.Time) {
 
 // recordUnverified adds a skipped check to the report.
 func (r *run) recordUnverified(format string, args ...any) {
-	r.report.Open = append(r.report.Open, sanitize.Line(fmt.Sprintf(format, args...)))
+	r.report.Unverified = append(r.report.Unverified, sanitize.Line(fmt.Sprintf(format, args...)))
 }
 
 // readSpec reads the declaration as a restore would.
 func (r *run) readSpec(context.Context) error {
 	began := time.Now()
-	c, err := config.ReadStored("the declaration in archive "+r.Path, r.archive.Spec(),
+	c, err := config.ReadStored("the declaration in archive "+r.Path, r.archive.ClusterFile(),
 		config.LoadOptions{Growing: true, StateDir: r.dir.Path("state")})
 	if err != nil {
 		return err
@@ -131,7 +131,7 @@ func (r *run) restore(ctx context.Context) (err error) {
 	if err := r.room(); err != nil {
 		return err
 	}
-	if err := r.archive.ExtractSnapshot(r.dir.Path("snapshot.db"), etcd.LargestSnapshot(r.Quota)); err != nil {
+	if err := r.archive.ExtractSnapshot(r.dir.Path("snapshot.db"), etcd.MaxSnapshotSize(r.Quota)); err != nil {
 		return err
 	}
 	r.recordStep("unpack the snapshot",
@@ -175,14 +175,14 @@ const unpacked = 250 << 20
 // snapshot that exceeds the quota.
 func (r *run) room() error {
 	size := r.report.Manifest.Snapshot.Size
-	if size > etcd.LargestSnapshot(r.Quota) {
+	if size > etcd.MaxSnapshotSize(r.Quota) {
 		return nil
 	}
 	need := 3 * size
 	if r.Programs == "" {
 		need += unpacked
 	}
-	return scratch.Room(r.temp(), "the proof", need, scratch.Free)
+	return scratch.CheckFreeSpace(r.temp(), "the proof", need, scratch.FreeBytes)
 }
 
 // programs are the executables that are run, by their names in a bundle and on a control plane.

@@ -49,7 +49,7 @@ func TestChangesSurviveAPowerCut(t *testing.T) {
 		name   string
 		change func() error
 	}{
-		{"a file is replaced", func() error { return files.ReplaceOwn(m.Path("/etc/new/file"), text) }},
+		{"a file is replaced", func() error { return files.ReplacePrivate(m.Path("/etc/new/file"), text) }},
 		{"a link is copied", func() error {
 			return errors.Join(files.ReplaceLink(m.Path("/etc/link"), "owned"), files.Copy(m.Path("/etc/link"), m.Path("/etc/copy")))
 		}},
@@ -58,16 +58,16 @@ func TestChangesSurviveAPowerCut(t *testing.T) {
 			return errors.Join(os.Symlink("../a.service", m.Path(layout.Units, "multi-user.target.wants/a.service")), files.SyncUnitLinks(m))
 		}},
 		{"the inventory is written", func() error { return inventory.Write(m, &inventory.Inventory{Node: "cp-1"}) }},
-		{"a blob arrives", func() error { nodetest.Send(t, m, "/bin/a", "program"); return nil }},
+		{"a blob arrives", func() error { nodetest.StoreBinary(t, m, "/bin/a", "program"); return nil }},
 		{"a part converges", func() error {
-			part := nodetest.State(nodetest.Dir("/opt/dir"), nodetest.File("/etc/owned", "ours"), nodetest.Send(t, m, "/bin/a", "program"))
-			part.Part = true
+			part := nodetest.State(nodetest.Dir("/opt/dir"), nodetest.File("/etc/owned", "ours"), nodetest.StoreBinary(t, m, "/bin/a", "program"))
+			part.Partial = true
 			return converge.Converge(ctx, m, part)
 		}},
 		{"the whole converges", func() error { return converge.Converge(ctx, m, nodetest.State()) }},
-		{"etcd's data is moved aside", func() error { return etcddata.PutAside(m, false) }},
+		{"etcd's data is moved aside", func() error { return etcddata.MoveAside(m, false) }},
 		{"the state is written", inState(func(d *statedir.Dir) error { return d.Put("journal", 1) })},
-		{"the state is dropped", inState(func(d *statedir.Dir) error { return d.Drop("journal") })},
+		{"the state is dropped", inState(func(d *statedir.Dir) error { return d.Delete("journal") })},
 		{"the state is moved aside", inState(func(d *statedir.Dir) error { return d.MoveAside(m.Path("/home/former")) })},
 		{"a user's file is written", func() error { return safefile.WriteSecret(m.Path("/home/kubeconfig"), text, 0o600) }},
 		{"an archive is stored", func() error { return store.Dir(m.Path("/backups/one")).Put(ctx, "a.age", m.Path("/etc/owned")) }},

@@ -37,11 +37,11 @@ func ForeignConfig(text []byte, public ...[]byte) string {
 func EditedConfig(text []byte, public ...[]byte) string {
 	return hideUnknown(text, public, func(lines []string) {
 		suspect := slices.ContainsFunc(lines, func(line string) bool {
-			return !flagLine.MatchString(line) && (loginWords.MatchString(line) || Shapes(line) != line)
+			return !flagLine.MatchString(line) && (loginWords.MatchString(line) || LikelySecrets(line) != line)
 		})
 		for i, line := range lines {
 			if flagLine.MatchString(line) {
-				lines[i] = Shapes(line)
+				lines[i] = LikelySecrets(line)
 			} else if suspect {
 				lines[i] = hideValue(line)
 			}

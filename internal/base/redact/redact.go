@@ -67,14 +67,14 @@ func New(secrets []string) *Filter {
 	return &Filter{strings.NewReplacer(pairs...)}
 }
 
-// Text returns text with the known secrets, the output of probes and the matches of [Shapes] redacted.
+// Text returns text with the known secrets, the output of probes and the matches of [LikelySecrets] redacted.
 func (f *Filter) Text(text string) string {
-	return Shapes(output.ReplaceAllString(f.known.Replace(text), "${1}"+mark))
+	return LikelySecrets(output.ReplaceAllString(f.known.Replace(text), "${1}"+mark))
 }
 
-// Shapes returns text with everything that looks like a secret replaced by "[redacted]": private keys, tokens,
+// LikelySecrets returns text with everything that looks like a secret replaced by "[redacted]": private keys, tokens,
 // passwords in URLs and the like. Unlike a [Filter], it knows no actual secrets.
-func Shapes(text string) string {
+func LikelySecrets(text string) string {
 	for _, shape := range shapes {
 		text = shape.ReplaceAllString(text, "${1}"+mark)
 	}

@@ -25,9 +25,9 @@ func Check(path string) error {
 	return f.Close()
 }
 
-// Owned returns an error unless the file that info describes belongs to root, the current user or the user who called
+// CheckOwner returns an error unless the file that info describes belongs to root, the current user or the user who called
 // sudo. path is only for the message.
-func Owned(path string, info fs.FileInfo) error {
+func CheckOwner(path string, info fs.FileInfo) error {
 	if f := caller().owned(path, info); f != nil {
 		return errors.New(f.String())
 	}

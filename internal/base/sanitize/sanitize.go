@@ -8,13 +8,13 @@ import (
 	"unicode"
 )
 
-// Longest is the maximum length of a result of [Line], in characters.
-const Longest = 1000
+// MaxLength is the maximum length of a result of [Line], in characters.
+const MaxLength = 1000
 
-// Line returns text as one line of printable characters, truncated to [Longest]. It joins lines with "; " and replaces
+// Line returns text as one line of printable characters, truncated to [MaxLength]. It joins lines with "; " and replaces
 // control characters with spaces. It is idempotent.
 func Line(text string) string {
-	text = strings.ToValidUTF8(text[:min(len(text), 4*(Longest+1))], "") // a character takes at most four bytes
+	text = strings.ToValidUTF8(text[:min(len(text), 4*(MaxLength+1))], "") // a character takes at most four bytes
 	var lines []string
 	for line := range strings.Lines(text) {
 		words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) })
@@ -22,8 +22,8 @@ func Line(text string) string {
 	}
 	lines = slices.DeleteFunc(lines, func(line string) bool { return line == "" })
 	text = strings.Join(lines, "; ")
-	if all := []rune(text); len(all) > Longest {
-		text = string(all[:Longest-1]) + "…"
+	if all := []rune(text); len(all) > MaxLength {
+		text = string(all[:MaxLength-1]) + "…"
 	}
 	return text
 }

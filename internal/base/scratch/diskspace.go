@@ -11,13 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Spare is the disk space that large writes must leave free, in bytes. etcd's data, images and logs may share the file
+// ReservedBytes is the disk space that large writes must leave free, in bytes. etcd's data, images and logs may share the file
 // system.
-const Spare = 512 << 20
+const ReservedBytes = 512 << 20
 
-// Room returns an error unless the file system of path has room for bytes plus [Spare]. path need not exist yet. what
-// names the data in the error. free measures the space: pass [Free], except in tests.
-func Room(path, what string, bytes int64, free func(path string) (int64, error)) error {
+// CheckFreeSpace returns an error unless the file system of path has room for bytes plus [ReservedBytes]. path need not exist yet. what
+// names the data in the error. free measures the space: pass [FreeBytes], except in tests.
+func CheckFreeSpace(path, what string, bytes int64, free func(path string) (int64, error)) error {
 	at := path
 	for {
 		_, err := os.Stat(at)
@@ -33,15 +33,15 @@ func Room(path, what string, bytes int64, free func(path string) (int64, error))
 	if err != nil {
 		return fmt.Errorf("see whether there is room for %s: %s: %w", what, at, err)
 	}
-	if need := bytes + Spare; there < need {
+	if need := bytes + ReservedBytes; there < need {
 		return fmt.Errorf("there is no room for %s in %s: %d MB are free on its file system, and %d MB are needed, of which %d stay free for etcd and all else that writes there: "+
-			"delete what is not needed, or make it larger", what, path, there>>20, need>>20, int64(Spare)>>20)
+			"delete what is not needed, or make it larger", what, path, there>>20, need>>20, int64(ReservedBytes)>>20)
 	}
 	return nil
 }
 
-// Free returns the available bytes on the file system of path, without the blocks that are reserved for root.
-func Free(path string) (int64, error) {
+// FreeBytes returns the available bytes on the file system of path, without the blocks that are reserved for root.
+func FreeBytes(path string) (int64, error) {
 	var on unix.Statfs_t
 	if err := unix.Statfs(path, &on); err != nil {
 		return 0, err

@@ -83,9 +83,9 @@ func sweep(parent, prefix string) error {
 }
 
 // Receive copies from into the file name in the directory, with mode 0600. It fails if the copy would leave less than
-// [Spare] bytes free.
+// [ReservedBytes] bytes free.
 func (d *Dir) Receive(name string, from io.Reader) error {
-	free, err := Free(d.path)
+	free, err := FreeBytes(d.path)
 	if err != nil {
 		return err
 	}
@@ -93,8 +93,8 @@ func (d *Dir) Receive(name string, from io.Reader) error {
 	if err != nil {
 		return err
 	}
-	n, err := io.Copy(f, io.LimitReader(from, free-Spare))
-	if n >= free-Spare {
+	n, err := io.Copy(f, io.LimitReader(from, free-ReservedBytes))
+	if n >= free-ReservedBytes {
 		err = fmt.Errorf("there is no room for %s", f.Name())
 	}
 	return errors.Join(err, f.Close())

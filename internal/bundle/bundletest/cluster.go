@@ -37,7 +37,7 @@ func WriteCluster(t testing.TB, path, kubernetes string) {
 	for name := range strings.FieldsSeq("kube kube-proxy etcd pause flannel coredns metrics-server local-path-provisioner loadbalancer") {
 		version, blob := add(name)
 		m.Images = append(m.Images,
-			bundle.Image{Name: name, Ref: bundle.Reference(name, version), Roles: roles, Manifest: blob})
+			bundle.Image{Name: name, Ref: bundle.ImageRef(name, version), Roles: roles, Manifest: blob})
 	}
 	write(t, path, m, blobs)
 }

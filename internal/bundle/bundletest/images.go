@@ -33,7 +33,7 @@ func WriteImages(t testing.TB, path, kubernetes string, images map[string]v1.Ima
 		if err != nil {
 			t.Fatal(err)
 		}
-		i := bundle.Image{Name: name, Ref: bundle.Reference(name, kubernetes), Manifest: add(image.RawManifest()), Blobs: []node.Blob{add(image.RawConfigFile())}}
+		i := bundle.Image{Name: name, Ref: bundle.ImageRef(name, kubernetes), Manifest: add(image.RawManifest()), Blobs: []node.Blob{add(image.RawConfigFile())}}
 		i.Manifest.MediaType = string(mediaType)
 		for _, layer := range layers {
 			r, err := layer.Compressed()

@@ -17,14 +17,14 @@ import (
 // KubernetesModule is the module that Kubernetes is compiled from.
 const KubernetesModule = "k8s.io/kubernetes"
 
-// Kubernetes writes the modfile of m for one release of Kubernetes, such as 1.30.2, and the file of sums beside it.
+// PinKubernetes writes the modfile of m for one release of Kubernetes, such as 1.30.2, and the file of sums beside it.
 //
 // The requirements, the go version and the GODEBUG settings are upstream's, so that what is compiled is what upstream
 // tested. Only the minimums raise a version. What Slipway adds to the program comes from the modfile of like, which is
 // for another release. These additions never raise the version of a module that Kubernetes uses.
 //
 // The same inputs give the same files. After an error, the files are incomplete.
-func (m Module) Kubernetes(ctx context.Context, version string, like Module, minimums Minimums) error {
+func (m Module) PinKubernetes(ctx context.Context, version string, like Module, minimums Minimums) error {
 	template, err := like.parse()
 	if err != nil {
 		return err
@@ -131,9 +131,9 @@ func (m Module) raiseBuildList(ctx context.Context, minimums Minimums) (Versions
 	return versions, err
 }
 
-// Libraries returns the versions of the k8s.io libraries and of the dependencies of k8s.io/apiserver. The modfile must
-// come from [Module.Kubernetes].
-func (m Module) Libraries(ctx context.Context) (Versions, error) {
+// KubernetesLibraries returns the versions of the k8s.io libraries and of the dependencies of k8s.io/apiserver. The modfile must
+// come from [Module.PinKubernetes].
+func (m Module) KubernetesLibraries(ctx context.Context) (Versions, error) {
 	goMod, err := m.run(ctx, "list", "-m", "-f", "{{.GoMod}}", "k8s.io/apiserver")
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (m Module) Libraries(ctx context.Context) (Versions, error) {
 
 var released = regexp.MustCompile(regexp.QuoteMeta(KubernetesModule) + ` v\S+ // (?:indirect; )?released (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ)\n`)
 
-// KubernetesReleaseTime returns the time of the pinned Kubernetes release in RFC 3339 format. [Module.Kubernetes]
+// KubernetesReleaseTime returns the time of the pinned Kubernetes release in RFC 3339 format. [Module.PinKubernetes]
 // records it in the modfile.
 func (m Module) KubernetesReleaseTime() (string, error) {
 	text, err := os.ReadFile(m.Path())

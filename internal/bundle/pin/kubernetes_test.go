@@ -73,7 +73,7 @@ func TestKubernetes(t *testing.T) {
 		"require example.org/tested v1.1.0 // indirect\nexclude example.org/tested v1.2.0\n")
 	like, m := Module{dir, "old.mod"}, Module{dir, filepath.Join(t.TempDir(), "new.mod")}
 
-	if err := m.Kubernetes(t.Context(), "1.30.9", like, Minimums{"example.org/flawed": {"v1.2.0"}}); err != nil {
+	if err := m.PinKubernetes(t.Context(), "1.30.9", like, Minimums{"example.org/flawed": {"v1.2.0"}}); err != nil {
 		t.Fatal(err)
 	}
 	want := Versions{KubernetesModule: "v1.30.9", "k8s.io/api": "v0.30.9", "example.org/network": "v1.0.0", "example.org/tested": "v1.2.0", "example.org/flawed": "v1.2.0"}
@@ -86,7 +86,7 @@ func TestKubernetes(t *testing.T) {
 	if debug, err := m.run(t.Context(), "list", "-mod=readonly", "-f", "{{.DefaultGODEBUG}}", "."); err != nil || strings.TrimSpace(debug) == "" {
 		t.Errorf("the program does not have upstream's GODEBUG settings: %v", err)
 	}
-	if err := m.Kubernetes(t.Context(), "1.30.99", like, nil); err == nil || !strings.Contains(err.Error(), "cannot fetch Kubernetes 1.30.99") {
+	if err := m.PinKubernetes(t.Context(), "1.30.99", like, nil); err == nil || !strings.Contains(err.Error(), "cannot fetch Kubernetes 1.30.99") {
 		t.Errorf("a release that does not exist: %v", err)
 	}
 }

@@ -14,8 +14,8 @@ import (
 // program that was built in another way is as local as its bundles.
 var key string
 
-// Key returns the fingerprint of the release key that is linked into this program, or "" for a local build.
-func Key() (string, error) {
+// KeyFingerprint returns the fingerprint of the release key that is linked into this program, or "" for a local build.
+func KeyFingerprint() (string, error) {
 	if key == "" {
 		return "", nil
 	}

@@ -113,13 +113,13 @@ func TestUsersCanVerify(t *testing.T) {
 }
 
 func TestKey(t *testing.T) {
-	if got, err := Key(); got != "" || err != nil {
+	if got, err := KeyFingerprint(); got != "" || err != nil {
 		t.Errorf("a program that was built locally has the key %q, %v", got, err)
 	}
 	signer := newSigner(t)
-	key = signer.Encoded()
+	key = signer.EncodedPublicKey()
 	defer func() { key = "" }()
-	if got, err := Key(); err != nil || got != signer.Fingerprint() {
+	if got, err := KeyFingerprint(); err != nil || got != signer.Fingerprint() {
 		t.Errorf("%q, %v", got, err)
 	}
 }

@@ -64,8 +64,10 @@ func fromAgent(public ssh.PublicKey) (ssh.Signer, error) {
 	return nil, errors.New("the ssh-agent does not have it")
 }
 
-// Encoded returns the public key in base64, as the linker embeds it in slipway.
-func (s *Signer) Encoded() string { return base64.StdEncoding.EncodeToString(s.public.Marshal()) }
+// EncodedPublicKey returns the public key in base64, as the linker embeds it in slipway.
+func (s *Signer) EncodedPublicKey() string {
+	return base64.StdEncoding.EncodeToString(s.public.Marshal())
+}
 
 // Fingerprint returns the key's fingerprint, as ssh-keygen -l prints it: "SHA256:…".
 func (s *Signer) Fingerprint() string { return ssh.FingerprintSHA256(s.public) }

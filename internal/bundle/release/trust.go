@@ -31,7 +31,7 @@ type Origin struct {
 // signer. trusted must come from the operator, never from a cluster or an archive. A program that was built locally has
 // no release key. It accepts every bundle if trusted is empty.
 func (o Origin) Check(trusted []string) error {
-	key, err := Key()
+	key, err := KeyFingerprint()
 	switch {
 	case err != nil:
 		return err

@@ -13,17 +13,17 @@ type Build struct {
 	Changed bool   `json:"changed"`          // the source tree had uncommitted changes
 }
 
-// This returns the version and commit of the running program.
-func This() Build {
+// CurrentBuild returns the version and commit of the running program.
+func CurrentBuild() Build {
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return Build{Version: "unknown"}
 	}
-	return Of(info)
+	return BuildFromInfo(info)
 }
 
-// Of extracts the version and commit from a program's build information.
-func Of(info *debug.BuildInfo) Build {
+// BuildFromInfo extracts the version and commit from a program's build information.
+func BuildFromInfo(info *debug.BuildInfo) Build {
 	b := Build{Version: info.Main.Version}
 	if b.Version == "" || b.Version == "(devel)" {
 		b.Version = "unknown"

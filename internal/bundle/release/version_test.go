@@ -20,7 +20,7 @@ func TestBuild(t *testing.T) {
 		}}, Build{Version: "v1.2.0+dirty", Changed: true}},
 		"without git": {debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, Build{Version: "unknown"}},
 	} {
-		if diff := cmp.Diff(test.want, Of(&test.info)); diff != "" {
+		if diff := cmp.Diff(test.want, BuildFromInfo(&test.info)); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
 	}

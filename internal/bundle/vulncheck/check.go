@@ -32,7 +32,7 @@ type Checker struct {
 }
 
 // NewChecker reads the accepted flaws and opens the database. govulncheck is the path of that program. database is a URL
-// such as [Online], or [DatabaseModule] with an optional @VERSION, which Go downloads unless it is in the module cache.
+// such as [DatabaseURL], or [DatabaseModule] with an optional @VERSION, which Go downloads unless it is in the module cache.
 // It is an error if the database cannot be read or has no date, or if an acceptance is incomplete or forbidden.
 func NewChecker(ctx context.Context, govulncheck, database, acceptedFile string) (*Checker, error) {
 	accepted, err := readAcceptances(acceptedFile)

@@ -135,7 +135,7 @@ func TestOnlineDatabase(t *testing.T) {
 	defer server.Close()
 	checker := must(NewChecker(t.Context(), govulncheck, server.URL, writeAccepted(t, "")))(t)
 	r := must(checker.Check(t.Context(), []Program{must(ReadProgram("tiny", compileTiny(t, "-s -w")))(t)}))(t)
-	if r.Err() == nil || r.WithoutGo().Err() != nil || r.Database.String() != server.URL+" of 2026-04-05" {
+	if r.Err() == nil || r.WithoutGoFindings().Err() != nil || r.Database.String() != server.URL+" of 2026-04-05" {
 		t.Errorf("error %v\n%s", r.Err(), r.Markdown())
 	}
 }

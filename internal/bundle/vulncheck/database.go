@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// Online is the URL of the Go vulnerability database.
-	Online = "https://vuln.go.dev"
+	// DatabaseURL is the URL of the Go vulnerability database.
+	DatabaseURL = "https://vuln.go.dev"
 	// DatabaseModule is the Go module that the online database is made from.
 	DatabaseModule = "golang.org/x/vulndb"
 	// maxAge is how old the last change of a current database can be. The online one changes about every week.
@@ -54,7 +54,7 @@ func openDatabase(ctx context.Context, govulncheck, source string) (Database, er
 		}
 	}
 	return Database{}, fmt.Errorf("database %s is empty or has no date: use %s, a mirror of it, or %s",
-		source, Online, DatabaseModule)
+		source, DatabaseURL, DatabaseModule)
 }
 
 // downloadDatabase has Go fetch the module, or find it in its cache. The entries in the module have no dates, but

@@ -42,8 +42,8 @@ func (r Report) Err() error {
 	return errors.Join(problems...)
 }
 
-// WithoutGo returns a copy of the report without the findings that a newer Go release fixes.
-func (r Report) WithoutGo() Report {
+// WithoutGoFindings returns a copy of the report without the findings that a newer Go release fixes.
+func (r Report) WithoutGoFindings() Report {
 	r.Findings = slices.DeleteFunc(slices.Clone(r.Findings), Finding.NeedsNewerGo)
 	return r
 }

@@ -121,7 +121,7 @@ func merge(shown []status.Finding, f *finding, consequences []*finding) []status
 	}
 	s := &shown[i]
 	for j, line := range s.Evidence { // findings are pasted into chats and tickets
-		s.Evidence[j] = redact.Shapes(line)
+		s.Evidence[j] = redact.LikelySecrets(line)
 	}
 	if name := sanitize.Line(f.Node); name != "" && !slices.Contains(s.Nodes, name) {
 		s.Nodes = append(s.Nodes, name)

@@ -47,7 +47,7 @@ func checkControlPlane(e *Evidence) (out []*finding) {
 }
 
 // brokenEtcd tells a member that fails from one that only suffers from the others.
-func brokenEtcd(e *Evidence, f *finding, p node.Program) *finding {
+func brokenEtcd(e *Evidence, f *finding, p node.ProgramStatus) *finding {
 	switch {
 	case strings.Contains(p.Detail, "NOSPACE"):
 		f.What = "etcd is full and accepts no writes"

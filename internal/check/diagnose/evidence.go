@@ -25,7 +25,7 @@ type Evidence struct {
 	Status   *status.Status // nil without the cluster's file and keys
 	Gaps
 	kube.Snapshot
-	Usage kube.Usage
+	Usage kube.Metrics
 	Drift []kube.Change // how Slipway's own objects differ from the cluster file
 	Answers
 	Repair string // the command that remedies suggest for restoring the declared state

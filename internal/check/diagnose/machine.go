@@ -48,7 +48,7 @@ func unreached(e *Evidence, m *Machine) *finding {
 	if e.NoAPI != "" && m.Role == config.ControlPlane {
 		return f.fix("check its power and its network; if it is gone for good, slipway etcd status says how to go on")
 	}
-	if n := find(e.Nodes.Items, "", m.Name); n == nil || kube.NotReady(n) == "" {
+	if n := find(e.Nodes.Items, "", m.Name); n == nil || kube.NotReadyReason(n) == "" {
 		return f.fix("check its power, its network and its sshd")
 	}
 	return f.fix("check its power and its network; if it is off and stays off: slipway node lost %s", m.Name)
@@ -107,8 +107,8 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 			out = append(out, brokenEtcd(e, broken(m, p).fix("%s", logs), p))
 		case p.Trouble != "":
 			out = append(out, broken(m, p).fix("%s", logs))
-		case p.Name == layout.Scheduler && strings.Contains(p.Said, "forbidden"):
-			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.Said).
+		case p.Name == layout.Scheduler && strings.Contains(p.LastError, "forbidden"):
+			out = append(out, suspect(scheduling.of(""), "kube-scheduler lacks permissions").seen("log: "+p.LastError).
 				fix("kubectl describe clusterrole,clusterrolebinding system:kube-scheduler; an API server restores both when it starts"))
 		}
 		if p.Trouble == "" && p.Restarts >= mostRestarts {
@@ -118,6 +118,6 @@ func checkPrograms(e *Evidence, m *Machine) (out []*finding) {
 	return out
 }
 
-func broken(m *Machine, p node.Program) *finding {
-	return failure(programKind(p.Name).of(m.Name), "%s %s", p.Name, p.Trouble).seen(p.Detail, labelled("log", p.Said))
+func broken(m *Machine, p node.ProgramStatus) *finding {
+	return failure(programKind(p.Name).of(m.Name), "%s %s", p.Name, p.Trouble).seen(p.Detail, labelled("log", p.LastError))
 }

@@ -35,7 +35,7 @@ func checkNodes(e *Evidence) (out []*finding) {
 
 func notReady(e *Evidence, n *corev1.Node) *finding {
 	f := failure(readiness.of(n.Name), "the node is not Ready").fix("journalctl -u kubelet -n 50 on the machine")
-	if why := kube.NotReady(n); kube.LacksNetwork(why) {
+	if why := kube.NotReadyReason(n); kube.IsNetworkNotReady(why) {
 		return f.seen(why).maybeFrom(cni.of(n.Name))
 	} else if beat := heartbeat(e, n.Name); why != "" {
 		f.seen(why)
@@ -48,7 +48,7 @@ func notReady(e *Evidence, n *corev1.Node) *finding {
 	for _, m := range e.Machines {
 		for _, p := range m.Services {
 			if m.Name == n.Name && p.Name == "kubelet" {
-				f.seen(labelled("log", p.Said))
+				f.seen(labelled("log", p.LastError))
 			}
 		}
 	}

@@ -37,7 +37,7 @@ const (
 // slowDisk judges the disk of a machine that is to become a control plane. One that is taken over runs etcd on it already.
 func (j *judge) slowDisk() {
 	took := j.machine.Facts.SyncTime
-	if j.ours || j.machine.Taken || j.machine.Node.Role != config.ControlPlane || took <= slowSync {
+	if j.ours || j.machine.FromKubeadm || j.machine.Node.Role != config.ControlPlane || took <= slowSync {
 		return
 	}
 	const remedy = "give etcd a faster disk, such as an SSD of its own at /var/lib/etcd"
@@ -52,7 +52,7 @@ func (j *judge) slowDisk() {
 // volumesDisk only warns: one node's missing disk must not block a change or the repair of the whole cluster.
 func (j *judge) volumesDisk() {
 	if point := j.machine.Facts.VolumesDisk; point != "" {
-		j.findings = append(j.findings, MissingVolumesDisk(j.machine.Node.Name, j.cluster.VolumesOn(j.machine.Node), point))
+		j.findings = append(j.findings, MissingVolumesDisk(j.machine.Node.Name, j.cluster.VolumesDir(j.machine.Node), point))
 	}
 }
 
@@ -107,9 +107,9 @@ func (j *judge) disks() {
 func (j *judge) room(path string) int64 {
 	switch path {
 	case "/":
-		return systemRoom + unpacked*j.machine.Needs
+		return systemRoom + unpacked*j.machine.PayloadBytes
 	case layout.Containerd:
-		return runtimeRoom + unpacked*j.machine.Needs
+		return runtimeRoom + unpacked*j.machine.PayloadBytes
 	case layout.Kubelet:
 		return kubeletRoom
 	case layout.Etcd:

@@ -131,11 +131,11 @@ func TestFindings(t *testing.T) {
 		"a full disk": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.DiskFree["/"] = 10 * mib },
 			fails("w-1", "10 MiB free below /, 512 MiB are needed", remedyDisk)},
 		"a disk too small for the payload": {"w-1", func(_ *config.Cluster, m *Machine) {
-			m.Facts.DiskFree["/"], m.Needs = 1111*mib, 200*mib
+			m.Facts.DiskFree["/"], m.PayloadBytes = 1111*mib, 200*mib
 			m.Facts.DiskFree["/var/lib/containerd"] = (256 + 600) * mib
 		}, fails("w-1", "1111 MiB free below /, 1112 MiB are needed", remedyDisk)},
 		"no payload goes to etcd and the kubelet": {"cp-1", func(_ *config.Cluster, m *Machine) {
-			m.Needs = 200 * mib
+			m.PayloadBytes = 200 * mib
 			m.Facts.DiskFree["/"], m.Facts.DiskFree["/var/lib/containerd"] = 4096*mib, 4096*mib
 		}, nil},
 		"a disk too small for etcd": {"cp-1", func(_ *config.Cluster, m *Machine) { m.Facts.DiskFree["/var/lib/etcd"] = 511 * mib },
@@ -145,13 +145,13 @@ func TestFindings(t *testing.T) {
 			for path := range m.Facts.DiskFree {
 				m.Facts.DiskFree[path], m.Facts.FileSystem[path] = 2736*mib, 1
 			}
-			m.Needs = 200 * mib
+			m.PayloadBytes = 200 * mib
 		}, nil},
 		"one disk for all, too small": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			for path := range m.Facts.DiskFree {
 				m.Facts.DiskFree[path], m.Facts.FileSystem[path] = 2735*mib, 1
 			}
-			m.Needs = 200 * mib
+			m.PayloadBytes = 200 * mib
 		}, fails("cp-1", "2735 MiB free below /, 2736 MiB are needed, where /var/lib/containerd, /var/lib/etcd, /var/lib/kubelet lie too", remedyDisk)},
 		"our own payload on the disk": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Cluster, m.Facts.DiskFree["/"] = ours, 101*mib }, nil},
 		"our own disk, full": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Cluster, m.Facts.DiskFree["/"] = ours, 99*mib },
@@ -187,11 +187,11 @@ func TestFindings(t *testing.T) {
 				{Node: "cp-1", What: "left by another cluster: /var/lib/etcd/member", Remedy: remedyCluster},
 			}},
 		"a node of kubeadm's that is taken over": {"cp-1", func(_ *config.Cluster, m *Machine) {
-			m.Taken, m.Facts.Ports = true, map[int]string{6443: "kube-apiserver"}
+			m.FromKubeadm, m.Facts.Ports = true, map[int]string{6443: "kube-apiserver"}
 			m.Facts.Leftovers = []string{"/etc/kubernetes/admin.conf", "/var/lib/etcd/member", "/run/containerd/containerd.sock", "/run/docker.sock"}
 		}, nil},
 		"another's leftovers where one is taken over": {"cp-1", func(_ *config.Cluster, m *Machine) {
-			m.Taken, m.Facts.Leftovers = true, []string{"/run/crio/crio.sock"}
+			m.FromKubeadm, m.Facts.Leftovers = true, []string{"/run/crio/crio.sock"}
 		},
 			fails("cp-1", "left by another cluster: /run/crio/crio.sock", remedyCluster)},
 		// What runs there is that cluster's, so the ports need no telling.

@@ -15,10 +15,10 @@ type FlagFinding struct {
 	Warning bool
 }
 
-// RefusedFlags returns the findings of [JudgeFlags] that are errors: flags that would disable a protection, and
+// RefusedFlags returns the findings of [CheckFlags] that are errors: flags that would disable a protection, and
 // flags and feature gates with which a component of c's version would not start.
 func RefusedFlags(c *config.Cluster) (out []config.Objection, err error) {
-	found, err := JudgeFlags(c)
+	found, err := CheckFlags(c)
 	for _, f := range found {
 		if !f.Warning {
 			out = append(out, f.Objection)
@@ -27,17 +27,17 @@ func RefusedFlags(c *config.Cluster) (out []config.Objection, err error) {
 	return out, err
 }
 
-// JudgeFlags checks the component flags and feature gates of c. It reports those that disable a protection, and
+// CheckFlags checks the component flags and feature gates of c. It reports those that disable a protection, and
 // those that are unknown, removed or deprecated in c's Kubernetes version. It returns an error only if the built-in
 // lists of flags cannot be read.
-func JudgeFlags(c *config.Cluster) (found []FlagFinding, err error) {
+func CheckFlags(c *config.Cluster) (found []FlagFinding, err error) {
 	for _, program := range slices.Sorted(maps.Keys(c.Flags)) {
 		set := maps.Clone(c.Flags[program])
 		for _, flag := range slices.Sorted(maps.Keys(set)) {
 			if refusal := kubeflags.Refusal(program, flag, set[flag]); refusal != "" {
 				found = append(found, FlagFinding{Objection: config.Objection{At: c.Places.Flags[program][flag], Summary: "Protected flag", Detail: refusal}})
 				delete(set, flag)
-			} else if caution := kubeflags.Caution(program, flag, set[flag]); caution != "" {
+			} else if caution := kubeflags.Warning(program, flag, set[flag]); caution != "" {
 				found = append(found, FlagFinding{Objection: config.Objection{At: c.Places.Flags[program][flag], Detail: caution}, Warning: true})
 			}
 		}

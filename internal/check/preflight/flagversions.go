@@ -60,14 +60,14 @@ func (j *flagJudge) flag(name string) []FlagFinding {
 	case after >= 0:
 		return refused("Flag of a later version", "%s has no flag --%s yet; that of %s does. Remove it here until then.", j.of(), name, j.name(after))
 	}
-	return refused("Unknown flag", "%s has no flag --%s.%s", j.of(), name, hclfile.Suggest(name, j.release().Names(j.program)))
+	return refused("Unknown flag", "%s has no flag --%s.%s", j.of(), name, hclfile.Suggest(name, j.release().FlagNames(j.program)))
 }
 
 // gates judges the feature gates that the program's flags set.
 func (j *flagJudge) gates(set map[string]string) (found []FlagFinding) {
 	// A server that behaves like an older one has the stages of that one.
 	emulates := set["emulated-version"] != "" || set["min-compatibility-version"] != ""
-	for _, s := range kubeflags.Settings(set["feature-gates"]) {
+	for _, s := range kubeflags.ParseGates(set["feature-gates"]) {
 		if j.program != "etcd" {
 			s.Gate = strings.TrimPrefix(s.Gate, "kube:")
 		}
@@ -76,7 +76,7 @@ func (j *flagJudge) gates(set map[string]string) (found []FlagFinding) {
 	return found
 }
 
-func (j *flagJudge) gate(s kubeflags.Setting, emulates bool) []FlagFinding {
+func (j *flagJudge) gate(s kubeflags.GateSetting, emulates bool) []FlagFinding {
 	gate, known := j.release().Gates[s.Gate]
 	has := func(r *kubeflags.Release) bool { _, has := r.Gates[s.Gate]; return has }
 	before, after, ahead := j.before(has), j.after(has), j.leaves(has)

@@ -93,7 +93,7 @@ func TestEmulation(t *testing.T) {
 func TestRealGates(t *testing.T) {
 	for _, minor := range kubeversion.Known().Names() {
 		c := &config.Cluster{Kubernetes: minor + ".99", Flags: map[string]map[string]string{"kube-apiserver": {"feature-gates": "AllAlpha=false,NoSuchGate=true"}}}
-		found, err := JudgeFlags(c)
+		found, err := CheckFlags(c)
 		if err != nil || len(found) != 1 || !strings.Contains(found[0].Detail, "of Kubernetes "+c.Kubernetes+" has no feature gate NoSuchGate") {
 			t.Errorf("%s: %+v, %v", minor, found, err)
 		}

@@ -46,14 +46,14 @@ func TestPortsAndRoutes(t *testing.T) {
 		t.Errorf("with a pool of addresses: %s", diff)
 	}
 	pools.AddressPools[0].Peers = []config.Peer{{Router: netip.MustParseAddr("10.9.0.1")}, {Router: netip.MustParseAddr("10.9.0.2"), Nodes: map[string]string{"rack": "none"}}}
-	if ask := Asks(&pools, pools.Nodes[1]); fmt.Sprint(ask.Routes) != "[10.0.0.11 10.0.0.31 10.9.0.1]" {
+	if ask := FactsRequest(&pools, pools.Nodes[1]); fmt.Sprint(ask.Routes) != "[10.0.0.11 10.0.0.31 10.9.0.1]" {
 		t.Errorf("with routers: %v", ask.Routes)
 	}
-	if ask := Asks(&pools, pools.Nodes[2]); slices.Contains(ask.Routes, "10.9.0.1") {
+	if ask := FactsRequest(&pools, pools.Nodes[2]); slices.Contains(ask.Routes, "10.9.0.1") {
 		t.Errorf("a balancer speaks with no router: %v", ask.Routes)
 	}
-	ask := Asks(c, c.Nodes[1])
-	if fmt.Sprint(ask.Routes) != "[10.0.0.11 10.0.0.31]" || len(ask.Ports) != len(plain) || ask.Sync || !Asks(c, c.Nodes[0]).Sync {
+	ask := FactsRequest(c, c.Nodes[1])
+	if fmt.Sprint(ask.Routes) != "[10.0.0.11 10.0.0.31]" || len(ask.Ports) != len(plain) || ask.Sync || !FactsRequest(c, c.Nodes[0]).Sync {
 		t.Errorf("asks %+v", ask)
 	}
 }

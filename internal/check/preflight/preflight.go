@@ -16,11 +16,11 @@ import (
 
 // Machine is the input of [Check] for one machine: its declaration and the facts that were gathered on it.
 type Machine struct {
-	Node  config.Node
-	Facts node.Facts
-	Skew  time.Duration // its clock minus that of the operator's computer
-	Needs int64         // bytes of binaries and images that are still to be sent
-	Taken bool          // it is a kubeadm node of this cluster, which is being taken over
+	Node         config.Node
+	Facts        node.Facts
+	Skew         time.Duration // its clock minus that of the operator's computer
+	PayloadBytes int64         // bytes of binaries and images that are still to be sent
+	FromKubeadm  bool          // it is a kubeadm node of this cluster, which is being taken over
 }
 
 // Check returns the problems of all machines, including duplicate hostnames and machine IDs. A problem that is not a
@@ -40,12 +40,12 @@ func Check(c *config.Cluster, clusterID string, machines []Machine) []check.Prob
 // between all nodes grows quadratically.
 const manyNodes = 100
 
-// Asks returns the request for the facts that [Check] needs of node n: its ports, disks and backup schedules, and
+// FactsRequest returns the request for the facts that [Check] needs of node n: its ports, disks and backup schedules, and
 // its routes to the other nodes and to its BGP routers.
-func Asks(c *config.Cluster, n config.Node) node.Ask {
-	ask := node.Ask{Ports: RequiredPorts(c, n), Sync: n.Role == config.ControlPlane}
+func FactsRequest(c *config.Cluster, n config.Node) node.FactsRequest {
+	ask := node.FactsRequest{Ports: RequiredPorts(c, n), Sync: n.Role == config.ControlPlane}
 	if !c.Volumes.Disabled && n.Role != config.LoadBalancer {
-		ask.Volumes = c.VolumesOn(n)
+		ask.Volumes = c.VolumesDir(n)
 	}
 	if c.Backup != nil && n.Role == config.ControlPlane {
 		for _, s := range []string{c.Backup.Schedule, c.Backup.Verify} {
@@ -64,7 +64,7 @@ func Asks(c *config.Cluster, n config.Node) node.Ask {
 		}
 	}
 	for _, p := range config.Peers(c.AddressPools) {
-		if p.Has(n) {
+		if p.Selects(n) {
 			ask.Routes = append(ask.Routes, p.Router.String())
 		}
 	}

@@ -33,7 +33,7 @@ func (j *judge) all() {
 
 // roots warns of a control plane without system CA certificates, if an OIDC provider needs them.
 func (j *judge) roots() {
-	if j.machine.Node.Role == config.ControlPlane && j.machine.Facts.Roots == "" && j.cluster.TrustsSystem() {
+	if j.machine.Node.Role == config.ControlPlane && j.machine.Facts.CABundle == "" && j.cluster.NeedsSystemCAs() {
 		j.warn("install the distribution's ca-certificates and apply again, or name the provider's authority: ca in its oidc block", "it trusts no authorities, so its API server takes no token of a provider whose oidc block names none")
 	}
 }
@@ -112,12 +112,12 @@ func (j *judge) occupied() {
 		return
 	}
 	for _, path := range f.Leftovers {
-		if j.machine.Taken && ofKubeadm(path) {
+		if j.machine.FromKubeadm && ofKubeadm(path) {
 			continue
 		}
 		j.fail("remove that cluster first (kubeadm reset, k3s-uninstall.sh …), or use another machine", "left by another cluster: %s", path)
 	}
-	if j.machine.Taken {
+	if j.machine.FromKubeadm {
 		return
 	}
 	for _, port := range slices.Sorted(maps.Keys(f.Ports)) {

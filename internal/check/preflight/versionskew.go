@@ -6,11 +6,11 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Hop returns why a cluster cannot be upgraded from one Kubernetes version to another in one step, and what to do
+// UpgradeObstacle returns why a cluster cannot be upgraded from one Kubernetes version to another in one step, and what to do
 // instead. It returns "" if the upgrade is allowed. An upgrade may neither skip a minor version nor go to a lower
 // version.
 // https://kubernetes.io/releases/version-skew-policy/
-func Hop(from, to string) string {
+func UpgradeObstacle(from, to string) string {
 	switch {
 	case kubeversion.MinorOf(from) == "":
 		return fmt.Sprintf("The version that was applied, %q, cannot be read.", from)

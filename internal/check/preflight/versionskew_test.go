@@ -19,7 +19,7 @@ func TestHop(t *testing.T) {
 		{"1.30.10", "1.30.9", "an apply goes up only"},
 		{"what", "1.30.1", "cannot be read"},
 	} {
-		got := Hop(test.from, test.to)
+		got := UpgradeObstacle(test.from, test.to)
 		if test.want == "" && got != "" || !strings.Contains(got, test.want) {
 			t.Errorf("%s → %s: %q, want %q", test.from, test.to, got, test.want)
 		}

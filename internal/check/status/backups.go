@@ -5,16 +5,16 @@ import "time"
 // Backups is the state of the scheduled backups: their schedules, and the latest successful and failed runs. A run
 // is nil if there has been none of its kind.
 type Backups struct {
-	Schedule    string `json:"schedule"`              // a systemd calendar expression
-	Verify      string `json:"verify,omitempty"`      // the schedule of verifications; "" for none
-	Made        *Turn  `json:"made,omitempty"`        // the last successful backup
-	MakeFailed  *Turn  `json:"makeFailed,omitempty"`  // the last failed backup
-	Proven      *Turn  `json:"proven,omitempty"`      // the last successful verification
-	ProofFailed *Turn  `json:"proofFailed,omitempty"` // the last failed verification
+	Schedule    string     `json:"schedule"`              // a systemd calendar expression
+	Verify      string     `json:"verify,omitempty"`      // the schedule of verifications; "" for none
+	Made        *BackupRun `json:"made,omitempty"`        // the last successful backup
+	MakeFailed  *BackupRun `json:"makeFailed,omitempty"`  // the last failed backup
+	Proven      *BackupRun `json:"proven,omitempty"`      // the last successful verification
+	ProofFailed *BackupRun `json:"proofFailed,omitempty"` // the last failed verification
 }
 
-// Turn is the result of one scheduled backup or verification on one control plane.
-type Turn struct {
+// BackupRun is the result of one scheduled backup or verification on one control plane.
+type BackupRun struct {
 	Node     string    `json:"node"`
 	Began    time.Time `json:"began"`
 	Ahead    bool      `json:"ahead,omitempty"`   // Began is in the future, so a clock is or was wrong
@@ -29,9 +29,9 @@ type Turn struct {
 	Error    string    `json:"error,omitempty"`
 }
 
-// Since reports whether t began after good. It is false if t is nil, and otherwise true if good is nil. A run that
+// IsNewerThan reports whether t began after good. It is false if t is nil, and otherwise true if good is nil. A run that
 // is dated in the future counts as older than one that is not.
-func (t *Turn) Since(good *Turn) bool {
+func (t *BackupRun) IsNewerThan(good *BackupRun) bool {
 	if t == nil || good == nil {
 		return t != nil
 	}

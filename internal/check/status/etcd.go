@@ -18,7 +18,7 @@ type Etcd struct {
 	Quorum    int             `json:"quorum"`             // healthy voters that etcd needs
 	Tolerates int             `json:"tolerates"`          // how many more voters may fail
 	KnownFrom string          `json:"knownFrom"`          // the member that gave the member list; "" if none answers
-	Compared  *Comparison     `json:"compared,omitempty"` // nil if the members' data was not compared
+	Compared  *DataComparison `json:"compared,omitempty"` // nil if the members' data was not compared
 	Members   []EtcdMember    `json:"members"`
 	Problems  []check.Problem `json:"problems,omitempty"`
 }
@@ -26,8 +26,8 @@ type Etcd struct {
 // HasQuorum reports whether a majority of the voters is healthy, which etcd needs to accept writes.
 func (e *Etcd) HasQuorum() bool { return e.Voting >= e.Quorum && e.Quorum > 0 }
 
-// Comparison is the result of comparing the hashes of the etcd members' data at one revision.
-type Comparison struct {
+// DataComparison is the result of comparing the hashes of the etcd members' data at one revision.
+type DataComparison struct {
 	Revision int64  `json:"revision"`
 	Members  int    `json:"members"` // how many were compared
 	Agree    bool   `json:"agree"`
@@ -78,8 +78,8 @@ type Snapshot struct {
 	Seconds   float64 `json:"seconds"`
 }
 
-// Defragmented is the result of "slipway etcd defrag" for one member.
-type Defragmented struct {
+// DefragResult is the result of "slipway etcd defrag" for one member.
+type DefragResult struct {
 	Member  string  `json:"member"`
 	Before  int64   `json:"before"` // bytes of the database file
 	After   int64   `json:"after"`
@@ -108,9 +108,9 @@ type Majority struct {
 	Tolerates int `json:"tolerates"` // how many more voters may fail
 }
 
-// Count returns the quorum and the fault tolerance for the given numbers of voters and healthy voters. Both are 0
+// NewMajority returns the quorum and the fault tolerance for the given numbers of voters and healthy voters. Both are 0
 // without voters.
-func Count(voters, healthy int) Majority {
+func NewMajority(voters, healthy int) Majority {
 	m := Majority{Voters: voters, Voting: healthy}
 	if voters > 0 {
 		m.Quorum = voters/2 + 1

@@ -1,7 +1,7 @@
 package status
 
-// Function holds the results of the functional tests: API writes, DNS, Services and traffic between pods.
-type Function struct {
+// FunctionalTests holds the results of the functional tests: API writes, DNS, Services and traffic between pods.
+type FunctionalTests struct {
 	Writes   bool  `json:"writes"`   // the API accepts writes and admits a new pod
 	Names    Score `json:"names"`    // nodes on which a Service's name resolves
 	Services Score `json:"services"` // nodes on which a Service answers

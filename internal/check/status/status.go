@@ -30,8 +30,8 @@ type Status struct {
 
 // TestResults holds the results of the active tests of "slipway status", which send packets and requests.
 type TestResults struct {
-	Network  *Network  `json:"network,omitempty"`  // nil where no node has announced an MTU
-	Function *Function `json:"function,omitempty"` // nil where no API server answers
+	Network  *Network         `json:"network,omitempty"`  // nil where no node has announced an MTU
+	Function *FunctionalTests `json:"function,omitempty"` // nil where no API server answers
 }
 
 // Health sums up the state of a cluster in one word. It decides the exit code of status and doctor.

@@ -35,8 +35,8 @@ type Agent struct {
 	Operation func() node.Operation
 
 	Peer Peer
-	// Patience is how long a request may neither read nor write before it fails. 0 means no limit.
-	Patience time.Duration
+	// IdleTimeout is how long a request may neither read nor write before it fails. 0 means no limit.
+	IdleTimeout time.Duration
 
 	binary        Binary
 	installMu     sync.Mutex
@@ -81,7 +81,7 @@ func (a *Agent) request(ctx context.Context, in, out any, verb ...string) error 
 	if err != nil {
 		return err
 	}
-	var answer host.Answer
+	var answer host.LimitedBuffer
 	if err := a.call(ctx, bytes.NewReader(text), &answer, verb...); err != nil {
 		return err
 	}
@@ -91,5 +91,5 @@ func (a *Agent) request(ctx context.Context, in, out any, verb ...string) error 
 	return nil
 }
 
-// Path returns the path of the slipway binary on the machine. The file exists only after the first request.
-func (a *Agent) Path() (string, error) { return a.binary.Installed() }
+// BinaryPath returns the path of the slipway binary on the machine. The file exists only after the first request.
+func (a *Agent) BinaryPath() (string, error) { return a.binary.InstallPath() }

@@ -56,7 +56,7 @@ func TestNeeded(t *testing.T) {
 
 func TestAsking(t *testing.T) {
 	a := scripted(t, `[ "$1 $2" = "node facts" ] && [ "$(cat)" = '{"ports":[6443],"routes":null,"programs":null}' ] && echo '{"hostname":"w-1","ports":{"6443":"etcd"}}'`)
-	facts, err := a.Facts(t.Context(), node.Ask{Ports: []int{6443}})
+	facts, err := a.GatherFacts(t.Context(), node.FactsRequest{Ports: []int{6443}})
 	if err != nil || facts.Hostname != "w-1" || facts.Ports[6443] != "etcd" {
 		t.Errorf("%+v, %v", facts, err)
 	}
@@ -128,7 +128,7 @@ func TestEvents(t *testing.T) {
 func TestStopping(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	a := scripted(t, `cat >/dev/null; echo '{"kind":"started"}'; exec sleep 600`)
-	err := a.Clean(ctx, node.Cleaning{}, event.SinkFunc(func(event.Event) { cancel() }))
+	err := a.Clean(ctx, node.CleanRequest{}, event.SinkFunc(func(event.Event) { cancel() }))
 	if !errors.Is(err, context.Canceled) {
 		t.Errorf("%v", err)
 	}
@@ -150,7 +150,7 @@ store) cat >`+dir+`/stream ;;
 esac`)
 	var last event.Event
 	changes := []node.Change{{Blobs: []node.Blob{one}}, {Blobs: []node.Blob{three, one}}}
-	if err := a.Send(t.Context(), b, changes, event.SinkFunc(func(e event.Event) { last = e })); err != nil {
+	if err := a.SendBlobs(t.Context(), b, changes, event.SinkFunc(func(e event.Event) { last = e })); err != nil {
 		t.Fatal(err)
 	}
 	if last.Kind != event.Progress || last.Done != three.Size || last.Total != three.Size {
@@ -192,7 +192,7 @@ func TestSendStops(t *testing.T) {
 missing) cat ;;
 store) head -c 1000 >/dev/null; echo no space left on device >&2; exit 1 ;;
 esac`)
-	err = a.Send(t.Context(), b, []node.Change{{Blobs: []node.Blob{bundletest.Blob(t, big)}}}, event.Discard)
+	err = a.SendBlobs(t.Context(), b, []node.Change{{Blobs: []node.Blob{bundletest.Blob(t, big)}}}, event.Discard)
 	if err == nil || !strings.Contains(err.Error(), "no space left on device") {
 		t.Errorf("%v", err)
 	}
@@ -200,7 +200,7 @@ esac`)
 
 // TestSendNothing asks nothing: the program would fail.
 func TestSendNothing(t *testing.T) {
-	if err := scripted(t, "exit 1").Send(t.Context(), nil, []node.Change{{ID: "swap"}}, event.Discard); err != nil {
+	if err := scripted(t, "exit 1").SendBlobs(t.Context(), nil, []node.Change{{ID: "swap"}}, event.Discard); err != nil {
 		t.Error(err)
 	}
 }
@@ -210,17 +210,17 @@ func TestBinaryIsNamedByItsDigest(t *testing.T) {
 	if err := os.WriteFile(path, []byte("abc"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b, err := File(path)
+	b, err := BinaryFromFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if digest, err := b.SHA256(); err != nil || digest != "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad" {
 		t.Errorf("%s, %v", digest, err)
 	}
-	if got, err := New(nil, b).Path(); err != nil || got != "/var/lib/slipway/bin/slipway-ba7816bf8f01cfea" {
+	if got, err := New(nil, b).BinaryPath(); err != nil || got != "/var/lib/slipway/bin/slipway-ba7816bf8f01cfea" {
 		t.Errorf("path %s, %v", got, err)
 	}
-	if _, err := File(path + "-gone"); err == nil {
+	if _, err := BinaryFromFile(path + "-gone"); err == nil {
 		t.Error("a binary that is not there is no error")
 	}
 	self, err := Self()

@@ -25,14 +25,14 @@ func (a *Agent) ReadArchive(ctx context.Context, query any, file string, out any
 		return err
 	}
 	defer in.Close()
-	answer := host.Answer{Limit: maxObjectsSize}
+	answer := host.LimitedBuffer{Limit: maxObjectsSize}
 	if err := a.call(ctx, io.MultiReader(bytes.NewReader(text), in), &answer, "read-archive"); err != nil {
 		return err
 	}
 	return json.Unmarshal(answer.Bytes(), out)
 }
 
-// Archives lists the backup archives in a directory of the machine, and decodes the JSON list into out.
-func (a *Agent) Archives(ctx context.Context, folder string, out any) error {
+// ListArchives lists the backup archives in a directory of the machine, and decodes the JSON list into out.
+func (a *Agent) ListArchives(ctx context.Context, folder string, out any) error {
 	return a.request(ctx, folder, out, "archives")
 }

@@ -23,9 +23,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Carried is the path, relative to this package, of the zstd-compressed linux/amd64 binary that is embedded in builds
+// EmbeddedPath is the path, relative to this package, of the zstd-compressed linux/amd64 binary that is embedded in builds
 // of slipway for other platforms.
-const Carried = "program/slipway-linux-amd64.zst"
+const EmbeddedPath = "program/slipway-linux-amd64.zst"
 
 //go:embed program
 var carried embed.FS
@@ -57,9 +57,9 @@ func (b Binary) SHA256() (string, error) {
 // of the bytes, and sshd is slower than gzip.
 func (b Binary) OpenGzip() (io.ReadCloser, error) { return b.packed() }
 
-// Known returns a Binary that has a SHA-256 digest and no content. It works with machines that have the binary already.
+// BinaryFromDigest returns a Binary that has a SHA-256 digest and no content. It works with machines that have the binary already.
 // Installing it fails.
-func Known(digest string) Binary {
+func BinaryFromDigest(digest string) Binary {
 	missing := fmt.Errorf("no program with the digest %s is here", digest)
 	return Binary{
 		open:     func() (io.ReadCloser, error) { return nil, missing },
@@ -76,20 +76,20 @@ func Self() (Binary, error) {
 		return Binary{}, fmt.Errorf("find the running executable: %w", err)
 	}
 	if runtime.GOOS == "linux" && runtime.GOARCH == "amd64" {
-		return File(exe)
+		return BinaryFromFile(exe)
 	}
 	return embeddedBinary(carried, exe)
 }
 
-// File returns the executable at path as a Binary. It fails if the file cannot be opened.
-func File(path string) (Binary, error) {
+// BinaryFromFile returns the executable at path as a Binary. It fails if the file cannot be opened.
+func BinaryFromFile(path string) (Binary, error) {
 	return newBinary(path, func() (io.ReadCloser, error) { return os.Open(path) })
 }
 
-// embeddedBinary returns the executable at [Carried] in files. exe is the path of the running executable.
+// embeddedBinary returns the executable at [EmbeddedPath] in files. exe is the path of the running executable.
 func embeddedBinary(files fs.FS, exe string) (Binary, error) {
 	b, err := newBinary(exe, func() (io.ReadCloser, error) {
-		packed, err := files.Open(Carried)
+		packed, err := files.Open(EmbeddedPath)
 		if err != nil {
 			return nil, err
 		}
@@ -171,8 +171,8 @@ func identify(path string, open func() (io.ReadCloser, error)) (identity, error)
 	return identity{hex.EncodeToString(h.Sum(nil)), size}, nil
 }
 
-// Installed returns the path at which the executable is installed on a machine: in [Dir], named after its digest.
-func (b Binary) Installed() (string, error) {
+// InstallPath returns the path at which the executable is installed on a machine: in [Dir], named after its digest.
+func (b Binary) InstallPath() (string, error) {
 	digest, err := b.SHA256()
 	if err != nil {
 		return "", err

@@ -19,7 +19,7 @@ func TestCarriedProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := embeddedBinary(fstest.MapFS{Carried: {Data: packer.EncodeAll([]byte(program), nil)}}, "/usr/local/bin/slipway")
+	b, err := embeddedBinary(fstest.MapFS{EmbeddedPath: {Data: packer.EncodeAll([]byte(program), nil)}}, "/usr/local/bin/slipway")
 	if err != nil {
 		t.Fatal(err)
 	}

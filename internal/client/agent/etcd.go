@@ -12,8 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Halt stops the static pods in h by moving their manifests aside. They stay stopped. Events go to sink.
-func (a *Agent) Halt(ctx context.Context, h node.Halt, sink event.Sink) error {
+// StopStaticPods stops the static pods in h by moving their manifests aside. They stay stopped. Events go to sink.
+func (a *Agent) StopStaticPods(ctx context.Context, h node.StopRequest, sink event.Sink) error {
 	return a.change(ctx, h, sink, "halt")
 }
 
@@ -26,7 +26,7 @@ func (a *Agent) EtcdOrigin(ctx context.Context) (node.EtcdOrigin, error) {
 
 // RestoreEtcd replaces the machine's etcd data with the snapshot that write produces. The old data is moved aside. etcd
 // must be stopped.
-func (a *Agent) RestoreEtcd(ctx context.Context, s node.EtcdRestore, write func(io.Writer) error, sink event.Sink) error {
+func (a *Agent) RestoreEtcd(ctx context.Context, s node.EtcdRestoreRequest, write func(io.Writer) error, sink event.Sink) error {
 	text, err := json.Marshal(s)
 	if err != nil {
 		return err
@@ -63,7 +63,7 @@ func (a *Agent) SnapshotEtcd(ctx context.Context, to io.Writer) error {
 }
 
 // RecoverEtcd rewrites the machine's etcd data so that its member is the only one of the cluster. etcd must be stopped.
-func (a *Agent) RecoverEtcd(ctx context.Context, v node.EtcdRecovery, sink event.Sink) error {
+func (a *Agent) RecoverEtcd(ctx context.Context, v node.EtcdRecoverRequest, sink event.Sink) error {
 	return a.change(ctx, v, sink, "etcd-recover")
 }
 
@@ -74,7 +74,7 @@ func (a *Agent) MoveEtcdDataAside(ctx context.Context) (path string, err error) 
 	return path, err
 }
 
-// RestoreEtcdManifest copies etcd's manifest back from [node.Stopped]. It does nothing if etcd has a manifest, or if
+// RestoreEtcdManifest copies etcd's manifest back from [node.StoppedManifestsDir]. It does nothing if etcd has a manifest, or if
 // none was moved there.
 func (a *Agent) RestoreEtcdManifest(ctx context.Context) error {
 	return a.send(ctx, struct{}{}, "etcd-restore-manifest")

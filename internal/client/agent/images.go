@@ -13,13 +13,13 @@ func (a *Agent) DeleteSparedImages(ctx context.Context, sink event.Sink) error {
 	return a.events(ctx, bytes.NewReader(nil), sink, "delete-images")
 }
 
-// LoadImages imports images into the machine's containerd. [Agent.Send] must have transferred their blobs.
+// LoadImages imports images into the machine's containerd. [Agent.SendBlobs] must have transferred their blobs.
 func (a *Agent) LoadImages(ctx context.Context, images []node.Image, sink event.Sink) error {
 	return a.change(ctx, images, sink, "load-images")
 }
 
-// Images returns the images in the machine's containerd, sorted by name.
-func (a *Agent) Images(ctx context.Context) (held []node.HeldImage, err error) {
+// ListImages returns the images in the machine's containerd, sorted by name.
+func (a *Agent) ListImages(ctx context.Context) (held []node.ImageInfo, err error) {
 	err = a.request(ctx, struct{}{}, &held, "images")
 	return held, err
 }

@@ -34,9 +34,9 @@ func NewPeers() *Peers {
 	return &Peers{program: relay.NewTree(), blobs: relay.NewTree(), keys: sync.OnceValues(relay.NewKeys)}
 }
 
-// Expect registers the address of a machine of the cluster. Relay servers that start afterwards reserve connections for
+// AddAddress registers the address of a machine of the cluster. Relay servers that start afterwards reserve connections for
 // it.
-func (p *Peers) Expect(address netip.Addr) {
+func (p *Peers) AddAddress(address netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.addresses = append(p.addresses, address)
@@ -97,7 +97,7 @@ const listenTimeout = 15 * time.Second
 
 // serve starts a relay server on the machine and returns its address. The server runs until open ends.
 func (a *Agent) serve(ctx context.Context, offer relay.ServeRequest, open io.Reader) (netip.AddrPort, error) {
-	program, err := a.binary.Installed()
+	program, err := a.binary.InstallPath()
 	if err != nil {
 		return netip.AddrPort{}, err
 	}

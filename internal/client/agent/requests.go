@@ -16,9 +16,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Facts returns the machine's operating system, hardware, network and cluster membership, with the additional checks in
+// GatherFacts returns the machine's operating system, hardware, network and cluster membership, with the additional checks in
 // ask.
-func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
+func (a *Agent) GatherFacts(ctx context.Context, ask node.FactsRequest) (node.Facts, error) {
 	var facts node.Facts
 	err := a.request(ctx, ask, &facts, "facts")
 	return facts, err
@@ -26,12 +26,12 @@ func (a *Agent) Facts(ctx context.Context, ask node.Ask) (node.Facts, error) {
 
 // Observe returns the machine's facts and whether it still matches its last applied state. It needs one round trip if
 // the machine has the binary.
-func (a *Agent) Observe(ctx context.Context, ask node.Ask) (seen node.Observation, err error) {
-	path, err := a.Path()
+func (a *Agent) Observe(ctx context.Context, ask node.FactsRequest) (seen node.Observation, err error) {
+	path, err := a.BinaryPath()
 	if err != nil {
 		return seen, err
 	}
-	hopeful := &Agent{Host: a.Host, Owner: a.Owner, Operation: a.Operation, Patience: a.Patience, installedPath: path}
+	hopeful := &Agent{Host: a.Host, Owner: a.Owner, Operation: a.Operation, IdleTimeout: a.IdleTimeout, installedPath: path}
 	err = hopeful.request(ctx, ask, &seen, "observe")
 	if _, failed := asRunError(err); failed { // shells and sudo tell of a missing program in different ways
 		err = a.request(ctx, ask, &seen, "observe")
@@ -47,21 +47,21 @@ func (a *Agent) Vitals(ctx context.Context, volumes string) (v node.Vitals, err 
 }
 
 // Ping measures the path MTU from the machine to an address: the largest packet that is answered, up to ping.Size.
-func (a *Agent) Ping(ctx context.Context, ping node.Ping) (node.PingResult, error) {
+func (a *Agent) Ping(ctx context.Context, ping node.PingRequest) (node.PingResult, error) {
 	var pong node.PingResult
 	err := a.request(ctx, ping, &pong, "ping")
 	return pong, err
 }
 
 // Probe tests whether a Service, DNS and other pods can be reached from the machine or from one of its pods.
-func (a *Agent) Probe(ctx context.Context, probe node.Probe) (found node.Probed, err error) {
+func (a *Agent) Probe(ctx context.Context, probe node.ProbeRequest) (found node.ProbeResult, err error) {
 	err = a.request(ctx, probe, &found, "probe")
 	return found, err
 }
 
-// ForgetUntranslated deletes the conntrack entries of TCP connections to the Service range that began before kube-proxy
+// DeleteStaleConntrack deletes the conntrack entries of TCP connections to the Service range that began before kube-proxy
 // had rules. It returns how many it deleted.
-func (a *Agent) ForgetUntranslated(ctx context.Context, services netip.Prefix) (n uint, err error) {
+func (a *Agent) DeleteStaleConntrack(ctx context.Context, services netip.Prefix) (n uint, err error) {
 	err = a.request(ctx, services, &n, "forget-untranslated")
 	return n, err
 }
@@ -85,45 +85,45 @@ func (a *Agent) Revert(ctx context.Context, sink event.Sink) error {
 	return a.events(ctx, bytes.NewReader(nil), sink, "revert")
 }
 
-// Await waits until the machine runs the wanted versions of its static pods, and returns those that do not. A timeout
-// is not an error: see [node.Awaited.Err].
-func (a *Agent) Await(ctx context.Context, pods node.Await) (node.Awaited, error) {
-	var found node.Awaited
+// WaitForStaticPods waits until the machine runs the wanted versions of its static pods, and returns those that do not. A timeout
+// is not an error: see [node.WaitResult.Err].
+func (a *Agent) WaitForStaticPods(ctx context.Context, pods node.WaitRequest) (node.WaitResult, error) {
+	var found node.WaitResult
 	err := a.request(ctx, pods, &found, "await")
 	return found, err
 }
 
-// Yield makes the machine give up the control plane's virtual IP address for the duration in y, and waits until the
+// YieldAddress makes the machine give up the control plane's virtual IP address for the duration in y, and waits until the
 // address is gone. A duration of 0 lets the machine take it again.
-func (a *Agent) Yield(ctx context.Context, y node.Yield) error {
+func (a *Agent) YieldAddress(ctx context.Context, y node.YieldRequest) error {
 	return a.send(ctx, y, "yield")
 }
 
 // Clean removes the cluster and everything that Slipway installed from the machine, the slipway binary last. Events go
 // to sink.
-func (a *Agent) Clean(ctx context.Context, options node.Cleaning, sink event.Sink) error {
+func (a *Agent) Clean(ctx context.Context, options node.CleanRequest, sink event.Sink) error {
 	return a.change(ctx, options, sink, "clean")
 }
 
-// Claim records an operation on the machine, so that no other operator can change it. If another operator's is
+// ClaimOperation records an operation on the machine, so that no other operator can change it. If another operator's is
 // recorded, the result names that one.
-func (a *Agent) Claim(ctx context.Context, c node.Claim) (out node.Claimed, err error) {
+func (a *Agent) ClaimOperation(ctx context.Context, c node.ClaimRequest) (out node.ClaimResult, err error) {
 	err = a.request(ctx, c, &out, "claim")
 	return out, err
 }
 
-// Release deletes the operation that [Agent.Claim] recorded, unless another operator has replaced it.
-func (a *Agent) Release(ctx context.Context, o node.Operation) error {
+// ReleaseOperation deletes the operation that [Agent.ClaimOperation] recorded, unless another operator has replaced it.
+func (a *Agent) ReleaseOperation(ctx context.Context, o node.Operation) error {
 	return a.send(ctx, o, "release")
 }
 
-// KeepRecord replaces the machine's copy of the JSON record of what was applied to the cluster.
-func (a *Agent) KeepRecord(ctx context.Context, record []byte) error {
+// WriteRecord replaces the machine's copy of the JSON record of what was applied to the cluster.
+func (a *Agent) WriteRecord(ctx context.Context, record []byte) error {
 	return a.events(ctx, bytes.NewReader(record), event.Discard, "record")
 }
 
-// ReplaceOriginal changes the cluster ID on a machine of a restored copy to the ID of the original cluster.
-func (a *Agent) ReplaceOriginal(ctx context.Context, sink event.Sink) error {
+// AdoptOriginalID changes the cluster ID on a machine of a restored copy to the ID of the original cluster.
+func (a *Agent) AdoptOriginalID(ctx context.Context, sink event.Sink) error {
 	return a.events(ctx, strings.NewReader("{}"), sink, "replace-original")
 }
 

@@ -26,7 +26,7 @@ func installsProgram(t *testing.T) {
 	if err := os.WriteFile(source, []byte(program), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	b, err := File(source)
+	b, err := BinaryFromFile(source)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,18 +11,18 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// run runs c, and fails with a [host.UnreachableError] if c neither reads nor writes for [Agent.Patience]. On a machine
+// run runs c, and fails with a [host.UnreachableError] if c neither reads nor writes for [Agent.IdleTimeout]. On a machine
 // with a dead disk, sshd still answers while everything else hangs.
 func (a *Agent) run(ctx context.Context, c host.Command) error {
-	if a.Patience == 0 {
+	if a.IdleTimeout == 0 {
 		return a.Host.Run(ctx, c)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	hung := &host.UnreachableError{
-		Host: a.Host.String(), Phase: host.PhaseCommand, Err: fmt.Errorf("no progress for %s", a.Patience),
+		Host: a.Host.String(), Phase: host.PhaseCommand, Err: fmt.Errorf("no progress for %s", a.IdleTimeout),
 	}
-	w := watchdog{time.AfterFunc(a.Patience, func() { cancel(hung) }), a.Patience}
+	w := watchdog{time.AfterFunc(a.IdleTimeout, func() { cancel(hung) }), a.IdleTimeout}
 	defer w.Stop()
 	if c.Stdin != nil {
 		c.Stdin = io.TeeReader(c.Stdin, w)

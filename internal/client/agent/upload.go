@@ -27,7 +27,7 @@ func (a *Agent) ensureBinary(ctx context.Context) (string, error) {
 	if a.installedPath != "" {
 		return a.installedPath, nil
 	}
-	path, err := a.binary.Installed()
+	path, err := a.binary.InstallPath()
 	if err != nil {
 		return path, err
 	}
@@ -79,9 +79,9 @@ chmod 0755 "$t"; sync "$t"; mv -f "$t" "$3"; sync "$1" "${1%/*}" "${1%/*/*}"`
 	return nil
 }
 
-// Send transfers the blobs of b that changes need and the machine lacks, by upload or from another machine. It reports
+// SendBlobs transfers the blobs of b that changes need and the machine lacks, by upload or from another machine. It reports
 // progress in bytes to sink.
-func (a *Agent) Send(ctx context.Context, b *bundle.Bundle, changes []node.Change, sink event.Sink) error {
+func (a *Agent) SendBlobs(ctx context.Context, b *bundle.Bundle, changes []node.Change, sink event.Sink) error {
 	wanted, sizes := needed(changes)
 	if len(wanted) == 0 {
 		return nil
@@ -110,7 +110,7 @@ func (a *Agent) Send(ctx context.Context, b *bundle.Bundle, changes []node.Chang
 			return a.call(ctx, r, nil, "store")
 		},
 	}, func(keys relay.Keys, from netip.AddrPort, digests []string) error {
-		order, size := relay.Order{Keys: keys, From: from}, int64(0)
+		order, size := relay.FetchRequest{Keys: keys, From: from}, int64(0)
 		for _, d := range digests {
 			order.Blobs, size = append(order.Blobs, node.Blob{Digest: d, Size: sizes[d]}), size+sizes[d]
 		}

@@ -7,8 +7,8 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// Remember stores value under key. The key must be outside of Kubernetes' prefix /registry/.
-func (c *Client) Remember(ctx context.Context, key string, value []byte) error {
+// Put stores value under key. The key must be outside of Kubernetes' prefix /registry/.
+func (c *Client) Put(ctx context.Context, key string, value []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if _, err := c.api.Put(ctx, key, string(value)); err != nil {
@@ -17,9 +17,9 @@ func (c *Client) Remember(ctx context.Context, key string, value []byte) error {
 	return nil
 }
 
-// Recall returns the value of key, or nil if the key does not exist. If allowStale is set, the read needs no quorum and
+// Get returns the value of key, or nil if the key does not exist. If allowStale is set, the read needs no quorum and
 // the value may be out of date.
-func (c *Client) Recall(ctx context.Context, key string, allowStale bool) ([]byte, error) {
+func (c *Client) Get(ctx context.Context, key string, allowStale bool) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := c.checkListening(ctx); err != nil {

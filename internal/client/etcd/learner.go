@@ -56,8 +56,8 @@ func (c *Client) Promote(ctx context.Context, id uint64) error {
 	return fmt.Errorf("etcd %s: promote learner %x: %w", c.endpoint, id, err)
 }
 
-// Remove removes the member with that ID from the cluster. It needs quorum. An unknown member is not an error.
-func (c *Client) Remove(ctx context.Context, id uint64) error {
+// RemoveMember removes the member with that ID from the cluster. It needs quorum. An unknown member is not an error.
+func (c *Client) RemoveMember(ctx context.Context, id uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if _, err := c.api.MemberRemove(ctx, id); err != nil && !errors.Is(err, rpctypes.ErrMemberNotFound) {

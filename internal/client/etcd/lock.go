@@ -15,18 +15,18 @@ const lockTTL = 30 * time.Second
 // errLockLost cancels the work of a holder that could not renew its lease.
 var errLockLost = errors.New("etcd took the turn back: it was not heard from in time")
 
-// errTooLong cancels work that has exceeded [Patience.Work].
+// errTooLong cancels work that has exceeded [LockTimeouts.Work].
 var errTooLong = errors.New("it took longer than a turn may")
 
-// Patience holds the time limits of [Client.Turn]. Wait limits the wait for the lock. Work limits the work under the
+// LockTimeouts holds the time limits of [Client.WithLock]. Wait limits the wait for the lock. Work limits the work under the
 // lock: then its context is canceled. If the work still runs Grace later, the lock is released anyway.
-type Patience struct{ Wait, Work, Grace time.Duration }
+type LockTimeouts struct{ Wait, Work, Grace time.Duration }
 
-// Turn calls work while it holds the distributed lock named key. Waiters get the lock in order of arrival, and a holder
+// WithLock calls work while it holds the distributed lock named key. Waiters get the lock in order of arrival, and a holder
 // that dies loses it within 30 seconds. The context of work is canceled when the lock is lost or p.Work is over. It
 // needs quorum.
-func (c *Client) Turn(ctx context.Context, key string, p Patience, work func(context.Context) error) (err error) {
-	if err := c.Voting(ctx); err != nil {
+func (c *Client) WithLock(ctx context.Context, key string, p LockTimeouts, work func(context.Context) error) (err error) {
+	if err := c.CheckHealthy(ctx); err != nil {
 		return err
 	}
 	asked, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -9,12 +9,12 @@ import (
 )
 
 // holding takes the turn and returns once it has it; end lets it go, done is what came of it.
-func holding(t *testing.T, c *Client, p Patience, heeds bool) (end func(), done chan error) {
+func holding(t *testing.T, c *Client, p LockTimeouts, heeds bool) (end func(), done chan error) {
 	t.Helper()
 	begun, over := make(chan struct{}), make(chan struct{})
 	done = make(chan error, 1)
 	go func() {
-		done <- c.Turn(context.Background(), "/turn", p, func(ctx context.Context) error {
+		done <- c.WithLock(context.Background(), "/turn", p, func(ctx context.Context) error {
 			close(begun)
 			if !heeds {
 				<-over
@@ -38,14 +38,14 @@ func holding(t *testing.T, c *Client, p Patience, heeds bool) (end func(), done 
 // TestWorkIsTimedFromTheTurn: whoever waited for another has all of its own time, and is not kept waiting for ever.
 func TestWorkIsTimedFromTheTurn(t *testing.T) {
 	c := alone(t)
-	long := Patience{Wait: time.Hour, Work: time.Hour, Grace: time.Hour}
+	long := LockTimeouts{Wait: time.Hour, Work: time.Hour, Grace: time.Hour}
 	end, done := holding(t, c, long, true)
 	ended := make(chan time.Time, 1)
 	time.AfterFunc(300*time.Millisecond, func() {
 		ended <- time.Now()
 		end()
 	})
-	err := c.Turn(t.Context(), "/turn", long, func(ctx context.Context) error {
+	err := c.WithLock(t.Context(), "/turn", long, func(ctx context.Context) error {
 		before := <-ended
 		if until, ok := ctx.Deadline(); !ok || until.Before(before.Add(long.Work)) {
 			t.Errorf("its time is up at %s, though it was given the turn after %s", until, before)
@@ -57,7 +57,7 @@ func TestWorkIsTimedFromTheTurn(t *testing.T) {
 	}
 
 	end, done = holding(t, c, long, true)
-	err = c.Turn(t.Context(), "/turn", Patience{Wait: 100 * time.Millisecond, Work: time.Hour}, func(context.Context) error {
+	err = c.WithLock(t.Context(), "/turn", LockTimeouts{Wait: 100 * time.Millisecond, Work: time.Hour}, func(context.Context) error {
 		t.Error("two have the turn")
 		return nil
 	})
@@ -73,14 +73,14 @@ func TestWorkIsTimedFromTheTurn(t *testing.T) {
 // TestWhoHangsIsFollowed: work that takes too long is told to end; where it does not, the next in line has the turn all the same.
 func TestWhoHangsIsFollowed(t *testing.T) {
 	c := alone(t)
-	short := Patience{Wait: time.Hour, Work: 100 * time.Millisecond, Grace: 100 * time.Millisecond}
+	short := LockTimeouts{Wait: time.Hour, Work: 100 * time.Millisecond, Grace: 100 * time.Millisecond}
 	_, done := holding(t, c, short, true)
 	if err := <-done; !errors.Is(err, errTooLong) {
 		t.Errorf("who heeds it: %v", err)
 	}
 	end, done := holding(t, c, short, false)
 	followed := false
-	err := c.Turn(t.Context(), "/turn", Patience{Wait: time.Minute, Work: time.Hour}, func(context.Context) error {
+	err := c.WithLock(t.Context(), "/turn", LockTimeouts{Wait: time.Minute, Work: time.Hour}, func(context.Context) error {
 		followed = true
 		return nil
 	})

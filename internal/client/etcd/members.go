@@ -56,10 +56,10 @@ func member(m *etcdserverpb.Member) Member {
 	return out
 }
 
-// AskPeer returns the membership as one member knows it. a.Endpoint must be the member's peer URL. The peer port
+// MembersFromPeer returns the membership as one member knows it. a.Endpoint must be the member's peer URL. The peer port
 // answers even if the member started without quorum and does not serve clients yet.
 // https://github.com/etcd-io/etcd/blob/v3.6.16/server/etcdserver/api/etcdhttp/peer.go
-func AskPeer(ctx context.Context, a Access) ([]Member, error) {
+func MembersFromPeer(ctx context.Context, a Access) ([]Member, error) {
 	config, err := a.tlsConfig()
 	if err != nil {
 		return nil, err

@@ -73,14 +73,14 @@ func storedKind(value []byte) (schema.GroupVersionKind, bool) {
 // https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/options/encryptionconfig/config.go
 var encryptedPrefix = []byte("k8s:enc:")
 
-// Stored lists the keys of the Kubernetes objects in etcd.
-type Stored struct {
-	Keys   []string // without the prefix /registry/
-	Sealed int      // how many of the keys have an encrypted value
+// RegistryKeys lists the keys of the Kubernetes objects in etcd.
+type RegistryKeys struct {
+	Keys      []string // without the prefix /registry/
+	Encrypted int      // how many of the keys have an encrypted value
 }
 
-// Registry returns the keys below /registry/ at the given revision, and counts the encrypted values.
-func (c *Client) Registry(ctx context.Context, revision int64) (s Stored, err error) {
+// ListRegistry returns the keys below /registry/ at the given revision, and counts the encrypted values.
+func (c *Client) ListRegistry(ctx context.Context, revision int64) (s RegistryKeys, err error) {
 	end := clientv3.GetPrefixRangeEnd(registry)
 	for from := registry; ; {
 		got, err := c.api.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(page), clientv3.WithRev(revision))
@@ -90,7 +90,7 @@ func (c *Client) Registry(ctx context.Context, revision int64) (s Stored, err er
 		for _, kv := range got.Kvs {
 			s.Keys = append(s.Keys, string(kv.Key[len(registry):]))
 			if bytes.HasPrefix(kv.Value, encryptedPrefix) {
-				s.Sealed++
+				s.Encrypted++
 			}
 		}
 		if !got.More || len(got.Kvs) == 0 {

@@ -29,7 +29,7 @@ func (c *Client) SnapshotChecked(
 		return 0, fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 	}
 	defer stream.Close()
-	return Keep(path, func(to io.Writer) error {
+	return SaveSnapshot(path, func(to io.Writer) error {
 		if _, err := io.Copy(to, &progressReader{Reader: stream, progress: progress}); err != nil {
 			return fmt.Errorf("etcd %s: snapshot: %w", c.endpoint, err)
 		}
@@ -37,10 +37,10 @@ func (c *Client) SnapshotChecked(
 	}, check)
 }
 
-// Keep saves the snapshot that write produces to path, atomically and with mode 0600, and returns its size in bytes. It
+// SaveSnapshot saves the snapshot that write produces to path, atomically and with mode 0600, and returns its size in bytes. It
 // verifies the checksum first, and then calls check, unless that is nil, with the temporary file. If either fails,
 // nothing is saved.
-func Keep(path string, write func(io.Writer) error, check func(draft string) error) (size int64, err error) {
+func SaveSnapshot(path string, write func(io.Writer) error, check func(draft string) error) (size int64, err error) {
 	out, err := durable.Create(path, 0o600)
 	if err != nil {
 		return 0, err

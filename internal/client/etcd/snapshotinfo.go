@@ -52,9 +52,9 @@ func IsUsed(path string) (used bool) {
 	return err == nil && used
 }
 
-// Inspect reads the revision, the key count and the versions from the snapshot file at path. It does not verify the
+// InspectSnapshot reads the revision, the key count and the versions from the snapshot file at path. It does not verify the
 // checksum: [CheckSnapshot] does.
-func Inspect(path string) (SnapshotInfo, error) {
+func InspectSnapshot(path string) (SnapshotInfo, error) {
 	out := SnapshotInfo{Kubelets: map[string]string{}}
 	db, err := bbolt.Open(path, 0o400, &bbolt.Options{ReadOnly: true})
 	if err != nil {

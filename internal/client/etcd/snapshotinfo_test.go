@@ -95,7 +95,7 @@ func TestInspect(t *testing.T) {
 		storedNode(t, "cp-3", "control-plane", "v1.30.3; reboot"),
 		write{key: "/registry/secrets/default/s", value: []byte("k8s:enc:secretbox:v1:key1:…")})
 	want := SnapshotInfo{Revision: 9, Keys: 5, Storage: "3.6.0", CA: "PEM", Kubelets: map[string]string{"cp-1": "v1.30.3"}}
-	got, err := Inspect(path)
+	got, err := InspectSnapshot(path)
 	if d := cmp.Diff(want, got); err != nil || d != "" {
 		t.Errorf("%v (-want +got):\n%s", err, d)
 	}
@@ -106,10 +106,10 @@ func TestInspectRefuses(t *testing.T) {
 	if err := os.WriteFile(path, []byte(strings.Repeat("no database ", 2000)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := Inspect(path); err == nil || !strings.Contains(err.Error(), path) {
+	if _, err := InspectSnapshot(path); err == nil || !strings.Contains(err.Error(), path) {
 		t.Errorf("%v", err)
 	}
-	if _, err := Inspect(database(t, "3.6.0", write{key: "/registry/minions/cp-1", value: []byte("k8s\x00rubbish")})); err == nil || !strings.Contains(err.Error(), "minions/cp-1") {
+	if _, err := InspectSnapshot(database(t, "3.6.0", write{key: "/registry/minions/cp-1", value: []byte("k8s\x00rubbish")})); err == nil || !strings.Contains(err.Error(), "minions/cp-1") {
 		t.Errorf("%v", err)
 	}
 }

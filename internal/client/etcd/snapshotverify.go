@@ -21,10 +21,10 @@ type VerifiedSnapshot struct {
 // minutes.
 const snapshotAttempts = 3
 
-// Take saves a snapshot to path like [Client.Snapshot], and then compares the hash of its data with the member's own
+// SnapshotVerified saves a snapshot to path like [Client.Snapshot], and then compares the hash of its data with the member's own
 // hash at the same revision. The file's checksum alone only proves that the transfer was intact. If the hashes differ,
 // it returns an error and the caller must delete the file.
-func (c *Client) Take(ctx context.Context, path string) (t VerifiedSnapshot, err error) {
+func (c *Client) SnapshotVerified(ctx context.Context, path string) (t VerifiedSnapshot, err error) {
 	var own Hash
 	for range snapshotAttempts {
 		if t.Size, err = c.Snapshot(ctx, path); err != nil {

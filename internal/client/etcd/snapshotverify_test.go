@@ -63,18 +63,18 @@ func TestTakeCompares(t *testing.T) {
 		}
 	}
 	path := filepath.Join(t.TempDir(), "db")
-	first, err := c.Take(t.Context(), path)
+	first, err := c.SnapshotVerified(t.Context(), path)
 	if err != nil || first.Revision != 21 || first.Compacted != neverCompacted || first.Hash == 0 {
 		t.Fatalf("%+v, %v", first, err)
 	}
 	if _, err := c.api.Compact(t.Context(), 10, clientv3.WithCompactPhysical()); err != nil {
 		t.Fatal(err)
 	}
-	if taken, err := c.Take(t.Context(), path); err != nil || taken.Compacted != 10 {
+	if taken, err := c.SnapshotVerified(t.Context(), path); err != nil || taken.Compacted != 10 {
 		t.Fatalf("%+v, %v", taken, err)
 	}
 	c.api.Maintenance = otherwise{c.api.Maintenance}
-	if taken, err := c.Take(t.Context(), path); err == nil || !strings.Contains(err.Error(), "is not what the member holds") {
+	if taken, err := c.SnapshotVerified(t.Context(), path); err == nil || !strings.Contains(err.Error(), "is not what the member holds") {
 		t.Errorf("%+v, %v", taken, err)
 	}
 }

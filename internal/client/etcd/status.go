@@ -41,8 +41,8 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	}, nil
 }
 
-// Voting returns nil if the member has a leader, is not a learner, and serves a linearizable read.
-func (c *Client) Voting(ctx context.Context) error {
+// CheckHealthy returns nil if the member has a leader, is not a learner, and serves a linearizable read.
+func (c *Client) CheckHealthy(ctx context.Context) error {
 	s, err := c.Status(ctx)
 	if err != nil {
 		return err
@@ -61,8 +61,8 @@ func (c *Client) Voting(ctx context.Context) error {
 	return nil
 }
 
-// Extent returns the current revision of the store and the number of its keys. It needs quorum.
-func (c *Client) Extent(ctx context.Context) (revision, keys int64, err error) {
+// RevisionAndKeyCount returns the current revision of the store and the number of its keys. It needs quorum.
+func (c *Client) RevisionAndKeyCount(ctx context.Context) (revision, keys int64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if err := c.checkListening(ctx); err != nil {
@@ -75,11 +75,11 @@ func (c *Client) Extent(ctx context.Context) (revision, keys int64, err error) {
 	return got.Header.Revision, got.Count, nil
 }
 
-// writeCheckKey is the key that [Client.TryWrite] writes and deletes. Kubernetes does not read it.
+// writeCheckKey is the key that [Client.CheckWritable] writes and deletes. Kubernetes does not read it.
 const writeCheckKey = "slipway.dev/write-check"
 
-// TryWrite writes a test key and deletes it again. It returns nil if a quorum has committed both.
-func (c *Client) TryWrite(ctx context.Context) error {
+// CheckWritable writes a test key and deletes it again. It returns nil if a quorum has committed both.
+func (c *Client) CheckWritable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	if _, err := c.api.Put(ctx, writeCheckKey, time.Now().UTC().Format(time.RFC3339)); err != nil {

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Entry is the term and index of an entry in a member's raft log. Of two members, the one with the later last entry has
+// LogPosition is the term and index of an entry in a member's raft log. Of two members, the one with the later last entry has
 // every acknowledged write that the other has. Raft elects leaders by the same rule.
-type Entry struct {
+type LogPosition struct {
 	Term  uint64 `json:"term"`
 	Index uint64 `json:"index"`
 }
@@ -23,7 +23,7 @@ type Entry struct {
 //
 // etcd with --force-new-cluster drops uncommitted entries. A member learns of a commit only with the next message and
 // does not sync that, so without this step the last acknowledged writes could be lost.
-func CommitWAL(dir string) (last Entry, err error) {
+func CommitWAL(dir string) (last LogPosition, err error) {
 	defer func() { // its code panics at records that it cannot make sense of
 		if why := recover(); why != nil {
 			err = fmt.Errorf("the log is damaged: %v", why)
@@ -34,12 +34,12 @@ func CommitWAL(dir string) (last Entry, err error) {
 		last, err = commitLog(dir)
 	}
 	if err != nil {
-		return Entry{}, fmt.Errorf("the log is damaged: %w", err)
+		return LogPosition{}, fmt.Errorf("the log is damaged: %w", err)
 	}
 	return last, nil
 }
 
-func commitLog(dir string) (last Entry, err error) {
+func commitLog(dir string) (last LogPosition, err error) {
 	snapshots, err := wal.ValidSnapshotEntries(zap.NewNop(), dir)
 	if err != nil {
 		return last, err
@@ -57,10 +57,10 @@ func commitLog(dir string) (last Entry, err error) {
 	if err != nil {
 		return last, err
 	}
-	last = Entry{from.GetTerm(), from.GetIndex()}
+	last = LogPosition{from.GetTerm(), from.GetIndex()}
 	if len(entries) > 0 {
 		end := entries[len(entries)-1]
-		last = Entry{end.GetTerm(), end.GetIndex()}
+		last = LogPosition{end.GetTerm(), end.GetIndex()}
 	}
 	if state.GetCommit() >= last.Index {
 		return last, nil

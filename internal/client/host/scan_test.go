@@ -18,7 +18,7 @@ import (
 
 func scan(t *testing.T, o host.Options) []host.HostKey {
 	t.Helper()
-	keys, err := host.Scan(t.Context(), o)
+	keys, err := host.ScanHostKeys(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func scan(t *testing.T, o host.Options) []host.HostKey {
 
 func remember(t *testing.T, keys []host.HostKey) {
 	t.Helper()
-	if err := host.Remember(keys); err != nil {
+	if err := host.AddKnownHosts(keys); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -92,8 +92,8 @@ func TestScanRefuses(t *testing.T) {
 			o.KnownHosts = filepath.Join(t.TempDir(), "known_hosts")
 			keys := scan(t, o)
 			writeFile(t, o.KnownHosts, text)
-			_, err := host.Scan(t.Context(), o)
-			for what, err := range map[string]error{"scan": err, "remember": host.Remember(keys)} {
+			_, err := host.ScanHostKeys(t.Context(), o)
+			for what, err := range map[string]error{"scan": err, "remember": host.AddKnownHosts(keys)} {
 				var bad *host.HostKeyError
 				if !errors.As(err, &bad) || bad.Revoked != (name == "revoked") || (bad.Err == nil) != (name == "changed") || !strings.HasPrefix(err.Error(), "cp-1 (127.0.0.1:") {
 					t.Errorf("%s: %v", what, err)
@@ -146,7 +146,7 @@ func TestScanUnreachable(t *testing.T) {
 	server := hosttest.Serve(t, hosttest.Setup{})
 	o := server.Options(t, "cp-1")
 	o.Port = 1
-	_, err := host.Scan(t.Context(), o)
+	_, err := host.ScanHostKeys(t.Context(), o)
 	unreachable(t, err, host.PhaseConnect, "cp-1 (127.0.0.1:1)")
 }
 
@@ -161,7 +161,7 @@ func TestTwoKeysForOneAddress(t *testing.T) {
 		found.Address = "10.0.0.11"
 		keys = append(keys, found)
 	}
-	if err := host.Remember(keys); err == nil || !strings.Contains(err.Error(), "answered with two keys") {
+	if err := host.AddKnownHosts(keys); err == nil || !strings.Contains(err.Error(), "answered with two keys") {
 		t.Errorf("%v", err)
 	}
 	if _, err := os.Stat(file); err == nil {

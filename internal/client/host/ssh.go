@@ -144,7 +144,7 @@ func (s *SSH) last() *link {
 func (s *SSH) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := s.last().tunnel(ctx, network, addr)
 	if err != nil {
-		if lost := s.Lost(); lost != nil {
+		if lost := s.Err(); lost != nil {
 			return nil, lost
 		}
 		return nil, fmt.Errorf("%s: dial %s: %w", s, addr, err)
@@ -152,8 +152,8 @@ func (s *SSH) Dial(ctx context.Context, network, addr string) (net.Conn, error) 
 	return conn, nil
 }
 
-// Lost returns why the connection ended, or nil while it is up. If several hops are down, it reports the first.
-func (s *SSH) Lost() error {
+// Err returns why the connection ended, or nil while it is up. If several hops are down, it reports the first.
+func (s *SSH) Err() error {
 	for _, l := range s.links {
 		if err := l.lost(); err != nil {
 			return err

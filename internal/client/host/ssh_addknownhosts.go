@@ -15,10 +15,10 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// Remember appends keys that [Scan] returned to their known_hosts files, and creates missing files. Each file is
+// AddKnownHosts appends keys that [ScanHostKeys] returned to their known_hosts files, and creates missing files. Each file is
 // replaced atomically. Keys that are known already are skipped. If a file has a different key for a machine, it stays
 // unchanged and the error is a [*HostKeyError].
-func Remember(keys []HostKey) error {
+func AddKnownHosts(keys []HostKey) error {
 	byFile := map[string][]HostKey{}
 	for _, k := range keys {
 		byFile[k.File] = append(byFile[k.File], k)

@@ -21,7 +21,7 @@ func (s *SSH) Run(ctx context.Context, c Command) error {
 	select {
 	case s.sessions <- struct{}{}:
 	case <-s.last().over:
-		return s.Lost()
+		return s.Err()
 	case <-ctx.Done():
 		return fmt.Errorf("%s: %s: %w", s, c.Args[0], context.Cause(ctx))
 	}
@@ -182,7 +182,7 @@ func (s *SSH) explain(j *job, err error) error {
 	var missing *ssh.ExitMissingError
 	if errors.As(err, &missing) || errors.Is(err, io.EOF) || s.last().lost() != nil {
 		_ = s.last().confirmLost()
-		if lost := s.Lost(); lost != nil {
+		if lost := s.Err(); lost != nil {
 			return lost
 		}
 		return fmt.Errorf("%s: %s: ended without an exit status; it or its session was killed", s, j.Args[0])

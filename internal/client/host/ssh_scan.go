@@ -9,7 +9,7 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// HostKey is the SSH host key of a machine or a bastion, as [Scan] found it.
+// HostKey is the SSH host key of a machine or a bastion, as [ScanHostKeys] found it.
 type HostKey struct {
 	Name        string `json:"name,omitempty"`    // of the node; "" for a bastion
 	Address     string `json:"address"`           // as known_hosts spells it: "10.0.0.11" or "[10.0.0.11]:2222"
@@ -24,10 +24,10 @@ type HostKey struct {
 	key  ssh.PublicKey
 }
 
-// Scan returns the host keys of the bastions in o and of the machine, in that order. It logs in to bastions only. The
+// ScanHostKeys returns the host keys of the bastions in o and of the machine, in that order. It logs in to bastions only. The
 // result ends early at a bastion whose key is not in known_hosts. A key that conflicts with known_hosts is a
 // [*HostKeyError].
-func Scan(ctx context.Context, o Options) ([]HostKey, error) {
+func ScanHostKeys(ctx context.Context, o Options) ([]HostKey, error) {
 	o.setDefaults()
 	d, err := newDialer(o)
 	if err != nil {

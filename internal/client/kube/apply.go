@@ -21,8 +21,8 @@ type Change struct {
 	Create        bool
 	Delete        bool
 	Before, After string // YAML, with the values of Secrets hidden
-	// HandedOver names the other tools that also apply this object of a user's manifest, with different values.
-	HandedOver []string
+	// ConflictingManagers names the other tools that also apply this object of a user's manifest, with different values.
+	ConflictingManagers []string
 }
 
 // ID returns the kind, namespace and name of o for messages, such as "DaemonSet kube-system/kube-proxy".
@@ -77,7 +77,7 @@ func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Chang
 	if would.GetUID() != live.GetUID() { // it was deleted in between
 		return creation(o)
 	}
-	others := TakenBy(live)
+	others := CoAppliers(live)
 	stripServerFields(live)
 	stripServerFields(would)
 	if equality.Semantic.DeepEqual(live.Object, would.Object) {
@@ -89,7 +89,7 @@ func (c *Client) diff(ctx context.Context, o *unstructured.Unstructured) (*Chang
 		}
 	}
 	before, after, err := renderDiff(live, would)
-	return &Change{ID: ID(o), Before: before, After: after, HandedOver: others}, err
+	return &Change{ID: ID(o), Before: before, After: after, ConflictingManagers: others}, err
 }
 
 // complete returns o with the values that depend on what the cluster holds, or nil if o must not be applied.
@@ -168,13 +168,13 @@ func (c *Client) apply(
 	return got, nil
 }
 
-// Put applies o with forced server-side apply, and returns the resulting object.
-func (c *Client) Put(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
+// ApplyOne applies o with forced server-side apply, and returns the resulting object.
+func (c *Client) ApplyOne(ctx context.Context, o *unstructured.Unstructured) (*unstructured.Unstructured, error) {
 	return c.apply(ctx, o)
 }
 
-// Try applies o as a server-side dry run, and returns the error if the API server rejects it.
-func (c *Client) Try(ctx context.Context, o *unstructured.Unstructured) error {
+// DryRunApply applies o as a server-side dry run, and returns the error if the API server rejects it.
+func (c *Client) DryRunApply(ctx context.Context, o *unstructured.Unstructured) error {
 	_, err := c.apply(ctx, o, metav1.DryRunAll)
 	return err
 }

@@ -19,10 +19,10 @@ import (
 // expiresAnnotation holds the time after which a Secret must not be used, even if it is not deleted yet.
 const expiresAnnotation = "slipway.dev/expires"
 
-// HandOver creates or replaces a Secret in kube-system that Kubernetes deletes at the time expires. Joining control
+// WriteExpiringSecret creates or replaces a Secret in kube-system that Kubernetes deletes at the time expires. Joining control
 // planes get their certificates this way. As in kubeadm, a bootstrap token without any usage owns the Secret, and takes
 // it along when it expires.
-func (c *Client) HandOver(ctx context.Context, name string, data map[string][]byte, expires time.Time) error {
+func (c *Client) WriteExpiringSecret(ctx context.Context, name string, data map[string][]byte, expires time.Time) error {
 	owner, err := c.createOwnerToken(ctx, name, expires)
 	if err != nil {
 		return err
@@ -74,9 +74,9 @@ const newCertificateKey = "on a control plane, slipway join-command --control-pl
 // WrongKey is a certificate key that does not open what was handed over.
 func WrongKey(why string) error { return exit.New(exit.Input, why, newCertificateKey) }
 
-// HandedOver returns the data that [Client.HandOver] stored under name. It fails with a remedy if the Secret is
+// ReadExpiringSecret returns the data that [Client.WriteExpiringSecret] stored under name. It fails with a remedy if the Secret is
 // missing, or has expired by now.
-func HandedOver(ctx context.Context, client kubernetes.Interface, name string, now time.Time) (map[string][]byte, error) {
+func ReadExpiringSecret(ctx context.Context, client kubernetes.Interface, name string, now time.Time) (map[string][]byte, error) {
 	secret, err := client.CoreV1().Secrets(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err), apierrors.IsForbidden(err): // before the first handover nobody may ask

@@ -52,7 +52,7 @@ func Connect(a Access) (*Client, error) {
 	if a.Dial == nil {
 		a.Dial = (&net.Dialer{Timeout: dialTimeout}).DialContext
 	}
-	return ConnectBy(&rest.Config{
+	return ConnectWithConfig(&rest.Config{
 		Host:            a.Server,
 		TLSClientConfig: rest.TLSClientConfig{CAData: a.CA, CertData: a.Cert, KeyData: a.Key},
 		Dial:            a.Dial,
@@ -61,8 +61,8 @@ func Connect(a Access) (*Client, error) {
 	})
 }
 
-// ConnectBy returns a client for a client-go configuration. It makes no request.
-func ConnectBy(config *rest.Config) (*Client, error) {
+// ConnectWithConfig returns a client for a client-go configuration. It makes no request.
+func ConnectWithConfig(config *rest.Config) (*Client, error) {
 	config = rest.CopyConfig(config)
 	config.UserAgent, config.WarningHandler = FieldManager, rest.NoWarnings{} // or else client-go writes them to stderr
 	typed, err := kubernetes.NewForConfig(config)
@@ -76,8 +76,8 @@ func ConnectBy(config *rest.Config) (*Client, error) {
 	return &Client{Typed: typed, dynamic: dyn, server: config.Host}, nil
 }
 
-// Ready returns nil if the API server's /readyz succeeds. Otherwise the error names the failing checks.
-func (c *Client) Ready(ctx context.Context) error {
+// CheckReady returns nil if the API server's /readyz succeeds. Otherwise the error names the failing checks.
+func (c *Client) CheckReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	said, err := c.Typed.Discovery().RESTClient().Get().AbsPath("/readyz").DoRaw(ctx)
@@ -101,14 +101,14 @@ func failingChecks(said string) (names []string) {
 	return names
 }
 
-// ConnectAs returns a client for the kubeconfig file at path. It makes no request.
-func ConnectAs(path string) (*Client, error) {
+// ConnectWithKubeconfig returns a client for the kubeconfig file at path. It makes no request.
+func ConnectWithKubeconfig(path string) (*Client, error) {
 	config, err := clientcmd.BuildConfigFromFlags("", path)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
 	}
 	config.Timeout, config.QPS, config.Burst = 30*time.Second, 200, 400
-	client, err := ConnectBy(config)
+	client, err := ConnectWithConfig(config)
 	if err != nil {
 		return nil, fmt.Errorf("kubeconfig %s: %w", path, err)
 	}

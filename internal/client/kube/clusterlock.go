@@ -31,25 +31,25 @@ type Lock struct {
 	Servers []*Client // tried in turn until one answers
 	// Note returns what the holder is doing. The text is stored in the Lease for others to see. It may be nil.
 	Note func() string
-	// Full is called when the Lease cannot be written because etcd is out of space. It may be nil.
-	Full func()
-	// Taken is called when another holder is first seen, when it first renews the lock, and when it releases it. If the
+	// OnEtcdFull is called when the Lease cannot be written because etcd is out of space. It may be nil.
+	OnEtcdFull func()
+	// OnHeld is called when another holder is first seen, when it first renews the lock, and when it releases it. If the
 	// call returns an error, the wait ends with that error.
-	Taken func(other Taken) error
+	OnHeld func(other LockInfo) error
 }
 
-// Taken describes the holder of a [Lock].
-type Taken struct {
-	Holder string
-	Since  time.Time // when the holder acquired the lock
-	Note   string    // what the holder is doing
-	Lives  bool      // the holder has renewed the lock since it was first seen
-	Ended  bool      // the holder has released the lock since it was first seen
+// LockInfo describes the holder of a [Lock].
+type LockInfo struct {
+	Holder   string
+	Since    time.Time // when the holder acquired the lock
+	Note     string    // what the holder is doing
+	Renewed  bool      // the holder has renewed the lock since it was first seen
+	Released bool      // the holder has released the lock since it was first seen
 }
 
-// Take waits for the lock, calls do while it holds it, and then releases it. The context of do is canceled if the lock
+// Run waits for the lock, calls do while it holds it, and then releases it. The context of do is canceled if the lock
 // is lost.
-func (t Lock) Take(ctx context.Context, do func(context.Context) error) error {
+func (t Lock) Run(ctx context.Context, do func(context.Context) error) error {
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	var begun atomic.Bool // by do, or by this function, which then does without
@@ -101,12 +101,12 @@ func (t Lock) Take(ctx context.Context, do func(context.Context) error) error {
 
 var errLockLost = errors.New("the turn to change the cluster was lost, since no API server took its renewal")
 
-// Keep holds the lock until ctx is canceled, and then returns nil. It takes the lock again whenever it is lost, such as
-// while the only API server restarts, and calls acquired each time. It returns the error of [Lock.Taken] if that ends
+// Hold holds the lock until ctx is canceled, and then returns nil. It takes the lock again whenever it is lost, such as
+// while the only API server restarts, and calls acquired each time. It returns the error of [Lock.OnHeld] if that ends
 // the wait.
-func (t Lock) Keep(ctx context.Context, acquired func()) error {
+func (t Lock) Hold(ctx context.Context, acquired func()) error {
 	for {
-		err := t.Take(ctx, func(ctx context.Context) error {
+		err := t.Run(ctx, func(ctx context.Context) error {
 			acquired()
 			<-ctx.Done()
 			return nil

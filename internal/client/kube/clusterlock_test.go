@@ -19,24 +19,24 @@ func TestLock(t *testing.T) {
 	servers := []*Client{{Typed: fake.NewClientset()}}
 	ctx, end := context.WithCancel(t.Context())
 	had, ended := make(chan struct{}), make(chan error, 1)
-	first := Lock{Lease: "turn", Holder: "ann", Servers: servers, Note: func() string { return "restore" }, Taken: func(Taken) error { return nil }}
-	go func() { ended <- first.Keep(ctx, func() { close(had) }) }()
+	first := Lock{Lease: "turn", Holder: "ann", Servers: servers, Note: func() string { return "restore" }, OnHeld: func(LockInfo) error { return nil }}
+	go func() { ended <- first.Hold(ctx, func() { close(had) }) }()
 	<-had
 	if who, err := servers[0].LockHolder(ctx, "turn"); err != nil || who == nil || who.Holder != "ann" || who.Note != "restore" {
 		t.Errorf("%+v, %v", who, err)
 	}
 
-	busy, told := errors.New("busy"), []Taken{}
-	second := Lock{Lease: "turn", Holder: "bob", Servers: servers, Taken: func(other Taken) error {
+	busy, told := errors.New("busy"), []LockInfo{}
+	second := Lock{Lease: "turn", Holder: "bob", Servers: servers, OnHeld: func(other LockInfo) error {
 		told = append(told, other)
-		if other.Lives {
+		if other.Renewed {
 			return busy
 		}
 		return nil
 	}}
 	began := time.Now()
-	err := second.Take(ctx, func(context.Context) error { t.Error("two at once"); return nil })
-	if !errors.Is(err, busy) || len(told) != 2 || told[0].Lives || told[0].Note != "restore" || time.Since(began) > 20*time.Second {
+	err := second.Run(ctx, func(context.Context) error { t.Error("two at once"); return nil })
+	if !errors.Is(err, busy) || len(told) != 2 || told[0].Renewed || told[0].Note != "restore" || time.Since(began) > 20*time.Second {
 		t.Errorf("after %s: %v, %+v", time.Since(began), err, told)
 	}
 
@@ -47,21 +47,21 @@ func TestLock(t *testing.T) {
 	// One that ends while another looks on.
 	ctx, end = context.WithCancel(t.Context())
 	had = make(chan struct{})
-	go func() { ended <- first.Keep(ctx, func() { close(had) }) }()
+	go func() { ended <- first.Hold(ctx, func() { close(had) }) }()
 	<-had
-	third := Lock{Lease: "turn", Holder: "eve", Servers: servers, Taken: func(other Taken) error {
-		if other.Ended {
+	third := Lock{Lease: "turn", Holder: "eve", Servers: servers, OnHeld: func(other LockInfo) error {
+		if other.Released {
 			return busy
 		}
 		end()
 		return nil
 	}}
-	if err := third.Take(t.Context(), func(context.Context) error { return nil }); !errors.Is(err, busy) {
+	if err := third.Run(t.Context(), func(context.Context) error { return nil }); !errors.Is(err, busy) {
 		t.Errorf("%v", err)
 	}
 	<-ended
 	failed := errors.New("failed")
-	if err := second.Take(t.Context(), func(context.Context) error { return failed }); !errors.Is(err, failed) {
+	if err := second.Run(t.Context(), func(context.Context) error { return failed }); !errors.Is(err, failed) {
 		t.Errorf("%v", err)
 	}
 	if who, err := servers[0].LockHolder(t.Context(), "turn"); err != nil || who != nil {
@@ -76,7 +76,7 @@ func TestSilence(t *testing.T) {
 		return down, nil, errors.New("connection refused")
 	})
 	long := metav1.NewMicroTime(time.Now().Add(-time.Hour))
-	l := &leaseClient{lock: Lock{Holder: "bob", Servers: []*Client{{Typed: set}}, Taken: func(Taken) error { return nil }}, atWork: func() bool { return true }}
+	l := &leaseClient{lock: Lock{Holder: "bob", Servers: []*Client{{Typed: set}}, OnHeld: func(LockInfo) error { return nil }}, atWork: func() bool { return true }}
 	lease := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Name: "turn", Namespace: metav1.NamespaceSystem}, Spec: coordinationv1.LeaseSpec{HolderIdentity: ptr.To("ann"), RenewTime: &long}}
 	if _, err := l.Create(t.Context(), lease, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)

@@ -23,7 +23,7 @@ type leaseClient struct {
 	atWork                func() bool
 	silent                bool // no API server has answered since the lease was last read
 	server                int
-	seen                  Taken
+	seen                  LockInfo
 	renewed               time.Time // when seen was first seen
 }
 
@@ -44,8 +44,8 @@ func (l *leaseClient) ask(
 			break
 		}
 		l.server = (l.server + 1) % len(l.lock.Servers)
-		if l.lock.Full != nil && strings.Contains(err.Error(), noSpace) {
-			l.lock.Full()
+		if l.lock.OnEtcdFull != nil && strings.Contains(err.Error(), noSpace) {
+			l.lock.OnEtcdFull()
 		}
 	}
 	return lease, err
@@ -97,31 +97,31 @@ func (l *leaseClient) note(lease *coordinationv1.Lease) {
 	}
 }
 
-// reportHolder calls [Lock.Taken] when another holder is first seen, when it first renews the lock, and when it
+// reportHolder calls [Lock.OnHeld] when another holder is first seen, when it first renews the lock, and when it
 // releases it.
 func (l *leaseClient) reportHolder(lease *coordinationv1.Lease) {
 	now, at := lockInfo(lease)
 	switch was := l.seen; {
-	case now.Holder == l.lock.Holder || now.Holder == "" && (was.Holder == "" || was.Ended):
+	case now.Holder == l.lock.Holder || now.Holder == "" && (was.Holder == "" || was.Released):
 		return
 	case now.Holder == "":
 		now = was
-		now.Ended = true
-	case now.Holder != was.Holder || was.Ended:
+		now.Released = true
+	case now.Holder != was.Holder || was.Released:
 		l.renewed = at
-	case was.Lives || at.Equal(l.renewed):
+	case was.Renewed || at.Equal(l.renewed):
 		return
 	default:
-		now.Lives = true
+		now.Renewed = true
 	}
 	l.seen = now
-	if err := l.lock.Taken(now); err != nil {
+	if err := l.lock.OnHeld(now); err != nil {
 		l.giveUp(err)
 	}
 }
 
 // lockInfo returns the holder of the lease, and the time of its last renewal.
-func lockInfo(lease *coordinationv1.Lease) (t Taken, renewed time.Time) {
+func lockInfo(lease *coordinationv1.Lease) (t LockInfo, renewed time.Time) {
 	if lease.Spec.HolderIdentity != nil {
 		t.Holder = *lease.Spec.HolderIdentity
 	}
@@ -137,7 +137,7 @@ func lockInfo(lease *coordinationv1.Lease) (t Taken, renewed time.Time) {
 
 // LockHolder returns the holder of the [Lock] with that Lease name. It returns nil if the lock is free or was not
 // renewed for a minute.
-func (c *Client) LockHolder(ctx context.Context, name string) (*Taken, error) {
+func (c *Client) LockHolder(ctx context.Context, name string) (*LockInfo, error) {
 	lease, err := c.Typed.CoordinationV1().Leases(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, nil

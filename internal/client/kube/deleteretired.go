@@ -23,7 +23,7 @@ func (c *Client) retired(ctx context.Context, objects []*unstructured.Unstructur
 	}), err
 }
 
-// DiffRetired returns the deletions that [Client.Retire] would make. It changes nothing.
+// DiffRetired returns the deletions that [Client.DeleteRetired] would make. It changes nothing.
 func (c *Client) DiffRetired(ctx context.Context, objects []*unstructured.Unstructured) ([]Change, error) {
 	live, err := c.retired(ctx, objects)
 	if err != nil {
@@ -31,7 +31,7 @@ func (c *Client) DiffRetired(ctx context.Context, objects []*unstructured.Unstru
 	}
 	var out []Change
 	for _, o := range live {
-		change, err := Deletion(o)
+		change, err := DiffDelete(o)
 		if err != nil {
 			return nil, err
 		}
@@ -62,9 +62,9 @@ func (c *Client) others(ctx context.Context, o *unstructured.Unstructured) (out 
 	return out, nil
 }
 
-// Retire deletes objects that Slipway no longer installs, with their dependents. It skips those that do not exist, or
+// DeleteRetired deletes objects that Slipway no longer installs, with their dependents. It skips those that do not exist, or
 // that lack the given labels or provisioner.
-func (c *Client) Retire(ctx context.Context, objects []*unstructured.Unstructured) error {
+func (c *Client) DeleteRetired(ctx context.Context, objects []*unstructured.Unstructured) error {
 	live, err := c.retired(ctx, objects)
 	if err != nil {
 		return err

@@ -55,7 +55,7 @@ func TestRetired(t *testing.T) {
 	if diff := cmp.Diff([]string{"CustomResourceDefinition a", "IPAddressPool ours/left"}, told); diff != "" {
 		t.Error(diff)
 	}
-	if err := client.Retire(t.Context(), retired); err != nil {
+	if err := client.DeleteRetired(t.Context(), retired); err != nil {
 		t.Fatal(err)
 	}
 	if changes, err := client.DiffRetired(t.Context(), retired); len(changes) > 0 || err != nil {

@@ -16,15 +16,15 @@ func (c *Client) StuckBudgets(ctx context.Context) (stuck []string, err error) {
 		return nil, fmt.Errorf("list disruption budgets: %w", err)
 	}
 	for _, b := range budgets.Items {
-		if why := NeverMet(b); why != "" {
+		if why := StuckBudgetReason(b); why != "" {
 			stuck = append(stuck, b.Namespace+"/"+b.Name+": "+why)
 		}
 	}
 	return stuck, nil
 }
 
-// NeverMet returns why b can never allow an eviction, or "" if it can.
-func NeverMet(b policyv1.PodDisruptionBudget) string {
+// StuckBudgetReason returns why b can never allow an eviction, or "" if it can.
+func StuckBudgetReason(b policyv1.PodDisruptionBudget) string {
 	switch s := b.Status; {
 	case s.ExpectedPods == 0 || s.DisruptionsAllowed > 0:
 		return ""

@@ -19,7 +19,7 @@ func TestNeverMet(t *testing.T) {
 		"all are wanted":   {policyv1.PodDisruptionBudgetStatus{ExpectedPods: 2, DesiredHealthy: 2, CurrentHealthy: 2}, true},
 		"more than it has": {policyv1.PodDisruptionBudgetStatus{ExpectedPods: 1, DesiredHealthy: 2, CurrentHealthy: 1}, true},
 	} {
-		if why := NeverMet(policyv1.PodDisruptionBudget{Status: test.status}); (why != "") != test.stuck {
+		if why := StuckBudgetReason(policyv1.PodDisruptionBudget{Status: test.status}); (why != "") != test.stuck {
 			t.Errorf("%s: %q", name, why)
 		}
 	}
@@ -40,7 +40,7 @@ apiserver_request_total{code="200"} 5
 		"1.25.0": nil,
 	} {
 		got, err := readUsage([]byte(metrics), of)
-		if diff := cmp.Diff(want, got.Removed); diff != "" || err != nil {
+		if diff := cmp.Diff(want, got.RemovedAPIs); diff != "" || err != nil {
 			t.Errorf("%s: %v %s", of, err, diff)
 		}
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/slipway/slipway/distro/kube/lost"
 )
 
-// LiveNode holds what a cluster file would declare about a Node. It omits the labels and taints that Kubernetes sets
+// ExportedNode holds what a cluster file would declare about a Node. It omits the labels and taints that Kubernetes sets
 // itself.
-type LiveNode struct {
+type ExportedNode struct {
 	Name         string
 	Address      string // its InternalIP
 	ControlPlane bool
@@ -20,18 +20,18 @@ type LiveNode struct {
 	Taints       []corev1.Taint
 }
 
-// LiveNodes returns all nodes without the labels and taints that Kubernetes sets. Control planes come first, and each
+// ExportNodes returns all nodes without the labels and taints that Kubernetes sets. Control planes come first, and each
 // group is sorted by name.
-func (c *Client) LiveNodes(ctx context.Context) ([]LiveNode, error) {
+func (c *Client) ExportNodes(ctx context.Context) ([]ExportedNode, error) {
 	nodes, err := c.nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var out []LiveNode
+	var out []ExportedNode
 	for _, n := range nodes {
 		out = append(out, liveNode(&n))
 	}
-	slices.SortFunc(out, func(a, b LiveNode) int {
+	slices.SortFunc(out, func(a, b ExportedNode) int {
 		if a.ControlPlane != b.ControlPlane {
 			if a.ControlPlane {
 				return -1
@@ -43,9 +43,9 @@ func (c *Client) LiveNodes(ctx context.Context) ([]LiveNode, error) {
 	return out, nil
 }
 
-func liveNode(n *corev1.Node) LiveNode {
+func liveNode(n *corev1.Node) ExportedNode {
 	m := nodeSummary(n)
-	out := LiveNode{Name: n.Name, Address: m.Address, ControlPlane: slices.Contains(m.Roles, "control-plane")}
+	out := ExportedNode{Name: n.Name, Address: m.Address, ControlPlane: slices.Contains(m.Roles, "control-plane")}
 	for key, value := range n.Labels {
 		if kubernetesOwn(key) {
 			continue

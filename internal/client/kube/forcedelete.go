@@ -13,9 +13,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// DropPods deletes all pods of the named node without a grace period, and returns how many. It skips terminating pods
+// ForceDeletePods deletes all pods of the named node without a grace period, and returns how many. It skips terminating pods
 // that have finalizers. Use it only if the node's machine is dead.
-func (c *Client) DropPods(ctx context.Context, name string) (int, error) {
+func (c *Client) ForceDeletePods(ctx context.Context, name string) (int, error) {
 	list, err := c.Typed.CoreV1().Pods("").List(ctx, metav1.ListOptions{
 		FieldSelector: fields.OneTermEqualSelector("spec.nodeName", name).String(),
 	})
@@ -45,8 +45,8 @@ func (c *Client) DropPods(ctx context.Context, name string) (int, error) {
 	return dropped, g.Wait()
 }
 
-// Attached returns the names of the PersistentVolumes that are attached to the named node.
-func (c *Client) Attached(ctx context.Context, name string) ([]string, error) {
+// AttachedVolumes returns the names of the PersistentVolumes that are attached to the named node.
+func (c *Client) AttachedVolumes(ctx context.Context, name string) ([]string, error) {
 	list, err := c.Typed.StorageV1().VolumeAttachments().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list volume attachments: %w", err)

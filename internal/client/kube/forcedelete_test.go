@@ -41,7 +41,7 @@ func selecting(client *fake.Clientset, pods ...*corev1.Pod) *fake.Clientset {
 func TestDropPods(t *testing.T) {
 	dead, alive, stuck := podOn("w-1", "dead"), podOn("w-2", "alive"), podOn("w-1", "stuck", "example.com/hold")
 	clientset := selecting(fake.NewClientset(dead, alive, stuck), dead, alive, stuck)
-	if n, err := (&Client{Typed: clientset}).DropPods(t.Context(), "w-1"); n != 1 || err != nil {
+	if n, err := (&Client{Typed: clientset}).ForceDeletePods(t.Context(), "w-1"); n != 1 || err != nil {
 		t.Errorf("%d pods, %v", n, err)
 	}
 	var deleted []string
@@ -64,7 +64,7 @@ func TestAttached(t *testing.T) {
 		return &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: storagev1.VolumeAttachmentSpec{NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: volume}}}
 	}
 	client := &Client{Typed: fake.NewClientset(attach("a", "w-1", ptr.To("pv-1")), attach("b", "w-1", nil), attach("c", "w-2", ptr.To("pv-2")))}
-	got, err := client.Attached(t.Context(), "w-1")
+	got, err := client.AttachedVolumes(t.Context(), "w-1")
 	if err != nil || !slices.Equal(got, []string{"pv-1", "b"}) {
 		t.Errorf("%v, %v", got, err)
 	}

@@ -16,21 +16,21 @@ import (
 
 const statusName = "slipway-status"
 
-// Reads returns nil if the API server is ready and can read an object. [Client.Ready] alone still succeeds just after
+// CheckReadable returns nil if the API server is ready and can read an object. [Client.CheckReady] alone still succeeds just after
 // the server has lost etcd.
-func (c *Client) Reads(ctx context.Context) error {
+func (c *Client) CheckReadable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := c.Ready(ctx); err != nil {
+	if err := c.CheckReady(ctx); err != nil {
 		return err
 	}
 	_, err := c.Typed.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
 	return err
 }
 
-// AcceptsWrites returns nil if the API server accepts a write. It renews the Lease kube-system/slipway-status, because
+// CheckWritable returns nil if the API server accepts a write. It renews the Lease kube-system/slipway-status, because
 // a dry run would not reach etcd.
-func (c *Client) AcceptsWrites(ctx context.Context) error {
+func (c *Client) CheckWritable(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	lease := coordination.Lease(statusName, metav1.NamespaceSystem).WithSpec(coordination.LeaseSpec().WithRenewTime(metav1.NowMicro()))
@@ -38,9 +38,9 @@ func (c *Client) AcceptsWrites(ctx context.Context) error {
 	return err
 }
 
-// WebhooksAnswer returns an error if an admission webhook for pods fails or times out. It creates a pod in the
+// CheckWebhooks returns an error if an admission webhook for pods fails or times out. It creates a pod in the
 // namespace default as a dry run. A policy that rejects the pod is not an error.
-func (c *Client) WebhooksAnswer(ctx context.Context) error {
+func (c *Client) CheckWebhooks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second) // a webhook has 10 s by default
 	defer cancel()
 	_, err := c.Typed.CoreV1().Pods(metav1.NamespaceDefault).Create(ctx, &corev1.Pod{

@@ -14,9 +14,9 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// LeasesRenewed returns nil if the kubelets of nodes, the controller manager and the scheduler have all written their
+// CheckLeasesRenewed returns nil if the kubelets of nodes, the controller manager and the scheduler have all written their
 // Leases since the etcd revision after. It compares revisions, because the times in restored Leases prove nothing.
-func (c *Client) LeasesRenewed(ctx context.Context, nodes []string, after int64) error {
+func (c *Client) CheckLeasesRenewed(ctx context.Context, nodes []string, after int64) error {
 	late := map[string]bool{}
 	for _, place := range []struct {
 		namespace string
@@ -54,8 +54,8 @@ func (c *Client) LeasesRenewed(ctx context.Context, nodes []string, after int64)
 	return fmt.Errorf("not renewed since: %s", summarize(names))
 }
 
-// Renewed returns when the node's kubelet last renewed its Lease, or the zero time if it never did.
-func (c *Client) Renewed(ctx context.Context, node string) (time.Time, error) {
+// LastHeartbeat returns when the node's kubelet last renewed its Lease, or the zero time if it never did.
+func (c *Client) LastHeartbeat(ctx context.Context, node string) (time.Time, error) {
 	lease, err := c.Typed.CoordinationV1().Leases(corev1.NamespaceNodeLease).Get(ctx, node, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && lease.Spec.RenewTime == nil {
 		return time.Time{}, nil

@@ -18,28 +18,28 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Collection holds all objects of one API resource, as [Client.Contents] listed them.
+// Collection holds all objects of one API resource, as [Client.ListAll] listed them.
 type Collection struct {
-	Resource schema.GroupVersionResource  `json:"resource"`
-	Kind     string                       `json:"kind"`
-	Names    []string                     `json:"names"` // plural, kind and short names, as kubectl accepts them
-	Objects  []*unstructured.Unstructured `json:"objects"`
-	Unread   string                       `json:"unread,omitempty"` // why listing failed; "" if it worked
+	Resource  schema.GroupVersionResource  `json:"resource"`
+	Kind      string                       `json:"kind"`
+	Names     []string                     `json:"names"` // plural, kind and short names, as kubectl accepts them
+	Objects   []*unstructured.Unstructured `json:"objects"`
+	ListError string                       `json:"unread,omitempty"` // why listing failed; "" if it worked
 }
 
-// Reading selects what [Client.Contents] lists.
-type Reading struct {
+// ListAllOptions selects what [Client.ListAll] lists.
+type ListAllOptions struct {
 	// Namespace limits the result to this namespace, cluster-scoped objects and all Services. "" means all.
 	Namespace string
 	// Revision is the etcd revision to read at. "" means the newest.
 	Revision string
-	// Like makes each resource be read in the API version that it has in these collections, if possible.
-	Like []Collection
+	// SameVersionsAs makes each resource be read in the API version that it has in these collections, if possible.
+	SameVersionsAs []Collection
 }
 
-// Contents lists the objects of every resource that the API stores, except Events. If one resource cannot be listed,
+// ListAll lists the objects of every resource that the API stores, except Events. If one resource cannot be listed,
 // its [Collection] has the error and the others are still read.
-func (c *Client) Contents(ctx context.Context, r Reading) ([]Collection, error) {
+func (c *Client) ListAll(ctx context.Context, r ListAllOptions) ([]Collection, error) {
 	_, lists, err := c.Typed.Discovery().ServerGroupsAndResources()
 	if err != nil && !discovery.IsGroupDiscoveryFailedError(err) { // such groups have servers of their own
 		return nil, fmt.Errorf("ask %s what it serves: %w", c.server, err)
@@ -58,7 +58,7 @@ func (c *Client) Contents(ctx context.Context, r Reading) ([]Collection, error) 
 			}
 		}
 	}
-	for _, like := range r.Like {
+	for _, like := range r.SameVersionsAs {
 		versions := served[like.Resource.GroupResource()]
 		if i := slices.IndexFunc(versions, func(a metav1.APIResource) bool { return a.Version == like.Resource.Version }); i > 0 {
 			versions[0], versions[i] = versions[i], versions[0]
@@ -71,7 +71,7 @@ func (c *Client) Contents(ctx context.Context, r Reading) ([]Collection, error) 
 		all.Go(func() error {
 			defer exit.OnPanic()
 			for _, a := range served[name] { // without its webhook, a custom resource can be read only as it is stored
-				if out[i] = c.collection(ctx, a, r); out[i].Unread == "" {
+				if out[i] = c.collection(ctx, a, r); out[i].ListError == "" {
 					break
 				}
 			}
@@ -81,7 +81,7 @@ func (c *Client) Contents(ctx context.Context, r Reading) ([]Collection, error) 
 	return out, all.Wait()
 }
 
-func (c *Client) collection(ctx context.Context, a metav1.APIResource, r Reading) Collection {
+func (c *Client) collection(ctx context.Context, a metav1.APIResource, r ListAllOptions) Collection {
 	out := Collection{
 		Resource: schema.GroupVersionResource{Group: a.Group, Version: a.Version, Resource: a.Name},
 		Kind:     a.Kind, Names: append([]string{a.Name, strings.ToLower(a.Kind)}, a.ShortNames...),
@@ -96,7 +96,7 @@ func (c *Client) collection(ctx context.Context, a metav1.APIResource, r Reading
 	for {
 		list, err := c.Resource(out.Resource, r.Namespace).List(ctx, page)
 		if err != nil {
-			out.Objects, out.Unread = nil, err.Error()
+			out.Objects, out.ListError = nil, err.Error()
 			return out
 		}
 		for i := range list.Items {

@@ -13,15 +13,15 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// MadeNode holds the name, the address and the roles of a Node.
-type MadeNode struct {
+// NodeSummary holds the name, the address and the roles of a Node.
+type NodeSummary struct {
 	Name    string
 	Address string   // its InternalIP; "" if the kubelet never reported one
 	Roles   []string // from its node-role.kubernetes.io labels
 }
 
-// MadeNodes returns the nodes that have Slipway's annotation. It omits nodes that other tools joined.
-func (c *Client) MadeNodes(ctx context.Context) ([]MadeNode, error) {
+// ManagedNodes returns the nodes that have Slipway's annotation. It omits nodes that other tools joined.
+func (c *Client) ManagedNodes(ctx context.Context) ([]NodeSummary, error) {
 	return c.nodeSummaries(ctx, func(n *corev1.Node) bool {
 		_, ours := n.Annotations[layout.OwnedAnnotation]
 		return ours
@@ -29,16 +29,16 @@ func (c *Client) MadeNodes(ctx context.Context) ([]MadeNode, error) {
 }
 
 // AllNodes returns the name, the address and the roles of every node.
-func (c *Client) AllNodes(ctx context.Context) ([]MadeNode, error) {
+func (c *Client) AllNodes(ctx context.Context) ([]NodeSummary, error) {
 	return c.nodeSummaries(ctx, func(*corev1.Node) bool { return true })
 }
 
-func (c *Client) nodeSummaries(ctx context.Context, which func(*corev1.Node) bool) ([]MadeNode, error) {
+func (c *Client) nodeSummaries(ctx context.Context, which func(*corev1.Node) bool) ([]NodeSummary, error) {
 	nodes, err := c.nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var out []MadeNode
+	var out []NodeSummary
 	for _, n := range nodes {
 		if which(&n) {
 			out = append(out, nodeSummary(&n))
@@ -87,8 +87,8 @@ func (c *Client) NodeNames(ctx context.Context) (map[string]bool, error) {
 	return out, nil
 }
 
-func nodeSummary(n *corev1.Node) MadeNode {
-	m := MadeNode{Name: n.Name}
+func nodeSummary(n *corev1.Node) NodeSummary {
+	m := NodeSummary{Name: n.Name}
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, layout.RoleLabelPrefix); ok {
 			m.Roles = append(m.Roles, role)

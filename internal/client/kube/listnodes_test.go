@@ -34,11 +34,11 @@ func TestMadeNodes(t *testing.T) {
 	if names, err := client.NodeNames(t.Context()); err != nil || len(names) != 3 || !names["theirs"] || !names["w-1"] {
 		t.Errorf("%v, %v", names, err)
 	}
-	got, err := client.MadeNodes(t.Context())
+	got, err := client.ManagedNodes(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []MadeNode{{"cp-1", "10.0.0.11", []string{"control-plane"}}, {"w-1", "", []string{"worker"}}}
+	want := []NodeSummary{{"cp-1", "10.0.0.11", []string{"control-plane"}}, {"w-1", "", []string{"worker"}}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}

@@ -13,8 +13,8 @@ import (
 // LocalVolumePod is a pod that can run on only one node, because the volume of its claim is there.
 type LocalVolumePod struct{ Namespace, Name, Claim, Node string }
 
-// TiedPods reads the volumes, and returns those of pods that are tied to a node and have not ended, once for each claim.
-func (c *Client) TiedPods(ctx context.Context, pods []corev1.Pod) (tied []LocalVolumePod, err error) {
+// LocalVolumePods reads the volumes, and returns those of pods that are tied to a node and have not ended, once for each claim.
+func (c *Client) LocalVolumePods(ctx context.Context, pods []corev1.Pod) (tied []LocalVolumePod, err error) {
 	volumes, err := c.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)

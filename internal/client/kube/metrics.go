@@ -15,10 +15,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
-// Usage holds what one API server has counted since it started: requests to removed APIs, and the latency of webhooks.
-type Usage struct {
-	Removed  []string                 // used APIs that the target version lacks, as "group/version resource"
-	Webhooks map[string]time.Duration // mean duration of a call, by webhook name
+// Metrics holds what one API server has counted since it started: requests to removed APIs, and the latency of webhooks.
+type Metrics struct {
+	RemovedAPIs []string                 // used APIs that the target version lacks, as "group/version resource"
+	Webhooks    map[string]time.Duration // mean duration of a call, by webhook name
 }
 
 const (
@@ -26,18 +26,18 @@ const (
 	webhookMetric    = "apiserver_admission_webhook_admission_duration_seconds"
 )
 
-// Usage reads the API server's metrics. of is the Kubernetes version against which requests to deprecated APIs are
+// FetchMetrics reads the API server's metrics. of is the Kubernetes version against which requests to deprecated APIs are
 // judged.
 // https://kubernetes.io/docs/reference/using-api/deprecation-guide/
-func (c *Client) Usage(ctx context.Context, of string) (Usage, error) {
+func (c *Client) FetchMetrics(ctx context.Context, of string) (Metrics, error) {
 	text, err := c.Typed.Discovery().RESTClient().Get().AbsPath("/metrics").DoRaw(ctx)
 	if err != nil {
-		return Usage{}, fmt.Errorf("read the API server's metrics: %w", err)
+		return Metrics{}, fmt.Errorf("read the API server's metrics: %w", err)
 	}
 	return readUsage(text, of)
 }
 
-func readUsage(metrics []byte, of string) (u Usage, err error) {
+func readUsage(metrics []byte, of string) (u Metrics, err error) {
 	target, err := version.ParseSemantic(of)
 	if err != nil {
 		return u, err
@@ -63,7 +63,7 @@ func readUsage(metrics []byte, of string) (u Usage, err error) {
 			case deprecatedMetric:
 				if gone, never := version.ParseGeneric(string(l["removed_release"])); never == nil &&
 					target.AtLeast(gone) && s.Value > 0 {
-					u.Removed = append(u.Removed,
+					u.RemovedAPIs = append(u.RemovedAPIs,
 						strings.TrimPrefix(string(l["group"]+"/"+l["version"]+" "+l["resource"]), "/"))
 				}
 			}
@@ -72,8 +72,8 @@ func readUsage(metrics []byte, of string) (u Usage, err error) {
 	if !errors.Is(err, io.EOF) {
 		return u, fmt.Errorf("read the API server's metrics: %w", err)
 	}
-	slices.Sort(u.Removed)
-	u.Removed, u.Webhooks = slices.Compact(u.Removed), map[string]time.Duration{}
+	slices.Sort(u.RemovedAPIs)
+	u.RemovedAPIs, u.Webhooks = slices.Compact(u.RemovedAPIs), map[string]time.Duration{}
 	for name, n := range calls {
 		u.Webhooks[name] = time.Duration(seconds[name] / max(n, 1) * float64(time.Second))
 	}

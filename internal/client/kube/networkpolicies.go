@@ -37,8 +37,8 @@ func (c *Client) DaemonSetHasFlag(ctx context.Context, name, flag string) (bool,
 	return hasFlag(d.Spec.Template.Spec, flag), nil
 }
 
-// ReadyWithFlag returns the nodes on which a pod of Slipway's named DaemonSet is ready and has the flag in its command.
-func (o *Overview) ReadyWithFlag(name, flag string) (nodes []string) {
+// NodesReadyWithFlag returns the nodes on which a pod of Slipway's named DaemonSet is ready and has the flag in its command.
+func (o *Overview) NodesReadyWithFlag(name, flag string) (nodes []string) {
 	for _, p := range o.Pods.Items {
 		if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == name &&
 			podutils.IsPodReady(&p) && hasFlag(p.Spec, flag) {

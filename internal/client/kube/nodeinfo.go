@@ -38,7 +38,7 @@ func (o *Overview) NodeInfo() []NodeInfo {
 
 func info(n *corev1.Node, pods int) NodeInfo {
 	i := NodeInfo{
-		Name: n.Name, NotReady: NotReady(n), Cordoned: n.Spec.Unschedulable, Pods: pods,
+		Name: n.Name, NotReady: NotReadyReason(n), Cordoned: n.Spec.Unschedulable, Pods: pods,
 		Version: strings.TrimPrefix(n.Status.NodeInfo.KubeletVersion, "v"),
 		Runtime: strings.Replace(n.Status.NodeInfo.ContainerRuntimeVersion, "://", " ", 1),
 		OS:      n.Status.NodeInfo.OSImage, Kernel: n.Status.NodeInfo.KernelVersion,

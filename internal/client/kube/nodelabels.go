@@ -19,9 +19,9 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// NodeWish holds the labels, taints and provider ID that the cluster file declares for a Node. Applying it keeps the
+// DesiredNode holds the labels, taints and provider ID that the cluster file declares for a Node. Applying it keeps the
 // labels and taints of others, and removes those that Slipway set earlier and no longer declares.
-type NodeWish struct {
+type DesiredNode struct {
 	Name   string
 	Labels map[string]string
 	Taints []corev1.Taint
@@ -38,8 +38,8 @@ type owned struct {
 	Taints []string `json:"taints,omitempty"` // key:effect
 }
 
-// DiffNodes returns the changes that [Client.SetNodes] would make. It skips nodes that are not registered.
-func (c *Client) DiffNodes(ctx context.Context, desired []NodeWish) (out []Change, err error) {
+// DiffNodes returns the changes that [Client.UpdateNodes] would make. It skips nodes that are not registered.
+func (c *Client) DiffNodes(ctx context.Context, desired []DesiredNode) (out []Change, err error) {
 	nodes, err := c.nodesByName(ctx)
 	for _, w := range desired {
 		if live := nodes[w.Name]; live != nil {
@@ -63,9 +63,9 @@ func (c *Client) nodesByName(ctx context.Context) (map[string]*corev1.Node, erro
 	return nodes, nil
 }
 
-// SetNodes patches the labels, taints and provider IDs of Nodes, in parallel. It is idempotent. An unregistered node is
+// UpdateNodes patches the labels, taints and provider IDs of Nodes, in parallel. It is idempotent. An unregistered node is
 // an error, but does not stop the others.
-func (c *Client) SetNodes(ctx context.Context, desired []NodeWish) error {
+func (c *Client) UpdateNodes(ctx context.Context, desired []DesiredNode) error {
 	nodes, err := c.nodesByName(ctx)
 	if err != nil {
 		return err
@@ -81,8 +81,8 @@ func (c *Client) SetNodes(ctx context.Context, desired []NodeWish) error {
 	return all.Wait()
 }
 
-// SetNode patches the labels, taints and provider ID of one Node. It needs no permission to list nodes.
-func (c *Client) SetNode(ctx context.Context, w NodeWish) error {
+// UpdateNode patches the labels, taints and provider ID of one Node. It needs no permission to list nodes.
+func (c *Client) UpdateNode(ctx context.Context, w DesiredNode) error {
 	live, err := c.Typed.CoreV1().Nodes().Get(ctx, w.Name, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("read node %s: %w", w.Name, err)
@@ -90,7 +90,7 @@ func (c *Client) SetNode(ctx context.Context, w NodeWish) error {
 	return c.setNode(ctx, w, live)
 }
 
-func (c *Client) setNode(ctx context.Context, w NodeWish, live *corev1.Node) error {
+func (c *Client) setNode(ctx context.Context, w DesiredNode, live *corev1.Node) error {
 	if live == nil {
 		return fmt.Errorf("node %s is not registered", w.Name)
 	}
@@ -130,7 +130,7 @@ func nulled(before, after map[string]string) map[string]any {
 }
 
 // applyTo returns a copy of live with the desired labels, taints and provider ID.
-func (w NodeWish) applyTo(live *corev1.Node) *corev1.Node {
+func (w DesiredNode) applyTo(live *corev1.Node) *corev1.Node {
 	n := live.DeepCopy()
 	var before, now owned
 	// What cannot be read is not ours: nothing is then taken back.

@@ -23,7 +23,7 @@ func live(labels map[string]string, taints ...corev1.Taint) *corev1.Node {
 // others set it leaves, also when both touch the same node.
 func TestWishesComeAndGo(t *testing.T) {
 	n := live(map[string]string{"kubernetes.io/hostname": "w-1", "people": "own"}, taint("node.kubernetes.io/unreachable", corev1.TaintEffectNoExecute))
-	first := NodeWish{Labels: map[string]string{"zone": "a", "disk": "fast"}, Taints: []corev1.Taint{taint("gpu", corev1.TaintEffectNoSchedule)}}
+	first := DesiredNode{Labels: map[string]string{"zone": "a", "disk": "fast"}, Taints: []corev1.Taint{taint("gpu", corev1.TaintEffectNoSchedule)}}
 	n = first.applyTo(n)
 	want := map[string]string{"kubernetes.io/hostname": "w-1", "people": "own", "zone": "a", "disk": "fast"}
 	if diff := cmp.Diff(want, n.Labels); diff != "" {
@@ -38,7 +38,7 @@ func TestWishesComeAndGo(t *testing.T) {
 
 	n.Labels["people"] = "changed"
 	n.Spec.Taints = append(n.Spec.Taints, taint("people", corev1.TaintEffectNoSchedule))
-	second := NodeWish{Labels: map[string]string{"zone": "b"}}
+	second := DesiredNode{Labels: map[string]string{"zone": "b"}}
 	n = second.applyTo(n)
 	want = map[string]string{"kubernetes.io/hostname": "w-1", "people": "changed", "zone": "b"}
 	if diff := cmp.Diff(want, n.Labels); diff != "" {
@@ -57,7 +57,7 @@ func TestWishLeavesLiveAlone(t *testing.T) {
 	n := live(map[string]string{"a": "1"}, taint("x", corev1.TaintEffectNoSchedule))
 	n.Annotations = map[string]string{layout.OwnedAnnotation: `{"labels":["a"],"taints":["x:NoSchedule"]}`}
 	before := n.DeepCopy()
-	NodeWish{Labels: map[string]string{"b": "2"}}.applyTo(n)
+	DesiredNode{Labels: map[string]string{"b": "2"}}.applyTo(n)
 	if diff := cmp.Diff(before, n); diff != "" {
 		t.Error(diff)
 	}
@@ -67,7 +67,7 @@ func TestWishLeavesLiveAlone(t *testing.T) {
 func TestUnreadableOwnership(t *testing.T) {
 	n := live(map[string]string{"a": "1"})
 	n.Annotations = map[string]string{layout.OwnedAnnotation: "garbage", "other": "kept"}
-	got := NodeWish{Labels: map[string]string{"b": "2"}}.applyTo(n)
+	got := DesiredNode{Labels: map[string]string{"b": "2"}}.applyTo(n)
 	if diff := cmp.Diff(map[string]string{"a": "1", "b": "2"}, got.Labels); diff != "" {
 		t.Error(diff)
 	}

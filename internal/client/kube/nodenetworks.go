@@ -40,7 +40,7 @@ func (c *Client) NodeNetworks(ctx context.Context) ([]NodeNetwork, error) {
 // NodeNetworks returns what [Client.NodeNetworks] does, without a request.
 func (o *Overview) NodeNetworks() (out []NodeNetwork) {
 	for _, n := range o.Nodes.Items {
-		if NotReady(&n) == "" && !slices.ContainsFunc(o.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == n.Name }) {
+		if NotReadyReason(&n) == "" && !slices.ContainsFunc(o.IgnoredLeases, func(r subnetlease.Rejection) bool { return r.Node == n.Name }) {
 			out = append(out, nodeNetwork(&n))
 		}
 	}

@@ -10,15 +10,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// NodesReady returns nil if every named node is registered and Ready.
-func (c *Client) NodesReady(ctx context.Context, names []string) error {
+// CheckNodesReady returns nil if every named node is registered and Ready.
+func (c *Client) CheckNodesReady(ctx context.Context, names []string) error {
 	list, err := c.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return err
 	}
 	state := map[string]string{}
 	for _, n := range list.Items {
-		state[n.Name] = NotReady(&n)
+		state[n.Name] = NotReadyReason(&n)
 	}
 	var waiting []string
 	for _, name := range names {
@@ -37,20 +37,20 @@ func (c *Client) NodesReady(ctx context.Context, names []string) error {
 	return nil
 }
 
-// NodeReady returns nil if the node is Ready. A kubelet's credentials suffice for its own node.
-func (c *Client) NodeReady(ctx context.Context, name string) error {
+// CheckNodeReady returns nil if the node is Ready. A kubelet's credentials suffice for its own node.
+func (c *Client) CheckNodeReady(ctx context.Context, name string) error {
 	n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
-	if why := NotReady(n); why != "" {
+	if why := NotReadyReason(n); why != "" {
 		return fmt.Errorf("it is not Ready: %s", why)
 	}
 	return nil
 }
 
-// NodeRuns returns nil if the node is Ready and its kubelet has that version, given without "v".
-func (c *Client) NodeRuns(ctx context.Context, name, version string) error {
+// CheckNodeVersion returns nil if the node is Ready and its kubelet has that version, given without "v".
+func (c *Client) CheckNodeVersion(ctx context.Context, name, version string) error {
 	n, err := c.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (c *Client) NodeRuns(ctx context.Context, name, version string) error {
 	if got := n.Status.NodeInfo.KubeletVersion; got != "v"+version {
 		return fmt.Errorf("its kubelet is of %s, not v%s", got, version)
 	}
-	if why := NotReady(n); why != "" {
+	if why := NotReadyReason(n); why != "" {
 		return fmt.Errorf("it is not Ready: %s", why)
 	}
 	return nil
@@ -71,15 +71,15 @@ func (c *Client) NotReadyNodes(ctx context.Context) (out []string, err error) {
 		return nil, fmt.Errorf("list nodes: %w", err)
 	}
 	for _, n := range nodes.Items {
-		if why := NotReady(&n); why != "" {
+		if why := NotReadyReason(&n); why != "" {
 			out = append(out, n.Name+": "+why)
 		}
 	}
 	return out, nil
 }
 
-// NotReady returns why the node is not Ready, or "" if it is.
-func NotReady(n *corev1.Node) string {
+// NotReadyReason returns why the node is not Ready, or "" if it is.
+func NotReadyReason(n *corev1.Node) string {
 	for _, cond := range n.Status.Conditions {
 		if cond.Type == corev1.NodeReady {
 			if cond.Status == corev1.ConditionTrue {
@@ -91,8 +91,8 @@ func NotReady(n *corev1.Node) string {
 	return "no Ready condition yet"
 }
 
-// Condition returns the node's condition of the given type, or the zero value if it has none.
-func Condition(n *corev1.Node, which corev1.NodeConditionType) corev1.NodeCondition {
+// NodeCondition returns the node's condition of the given type, or the zero value if it has none.
+func NodeCondition(n *corev1.Node, which corev1.NodeConditionType) corev1.NodeCondition {
 	for _, c := range n.Status.Conditions {
 		if c.Type == which {
 			return c

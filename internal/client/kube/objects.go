@@ -14,9 +14,9 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Labelled returns the objects of a kind that have the label with that value, in all namespaces. It returns none if the
-// API does not serve the kind. The client must come from [Client.ForUsers].
-func (c *Client) Labelled(
+// ListByLabel returns the objects of a kind that have the label with that value, in all namespaces. It returns none if the
+// API does not serve the kind. The client must come from [Client.ForManifests].
+func (c *Client) ListByLabel(
 	ctx context.Context, kind schema.GroupKind, label, value string,
 ) (all []*unstructured.Unstructured, err error) {
 	m, err := c.kinds.RESTMapping(kind)
@@ -39,9 +39,9 @@ func (c *Client) Labelled(
 	return all, nil
 }
 
-// Named returns the object of a kind with that name, or nil if it does not exist. It ignores namespace for a
-// cluster-scoped kind. The client must come from [Client.ForUsers].
-func (c *Client) Named(
+// GetByName returns the object of a kind with that name, or nil if it does not exist. It ignores namespace for a
+// cluster-scoped kind. The client must come from [Client.ForManifests].
+func (c *Client) GetByName(
 	ctx context.Context, kind schema.GroupKind, namespace, name string,
 ) (*unstructured.Unstructured, error) {
 	m, err := c.kinds.RESTMapping(kind)
@@ -76,8 +76,8 @@ func (c *Client) discoveryError(group string) error {
 	return nil
 }
 
-// Unlabel removes the label from the live object. A missing object is not an error.
-func (c *Client) Unlabel(ctx context.Context, o *unstructured.Unstructured, label string) error {
+// RemoveLabel removes the label from the live object. A missing object is not an error.
+func (c *Client) RemoveLabel(ctx context.Context, o *unstructured.Unstructured, label string) error {
 	patch := fmt.Appendf(nil, `{"metadata":{"labels":{%q:null}}}`, label)
 	_, err := c.resource(o).Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{
 		FieldManager: c.manager(),
@@ -88,9 +88,9 @@ func (c *Client) Unlabel(ctx context.Context, o *unstructured.Unstructured, labe
 	return nil
 }
 
-// DeleteAsRead deletes o with its dependents. It returns a Conflict error if the object has changed since o was read. A
+// DeleteIfUnchanged deletes o with its dependents. It returns a Conflict error if the object has changed since o was read. A
 // missing object is not an error.
-func (c *Client) DeleteAsRead(ctx context.Context, o *unstructured.Unstructured) error {
+func (c *Client) DeleteIfUnchanged(ctx context.Context, o *unstructured.Unstructured) error {
 	return c.deleteIf(ctx, o, &metav1.Preconditions{
 		UID: ptr.To(o.GetUID()), ResourceVersion: ptr.To(o.GetResourceVersion()),
 	})
@@ -117,14 +117,14 @@ func (c *Client) Get(ctx context.Context, o *unstructured.Unstructured) (*unstru
 	return c.resource(o).Get(ctx, o.GetName(), metav1.GetOptions{})
 }
 
-// Deletion returns the [Change] that describes deleting o. It deletes nothing.
-func Deletion(o *unstructured.Unstructured) (Change, error) {
+// DiffDelete returns the [Change] that describes deleting o. It deletes nothing.
+func DiffDelete(o *unstructured.Unstructured) (Change, error) {
 	before, _, err := renderDiff(o, nil)
 	return Change{ID: ID(o), Delete: true, Before: before}, err
 }
 
-// Unlabelling returns the [Change] that describes removing the label from o. It changes nothing.
-func Unlabelling(o *unstructured.Unstructured, label string) (Change, error) {
+// DiffRemoveLabel returns the [Change] that describes removing the label from o. It changes nothing.
+func DiffRemoveLabel(o *unstructured.Unstructured, label string) (Change, error) {
 	without := o.DeepCopy()
 	unstructured.RemoveNestedField(without.Object, "metadata", "labels", label)
 	before, after, err := renderDiff(o, without)

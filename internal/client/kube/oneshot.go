@@ -23,7 +23,7 @@ type OneShot struct {
 	Env     map[string]string // no secrets: anyone who can read pods sees it
 }
 
-// The errors of [Client.OneShotSaid].
+// The errors of [Client.OneShotResult].
 var (
 	// ErrRunning means that the one-shot command has not ended yet.
 	ErrRunning = errors.New("it has not ended")
@@ -37,10 +37,10 @@ var (
 const startError = "StartError"
 
 // StartOneShot creates the pod for o, after deleting an older pod of that name. It does not wait: poll
-// [Client.OneShotSaid].
+// [Client.OneShotResult].
 func (c *Client) StartOneShot(ctx context.Context, o OneShot) error {
 	pods := c.Typed.CoreV1().Pods(metav1.NamespaceSystem)
-	if err := c.DropOneShot(ctx, o.Name); err != nil {
+	if err := c.DeleteOneShot(ctx, o.Name); err != nil {
 		return err
 	}
 	if _, err := pods.Create(ctx, o.pod(), metav1.CreateOptions{FieldManager: FieldManager}); err != nil {
@@ -49,8 +49,8 @@ func (c *Client) StartOneShot(ctx context.Context, o OneShot) error {
 	return nil
 }
 
-// DropOneShot deletes the named one-shot pod without a grace period. A missing pod is not an error.
-func (c *Client) DropOneShot(ctx context.Context, name string) error {
+// DeleteOneShot deletes the named one-shot pod without a grace period. A missing pod is not an error.
+func (c *Client) DeleteOneShot(ctx context.Context, name string) error {
 	err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{
 		GracePeriodSeconds: ptr.To(int64(0)),
 	})
@@ -60,9 +60,9 @@ func (c *Client) DropOneShot(ctx context.Context, name string) error {
 	return nil
 }
 
-// OneShotSaid returns the termination message of the named one-shot pod once it has succeeded. The error wraps
+// OneShotResult returns the termination message of the named one-shot pod once it has succeeded. The error wraps
 // [ErrRunning] until the command has ended, and [ErrFailed] if it failed.
-func (c *Client) OneShotSaid(ctx context.Context, name string) (said string, err error) {
+func (c *Client) OneShotResult(ctx context.Context, name string) (said string, err error) {
 	p, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return "", fmt.Errorf("pod %s: %w", name, err)

@@ -38,13 +38,13 @@ func TestOverviewIgnoresOtherNamespaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := o.SystemReady(nil); err != nil {
+	if err := o.CheckSystemReady(nil); err != nil {
 		t.Error(err)
 	}
 	if got := o.Leader("kube-scheduler"); got != "cp-1" {
 		t.Errorf("the leader is %q, want cp-1", got)
 	}
-	if got := o.ReadyWithFlag("flannel", "--policies"); !slices.Equal(got, []string{"cp-1"}) {
+	if got := o.NodesReadyWithFlag("flannel", "--policies"); !slices.Equal(got, []string{"cp-1"}) {
 		t.Errorf("ready on %q, want cp-1", got)
 	}
 }
@@ -60,7 +60,7 @@ func TestSnapshotSharesOverview(t *testing.T) {
 		_, _ = io.WriteString(w, `{"items": [{"metadata": {"name": "a"}}]}`)
 	}))
 	defer server.Close()
-	client, err := ConnectBy(&rest.Config{Host: server.URL, QPS: -1})
+	client, err := ConnectWithConfig(&rest.Config{Host: server.URL, QPS: -1})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,8 +19,8 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// Foreign returns the live versions of those objects that exist and that Slipway has never applied.
-func (c *Client) Foreign(ctx context.Context, objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
+// ListForeign returns the live versions of those objects that exist and that Slipway has never applied.
+func (c *Client) ListForeign(ctx context.Context, objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
 	live, err := c.existing(ctx, objects)
 	return slices.DeleteFunc(live, func(o *unstructured.Unstructured) bool { return !foreign(o) }), err
 }
@@ -71,10 +71,10 @@ func foreign(live metav1.Object) bool {
 	return true
 }
 
-// Claim transfers the managed fields of those objects that others created to [FieldManager]. The next apply then
+// TakeOwnership transfers the managed fields of those objects that others created to [FieldManager]. The next apply then
 // removes the fields that Slipway does not set. Fields of the controller manager keep their owner.
-func (c *Client) Claim(ctx context.Context, objects []*unstructured.Unstructured) error {
-	live, err := c.Foreign(ctx, objects)
+func (c *Client) TakeOwnership(ctx context.Context, objects []*unstructured.Unstructured) error {
+	live, err := c.ListForeign(ctx, objects)
 	if err != nil {
 		return err
 	}

@@ -12,8 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// LacksNetwork reports whether reason, a result of [NotReady], says that the kubelet has no CNI configuration.
-func LacksNetwork(reason string) bool { return strings.Contains(reason, "NetworkPluginNotReady") }
+// IsNetworkNotReady reports whether reason, a result of [NotReadyReason], says that the kubelet has no CNI configuration.
+func IsNetworkNotReady(reason string) bool { return strings.Contains(reason, "NetworkPluginNotReady") }
 
 // NoNodeHasNetwork reports whether no node is Ready and at least one lacks a CNI configuration.
 func (c *Client) NoNodeHasNetwork(ctx context.Context) (bool, error) {
@@ -21,8 +21,8 @@ func (c *Client) NoNodeHasNetwork(ctx context.Context) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("list nodes: %w", err)
 	}
-	return slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return LacksNetwork(NotReady(&n)) }) &&
-		!slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return NotReady(&n) == "" }), nil
+	return slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return IsNetworkNotReady(NotReadyReason(&n)) }) &&
+		!slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool { return NotReadyReason(&n) == "" }), nil
 }
 
 // NetworkMissing reports whether the cluster has no pod network and nothing that could install one. That is so if

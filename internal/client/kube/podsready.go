@@ -19,21 +19,21 @@ import (
 // them, and needs a moment to reject those that no longer fit.
 const minReadyTime = 5 * time.Second
 
-// PodsReady records which pods on a node were Ready before a change, so that [PodsReady.Again] can check that they
+// ReadyPods records which pods on a node were Ready before a change, so that [ReadyPods.Again] can check that they
 // recover. It omits the pods of Jobs.
-type PodsReady struct {
+type ReadyPods struct {
 	node  string
 	pods  map[types.UID]bool
 	since time.Time // since when all are Ready again; zero if they are not
 }
 
-// PodsReady records which pods on the node are Ready now.
-func (c *Client) PodsReady(ctx context.Context, node string) (*PodsReady, error) {
+// RecordReadyPods records which pods on the node are Ready now.
+func (c *Client) RecordReadyPods(ctx context.Context, node string) (*ReadyPods, error) {
 	pods, err := c.podsOn(ctx, metav1.NamespaceAll, node)
 	if err != nil {
 		return nil, err
 	}
-	out := &PodsReady{node: node, pods: map[types.UID]bool{}}
+	out := &ReadyPods{node: node, pods: map[types.UID]bool{}}
 	for _, p := range pods {
 		owner := metav1.GetControllerOf(&p)
 		out.pods[p.UID] = podutils.IsPodReady(&p) && (owner == nil || owner.Kind != "Job")
@@ -41,9 +41,9 @@ func (c *Client) PodsReady(ctx context.Context, node string) (*PodsReady, error)
 	return out, nil
 }
 
-// Again returns nil once the recorded pods have been Ready for five seconds of repeated calls. It ignores pods that
+// CheckRecovered returns nil once the recorded pods have been Ready for five seconds of repeated calls. It ignores pods that
 // were deleted, or that completed and are not meant to restart.
-func (r *PodsReady) Again(ctx context.Context, c *Client) error {
+func (r *ReadyPods) CheckRecovered(ctx context.Context, c *Client) error {
 	pods, err := c.podsOn(ctx, metav1.NamespaceAll, r.node)
 	if err != nil {
 		return err

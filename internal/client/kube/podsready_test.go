@@ -21,7 +21,7 @@ func TestPodsReadyAgain(t *testing.T) {
 	for restart, want := range map[corev1.RestartPolicy]string{corev1.RestartPolicyAlways: "pod default/web was Ready before", corev1.RestartPolicyNever: ""} {
 		p := pod(restart)
 		client := &Client{Typed: fake.NewClientset(p)}
-		before, err := client.PodsReady(t.Context(), "w-1")
+		before, err := client.RecordReadyPods(t.Context(), "w-1")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -30,7 +30,7 @@ func TestPodsReadyAgain(t *testing.T) {
 			t.Fatal(err)
 		}
 		before.since = time.Now().Add(-minReadyTime)
-		if err := before.Again(t.Context(), client); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := before.CheckRecovered(t.Context(), client); (err != nil) != (want != "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", restart, err, want)
 		}
 	}

@@ -14,14 +14,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// AddProbe creates a temporary Service in kube-system with servers as its endpoints, and returns its cluster IP and
+// CreateProbeService creates a temporary Service in kube-system with servers as its endpoints, and returns its cluster IP and
 // port. It replaces an older one of that name. A node that can reach the address has a working kube-proxy. Delete the
-// Service with [Client.DropProbe].
-func (c *Client) AddProbe(ctx context.Context, name string, port int32, servers ...netip.Addr) (address string, err error) {
+// Service with [Client.DeleteProbeService].
+func (c *Client) CreateProbeService(ctx context.Context, name string, port int32, servers ...netip.Addr) (address string, err error) {
 	if len(servers) == 0 {
 		return "", errors.New("a probe needs a server")
 	}
-	if err := c.DropProbe(ctx, name); err != nil { // of a run that was cut off, which may be known already
+	if err := c.DeleteProbeService(ctx, name); err != nil { // of a run that was cut off, which may be known already
 		return "", err
 	}
 	service, err := c.Typed.CoreV1().Services(metav1.NamespaceSystem).Create(ctx, &corev1.Service{
@@ -52,8 +52,8 @@ func (c *Client) AddProbe(ctx context.Context, name string, port int32, servers 
 	return net.JoinHostPort(service.Spec.ClusterIP, strconv.Itoa(int(port))), nil
 }
 
-// DropProbe deletes the Service and the EndpointSlice of [Client.AddProbe]. Missing ones are not an error.
-func (c *Client) DropProbe(ctx context.Context, name string) error {
+// DeleteProbeService deletes the Service and the EndpointSlice of [Client.CreateProbeService]. Missing ones are not an error.
+func (c *Client) DeleteProbeService(ctx context.Context, name string) error {
 	slices := c.Typed.DiscoveryV1().EndpointSlices(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{})
 	service := c.Typed.CoreV1().Services(metav1.NamespaceSystem).Delete(ctx, name, metav1.DeleteOptions{})
 	var faults []error

@@ -13,7 +13,7 @@ func TestProbe(t *testing.T) {
 	typed := fake.NewClientset()
 	c := &Client{Typed: typed}
 	for range 2 { // the second after a run that was cut off
-		if _, err := c.AddProbe(t.Context(), "probe", 6443, netip.MustParseAddr("10.0.0.11"), netip.MustParseAddr("10.0.0.12")); err != nil {
+		if _, err := c.CreateProbeService(t.Context(), "probe", 6443, netip.MustParseAddr("10.0.0.11"), netip.MustParseAddr("10.0.0.12")); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -25,7 +25,7 @@ func TestProbe(t *testing.T) {
 		t.Errorf("%+v", slice)
 	}
 	for range 2 { // also where there is none
-		if err := c.DropProbe(t.Context(), "probe"); err != nil {
+		if err := c.DeleteProbeService(t.Context(), "probe"); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -33,7 +33,7 @@ func TestProbe(t *testing.T) {
 	if err != nil || len(services.Items) != 0 {
 		t.Errorf("%v, %+v", err, services)
 	}
-	if _, err := c.AddProbe(t.Context(), "probe", 6443); err == nil {
+	if _, err := c.CreateProbeService(t.Context(), "probe", 6443); err == nil {
 		t.Error("a probe without a server")
 	}
 }

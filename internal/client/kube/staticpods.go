@@ -10,9 +10,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// KnowsStaticPods returns nil if the node's kubelet lists static pods and all of them are Running. It asks the kubelet
+// CheckStaticPodsRunning returns nil if the node's kubelet lists static pods and all of them are Running. It asks the kubelet
 // through the API server's proxy, because mirror pods may show the state before a restart.
-func (c *Client) KnowsStaticPods(ctx context.Context, node string) error {
+func (c *Client) CheckStaticPodsRunning(ctx context.Context, node string) error {
 	text, err := c.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(node).SubResource("proxy").Suffix("pods").DoRaw(ctx)
 	if err != nil {
 		return err
@@ -41,9 +41,9 @@ func knowsStaticPods(pods []corev1.Pod) error {
 	return nil
 }
 
-// Mirrored returns nil if the mirror pod of the node's static pod is Ready and has the annotation with that value,
+// CheckMirrorPod returns nil if the mirror pod of the node's static pod is Ready and has the annotation with that value,
 // which shows that it runs the wanted manifest.
-func (c *Client) Mirrored(ctx context.Context, name, node, annotation, value string) error {
+func (c *Client) CheckMirrorPod(ctx context.Context, name, node, annotation, value string) error {
 	p, err := c.Typed.CoreV1().Pods(metav1.NamespaceSystem).Get(ctx, name+"-"+node, metav1.GetOptions{})
 	if err != nil {
 		return fmt.Errorf("static pod %s: %w", name, err)

@@ -13,16 +13,16 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// Forms describes which stored objects an API server can decode: the kinds that it serves, and the versions that it
+// StorageFormats describes which stored objects an API server can decode: the kinds that it serves, and the versions that it
 // stores, which may be older.
-type Forms struct {
+type StorageFormats struct {
 	Kinds  []string `json:"kinds"`  // group/version/kind, sorted
 	Hashes []string `json:"hashes"` // storage version hashes from discovery, sorted
 }
 
-// Forms returns the kinds that this API server serves, and the hashes of its storage versions.
-func (c *Client) Forms(ctx context.Context) (Forms, error) {
-	var f Forms
+// StorageFormats returns the kinds that this API server serves, and the hashes of its storage versions.
+func (c *Client) StorageFormats(ctx context.Context) (StorageFormats, error) {
+	var f StorageFormats
 	err := c.resources(ctx, func(gv schema.GroupVersion, r metav1.APIResource) {
 		f.Kinds = append(f.Kinds, kindText(gv, r))
 		if r.StorageVersionHash != "" {
@@ -35,9 +35,9 @@ func (c *Client) Forms(ctx context.Context) (Forms, error) {
 	return f, err
 }
 
-// StoredBeyond returns the resources that this API server stores in a version that a server with the formats f, usually
+// ResourcesUnreadableBy returns the resources that this API server stores in a version that a server with the formats f, usually
 // an older one, could not decode. It omits kinds that f does not have in any version.
-func (c *Client) StoredBeyond(ctx context.Context, f Forms) ([]string, error) {
+func (c *Client) ResourcesUnreadableBy(ctx context.Context, f StorageFormats) ([]string, error) {
 	var out []string
 	err := c.resources(ctx, func(gv schema.GroupVersion, r metav1.APIResource) {
 		if !f.reads(kindText(gv, r), r.StorageVersionHash) {
@@ -49,7 +49,7 @@ func (c *Client) StoredBeyond(ctx context.Context, f Forms) ([]string, error) {
 }
 
 // reads reports whether what is stored by that hash as some version of the kind can be read, or does not matter.
-func (f Forms) reads(kind, hash string) bool {
+func (f StorageFormats) reads(kind, hash string) bool {
 	if hash == "" || slices.Contains(f.Hashes, hash) {
 		return true
 	}

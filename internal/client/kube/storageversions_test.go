@@ -5,7 +5,7 @@ import "testing"
 // TestWhatAnOlderServerReads: what it serves, and what it stores itself, also in a form that it serves no more.
 func TestWhatAnOlderServerReads(t *testing.T) {
 	const crd = "apiextensions.k8s.io/v1/CustomResourceDefinition"
-	older := Forms{
+	older := StorageFormats{
 		Kinds:  []string{"/v1/ConfigMap", crd, "storage.k8s.io/v1/VolumeAttributesClass"},
 		Hashes: []string{storageHash("/v1/ConfigMap"), "jfWCUB31mvA="}, // CRDs, as v1beta1
 	}

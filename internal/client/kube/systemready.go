@@ -13,17 +13,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// SystemReady returns nil if every DaemonSet and Deployment in kube-system is rolled out and all pods there are Ready.
+// CheckSystemReady returns nil if every DaemonSet and Deployment in kube-system is rolled out and all pods there are Ready.
 // If only names workloads, it checks just those and the static pods.
 //
 // It ignores pods of Jobs, and failed pods that a controller replaces. It also misses static pods without a mirror pod,
 // which can appear up to a minute late.
-func (c *Client) SystemReady(ctx context.Context, only ...string) error {
-	return c.SystemReadyWithout(ctx, nil, only...)
+func (c *Client) CheckSystemReady(ctx context.Context, only ...string) error {
+	return c.CheckSystemReadyExcept(ctx, nil, only...)
 }
 
-// SystemReadyWithout is like [Client.SystemReady], but ignores the pods on the nodes in away.
-func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...string) error {
+// CheckSystemReadyExcept is like [Client.CheckSystemReady], but ignores the pods on the nodes in away.
+func (c *Client) CheckSystemReadyExcept(ctx context.Context, away []string, only ...string) error {
 	o := new(Overview)
 	group, ctx := errgroup.WithContext(ctx)
 	startList(ctx, group, "pods", c.Typed.CoreV1().Pods(metav1.NamespaceSystem).List, &o.Pods)
@@ -32,11 +32,11 @@ func (c *Client) SystemReadyWithout(ctx context.Context, away []string, only ...
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	return o.SystemReady(away, only...)
+	return o.CheckSystemReady(away, only...)
 }
 
-// SystemReady returns what [Client.SystemReadyWithout] does, without a request.
-func (o *Overview) SystemReady(away []string, only ...string) error {
+// CheckSystemReady returns what [Client.CheckSystemReadyExcept] does, without a request.
+func (o *Overview) CheckSystemReady(away []string, only ...string) error {
 	excused := map[string]int32{} // pods that are not ready, by workload
 	counts := func(workload string) bool { return len(only) == 0 || slices.Contains(only, workload) }
 	waiting := notReadyPods(slices.DeleteFunc(inSystem(o.Pods.Items), func(p corev1.Pod) bool { // pods first: they say why
@@ -66,9 +66,9 @@ func (o *Overview) SystemReady(away []string, only ...string) error {
 	return nil
 }
 
-// SystemRunsOn returns an error if a pod of kube-system on the node is not Ready, together with the workloads of all
+// CheckSystemPodsOn returns an error if a pod of kube-system on the node is not Ready, together with the workloads of all
 // such pods. It ignores the workloads in excused.
-func (c *Client) SystemRunsOn(ctx context.Context, node string, excused ...string) (workloads []string, err error) {
+func (c *Client) CheckSystemPodsOn(ctx context.Context, node string, excused ...string) (workloads []string, err error) {
 	pods, err := c.podsOn(ctx, metav1.NamespaceSystem, node)
 	if err != nil {
 		return nil, err

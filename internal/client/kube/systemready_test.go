@@ -79,13 +79,13 @@ func TestNotReady(t *testing.T) {
 		}}}
 	}
 	for want, n := range map[string]*corev1.Node{"": with(corev1.ConditionTrue), "why": with(corev1.ConditionUnknown), "no Ready condition yet": {}} {
-		if got := NotReady(n); got != want {
+		if got := NotReadyReason(n); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
 	silent := with(corev1.ConditionUnknown)
 	silent.Status.Conditions[1].Message = ""
-	if got := NotReady(silent); got != "Ready is Unknown" {
+	if got := NotReadyReason(silent); got != "Ready is Unknown" {
 		t.Errorf("without a message: %q", got)
 	}
 }
@@ -135,10 +135,10 @@ func TestSystemReady(t *testing.T) {
 			Status: appsv1.DeploymentStatus{UpdatedReplicas: 2, ReadyReplicas: ready},
 		}
 	}
-	if err := (&Client{Typed: fake.NewClientset(evicted, deployment(2))}).SystemReady(t.Context()); err != nil {
+	if err := (&Client{Typed: fake.NewClientset(evicted, deployment(2))}).CheckSystemReady(t.Context()); err != nil {
 		t.Errorf("an evicted pod that was replaced: %v", err)
 	}
-	err := (&Client{Typed: fake.NewClientset(evicted, deployment(1))}).SystemReady(t.Context())
+	err := (&Client{Typed: fake.NewClientset(evicted, deployment(1))}).CheckSystemReady(t.Context())
 	if err == nil || err.Error() != "kube-system: Deployment coredns: 1 of 2 ready" {
 		t.Errorf("one that was not: %v", err)
 	}
@@ -146,10 +146,10 @@ func TestSystemReady(t *testing.T) {
 	static := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "etcd-cp-1", Annotations: map[string]string{corev1.MirrorPodAnnotationKey: "1"}}}
 	for want, pod := range map[string]*corev1.Pod{"": broken, "kube-system: pod etcd-cp-1: not ready": static} {
 		client := &Client{Typed: fake.NewClientset(pod, deployment(2))}
-		if err := client.SystemReady(t.Context(), "coredns"); (err == nil) != (want == "") || err != nil && err.Error() != want {
+		if err := client.CheckSystemReady(t.Context(), "coredns"); (err == nil) != (want == "") || err != nil && err.Error() != want {
 			t.Errorf("%s beside coredns: %v, want %q", pod.Name, err, want)
 		}
-		if client.SystemReady(t.Context()) == nil {
+		if client.CheckSystemReady(t.Context()) == nil {
 			t.Errorf("%s is not told of", pod.Name)
 		}
 	}
@@ -165,14 +165,14 @@ func TestSystemRunsOn(t *testing.T) {
 		"metrics-server": {pod("metrics-server-77-x1", "metrics-server-77-", "77"), pod("metrics-server-88-y2", "metrics-server-88-", "88")},
 		"etcd-cp-1":      {pod("etcd-cp-1", "", ""), pod("etcd-cp-1", "", "")},
 	} {
-		troubled, err := pods[0].SystemRunsOn(t.Context(), "cp-1")
+		troubled, err := pods[0].CheckSystemPodsOn(t.Context(), "cp-1")
 		if err == nil || !slices.Equal(troubled, []string{name}) || !strings.Contains(err.Error(), ": not ready") {
 			t.Errorf("%s before: %q, %v", name, troubled, err)
 		}
-		if _, err := pods[1].SystemRunsOn(t.Context(), "cp-1", troubled...); err != nil {
+		if _, err := pods[1].CheckSystemPodsOn(t.Context(), "cp-1", troubled...); err != nil {
 			t.Errorf("%s after: %v", name, err)
 		}
-		if _, err := pods[1].SystemRunsOn(t.Context(), "cp-1", "another"); err == nil {
+		if _, err := pods[1].CheckSystemPodsOn(t.Context(), "cp-1", "another"); err == nil {
 			t.Errorf("%s is excused for another's sake", name)
 		}
 	}

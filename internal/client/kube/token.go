@@ -53,9 +53,9 @@ func (c *Client) CreateToken(ctx context.Context, group, description string, exp
 	return token, nil
 }
 
-// Signed returns nil if the cluster-info ConfigMap has a signature for the token. Machines can join with the token only
+// CheckTokenSigned returns nil if the cluster-info ConfigMap has a signature for the token. Machines can join with the token only
 // after that.
-func (c *Client) Signed(ctx context.Context, token string) error {
+func (c *Client) CheckTokenSigned(ctx context.Context, token string) error {
 	id, _, _ := strings.Cut(token, ".")
 	info, err := c.Typed.CoreV1().ConfigMaps(metav1.NamespacePublic).Get(ctx, bootstrapapi.ConfigMapClusterInfo,
 		metav1.GetOptions{})

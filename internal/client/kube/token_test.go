@@ -119,10 +119,10 @@ func TestSigned(t *testing.T) {
 	c := &Client{Typed: fake.NewClientset(&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "kube-public", Name: "cluster-info"}, Data: map[string]string{bootstrapapi.JWSSignatureKeyPrefix + "abcdef": "x"},
 	})}
-	if err := c.Signed(t.Context(), someToken); err != nil {
+	if err := c.CheckTokenSigned(t.Context(), someToken); err != nil {
 		t.Error(err)
 	}
-	if err := c.Signed(t.Context(), otherToken); err == nil || strings.Contains(err.Error(), "0123456789abcdef") {
+	if err := c.CheckTokenSigned(t.Context(), otherToken); err == nil || strings.Contains(err.Error(), "0123456789abcdef") {
 		t.Error(err)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/restmapper"
 )
 
-// UserManager is the server-side apply field manager for the objects in users' manifests.
-const UserManager = "slipway-manifests"
+// ManifestFieldManager is the server-side apply field manager for the objects in users' manifests.
+const ManifestFieldManager = "slipway-manifests"
 
 // kubectlManager is the field manager of kubectl apply.
 const kubectlManager = "kubectl-client-side-apply"
@@ -25,9 +25,9 @@ const kubectlManager = "kubectl-client-side-apply"
 // role.
 const aggregationManager = "clusterrole-aggregation-controller"
 
-// ForUsers returns a copy of the client for the objects in users' manifests. It applies as [UserManager], and resolves
+// ForManifests returns a copy of the client for the objects in users' manifests. It applies as [ManifestFieldManager], and resolves
 // kinds through discovery.
-func (c *Client) ForUsers() *Client {
+func (c *Client) ForManifests() *Client {
 	users := *c
 	users.kinds = restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(c.Typed.Discovery()))
 	return &users
@@ -35,14 +35,14 @@ func (c *Client) ForUsers() *Client {
 
 func (c *Client) manager() string {
 	if c.kinds != nil {
-		return UserManager
+		return ManifestFieldManager
 	}
 	return FieldManager
 }
 
-// Locate corrects the namespace of o in place: it clears it for a cluster-scoped kind, and sets "default" if a
-// namespaced object has none. It reports whether the API serves the kind. The client must come from [Client.ForUsers].
-func (c *Client) Locate(o *unstructured.Unstructured) (served bool, err error) {
+// DefaultNamespace corrects the namespace of o in place: it clears it for a cluster-scoped kind, and sets "default" if a
+// namespaced object has none. It reports whether the API serves the kind. The client must come from [Client.ForManifests].
+func (c *Client) DefaultNamespace(o *unstructured.Unstructured) (served bool, err error) {
 	kind := o.GroupVersionKind()
 	m, err := c.kinds.RESTMapping(kind.GroupKind(), kind.Version)
 	if meta.IsNoMatchError(err) {
@@ -60,9 +60,9 @@ func (c *Client) Locate(o *unstructured.Unstructured) (served bool, err error) {
 	return true, nil
 }
 
-// Rediscover clears the cache of served kinds, so that new CustomResourceDefinitions are seen. The client must come
-// from [Client.ForUsers].
-func (c *Client) Rediscover() { c.kinds.Reset() }
+// ResetDiscovery clears the cache of served kinds, so that new CustomResourceDefinitions are seen. The client must come
+// from [Client.ForManifests].
+func (c *Client) ResetDiscovery() { c.kinds.Reset() }
 
 // Appliers returns the field managers that have applied o with server-side apply, kubectl apply or Helm. It omits those
 // that only updated it.
@@ -82,19 +82,21 @@ func Appliers(o *unstructured.Unstructured) (names []string) {
 	return names
 }
 
-// TakenBy returns the [OtherTools] of o if Slipway has also applied o from a user's manifest, and nil otherwise.
-func TakenBy(o *unstructured.Unstructured) []string {
-	if !slices.Contains(Appliers(o), UserManager) {
+// CoAppliers returns the [OtherAppliers] of o if Slipway has also applied o from a user's manifest, and nil otherwise.
+func CoAppliers(o *unstructured.Unstructured) []string {
+	if !slices.Contains(Appliers(o), ManifestFieldManager) {
 		return nil
 	}
-	return OtherTools(o)
+	return OtherAppliers(o)
 }
 
-// OtherTools returns the [Appliers] of o apart from [UserManager] and kubectl, which never reapplies an object by
+// OtherAppliers returns the [Appliers] of o apart from [ManifestFieldManager] and kubectl, which never reapplies an object by
 // itself.
-func OtherTools(o *unstructured.Unstructured) []string {
+func OtherAppliers(o *unstructured.Unstructured) []string {
 	return slices.DeleteFunc(Appliers(o),
-		func(name string) bool { return name == UserManager || name == kubectlManager || name == "kubectl" })
+		func(name string) bool {
+			return name == ManifestFieldManager || name == kubectlManager || name == "kubectl"
+		})
 }
 
 // conflictingManagers returns those managers that own fields to which o gives other values. It finds them with an

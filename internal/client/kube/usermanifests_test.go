@@ -28,25 +28,25 @@ func entry(manager string, operation metav1.ManagedFieldsOperationType, fields s
 // TestAppliers: whoever applies an object from a file or a chart declares it; whoever scales or edits it does not.
 func TestAppliers(t *testing.T) {
 	const apply, update = metav1.ManagedFieldsOperationApply, metav1.ManagedFieldsOperationUpdate
-	ours := entry(UserManager, apply, `{"f:spec":{}}`)
+	ours := entry(ManifestFieldManager, apply, `{"f:spec":{}}`)
 	status := entry("controller", apply, `{"f:status":{}}`)
 	status.Subresource = "status"
 	for name, c := range map[string]struct {
 		entries          []metav1.ManagedFieldsEntry
 		appliers, handed []string
 	}{
-		"ours":           {[]metav1.ManagedFieldsEntry{ours, status, entry("kubectl-edit", update, `{"f:spec":{"f:replicas":{}}}`)}, []string{UserManager}, nil},
-		"Flux":           {[]metav1.ManagedFieldsEntry{ours, entry("kustomize-controller", apply, `{"f:spec":{}}`)}, []string{UserManager, "kustomize-controller"}, []string{"kustomize-controller"}},
-		"Argo CD":        {[]metav1.ManagedFieldsEntry{ours, entry("argocd-controller", update, `{"f:metadata":{"f:annotations":{"f:kubectl.kubernetes.io/last-applied-configuration":{}}}}`)}, []string{UserManager, "argocd-controller"}, []string{"argocd-controller"}},
+		"ours":           {[]metav1.ManagedFieldsEntry{ours, status, entry("kubectl-edit", update, `{"f:spec":{"f:replicas":{}}}`)}, []string{ManifestFieldManager}, nil},
+		"Flux":           {[]metav1.ManagedFieldsEntry{ours, entry("kustomize-controller", apply, `{"f:spec":{}}`)}, []string{ManifestFieldManager, "kustomize-controller"}, []string{"kustomize-controller"}},
+		"Argo CD":        {[]metav1.ManagedFieldsEntry{ours, entry("argocd-controller", update, `{"f:metadata":{"f:annotations":{"f:kubectl.kubernetes.io/last-applied-configuration":{}}}}`)}, []string{ManifestFieldManager, "argocd-controller"}, []string{"argocd-controller"}},
 		"Helm":           {[]metav1.ManagedFieldsEntry{entry("helm", update, `{"f:metadata":{"f:annotations":{"f:meta.helm.sh/release-name":{}}}}`)}, []string{"helm"}, nil},
-		"collected role": {[]metav1.ManagedFieldsEntry{ours, entry("clusterrole-aggregation-controller", apply, `{"f:rules":{}}`)}, []string{UserManager}, nil},
-		"kubectl before": {[]metav1.ManagedFieldsEntry{entry(kubectlManager, update, `{"f:metadata":{"f:annotations":{"f:kubectl.kubernetes.io/last-applied-configuration":{}}}}`), ours}, []string{kubectlManager, UserManager}, nil},
+		"collected role": {[]metav1.ManagedFieldsEntry{ours, entry("clusterrole-aggregation-controller", apply, `{"f:rules":{}}`)}, []string{ManifestFieldManager}, nil},
+		"kubectl before": {[]metav1.ManagedFieldsEntry{entry(kubectlManager, update, `{"f:metadata":{"f:annotations":{"f:kubectl.kubernetes.io/last-applied-configuration":{}}}}`), ours}, []string{kubectlManager, ManifestFieldManager}, nil},
 	} {
 		o := declared(c.entries...)
 		if got := Appliers(o); !slices.Equal(got, c.appliers) {
 			t.Errorf("%s: appliers %q, want %q", name, got, c.appliers)
 		}
-		if got := TakenBy(o); !slices.Equal(got, c.handed) {
+		if got := CoAppliers(o); !slices.Equal(got, c.handed) {
 			t.Errorf("%s: handed over to %q, want %q", name, got, c.handed)
 		}
 	}

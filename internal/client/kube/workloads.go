@@ -20,9 +20,9 @@ func IsWorkload(o *unstructured.Unstructured) bool {
 		(kind.Kind == "Deployment" || kind.Kind == "DaemonSet" || kind.Kind == "StatefulSet")
 }
 
-// Available returns nil if the workload o has all its replicas updated and available. Otherwise the error says what is
+// CheckAvailable returns nil if the workload o has all its replicas updated and available. Otherwise the error says what is
 // wrong with its pods. See [IsWorkload] for the kinds.
-func (c *Client) Available(ctx context.Context, o *unstructured.Unstructured) error {
+func (c *Client) CheckAvailable(ctx context.Context, o *unstructured.Unstructured) error {
 	apps, namespace, name := c.Typed.AppsV1(), o.GetNamespace(), o.GetName()
 	var selector *metav1.LabelSelector
 	var has, wants int32

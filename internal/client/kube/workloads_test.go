@@ -21,7 +21,7 @@ func TestAvailable(t *testing.T) {
 		"no pod yet":      {appsv1.DeploymentStatus{}, "0 of 1 pods are available"},
 	} {
 		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "web", Name: "shop"}, Spec: appsv1.DeploymentSpec{Selector: metav1.SetAsLabelSelector(map[string]string{"app": "shop"})}, Status: c.status}
-		err := (&Client{Typed: fake.NewClientset(d)}).Available(t.Context(), object("Deployment", "web", "shop"))
+		err := (&Client{Typed: fake.NewClientset(d)}).CheckAvailable(t.Context(), object("Deployment", "web", "shop"))
 		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

@@ -21,7 +21,7 @@ func (s Section) Duration(name string, lo, hi time.Duration) (time.Duration, boo
 		return 0, false
 	}
 	if v < lo || v > hi {
-		s.Errorf(s.At(name), "Duration out of range", "%s must be from %s to %s, and this is %s.", name, Span(lo), Span(hi), Span(v))
+		s.Errorf(s.At(name), "Duration out of range", "%s must be from %s to %s, and this is %s.", name, FormatDuration(lo), FormatDuration(hi), FormatDuration(v))
 		return 0, false
 	}
 	return v, true
@@ -44,8 +44,8 @@ func ParseDuration(text string) (time.Duration, error) {
 	return v, nil
 }
 
-// Span formats v in the largest whole unit, as the cluster file writes it: "365d", "2h", "90m" or "10s".
-func Span(v time.Duration) string {
+// FormatDuration formats v in the largest whole unit, as the cluster file writes it: "365d", "2h", "90m" or "10s".
+func FormatDuration(v time.Duration) string {
 	if v >= day && v%day == 0 {
 		return fmt.Sprintf("%dd", v/day)
 	}

@@ -86,8 +86,8 @@ func Etcd() (*Release, error) {
 	return all["etcd.json"], nil
 }
 
-// Names returns the sorted names of the flags that program accepts.
-func (r *Release) Names(program string) []string {
+// FlagNames returns the sorted names of the flags that program accepts.
+func (r *Release) FlagNames(program string) []string {
 	return slices.Sorted(maps.Keys(r.Programs[program]))
 }
 
@@ -107,20 +107,20 @@ func (r *Release) Removed(apiVersion, kind string) bool {
 	return (strings.Contains(version, "alpha") || strings.Contains(version, "beta")) && !slices.Contains(strings.Fields(r.Kinds[apiVersion]), kind)
 }
 
-// Setting is one Name=value entry of a --feature-gates flag.
-type Setting struct {
+// GateSetting is one Name=value entry of a --feature-gates flag.
+type GateSetting struct {
 	Gate  string
 	Value string // as written; not validated
 }
 
-// Settings splits the value of --feature-gates, such as "A=true,B=false", into its entries. It does not validate them.
-func Settings(value string) (out []Setting) {
+// ParseGates splits the value of --feature-gates, such as "A=true,B=false", into its entries. It does not validate them.
+func ParseGates(value string) (out []GateSetting) {
 	for _, one := range strings.Split(value, ",") {
 		if one = strings.TrimSpace(one); one == "" {
 			continue
 		}
 		name, set, _ := strings.Cut(one, "=")
-		out = append(out, Setting{strings.TrimSpace(name), strings.TrimSpace(set)})
+		out = append(out, GateSetting{strings.TrimSpace(name), strings.TrimSpace(set)})
 	}
 	return out
 }

@@ -20,8 +20,8 @@ func TestEveryReleaseHasItsTable(t *testing.T) {
 	for _, r := range releases {
 		got = append(got, r.Version)
 		for _, program := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kube-proxy", "kubelet"} {
-			if !r.Has(program, "v") || !r.Has(program, "feature-gates") || len(r.Names(program)) < 30 {
-				t.Errorf("%s of %s: %q", program, r.Version, r.Names(program))
+			if !r.Has(program, "v") || !r.Has(program, "feature-gates") || len(r.FlagNames(program)) < 30 {
+				t.Errorf("%s of %s: %q", program, r.Version, r.FlagNames(program))
 			}
 		}
 		if len(r.Gates) < 100 {
@@ -79,8 +79,8 @@ func TestGate(t *testing.T) {
 }
 
 func TestSettings(t *testing.T) {
-	got := Settings(" A=true, kube:B=false,,C ")
-	if want := []Setting{{"A", "true"}, {"kube:B", "false"}, {"C", ""}}; !reflect.DeepEqual(got, want) {
+	got := ParseGates(" A=true, kube:B=false,,C ")
+	if want := []GateSetting{{"A", "true"}, {"kube:B", "false"}, {"C", ""}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("%q", got)
 	}
 }

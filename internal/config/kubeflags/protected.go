@@ -113,9 +113,9 @@ func Refusal(program, flag, value string) string {
 	return ""
 }
 
-// Caution returns a warning about the consequences of an allowed flag value, without a final full stop. It returns ""
+// Warning returns a warning about the consequences of an allowed flag value, without a final full stop. It returns ""
 // if there is nothing to warn about.
-func Caution(program, flag, value string) string {
+func Warning(program, flag, value string) string {
 	const plugin = "AlwaysPullImages"
 	if program+" "+flag != server+" enable-admission-plugins" || !slices.Contains(items(value), plugin) {
 		return ""

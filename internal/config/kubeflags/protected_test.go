@@ -28,7 +28,7 @@ func known(t *testing.T, program string) (names []string) {
 		releases = []*Release{etcd}
 	}
 	for _, r := range releases {
-		names = append(names, r.Names(program)...)
+		names = append(names, r.FlagNames(program)...)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -152,7 +152,7 @@ func TestProtectionsStay(t *testing.T) {
 }
 
 func TestAdd(t *testing.T) {
-	if got, want := Add("*,bootstrapsigner", " bootstrapsigner, -ttl-controller ,"), "*,bootstrapsigner,-ttl-controller"; got != want {
+	if got, want := MergeLists("*,bootstrapsigner", " bootstrapsigner, -ttl-controller ,"), "*,bootstrapsigner,-ttl-controller"; got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -50,14 +50,14 @@ func judges() map[string]judge {
 	return out
 }
 
-// Added reports whether flag takes a list, such as feature-gates, in which the user's value extends Slipway's value and
+// IsAdditive reports whether flag takes a list, such as feature-gates, in which the user's value extends Slipway's value and
 // does not replace it.
-func Added(flag string) bool {
+func IsAdditive(flag string) bool {
 	return slices.Contains([]string{"enable-admission-plugins", "controllers", "feature-gates"}, flag)
 }
 
-// Add returns the comma-separated list own, followed by the items of the list more that own lacks.
-func Add(own, more string) string {
+// MergeLists returns the comma-separated list own, followed by the items of the list more that own lacks.
+func MergeLists(own, more string) string {
 	all := items(own)
 	for _, item := range items(more) {
 		if !slices.Contains(all, item) {
@@ -131,7 +131,7 @@ func controllers(value string) string {
 // gates refuses to set feature gates to other values than these.
 func gates(wanted map[string]bool) judge {
 	return func(value string) string {
-		for _, s := range Settings(value) {
+		for _, s := range ParseGates(value) {
 			want, protects := wanted[strings.TrimPrefix(s.Gate, "kube:")]
 			if on, err := strconv.ParseBool(s.Value); protects && err == nil && on != want {
 				return fmt.Sprintf("a protection would end with %s=%s", s.Gate, s.Value)

@@ -30,9 +30,9 @@ func KeyPath(path string) (string, error) {
 	return path, nil
 }
 
-// UsualKey returns the path of the first usable key among id_ed25519, id_ecdsa and id_rsa in ~/.ssh, or "" if there is
+// FindDefaultKey returns the path of the first usable key among id_ed25519, id_ecdsa and id_rsa in ~/.ssh, or "" if there is
 // none.
-func UsualKey() string {
+func FindDefaultKey() string {
 	for _, name := range []string{"id_ed25519", "id_ecdsa", "id_rsa"} {
 		if path, err := KeyPath("~/.ssh/" + name); err == nil {
 			return path

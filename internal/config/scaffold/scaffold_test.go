@@ -93,7 +93,7 @@ func TestKeyPath(t *testing.T) {
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Chdir(home)
-	if got := UsualKey(); got != "" {
+	if got := FindDefaultKey(); got != "" {
 		t.Errorf("a key where there is none: %s", got)
 	}
 	if err := os.Mkdir(".ssh", 0o700); err != nil {
@@ -106,7 +106,7 @@ func TestKeyPath(t *testing.T) {
 			t.Errorf("%s: %q, %v", path, got, err)
 		}
 	}
-	if got := UsualKey(); got != "~/.ssh/id_ecdsa" {
+	if got := FindDefaultKey(); got != "~/.ssh/id_ecdsa" {
 		t.Errorf("the usual key is %q", got)
 	}
 	if _, err := KeyPath("~/.ssh/id_ecdsa.pub"); err == nil || !strings.Contains(err.Error(), "chmod 600") {

@@ -5,7 +5,7 @@ import "math"
 // bin summarizes the samples in one column of the chart.
 type bin struct {
 	from, to float64
-	Figures
+	Stats
 }
 
 // bins groups samples that were scheduled every so many seconds. All bins span the same whole number of intervals, and
@@ -24,7 +24,7 @@ func (c *canvas) bins(samples []Sample, every, least float64) []bin {
 			k++
 		}
 		k = max(k, i+1)
-		b.Figures = summarize(samples[i:k], Write, Read, Poll)
+		b.Stats = summarize(samples[i:k], Write, Read, Poll)
 		out, i = append(out, b), k
 	}
 	return out

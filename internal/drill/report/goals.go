@@ -113,15 +113,15 @@ func (r *Report) judgeRecovery(b thresholds, add adding) {
 	}
 	if b.outage > 0 {
 		add(!broken.Unending && broken.Writes <= b.outage, "writes again",
-			fmt.Sprintf("within %g s", b.outage), broken.WritesAgain())
+			fmt.Sprintf("within %g s", b.outage), broken.DescribeWriteGap())
 	} else {
-		add(!broken.Unending, "writes again", "as soon as it is brought back", broken.WritesAgain())
+		add(!broken.Unending, "writes again", "as soon as it is brought back", broken.DescribeWriteGap())
 	}
 	if b.moves > 0 {
 		add(broken.Moved > 0 && broken.Moved <= b.moves, "pod runs elsewhere",
 			fmt.Sprintf("within %g s", b.moves), after(broken.Moved))
 	}
-	add(broken.Whole > 0, "whole again", "by the end", broken.WholeAgain())
+	add(broken.Whole > 0, "whole again", "by the end", broken.DescribeRecoveryTime())
 	w := r.Writes
 	if w.Unchecked == "" {
 		add(len(w.Backwards) == 0, "revisions", "never go back", count(len(w.Backwards))+" went back"+r.Loss.ahead())

@@ -28,12 +28,12 @@ type notable struct {
 // mostNotable keeps a page of a cluster that was down for an hour readable.
 const mostNotable = 2000
 
-// HTML writes the report to w as a self-contained HTML page.
-func (r *Report) HTML(w io.Writer) error {
+// WriteHTML writes the report to w as a self-contained HTML page.
+func (r *Report) WriteHTML(w io.Writer) error {
 	t, err := template.New("report").Funcs(template.FuncMap{
-		"latency": latency, "length": length, "names": func(s Stage) string { return strings.Join(s.Names(), ", ") },
+		"latency": latency, "length": length, "names": func(s Stage) string { return strings.Join(s.NodeNames(), ", ") },
 		"when":  func(t time.Time) string { return t.UTC().Format("2 January 2006, 15:04 MST") },
-		"share": func(f Figures) string { return fmt.Sprintf("%.3f %%", 100*f.share()) },
+		"share": func(f Stats) string { return fmt.Sprintf("%.3f %%", 100*f.share()) },
 		"lists": func() [][]string {
 			return [][]string{r.Writes.Lost, r.Writes.Stale, r.Writes.Backwards, r.Watch.Missed, r.Objects.Lost, r.Objects.Changed}
 		},

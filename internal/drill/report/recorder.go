@@ -51,10 +51,10 @@ func (r *Recorder) RecordSendDelay(by time.Duration) {
 
 // Change records that an [Aspect] of the cluster took a new value.
 type Change struct {
-	At   float64 `json:"at"`
-	What Aspect  `json:"what"`
-	Node string  `json:"node,omitempty"` // the node concerned; "" for the whole cluster
-	Is   string  `json:"is"`             // the new value; "" for none
+	At    float64 `json:"at"`
+	What  Aspect  `json:"what"`
+	Node  string  `json:"node,omitempty"` // the node concerned; "" for the whole cluster
+	Value string  `json:"is"`             // the new value; "" for none
 }
 
 // Aspect is a property of the cluster that a drill tracks over time.
@@ -62,21 +62,21 @@ type Aspect string
 
 // The aspects that a drill tracks, and their values.
 const (
-	Leader       Aspect = "leader"  // the node of etcd's leader
-	Holder       Aspect = "holder"  // the nodes that have the virtual IP
-	Version      Aspect = "version" // a node's kubelet version
-	NodeReady    Aspect = "ready"   // "yes", or the reason why a node is not Ready
-	NodeCordoned Aspect = "cordon"  // "yes" or "no"
+	Leader         Aspect = "leader"  // the node of etcd's leader
+	VIPHolder      Aspect = "holder"  // the nodes that have the virtual IP
+	KubeletVersion Aspect = "version" // a node's kubelet version
+	NodeReady      Aspect = "ready"   // "yes", or the reason why a node is not Ready
+	NodeCordoned   Aspect = "cordon"  // "yes" or "no"
 )
 
-// Note records the current value of an aspect, unless it equals the last recorded value. node is "" for an aspect of
+// RecordChange records the current value of an aspect, unless it equals the last recorded value. node is "" for an aspect of
 // the whole cluster.
-func (r *Recorder) Note(what Aspect, node, is string) {
+func (r *Recorder) RecordChange(what Aspect, node, is string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, c := range slices.Backward(r.changes) {
 		if c.What == what && c.Node == node {
-			if c.Is == is {
+			if c.Value == is {
 				return
 			}
 			break

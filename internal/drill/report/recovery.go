@@ -31,16 +31,16 @@ type DataLoss struct {
 	After  int64 `json:"after"`
 }
 
-// Broke records that the drill injects a fault on nodes now. what describes the fault. cut means that the nodes are
+// RecordFault records that the drill injects a fault on nodes now. what describes the fault. cut means that the nodes are
 // unreachable while it lasts.
-func (r *Recorder) Broke(what string, cut bool, nodes ...string) {
+func (r *Recorder) RecordFault(what string, cut bool, nodes ...string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recovery = &Recovery{What: what, Unreachable: cut, Nodes: slices.Clone(nodes), Broke: r.Offset(r.now())}
 }
 
-// Mended records that the drill has reverted the fault. Only the first call counts.
-func (r *Recorder) Mended() {
+// RecordReverted records that the drill has reverted the fault. Only the first call counts.
+func (r *Recorder) RecordReverted() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.recovery != nil && r.recovery.Mended == 0 {
@@ -48,8 +48,8 @@ func (r *Recorder) Mended() {
 	}
 }
 
-// Moved records that the pod from the broken machine now runs on another node.
-func (r *Recorder) Moved() {
+// RecordPodMoved records that the pod from the broken machine now runs on another node.
+func (r *Recorder) RecordPodMoved() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.recovery != nil {
@@ -57,8 +57,8 @@ func (r *Recorder) Moved() {
 	}
 }
 
-// Whole records that the cluster has fully recovered from the fault. Only the first call counts.
-func (r *Recorder) Whole() {
+// RecordRecovered records that the cluster has fully recovered from the fault. Only the first call counts.
+func (r *Recorder) RecordRecovered() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.recovery != nil && r.recovery.Whole == 0 {
@@ -125,8 +125,8 @@ func (r *Report) acknowledgements() (at []float64, end float64) {
 	return at, end
 }
 
-// WritesAgain returns a phrase for how soon writes resumed: "after 2.1 s", "never" or "never stopped".
-func (r *Recovery) WritesAgain() string {
+// DescribeWriteGap returns a phrase for how soon writes resumed: "after 2.1 s", "never" or "never stopped".
+func (r *Recovery) DescribeWriteGap() string {
 	switch {
 	case r.Unending:
 		return "never"
@@ -136,8 +136,8 @@ func (r *Recovery) WritesAgain() string {
 	return fmt.Sprintf("after %.1f s", r.Writes)
 }
 
-// WholeAgain returns a phrase for how soon the cluster fully recovered: "after 30.0 s" or "not by the end".
-func (r *Recovery) WholeAgain() string { return after(r.Whole) }
+// DescribeRecoveryTime returns a phrase for how soon the cluster fully recovered: "after 30.0 s" or "not by the end".
+func (r *Recovery) DescribeRecoveryTime() string { return after(r.Whole) }
 
 func after(seconds float64) string {
 	if seconds == 0 {

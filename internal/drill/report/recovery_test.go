@@ -107,11 +107,11 @@ func TestCutNodesAreNotMeasured(t *testing.T) {
 	c.to(0)
 	rec := newRecorder(c.read)
 	c.to(10)
-	rec.Broke("cut off", true, "cp-1")
+	rec.RecordFault("cut off", true, "cp-1")
 	c.to(20)
-	rec.Mended()
+	rec.RecordReverted()
 	c.to(25)
-	rec.Whole()
+	rec.RecordRecovered()
 	for _, at := range []float64{5, 12, 24, 30} {
 		for _, n := range []string{"cp-1", "w-1"} {
 			rec.Add(Sample{Kind: Poll, Node: n, At: at, Seconds: 1, Error: "no"})
@@ -131,7 +131,7 @@ func TestCutNodesAreNotMeasured(t *testing.T) {
 // TestRecoveryPage: the page tells of the break and marks it.
 func TestRecoveryPage(t *testing.T) {
 	var b bytes.Buffer
-	if err := restored().HTML(&b); err != nil {
+	if err := restored().WriteHTML(&b); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{

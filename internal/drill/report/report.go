@@ -29,8 +29,8 @@ type Report struct {
 
 	Met     bool        `json:"met"` // all goals were met
 	Goals   []Goal      `json:"goals"`
-	API     Figures     `json:"api"`
-	Service Figures     `json:"service"`
+	API     Stats       `json:"api"`
+	Service Stats       `json:"service"`
 	Writes  WriteCheck  `json:"writes"`
 	Watch   WatchCheck  `json:"watch"`
 	Objects ObjectCheck `json:"objects"`

@@ -76,7 +76,7 @@ func TestStagesAreAttributed(t *testing.T) {
 	if d := cmp.Diff(want, got, cmp.AllowUnexported(seen{}), cmpopts.EquateApprox(0, 1e-6)); d != "" {
 		t.Error(d)
 	}
-	if names := r.Stages[1].Names(); !slices.Equal(names, []string{"cp-1", "cp-2", "w-1"}) {
+	if names := r.Stages[1].NodeNames(); !slices.Equal(names, []string{"cp-1", "cp-2", "w-1"}) {
 		t.Errorf("payload worked on %v", names)
 	}
 	if p := r.Stages[1].Nodes[0]; p.Start != 4 || p.Seconds != 3 {
@@ -137,14 +137,14 @@ func TestFailuresAreNoFastAnswers(t *testing.T) {
 		{Kind: Read, Seconds: 0.001, Error: "refused"},
 		{Kind: Poll, Seconds: 9},
 	}, apiKinds()...)
-	if want := (Figures{Requests: 3, Failed: 3, FailedTwice: 2, P50: 1.2, P99: 1.2, Max: 1.2}); f != want {
+	if want := (Stats{Requests: 3, Failed: 3, FailedTwice: 2, P50: 1.2, P99: 1.2, Max: 1.2}); f != want {
 		t.Errorf("%+v", f)
 	}
 }
 
 func TestGoals(t *testing.T) {
 	well := func() Report {
-		return Report{API: Figures{Requests: 5000, Failed: 4, Outage: 1}, Service: Figures{Requests: 100}, Drill: "upgrade"}
+		return Report{API: Stats{Requests: 5000, Failed: 4, Outage: 1}, Service: Stats{Requests: 100}, Drill: "upgrade"}
 	}
 	for name, c := range map[string]struct {
 		spoil  func(*Report)
@@ -154,7 +154,7 @@ func TestGoals(t *testing.T) {
 		"an outage":          {func(r *Report) { r.API.Outage = 1.01 }, "API: outages"},
 		"one in a thousand":  {func(r *Report) { r.API.Failed = 5 }, "API: failed requests"},
 		"a retry failed":     {func(r *Report) { r.Service.FailedTwice = 1 }, "Service: failed with one retry"},
-		"nothing measured":   {func(r *Report) { r.Service = Figures{} }, "Service: outages"},
+		"nothing measured":   {func(r *Report) { r.Service = Stats{} }, "Service: outages"},
 		"a lost write":       {func(r *Report) { r.Writes.Lost = []string{"x"} }, "acknowledged writes"},
 		"a stale read":       {func(r *Report) { r.Writes.Stale = []string{"x"} }, "acknowledged writes"},
 		"writes not checked": {func(r *Report) { r.Writes.Unchecked = "no API" }, "acknowledged writes"},
@@ -182,7 +182,7 @@ func TestPage(t *testing.T) {
 	r := upgraded()
 	r.Outages[0].Error = `<script>alert("x")</script>`
 	var b bytes.Buffer
-	if err := r.HTML(&b); err != nil {
+	if err := r.WriteHTML(&b); err != nil {
 		t.Fatal(err)
 	}
 	text := b.String()
@@ -212,7 +212,7 @@ func TestPage(t *testing.T) {
 // TestPageOfNothing: a drill that was interrupted at once has a page, too.
 func TestPageOfNothing(t *testing.T) {
 	r := NewRecorder().Report(Report{Drill: "upgrade", Interrupted: true})
-	if err := r.HTML(io.Discard); err != nil || r.Met {
+	if err := r.WriteHTML(io.Discard); err != nil || r.Met {
 		t.Errorf("met %t, %v", r.Met, err)
 	}
 }

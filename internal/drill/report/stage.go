@@ -10,8 +10,8 @@ type Stage struct {
 	Start   float64     `json:"start"`           // seconds after the drill began
 	Seconds float64     `json:"seconds"`
 	Failed  bool        `json:"failed,omitempty"`
-	API     Figures     `json:"api"`
-	Service Figures     `json:"service"`
+	API     Stats       `json:"api"`
+	Service Stats       `json:"service"`
 
 	open bool
 }
@@ -40,8 +40,8 @@ func (s Stage) ended(now float64) Stage {
 
 func (s Stage) has(at float64) bool { return s.Start <= at && at < s.Start+s.Seconds }
 
-// Names returns the sorted names of the nodes that the stage worked on.
-func (s Stage) Names() []string {
+// NodeNames returns the sorted names of the nodes that the stage worked on.
+func (s Stage) NodeNames() []string {
 	var out []string
 	for _, p := range s.Nodes {
 		if !slices.Contains(out, p.Node) {
@@ -54,7 +54,7 @@ func (s Stage) Names() []string {
 
 // Label returns the stage's name, followed by the node's name if the stage worked on exactly one node.
 func (s Stage) Label() string {
-	if names := s.Names(); len(names) == 1 {
+	if names := s.NodeNames(); len(names) == 1 {
 		return s.Name + " " + names[0]
 	}
 	return s.Name

@@ -5,9 +5,9 @@ import (
 	"slices"
 )
 
-// Figures summarizes a set of requests. Latencies are in seconds, and measure the time until a successful response,
+// Stats summarizes a set of requests. Latencies are in seconds, and measure the time until a successful response,
 // including one retry. Requests that never succeeded do not count toward them.
-type Figures struct {
+type Stats struct {
 	Requests    int     `json:"requests"`
 	Failed      int     `json:"failed"`      // the first attempt failed
 	FailedTwice int     `json:"failedTwice"` // the retry failed too
@@ -20,8 +20,8 @@ type Figures struct {
 }
 
 // summarize computes the statistics of the samples of the given kinds, except for the outage.
-func summarize(samples []Sample, kinds ...RequestKind) Figures {
-	var f Figures
+func summarize(samples []Sample, kinds ...RequestKind) Stats {
+	var f Stats
 	var latencies []float64
 	for _, s := range samples {
 		if !slices.Contains(kinds, s.Kind) {
@@ -60,7 +60,7 @@ func percentile(sorted []float64, p float64) float64 {
 }
 
 // share returns the fraction of requests that failed.
-func (f Figures) share() float64 {
+func (f Stats) share() float64 {
 	if f.Requests == 0 {
 		return 0
 	}

@@ -12,7 +12,7 @@ func (c *canvas) aspects(r *Report, y float64) float64 {
 	for _, a := range []struct {
 		what      Aspect
 		name, say string
-	}{{Leader, "etcd leader", "leads etcd"}, {Holder, "VIP holder", "has the endpoint's address"}} {
+	}{{Leader, "etcd leader", "leads etcd"}, {VIPHolder, "VIP holder", "has the endpoint's address"}} {
 		spells := r.periods(a.what, "")
 		if len(spells) == 0 {
 			continue
@@ -38,7 +38,7 @@ func (c *canvas) nodes(r *Report, y float64) float64 {
 	c.Texts = append(c.Texts, text{c.left, y + 8, "caption", "Nodes: version of the kubelet; at work, cordoned, not Ready"})
 	y += 15
 	for _, n := range r.Nodes {
-		versions := r.periods(Version, n.Name)
+		versions := r.periods(KubeletVersion, n.Name)
 		if len(versions) == 0 {
 			continue
 		}
@@ -98,10 +98,10 @@ func (c *canvas) marks(broken *Recovery, bottom float64) {
 		all = append(all, mark{broken.Mended, "healed", "taken back", "what was done is taken back"})
 	}
 	if broken.Resumed > 0 {
-		all = append(all, mark{broken.Resumed, "healed", "writes again", "the API takes writes again, " + broken.WritesAgain()})
+		all = append(all, mark{broken.Resumed, "healed", "writes again", "the API takes writes again, " + broken.DescribeWriteGap()})
 	}
 	if broken.Whole > 0 {
-		all = append(all, mark{broken.Broke + broken.Whole, "healed", "whole again", "all is as before, " + broken.WholeAgain()})
+		all = append(all, mark{broken.Broke + broken.Whole, "healed", "whole again", "all is as before, " + broken.DescribeRecoveryTime()})
 	}
 	slices.SortStableFunc(all, func(a, b mark) int { return cmp.Compare(a.at, b.at) })
 	free := 0.0 // where the last word ended
@@ -133,7 +133,7 @@ func (r *Report) periods(what Aspect, node string) []period {
 		if n := len(out); n > 0 {
 			out[n-1].to = c.At
 		}
-		out = append(out, period{c.At, r.Seconds, c.Is})
+		out = append(out, period{c.At, r.Seconds, c.Value})
 	}
 	return out
 }

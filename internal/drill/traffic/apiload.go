@@ -20,33 +20,33 @@ const (
 	weightKey = "weight"
 )
 
-// API sends alternating writes and reads of ConfigMaps to the API server, and tracks which writes were acknowledged.
-type API struct {
+// APILoad sends alternating writes and reads of ConfigMaps to the API server, and tracks which writes were acknowledged.
+type APILoad struct {
 	rec    *report.Recorder
 	client *oneShotClient
 	ledger *ledger
 	watch  *watcher
 	access Access
 
-	// Weight is the number of extra bytes in each written object.
-	Weight int
+	// PaddingBytes is the number of extra bytes in each written object.
+	PaddingBytes int
 }
 
-// NewAPI returns an [API] that records its requests in rec. It does not connect yet.
-func NewAPI(a Access, rec *report.Recorder) (*API, error) {
+// NewAPILoad returns an [APILoad] that records its requests in rec. It does not connect yet.
+func NewAPILoad(a Access, rec *report.Recorder) (*APILoad, error) {
 	client, err := newOneShotClient(a)
 	if err != nil {
 		return nil, err
 	}
-	return &API{rec: rec, client: client, ledger: newLedger(), access: a}, nil
+	return &APILoad{rec: rec, client: client, ledger: newLedger(), access: a}, nil
 }
 
-// Rewind declares that etcd is being restored to an earlier state. Writes acknowledged until kept must survive, and
+// ExpectRestore declares that etcd is being restored to an earlier state. Writes acknowledged until kept must survive, and
 // later ones may be lost. Call it only while the API is down.
-func (a *API) Rewind(kept time.Time) { a.ledger.rewind(kept) }
+func (a *APILoad) ExpectRestore(kept time.Time) { a.ledger.rewind(kept) }
 
 // Run sends rate requests per second until ctx ends, and then waits for the outstanding ones.
-func (a *API) Run(ctx context.Context, rate float64) {
+func (a *APILoad) Run(ctx context.Context, rate float64) {
 	pace(ctx, rate, 0, a.rec, func(n int, due time.Time) {
 		if n%2 == 0 {
 			a.rec.Add(a.write(ctx, n/2, due))
@@ -56,14 +56,14 @@ func (a *API) Run(ctx context.Context, rate float64) {
 	})
 }
 
-func (a *API) write(ctx context.Context, n int, due time.Time) report.Sample {
+func (a *APILoad) write(ctx context.Context, n int, due time.Time) report.Sample {
 	e, number := a.ledger.take(n)
 	want := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: e.name, ResourceVersion: e.version, UID: e.uid},
 		Data:       map[string]string{numberKey: strconv.FormatInt(number, 10)},
 	}
-	if a.Weight > 0 {
-		want.Data[weightKey] = strings.Repeat("x", a.Weight)
+	if a.PaddingBytes > 0 {
+		want.Data[weightKey] = strings.Repeat("x", a.PaddingBytes)
 	}
 	s := attempt(ctx, a.rec, report.Sample{Kind: report.Write}, due, func(ctx context.Context, again bool) error {
 		// By the version of the last acknowledged write: were one that timed out still under way, it could not
@@ -84,7 +84,7 @@ func (a *API) write(ctx context.Context, n int, due time.Time) report.Sample {
 }
 
 // taken checks whether a retry's conflict means that the first attempt succeeded.
-func (a *API) taken(ctx context.Context, want *corev1.ConfigMap, conflict error) (*corev1.ConfigMap, error) {
+func (a *APILoad) taken(ctx context.Context, want *corev1.ConfigMap, conflict error) (*corev1.ConfigMap, error) {
 	got, err := a.client.get(ctx, want.Name)
 	if err == nil && got.Data[numberKey] != want.Data[numberKey] {
 		err = conflict
@@ -92,7 +92,7 @@ func (a *API) taken(ctx context.Context, want *corev1.ConfigMap, conflict error)
 	return got, err
 }
 
-func (a *API) read(ctx context.Context, due time.Time) report.Sample {
+func (a *APILoad) read(ctx context.Context, due time.Time) report.Sample {
 	e, any := a.ledger.pick()
 	return attempt(ctx, a.rec, report.Sample{Kind: report.Read}, due, func(ctx context.Context, _ bool) error {
 		if !any { // nothing is written yet: what every namespace has

@@ -28,10 +28,10 @@ const (
 // Canary configures the test workload of a drill: a Deployment with a Service, a disruption budget, a readiness probe
 // and a graceful shutdown. It runs CoreDNS, whose image every node has, and uses only its health endpoints.
 type Canary struct {
-	Image    string
-	Replicas int32
-	Anywhere bool     // tolerate control planes, for clusters with fewer than two workers
-	Not      []string // nodes where the canary must not run
+	Image           string
+	Replicas        int32
+	OnControlPlanes bool     // tolerate control planes, for clusters with fewer than two workers
+	AvoidNodes      []string // nodes where the canary must not run
 }
 
 func marks() map[string]string {
@@ -91,13 +91,13 @@ func (c Canary) deployment() *appsv1.Deployment {
 			LabelSelector: &metav1.LabelSelector{MatchLabels: labels()},
 		}},
 	}
-	if c.Anywhere {
+	if c.OnControlPlanes {
 		pod.Tolerations = []corev1.Toleration{{Key: layout.ControlPlaneRole, Operator: corev1.TolerationOpExists}}
 	}
-	if len(c.Not) > 0 {
+	if len(c.AvoidNodes) > 0 {
 		pod.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
 			NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{{
-				Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpNotIn, Values: c.Not,
+				Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpNotIn, Values: c.AvoidNodes,
 			}}}},
 		}}}
 	}

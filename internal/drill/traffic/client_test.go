@@ -17,13 +17,13 @@ func under(t *testing.T, s *faulty, spoil func(*faulty, http.ResponseWriter, *ht
 	t.Helper()
 	access := s.serve(t)
 	rec := report.NewRecorder()
-	api, err := NewAPI(access, rec)
+	api, err := NewAPILoad(access, rec)
 	if err != nil {
 		t.Fatal(err)
 	}
 	watching, unwatch := context.WithCancel(t.Context())
 	defer unwatch()
-	if err := api.Watch(watching); err != nil {
+	if err := api.StartWatch(watching); err != nil {
 		t.Fatal(err)
 	}
 	s.mu.Lock()

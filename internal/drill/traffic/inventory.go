@@ -30,9 +30,9 @@ type fingerprint struct {
 // hashes instead of contents.
 type Inventory map[string]fingerprint
 
-// Take lists all ConfigMaps, Secrets and Deployments outside [Namespace]. For the objects in owned, and for those that
+// TakeInventory lists all ConfigMaps, Secrets and Deployments outside [Namespace]. For the objects in owned, and for those that
 // the API server maintains, [Inventory.Compare] checks only that they still exist.
-func Take(ctx context.Context, client kubernetes.Interface, owned map[string]bool) (Inventory, error) {
+func TakeInventory(ctx context.Context, client kubernetes.Interface, owned map[string]bool) (Inventory, error) {
 	out := Inventory{}
 	add := func(kind string, m metav1.ObjectMeta, content any) error {
 		if m.Namespace == Namespace {

@@ -19,9 +19,9 @@ import (
 // ErrTerminating means that the drill's namespace is still being deleted. The caller should try again.
 var ErrTerminating = errors.New("is still being emptied")
 
-// Clear starts to delete [Namespace] and does not wait. It returns [ErrTerminating] while the namespace exists, and nil
+// DeleteNamespace starts to delete [Namespace] and does not wait. It returns [ErrTerminating] while the namespace exists, and nil
 // once it is gone. It refuses to delete a namespace of that name that no drill created.
-func Clear(ctx context.Context, client kubernetes.Interface) error {
+func DeleteNamespace(ctx context.Context, client kubernetes.Interface) error {
 	ns, err := client.CoreV1().Namespaces().Get(ctx, Namespace, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -51,9 +51,9 @@ func Clear(ctx context.Context, client kubernetes.Interface) error {
 var ErrForeignNamespace error = exit.New(exit.Failed, "the cluster has a namespace "+Namespace+" that no drill made",
 	"a drill puts all that it needs into a namespace of that name, and removes it afterwards: rename yours, or delete it")
 
-// Settle creates [Namespace] and the canary in it, and returns the URL of the canary's Service. It does not wait for
+// DeployCanary creates [Namespace] and the canary in it, and returns the URL of the canary's Service. It does not wait for
 // the pods.
-func Settle(ctx context.Context, client kubernetes.Interface, c Canary) (string, error) {
+func DeployCanary(ctx context.Context, client kubernetes.Interface, c Canary) (string, error) {
 	ns := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: Namespace, Labels: marks()}}
 	if _, err := client.CoreV1().Namespaces().Create(ctx, ns, metav1.CreateOptions{}); err != nil {
 		return "", fmt.Errorf("namespace %s: %w", Namespace, err)
@@ -75,8 +75,8 @@ func Settle(ctx context.Context, client kubernetes.Interface, c Canary) (string,
 	return address(service), nil
 }
 
-// Running returns an error unless all replicas of the canary are available.
-func Running(ctx context.Context, client kubernetes.Interface) error {
+// CheckCanary returns an error unless all replicas of the canary are available.
+func CheckCanary(ctx context.Context, client kubernetes.Interface) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	d, err := client.AppsV1().Deployments(Namespace).Get(ctx, canary, metav1.GetOptions{})
@@ -89,9 +89,9 @@ func Running(ctx context.Context, client kubernetes.Interface) error {
 	return nil
 }
 
-// UseImage sets the image of the canary's Deployment. An upgrade needs this, because upgraded nodes delete the old
+// SetCanaryImage sets the image of the canary's Deployment. An upgrade needs this, because upgraded nodes delete the old
 // image.
-func UseImage(ctx context.Context, client kubernetes.Interface, image string) error {
+func SetCanaryImage(ctx context.Context, client kubernetes.Interface, image string) error {
 	patch := fmt.Appendf(nil, `{"spec":{"template":{"spec":{"containers":[{"name":%q,"image":%q}]}}}}`, canary, image)
 	_, err := client.AppsV1().Deployments(Namespace).Patch(ctx, canary, types.StrategicMergePatchType, patch,
 		metav1.PatchOptions{})

@@ -14,9 +14,9 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// FollowNodes watches the nodes until ctx ends, and records in rec their kubelet versions and whether they are Ready or
+// WatchNodes watches the nodes until ctx ends, and records in rec their kubelet versions and whether they are Ready or
 // cordoned.
-func FollowNodes(ctx context.Context, a Access, rec *report.Recorder) error {
+func WatchNodes(ctx context.Context, a Access, rec *report.Recorder) error {
 	client, err := newPersistentClient(a)
 	if err != nil {
 		return err
@@ -57,12 +57,12 @@ func followNodes(ctx context.Context, client kubernetes.Interface, rec *report.R
 }
 
 func noteNode(rec *report.Recorder, n *corev1.Node) {
-	rec.Note(report.Version, n.Name, strings.TrimPrefix(n.Status.NodeInfo.KubeletVersion, "v"))
+	rec.RecordChange(report.KubeletVersion, n.Name, strings.TrimPrefix(n.Status.NodeInfo.KubeletVersion, "v"))
 	cordoned := "no"
 	if n.Spec.Unschedulable {
 		cordoned = "yes"
 	}
-	rec.Note(report.NodeCordoned, n.Name, cordoned)
+	rec.RecordChange(report.NodeCordoned, n.Name, cordoned)
 	for _, c := range n.Status.Conditions {
 		if c.Type != corev1.NodeReady {
 			continue
@@ -71,6 +71,6 @@ func noteNode(rec *report.Recorder, n *corev1.Node) {
 		if c.Status != corev1.ConditionTrue {
 			ready = cmp.Or(c.Reason, string(c.Status))
 		}
-		rec.Note(report.NodeReady, n.Name, ready)
+		rec.RecordChange(report.NodeReady, n.Name, ready)
 	}
 }

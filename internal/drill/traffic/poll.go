@@ -13,18 +13,18 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// Way is a way to reach the canary's Service through one node.
-type Way struct {
+// Route is a way to reach the canary's Service through one node.
+type Route struct {
 	Node string
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
-	// Open returns nil if the node is reachable. It is called after a failed poll, to distinguish a lost node from a
+	// CheckNode returns nil if the node is reachable. It is called after a failed poll, to distinguish a lost node from a
 	// failure of the Service.
-	Open func(ctx context.Context) error
+	CheckNode func(ctx context.Context) error
 }
 
 // Poll requests url through each route, rate times per second, and records the outcomes in rec. Each request uses a new
 // connection. Poll returns after ctx has ended.
-func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rate float64) {
+func Poll(ctx context.Context, rec *report.Recorder, ways []Route, url string, rate float64) {
 	var all sync.WaitGroup
 	for i, w := range ways {
 		client := w.client()
@@ -39,7 +39,7 @@ func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rat
 				if s.Error != "" {
 					ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attemptTimeout)
 					defer cancel()
-					s.Unmeasured = w.Open(ctx) != nil
+					s.Unmeasured = w.CheckNode(ctx) != nil
 				}
 				rec.Add(s)
 			})
@@ -48,8 +48,8 @@ func Poll(ctx context.Context, rec *report.Recorder, ways []Way, url string, rat
 	all.Wait()
 }
 
-// Answers requests url once through the node. It returns an error unless the status is 200.
-func (w Way) Answers(ctx context.Context, url string) error {
+// Probe requests url once through the node. It returns an error unless the status is 200.
+func (w Route) Probe(ctx context.Context, url string) error {
 	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	if err := ask(ctx, w.client(), url); err != nil {
@@ -58,7 +58,7 @@ func (w Way) Answers(ctx context.Context, url string) error {
 	return nil
 }
 
-func (w Way) client() *http.Client {
+func (w Route) client() *http.Client {
 	return &http.Client{Transport: &http.Transport{DialContext: w.Dial, DisableKeepAlives: true}}
 }
 

@@ -15,9 +15,9 @@ import (
 // ended.
 const stateful = "stateful"
 
-// StartStateful creates a test StatefulSet with one pod that is pinned to node. [Settle] must have been called.
-func StartStateful(ctx context.Context, client kubernetes.Interface, image, node string) error {
-	pod := Canary{Image: image, Anywhere: true}.deployment().Spec.Template
+// CreateStatefulSet creates a test StatefulSet with one pod that is pinned to node. [DeployCanary] must have been called.
+func CreateStatefulSet(ctx context.Context, client kubernetes.Interface, image, node string) error {
+	pod := Canary{Image: image, OnControlPlanes: true}.deployment().Spec.Template
 	pod.Labels, pod.Spec.NodeName, pod.Spec.TopologySpreadConstraints = map[string]string{"app": stateful}, node, nil
 	_, err := client.AppsV1().StatefulSets(Namespace).Create(ctx, &appsv1.StatefulSet{
 		ObjectMeta: metav1.ObjectMeta{Name: stateful, Labels: marks()},
@@ -29,14 +29,14 @@ func StartStateful(ctx context.Context, client kubernetes.Interface, image, node
 	return err
 }
 
-// FreeStateful allows the test StatefulSet's next pod to run on any node. The current pod keeps running.
-func FreeStateful(ctx context.Context, client kubernetes.Interface) error {
+// UnpinStatefulSet allows the test StatefulSet's next pod to run on any node. The current pod keeps running.
+func UnpinStatefulSet(ctx context.Context, client kubernetes.Interface) error {
 	_, err := client.AppsV1().StatefulSets(Namespace).Patch(ctx, stateful, types.MergePatchType, []byte(`{"spec":{"template":{"spec":{"nodeName":null}}}}`), metav1.PatchOptions{})
 	return err
 }
 
-// StatefulNode returns the node of the test StatefulSet's pod, or an error if the pod is not ready.
-func StatefulNode(ctx context.Context, client kubernetes.Interface) (string, error) {
+// StatefulPodNode returns the node of the test StatefulSet's pod, or an error if the pod is not ready.
+func StatefulPodNode(ctx context.Context, client kubernetes.Interface) (string, error) {
 	pod, err := client.CoreV1().Pods(Namespace).Get(ctx, stateful+"-0", metav1.GetOptions{})
 	if err != nil {
 		return "", err

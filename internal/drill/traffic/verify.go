@@ -33,7 +33,7 @@ func findLostWrites(entries []entry, there []corev1.ConfigMap) (lost []string) {
 	return lost
 }
 
-// Verification is the result of [API.Verify].
+// Verification is the result of [APILoad.Verify].
 type Verification struct {
 	Writes Writes
 	Watch  Watch
@@ -41,8 +41,8 @@ type Verification struct {
 }
 
 // Verify checks that the cluster still has every acknowledged write, and that the watch delivered each one. Call it
-// after [API.Run] has returned. client may use any API server.
-func (a *API) Verify(ctx context.Context, client kubernetes.Interface) Verification {
+// after [APILoad.Run] has returned. client may use any API server.
+func (a *APILoad) Verify(ctx context.Context, client kubernetes.Interface) Verification {
 	all := a.ledger.snapshot()
 	out := Verification{Writes: Writes{Acknowledged: len(all.acks), Unknown: all.unknown, Stale: all.stale, Backwards: all.backwards}}
 	list, err := client.CoreV1().ConfigMaps(Namespace).List(ctx, metav1.ListOptions{})

@@ -39,8 +39,8 @@ type watcher struct {
 	lists  int
 }
 
-// Watch starts a background watch of the written objects, which runs until ctx ends. [Namespace] must exist.
-func (a *API) Watch(ctx context.Context) error {
+// StartWatch starts a background watch of the written objects, which runs until ctx ends. [Namespace] must exist.
+func (a *APILoad) StartWatch(ctx context.Context) error {
 	client, err := newPersistentClient(a.access)
 	if err != nil {
 		return err

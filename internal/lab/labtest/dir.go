@@ -83,7 +83,7 @@ func (f folders) makeParent() error {
 		return fmt.Errorf("%s has the mode %s, expected a folder that is closed to other users: remove it",
 			f.parent, info.Mode())
 	}
-	return safefile.Owned(f.parent, info)
+	return safefile.CheckOwner(f.parent, info)
 }
 
 // release keeps the folder of a lab that cannot be removed: it may still have mounts, and the next test tries again.

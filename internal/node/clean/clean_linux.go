@@ -26,8 +26,8 @@ import (
 //
 // It locks the machine. The inventory is deleted only after everything else has succeeded, so a failed call can be
 // repeated. A machine that is in no cluster loses only the content of Slipway's home.
-func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
-	release, err := lock.Take(ctx, m)
+func Clean(ctx context.Context, m machine.Machine, c node.CleanRequest) error {
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -51,10 +51,10 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 			return err
 		}
 	}
-	if _, err := os.Stat(m.Path(node.KeptDir(inv.Cluster))); inv.Cluster != "" && err == nil {
+	if _, err := os.Stat(m.Path(node.KubeadmBackupDir(inv.Cluster))); inv.Cluster != "" && err == nil {
 		m.Emit(event.Event{
 			Kind: event.Warning, Subject: "files of kubeadm",
-			Message: "are kept in " + node.KeptDir(inv.Cluster) + ": delete them when the cluster is not wanted any more",
+			Message: "are kept in " + node.KubeadmBackupDir(inv.Cluster) + ": delete them when the cluster is not wanted any more",
 		})
 	}
 	if err := removeHome(m); err != nil {
@@ -70,7 +70,7 @@ func Clean(ctx context.Context, m machine.Machine, c node.Cleaning) error {
 }
 
 // tearDown stops everything that runs, and then deletes the files that it ran from.
-func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.Cleaning) error {
+func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, c node.CleanRequest) error {
 	p := resource.NewPass(m, inv, node.State{})
 	// Pods come back while the units run, and files are in use while pods do.
 	if err := step(p, "units", func() error {
@@ -93,7 +93,7 @@ func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, 
 	)
 	// The steps that follow delete files, so etcd's data must be safe first.
 	if unsafe := step(p, "etcd data", func() error {
-		if err := etcddata.PutAside(m, c.Purge); err != nil {
+		if err := etcddata.MoveAside(m, c.Purge); err != nil {
 			return err
 		}
 		return etcddata.ChownAsideToRoot(m)

@@ -31,7 +31,7 @@ func TestCleanLeavesTheMachineAsItWas(t *testing.T) {
 	}
 	before := nodetest.Tree(t, m)
 	s := nodetest.State(nodetest.Dir("/etc/kubernetes"), nodetest.File("/etc/kubernetes/admin.conf", "x"), nodetest.Dir("/var/lib/etcd"), nodetest.File("/etc/theirs", "ours"),
-		nodetest.Sysctl("net.ipv4.ip_forward", "1"), node.Resource{Swap: &node.Swap{}}, nodetest.Send(t, m, "/opt/cni/bin/bridge", "bridge"))
+		nodetest.Sysctl("net.ipv4.ip_forward", "1"), node.Resource{Swap: &node.Swap{}}, nodetest.StoreBinary(t, m, "/opt/cni/bin/bridge", "bridge"))
 	convergetest.Converge(t, m, s)
 	if got := nodetest.Read(t, m, "/etc/fstab"); !strings.Contains(got, "\n#slipway# /dev/sda2") {
 		t.Errorf("fstab: %q", got)
@@ -44,12 +44,12 @@ func TestCleanLeavesTheMachineAsItWas(t *testing.T) {
 	nodetest.Write(t, m, "/proc/sys/vm/overcommit_memory", "1\n")
 
 	for _, owner := range []node.Owner{{}, {Node: "cp-1"}, {Cluster: "one"}, {Cluster: "another", Node: "cp-1"}} {
-		if err := Clean(context.Background(), m, node.Cleaning{Owner: owner}); !errors.Is(err, node.ErrForeign) {
+		if err := Clean(context.Background(), m, node.CleanRequest{Owner: owner}); !errors.Is(err, node.ErrForeign) {
 			t.Errorf("%+v: %v", owner, err)
 		}
 	}
 	for range 2 { // a second time finds nothing to do
-		if err := Clean(context.Background(), m, node.Cleaning{Owner: node.Owner{Cluster: "one", Node: "cp-1"}, Purge: true}); err != nil {
+		if err := Clean(context.Background(), m, node.CleanRequest{Owner: node.Owner{Cluster: "one", Node: "cp-1"}, Purge: true}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -70,7 +70,7 @@ func TestCleanRefusesAnotherNode(t *testing.T) {
 	s := nodetest.State(nodetest.File("/etc/kubernetes/admin.conf", "x"))
 	s.Node = "cp-1"
 	convergetest.Converge(t, m, s)
-	if err := Clean(t.Context(), m, node.Cleaning{Owner: node.Owner{Cluster: s.Cluster, Node: "w-9"}}); err == nil || !strings.Contains(err.Error(), "this machine is node cp-1") {
+	if err := Clean(t.Context(), m, node.CleanRequest{Owner: node.Owner{Cluster: s.Cluster, Node: "w-9"}}); err == nil || !strings.Contains(err.Error(), "this machine is node cp-1") {
 		t.Error(err)
 	}
 	if got := nodetest.Read(t, m, "/etc/kubernetes/admin.conf"); got != "x" {
@@ -86,7 +86,7 @@ func TestCleanMovesEtcdsDataAside(t *testing.T) {
 	if err := os.Chown(m.Path("/var/lib/etcd/member/wal"), 379, 379); err != nil {
 		t.Fatal(err)
 	}
-	if err := Clean(context.Background(), m, node.Cleaning{Owner: nodetest.State().Owner()}); err != nil {
+	if err := Clean(context.Background(), m, node.CleanRequest{Owner: nodetest.State().Owner()}); err != nil {
 		t.Fatal(err)
 	}
 	if got := nodetest.Tree(t, m); !strings.Contains(got, "/etcd/member/wal ") || strings.Contains(got, "./var/lib/etcd") {
@@ -109,7 +109,7 @@ func TestCleanLeavesAMachineThatIsInNoCluster(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/var/lib/kubelet/config.yaml", "another tool's")
 	nodetest.Write(t, m, layout.Home+"/bin/slipway", "pushed")
-	if err := Clean(context.Background(), m, node.Cleaning{}); err != nil {
+	if err := Clean(context.Background(), m, node.CleanRequest{}); err != nil {
 		t.Fatal(err)
 	}
 	if !nodetest.Has(m, "/var/lib/kubelet/config.yaml") || nodetest.Has(m, layout.Home) {

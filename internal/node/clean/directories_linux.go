@@ -75,7 +75,7 @@ func removeOurs(p *resource.Pass, place string) error {
 	return errors.Join(errs...)
 }
 
-// removePlace deletes what is in a place, which may be a link or a mount point. It keeps what [etcddata.PutAside] has
+// removePlace deletes what is in a place, which may be a link or a mount point. It keeps what [etcddata.MoveAside] has
 // moved and the [keptDirs]. The place itself goes if it was not there before, and is empty and no mount point now.
 func removePlace(p *resource.Pass, place, was string) error {
 	dir, kept := machine.Resolve(p.Path(place)), keptDirs(p)

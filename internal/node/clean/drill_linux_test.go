@@ -22,7 +22,7 @@ func TestCleanEmpties(t *testing.T) {
 	const atBoot = "/etc/tmpfiles.d/slipway-drill-ballast.conf"
 	nodetest.Write(t, m, node.BallastFile, "heavy")
 	nodetest.Write(t, m, atBoot, "r! "+node.BallastFile+"\n")
-	if err := Clean(t.Context(), m, node.Cleaning{Owner: node.Owner{Cluster: "one", Node: "cp-1"}}); err != nil {
+	if err := Clean(t.Context(), m, node.CleanRequest{Owner: node.Owner{Cluster: "one", Node: "cp-1"}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, path := range []string{node.BallastFile, atBoot} {

@@ -41,7 +41,7 @@ func cleanKeeps(t *testing.T, m machine.Machine, files ...string) string {
 	var said warnings
 	m.Sink = &said
 	s := nodetest.State()
-	if err := Clean(t.Context(), m, node.Cleaning{Owner: node.Owner{Cluster: s.Cluster, Node: s.Node}, Purge: true}); err != nil {
+	if err := Clean(t.Context(), m, node.CleanRequest{Owner: node.Owner{Cluster: s.Cluster, Node: s.Node}, Purge: true}); err != nil {
 		t.Error(err)
 	}
 	for _, file := range append(files, "/var/lib/volumes/claim/file") {

@@ -27,7 +27,7 @@ func TestTakenOverMachine(t *testing.T) {
 		nodetest.File("/var/lib/kubelet/config.yaml", "ours"), nodetest.File("/etc/containerd/config.toml", "ours"))
 	s.TakeOver = true
 	s.Cluster = "0123456789abcdef"
-	kept := node.KeptDir(s.Cluster)
+	kept := node.KubeadmBackupDir(s.Cluster)
 	for range 2 { // the second run, of a killed first one, keeps what the first has kept
 		convergetest.Converge(t, m, s)
 	}
@@ -46,7 +46,7 @@ func TestTakenOverMachine(t *testing.T) {
 	}
 	s.TakeOver = false
 	convergetest.Converge(t, m, s)
-	if err := Clean(context.Background(), m, node.Cleaning{Owner: node.Owner{Cluster: s.Cluster, Node: "cp-1"}, Purge: true}); err != nil {
+	if err := Clean(context.Background(), m, node.CleanRequest{Owner: node.Owner{Cluster: s.Cluster, Node: "cp-1"}, Purge: true}); err != nil {
 		t.Fatal(err)
 	}
 	if got := nodetest.Read(t, m, "/etc/containerd/config.toml"); got != "the owner's" {

@@ -98,9 +98,9 @@ func (c Client) RemoveWithAliases(ctx context.Context, ref, manifest string, las
 	return errors.Join(errs...)
 }
 
-// Images returns the manifest digests of the images in the machine's containerd, by reference. It fails if containerd
+// ImageDigests returns the manifest digests of the images in the machine's containerd, by reference. It fails if containerd
 // does not run.
-func Images(ctx context.Context, m machine.Machine) (map[string]string, error) {
+func ImageDigests(ctx context.Context, m machine.Machine) (map[string]string, error) {
 	client, err := Dial(m)
 	if err != nil {
 		return nil, err

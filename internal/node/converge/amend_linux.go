@@ -10,10 +10,10 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Adjust converges the partial state s, and merges its resources into the machine's last complete state, so that
+// Amend converges the partial state s, and merges its resources into the machine's last complete state, so that
 // [Revert] keeps them. Other resources are untouched. After an interruption, call it again.
-func Adjust(ctx context.Context, m machine.Machine, s node.State) error {
-	s.Part = true
+func Amend(ctx context.Context, m machine.Machine, s node.State) error {
+	s.Partial = true
 	return converge(ctx, m, s, nothing, func() error {
 		last, err := readLast(m)
 		if errors.Is(err, fs.ErrNotExist) {

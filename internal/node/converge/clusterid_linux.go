@@ -10,10 +10,10 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// ReplaceOriginal changes the cluster ID on a machine of a restored copy to the ID of the original cluster. It locks
+// AdoptOriginalID changes the cluster ID on a machine of a restored copy to the ID of the original cluster. It locks
 // the machine, and is idempotent.
-func ReplaceOriginal(ctx context.Context, m machine.Machine) error {
-	release, err := lock.Take(ctx, m)
+func AdoptOriginalID(ctx context.Context, m machine.Machine) error {
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ import (
 // It locks the machine. It can be killed at any point, and a second call finishes the work. It refuses a machine of
 // another cluster or node before changing anything.
 func Converge(ctx context.Context, m machine.Machine, s node.State) error {
-	if s.Part {
+	if s.Partial {
 		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)
 	}
 	return converge(ctx, m, s, nothing, func() error { return commitState(m, s) })
@@ -36,7 +36,7 @@ func converge(ctx context.Context, m machine.Machine, s node.State, before, afte
 	if err := s.Validate(); err != nil {
 		return err
 	}
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ const sysctlConf = "/etc/sysctl.d/99-zz-slipway.conf"
 func TestConvergeMakesInOrderAndOnlyOnce(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/proc/sys/net/ipv4/ip_forward", "0\n")
-	s := nodetest.State(nodetest.Dir("/etc/a"), nodetest.File("/etc/a/b", "text\n"), nodetest.File("/opt/x/y/z", "deep"), nodetest.Sysctl("net.ipv4.ip_forward", "1"), nodetest.Send(t, m, "/usr/bin/tool", "#!/bin/sh\n"))
+	s := nodetest.State(nodetest.Dir("/etc/a"), nodetest.File("/etc/a/b", "text\n"), nodetest.File("/opt/x/y/z", "deep"), nodetest.Sysctl("net.ipv4.ip_forward", "1"), nodetest.StoreBinary(t, m, "/usr/bin/tool", "#!/bin/sh\n"))
 	want := []string{"changed dir /etc/a create", "changed file /etc/a/b create", "changed file /opt/x/y/z create",
 		"changed sysctl net.ipv4.ip_forward update", "changed binary /usr/bin/tool create"}
 	if d := cmp.Diff(want, convergetest.Converge(t, m, s)); d != "" {
@@ -71,7 +71,7 @@ func TestAFileThatIsBeingWrittenAgainIsNoDifference(t *testing.T) {
 func TestDiffShowsDriftAndConvergeMendsIt(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/proc/sys/vm/overcommit_memory", "0\n")
-	tool := nodetest.Send(t, m, "/usr/bin/tool", "tool")
+	tool := nodetest.StoreBinary(t, m, "/usr/bin/tool", "tool")
 	s := nodetest.State(nodetest.Dir("/etc/a"), nodetest.File("/etc/a/b", "text\n"), nodetest.Sysctl("vm.overcommit_memory", "1"), tool)
 	convergetest.Converge(t, m, s)
 	nodetest.Write(t, m, "/etc/a/b", "other\n")
@@ -87,7 +87,7 @@ func TestDiffShowsDriftAndConvergeMendsIt(t *testing.T) {
 	if err := converge.Converge(context.Background(), m, s); err == nil || !strings.Contains(err.Error(), "has not been sent") {
 		t.Errorf("without the blob: %v", err)
 	}
-	nodetest.Send(t, m, "/usr/bin/tool", "tool")
+	nodetest.StoreBinary(t, m, "/usr/bin/tool", "tool")
 	convergetest.Converge(t, m, s)
 }
 
@@ -154,7 +154,7 @@ func TestAMachineOfAnotherClusterIsRefused(t *testing.T) {
 
 func TestAChangedBlobIsRefused(t *testing.T) {
 	m := nodetest.New(t)
-	r := nodetest.Send(t, m, "/usr/bin/tool", "tool")
+	r := nodetest.StoreBinary(t, m, "/usr/bin/tool", "tool")
 	r.Binary.SHA256 = strings.Repeat("0", 64)
 	err := converge.Converge(context.Background(), m, nodetest.State(r))
 	if err == nil || !strings.Contains(err.Error(), "expected "+r.Binary.SHA256) {

@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
-// Diff returns the changes that [Converge] would make for s: the [node.Unfinished] change if there is one, then
+// Diff returns the changes that [Converge] would make for s: the [node.UnfinishedID] change if there is one, then
 // deletions, newest first, then the resources of s in order. It changes nothing and takes no lock. It refuses a machine
 // of another cluster or node.
 func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, error) {

@@ -67,7 +67,7 @@ func TestConvergeSurvivesKillsAtAnyMoment(t *testing.T) {
 			rs = append(rs, nodetest.File(fmt.Sprintf("/etc/d%d/f%d", (i+round)%7, (i+round)%40), fmt.Sprint("text ", round, i)))
 		}
 		rs = append(rs, nodetest.File("/etc/theirs", fmt.Sprint("ours ", round)), nodetest.Sysctl("a.b", fmt.Sprint(round)),
-			nodetest.Send(t, m, "/usr/bin/one", big+fmt.Sprint(round)), nodetest.Send(t, m, "/usr/bin/two", big+fmt.Sprint("two", round)))
+			nodetest.StoreBinary(t, m, "/usr/bin/one", big+fmt.Sprint(round)), nodetest.StoreBinary(t, m, "/usr/bin/two", big+fmt.Sprint("two", round)))
 		s := nodetest.State(rs...)
 		cmd := process(t, m, s)
 		if err := cmd.Start(); err != nil {
@@ -81,8 +81,8 @@ func TestConvergeSurvivesKillsAtAnyMoment(t *testing.T) {
 			killed++
 		}
 		if round%3 == 0 { // the others leave it to the next round's state
-			nodetest.Send(t, m, "/usr/bin/one", big+fmt.Sprint(round))
-			nodetest.Send(t, m, "/usr/bin/two", big+fmt.Sprint("two", round))
+			nodetest.StoreBinary(t, m, "/usr/bin/one", big+fmt.Sprint(round))
+			nodetest.StoreBinary(t, m, "/usr/bin/two", big+fmt.Sprint("two", round))
 			convergetest.Converge(t, m, s)
 		}
 	}

@@ -24,14 +24,14 @@ func beginPart(m machine.Machine) error {
 
 func endPart(m machine.Machine) error { return durable.Remove(partPath(m)) }
 
-// unfinished returns the [node.Unfinished] change if s is complete and a partial state was applied last.
+// unfinished returns the [node.UnfinishedID] change if s is complete and a partial state was applied last.
 func unfinished(m machine.Machine, s node.State) ([]node.Change, error) {
 	_, err := os.Stat(partPath(m))
 	switch {
-	case s.Part || errors.Is(err, fs.ErrNotExist):
+	case s.Partial || errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case err != nil:
 		return nil, err
 	}
-	return []node.Change{{ID: node.Unfinished, Action: node.Update, Reason: "a run was cut off before this machine had come through"}}, nil
+	return []node.Change{{ID: node.UnfinishedID, Action: node.Update, Reason: "a run was cut off before this machine had come through"}}, nil
 }

@@ -13,7 +13,7 @@ func TestAPartLeavesTheRest(t *testing.T) {
 	whole := nodetest.State(nodetest.File("/etc/one", "1"), nodetest.File("/etc/two", "2"))
 	convergetest.Converge(t, m, whole)
 	part := nodetest.State(nodetest.File("/etc/two", "new"))
-	part.Part = true
+	part.Partial = true
 	convergetest.Converge(t, m, part)
 	if got := nodetest.Read(t, m, "/etc/two"); got != "new" {
 		t.Errorf("the part says new, the machine %q", got)

@@ -18,9 +18,9 @@ func TestRestoreGoesBackToTheWhole(t *testing.T) {
 	if err := converge.Revert(context.Background(), m); err == nil || !strings.Contains(err.Error(), "last.json") {
 		t.Fatalf("a machine that never was whole: %v", err)
 	}
-	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1"), nodetest.Send(t, m, "/usr/local/bin/tool", "old"), nodetest.File("/etc/gone", "g")))
-	part := nodetest.State(nodetest.File("/etc/one", "2"), nodetest.Send(t, m, "/usr/local/bin/tool", "new"), nodetest.File("/etc/added", "a"))
-	part.Part = true
+	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1"), nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "old"), nodetest.File("/etc/gone", "g")))
+	part := nodetest.State(nodetest.File("/etc/one", "2"), nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "new"), nodetest.File("/etc/added", "a"))
+	part.Partial = true
 	convergetest.Converge(t, m, part)
 	if got := nodetest.Read(t, m, "/usr/local/bin/tool"); got != "new" {
 		t.Fatalf("the part's executable is %q", got)
@@ -43,14 +43,14 @@ func TestRestoreGoesBackToTheWhole(t *testing.T) {
 // TestWholeForgetsWhatLiesAside: there is nothing to go back to any more, and it takes room.
 func TestWholeForgetsWhatLiesAside(t *testing.T) {
 	m := nodetest.New(t)
-	convergetest.Converge(t, m, nodetest.State(nodetest.Send(t, m, "/usr/local/bin/tool", "old")))
-	part := nodetest.State(nodetest.Send(t, m, "/usr/local/bin/tool", "new"))
-	part.Part = true
+	convergetest.Converge(t, m, nodetest.State(nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "old")))
+	part := nodetest.State(nodetest.StoreBinary(t, m, "/usr/local/bin/tool", "new"))
+	part.Partial = true
 	convergetest.Converge(t, m, part)
 	if !nodetest.Has(m, layout.Home+"/aside") {
 		t.Fatal("the old executable does not lie aside")
 	}
-	part.Part = false
+	part.Partial = false
 	convergetest.Converge(t, m, part)
 	if nodetest.Has(m, layout.Home+"/aside") {
 		t.Error("it still lies aside")
@@ -62,13 +62,13 @@ func TestPartsAreFinished(t *testing.T) {
 	m := nodetest.New(t)
 	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1")))
 	part := nodetest.State(nodetest.File("/etc/one", "2"))
-	part.Part = true
+	part.Partial = true
 	convergetest.Converge(t, m, part)
 	if changes := convergetest.Diff(t, m, part); len(changes) > 0 {
 		t.Errorf("the part itself has nothing left: %v", changes)
 	}
 	whole := nodetest.State(nodetest.File("/etc/one", "2"))
-	if changes := convergetest.Diff(t, m, whole); len(changes) != 1 || !strings.HasPrefix(changes[0], "update "+string(node.Unfinished)) {
+	if changes := convergetest.Diff(t, m, whole); len(changes) != 1 || !strings.HasPrefix(changes[0], "update "+string(node.UnfinishedID)) {
 		t.Errorf("after the part alone: %v", changes)
 	}
 	convergetest.Converge(t, m, whole)
@@ -87,12 +87,12 @@ func TestPartsAreFinished(t *testing.T) {
 // TestAdjustLasts: what a machine was told of others stays when it is put back.
 func TestAdjustLasts(t *testing.T) {
 	m := nodetest.New(t)
-	if err := converge.Adjust(context.Background(), m, nodetest.State(nodetest.File("/etc/peers", "a"))); err != nil {
+	if err := converge.Amend(context.Background(), m, nodetest.State(nodetest.File("/etc/peers", "a"))); err != nil {
 		t.Fatalf("a machine that never was whole: %v", err)
 	}
 	whole := nodetest.State(nodetest.File("/etc/own", "1"), nodetest.File("/etc/peers", "a"))
 	convergetest.Converge(t, m, whole)
-	if err := converge.Adjust(context.Background(), m, nodetest.State(nodetest.File("/etc/peers", "a b"), nodetest.File("/etc/more", "m"))); err != nil {
+	if err := converge.Amend(context.Background(), m, nodetest.State(nodetest.File("/etc/peers", "a b"), nodetest.File("/etc/more", "m"))); err != nil {
 		t.Fatal(err)
 	}
 	adjusted := nodetest.State(nodetest.File("/etc/own", "1"), nodetest.File("/etc/peers", "a b"), nodetest.File("/etc/more", "m"))
@@ -100,7 +100,7 @@ func TestAdjustLasts(t *testing.T) {
 		t.Errorf("adjusted: %v", changes)
 	}
 	part := nodetest.State(nodetest.File("/etc/own", "2"))
-	part.Part = true
+	part.Partial = true
 	convergetest.Converge(t, m, part)
 	if err := converge.Revert(context.Background(), m); err != nil {
 		t.Fatal(err)

@@ -17,7 +17,7 @@ import (
 // DeleteSparedImages deletes the images in [node.State.Spared] of the last complete state, except those that the user
 // added. It locks the machine, and is idempotent.
 func DeleteSparedImages(ctx context.Context, m machine.Machine) error {
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}

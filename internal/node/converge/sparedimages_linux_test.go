@@ -17,7 +17,7 @@ func TestSettleLeavesTheRest(t *testing.T) {
 	}
 	convergetest.Converge(t, m, nodetest.State(nodetest.File("/etc/one", "1"), nodetest.File("/etc/two", "2")))
 	part := nodetest.State(nodetest.File("/etc/one", "3"))
-	part.Part = true
+	part.Partial = true
 	convergetest.Converge(t, m, part)
 	if err := converge.DeleteSparedImages(context.Background(), m); err != nil {
 		t.Fatal(err)

@@ -24,7 +24,7 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 	if !HasLog(m) {
 		return s, nil
 	}
-	s.Data = true
+	s.HasData = true
 	err = withTrial(ctx, m, 1, func(t *trial) error {
 		s.Last = t.last
 		is, err := t.client.Status(ctx)
@@ -48,7 +48,7 @@ func Check(ctx context.Context, m machine.Machine) (s node.EtcdCheck, err error)
 func Snapshot(ctx context.Context, m machine.Machine, to io.Writer) error {
 	return withTrial(ctx, m, 3, func(t *trial) error {
 		path := filepath.Join(t.dir, "snapshot.db")
-		if _, err := t.client.Take(ctx, path); err != nil {
+		if _, err := t.client.SnapshotVerified(ctx, path); err != nil {
 			return err
 		}
 		f, err := os.Open(path)

@@ -13,15 +13,15 @@ import (
 )
 
 // Disk returns the size and the free space of the file system that holds etcd's data.
-func Disk(m machine.Machine) (node.Disk, error) {
+func Disk(m machine.Machine) (node.EtcdDisk, error) {
 	place := m.Path(layout.Etcd)
 	var own, above unix.Stat_t
 	if err := errors.Join(unix.Stat(place, &own), unix.Stat(filepath.Dir(place), &above)); err != nil {
-		return node.Disk{}, fmt.Errorf("%s: %w", place, err)
+		return node.EtcdDisk{}, fmt.Errorf("%s: %w", place, err)
 	}
 	var all unix.Statfs_t
 	if err := unix.Statfs(place, &all); err != nil {
-		return node.Disk{}, fmt.Errorf("%s: %w", place, err)
+		return node.EtcdDisk{}, fmt.Errorf("%s: %w", place, err)
 	}
-	return node.Disk{Own: own.Dev != above.Dev, Size: int64(all.Blocks) * all.Bsize, Free: int64(all.Bfree) * all.Bsize}, nil
+	return node.EtcdDisk{Dedicated: own.Dev != above.Dev, Size: int64(all.Blocks) * all.Bsize, Free: int64(all.Bfree) * all.Bsize}, nil
 }

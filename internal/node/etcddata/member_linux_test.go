@@ -78,7 +78,7 @@ func (e *etcdMember) client() *etcd.Client {
 	}
 	e.t.Cleanup(func() { _ = c.Close() })
 	for end := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		err := c.Voting(e.t.Context())
+		err := c.CheckHealthy(e.t.Context())
 		if err == nil {
 			return c
 		}

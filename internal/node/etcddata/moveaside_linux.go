@@ -20,9 +20,9 @@ import (
 // same disk.
 const AsidePrefix = "removed-"
 
-// PutAside moves the member's data to [layout.Removed], or to a directory in [layout.Etcd] if that is on another disk.
+// MoveAside moves the member's data to [layout.Removed], or to a directory in [layout.Etcd] if that is on another disk.
 // If purge is set, it deletes the data instead. Missing data is not an error.
-func PutAside(m machine.Machine, purge bool) error {
+func MoveAside(m machine.Machine, purge bool) error {
 	member := m.Path(layout.EtcdMember)
 	if _, err := os.Lstat(member); err != nil {
 		return machine.Ignore(os.ErrNotExist, err)
@@ -71,7 +71,7 @@ func ChownAsideToRoot(m machine.Machine) error {
 		found, err := filepath.Glob(m.Path(pattern))
 		errs = append(errs, err)
 		for _, path := range found {
-			aside := node.Data{Path: path, User: os.Getuid(), Group: os.Getgid()}
+			aside := node.DataDir{Path: path, User: os.Getuid(), Group: os.Getgid()}
 			errs = append(errs, files.ChownTree(machine.Machine{}, &aside)) // the path is whole
 		}
 	}

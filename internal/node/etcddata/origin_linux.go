@@ -29,7 +29,7 @@ func Origin(m machine.Machine) (node.EtcdOrigin, error) {
 	if _, err := os.Stat(m.Path(layout.EtcdMember)); err != nil {
 		return out, machine.Ignore(fs.ErrNotExist, err)
 	}
-	out.Member = true
+	out.HasData = true
 	out.ID, err = readOrigin(m.Path(layout.EtcdMember))
 	return out, err
 }

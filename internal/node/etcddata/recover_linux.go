@@ -26,7 +26,7 @@ const recoveryPrefix = "recover-"
 //
 // It locks the machine. Data that the same recovery has made already is kept, because it may have served requests.
 // After an interruption, call it again.
-func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error {
+func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecoverRequest) error {
 	if v.Abandon {
 		return deleteRecoveryCopies(ctx, m)
 	}
@@ -46,7 +46,7 @@ func Recover(ctx context.Context, m machine.Machine, v node.EtcdRecovery) error 
 }
 
 func deleteRecoveryCopies(ctx context.Context, m machine.Machine) error {
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -59,7 +59,7 @@ func deleteRecoveryCopies(ctx context.Context, m machine.Machine) error {
 }
 
 // buildSingleMember builds the recovered data in the directory beside, and marks it with the recovery's ID.
-func buildSingleMember(ctx context.Context, m machine.Machine, v node.EtcdRecovery, beside string) error {
+func buildSingleMember(ctx context.Context, m machine.Machine, v node.EtcdRecoverRequest, beside string) error {
 	if err := errors.Join(rmtree.RemoveAll(beside), os.MkdirAll(beside, 0o700)); err != nil { // of a run that was cut off
 		return err
 	}

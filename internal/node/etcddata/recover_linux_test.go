@@ -54,11 +54,11 @@ func TestRevive(t *testing.T) {
 		_ = e.cmd.Process.Kill()
 	}
 	var best *etcdMember // but the leader, which knows what it has decided
-	var last etcd.Entry
+	var last etcd.LogPosition
 	for _, e := range members {
 		e.kill()
 		s, err := Check(t.Context(), e.Machine)
-		if err != nil || !s.Data || s.Broken+s.Untried != "" {
+		if err != nil || !s.HasData || s.Broken+s.Untried != "" {
 			t.Fatalf("%s: %+v, %v", e.name, s, err)
 		}
 		if e != leader && s.Last.Index > last.Index {
@@ -76,12 +76,12 @@ func TestRevive(t *testing.T) {
 	if err := os.WriteFile(path, snapshot.Bytes(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if found, err := etcd.Inspect(path); err != nil || found.Revision != revision || found.Keys != 200 {
+	if found, err := etcd.InspectSnapshot(path); err != nil || found.Revision != revision || found.Keys != 200 {
 		t.Errorf("the snapshot has %+v, %v; expected revision %d", found, err, revision)
 	}
 
 	usual := syscall.Umask(0o077) // as root's is on a hardened machine
-	v := node.EtcdRecovery{ID: "r-1", Member: best.name, Revision: 1 << 50}
+	v := node.EtcdRecoverRequest{ID: "r-1", Member: best.name, Revision: 1 << 50}
 	for range 2 { // the second time it has nothing to do
 		if err := Recover(t.Context(), best.Machine, v); err != nil {
 			t.Fatal(err)
@@ -91,7 +91,7 @@ func TestRevive(t *testing.T) {
 	if left, err := filepath.Glob(best.Path(layout.Etcd, "[^rm]*")); err != nil || len(left) > 0 || len(movedAside(t, best.Machine)) != 1 {
 		t.Errorf("beside the data are %q and %d that were moved aside, %v", left, len(movedAside(t, best.Machine)), err)
 	}
-	if strange, err := files.FindWrongOwner(best.Machine, &node.Data{Path: layout.EtcdMember, User: etcdUser, Group: etcdGroup}); err != nil || strange != "" {
+	if strange, err := files.FindWrongOwner(best.Machine, &node.DataDir{Path: layout.EtcdMember, User: etcdUser, Group: etcdGroup}); err != nil || strange != "" {
 		t.Errorf("etcd may not read its data: %s, %v", strange, err)
 	}
 	best.start(initial, "new")

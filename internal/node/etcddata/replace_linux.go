@@ -19,7 +19,7 @@ var operationID = regexp.MustCompile(`^[0-9A-Za-z-]+$`)
 // data/member in the directory beside. The old data is moved aside. Data that has this id already is kept. done is the
 // message of the final event. etcd must be stopped. After an interruption, call it again.
 func replace(ctx context.Context, m machine.Machine, id, beside, done string, build func() error) error {
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -37,7 +37,7 @@ func replace(ctx context.Context, m machine.Machine, id, beside, done string, bu
 	if err := build(); err != nil {
 		return err
 	}
-	if err := swapIn(m, filepath.Join(beside, "data", "member"), was.Member); err != nil {
+	if err := swapIn(m, filepath.Join(beside, "data", "member"), was.HasData); err != nil {
 		return err
 	}
 	m.Emit(event.Event{Kind: event.Changed, Subject: "etcd data", Message: done})

@@ -29,7 +29,7 @@ const (
 //
 // It locks the machine. Data that the same restore has made already is kept, because it may have served requests. After
 // an interruption, call it again.
-func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Reader) error {
+func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestoreRequest, r io.Reader) error {
 	if !operationID.MatchString(s.ID) {
 		return fmt.Errorf("etcd-restore: %q is no name of a restore", s.ID)
 	}
@@ -53,15 +53,15 @@ func Restore(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Re
 		if err != nil {
 			return err
 		}
-		if disk.Free < s.Room() {
-			return fmt.Errorf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there: free some space there", layout.Etcd, disk.Free>>20, s.Room()>>20)
+		if disk.Free < s.SpaceNeeded() {
+			return fmt.Errorf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there: free some space there", layout.Etcd, disk.Free>>20, s.SpaceNeeded()>>20)
 		}
 		return restoreSnapshot(ctx, m, s, r, beside)
 	})
 }
 
 // restoreSnapshot makes the data in a directory beside, with the mark in it.
-func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestore, r io.Reader, beside string) error {
+func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestoreRequest, r io.Reader, beside string) error {
 	snapshot, data := filepath.Join(beside, "snapshot.db"), filepath.Join(beside, "data")
 	h := sha256.New()
 	err := files.Replace(snapshot, 0o600, os.Getuid(), func(w io.Writer) error {
@@ -80,13 +80,13 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestore,
 	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "restoring the snapshot"})
 	_, err = machine.Output(ctx, nil, m.Path(etcdutl), "snapshot", "restore", snapshot, "--data-dir="+data,
 		"--name="+s.Member,
-		"--initial-cluster="+s.Initial, "--initial-cluster-token="+s.Token, "--initial-advertise-peer-urls="+s.Peer,
+		"--initial-cluster="+s.InitialCluster, "--initial-cluster-token="+s.Token, "--initial-advertise-peer-urls="+s.PeerURL,
 		"--bump-revision="+strconv.FormatInt(s.Revision, 10), "--mark-compacted")
 	if err != nil {
 		return err
 	}
 	member := filepath.Join(data, "member")
-	if err := files.ReplaceOwn(filepath.Join(member, filepath.Base(s.Mark.Path)), s.Mark.Content); err != nil {
+	if err := files.ReplacePrivate(filepath.Join(member, filepath.Base(s.Mark.Path)), s.Mark.Content); err != nil {
 		return err
 	}
 	return writeOrigin(member, s.ID)

@@ -34,9 +34,9 @@ mkdir -p "$d/member/snap" "$d/member/wal"; cp "$3" "$d/member/snap/db"
 	}
 }
 
-func restoreOf(id, snapshot string) node.EtcdRestore {
+func restoreOf(id, snapshot string) node.EtcdRestoreRequest {
 	sum := sha256.Sum256([]byte(snapshot))
-	return node.EtcdRestore{ID: id, SHA256: hex.EncodeToString(sum[:]), Size: int64(len(snapshot)), Member: "cp-1", Peer: "https://10.0.0.11:2380", Initial: "cp-1=https://10.0.0.11:2380", Token: "t-" + id, Revision: 1000,
+	return node.EtcdRestoreRequest{ID: id, SHA256: hex.EncodeToString(sum[:]), Size: int64(len(snapshot)), Member: "cp-1", PeerURL: "https://10.0.0.11:2380", InitialCluster: "cp-1=https://10.0.0.11:2380", Token: "t-" + id, Revision: 1000,
 		Mark: &node.File{Path: layout.EtcdMember + "/of-cp-1", Content: []byte("cp-1")}}
 }
 
@@ -76,7 +76,7 @@ func TestSeed(t *testing.T) {
 	if err := Restore(ctx, m, restoreOf("a", "new"), strings.NewReader("new")); err != nil {
 		t.Fatal(err)
 	}
-	if got := origin(t, m); got != (node.EtcdOrigin{ID: "a", Member: true}) {
+	if got := origin(t, m); got != (node.EtcdOrigin{ID: "a", HasData: true}) {
 		t.Errorf("it has %+v", got)
 	}
 	if got := nodetest.Read(t, m, "/var/lib/etcd/member/snap/db"); got != "new" {

@@ -19,7 +19,7 @@ import (
 
 // State reports whether the member's data is present, missing, moved aside, another member's, or never existed. It
 // compares the marker files on disk with those that the inventory lists.
-func State(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
+func State(m machine.Machine, inv *inventory.Inventory) (node.EtcdDataState, error) {
 	marks, err := Markers(m, layout.EtcdMember)
 	if err != nil {
 		return "", err
@@ -37,9 +37,9 @@ func State(m machine.Machine, inv *inventory.Inventory) (node.EtcdData, error) {
 	}
 	switch there := HasLog(m); {
 	case there && len(made) > 0 && len(marks) > 0 && !slices.ContainsFunc(marks, ours):
-		return node.EtcdDataOther, nil
+		return node.EtcdDataForeign, nil
 	case there: // without any mark it is older than marks are
-		return node.EtcdDataHere, nil
+		return node.EtcdDataPresent, nil
 	case slices.ContainsFunc(marks, started): // only the log is lost
 		return node.EtcdDataMissing, nil
 	case len(made) == 0 || slices.ContainsFunc(marks, ours):

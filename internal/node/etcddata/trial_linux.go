@@ -36,7 +36,7 @@ type trial struct {
 	cmd    *exec.Cmd
 	ended  chan struct{}
 	client *etcd.Client
-	last   etcd.Entry
+	last   etcd.LogPosition
 }
 
 // brokenError is data that etcd does not start from.
@@ -96,7 +96,7 @@ func (t *trial) waitReady(ctx context.Context) (err error) {
 		return err
 	}
 	for deadline := time.Now().Add(trialTimeout); ; {
-		err := t.client.Voting(ctx)
+		err := t.client.CheckHealthy(ctx)
 		if err == nil {
 			return nil
 		}

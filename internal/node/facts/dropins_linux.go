@@ -37,7 +37,7 @@ func overrides(m machine.Machine, unit string) []string {
 }
 
 func overriding(dropIn []byte) bool {
-	if bytes.Equal(dropIn, []byte(node.NoOverride)) {
+	if bytes.Equal(dropIn, []byte(node.EmptyDropIn)) {
 		return true
 	}
 	lines := bufio.NewScanner(bytes.NewReader(dropIn))

@@ -19,7 +19,7 @@ func TestOverrides(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 		// Hidden, and the package gone, it is still to be hidden: or else it would come and go.
-		nodetest.Write(t, m, "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", node.NoOverride)
+		nodetest.Write(t, m, "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", node.EmptyDropIn)
 		if err := os.RemoveAll(m.Path("/usr/lib/systemd")); err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ import (
 
 // Gather returns the machine's operating system, hardware, network and cluster membership, with the additional checks
 // in ask. It changes nothing and takes no lock. A missing feature is a fact, not an error.
-func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, error) {
+func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node.Facts, error) {
 	inv, err := inventory.Read(m)
 	if err != nil {
 		return node.Facts{}, err
@@ -36,7 +36,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 		OS:        osName(m),
 		Systemd:   systemdAnswers(ctx, m),
 		Container: container(m),
-		Roots:     caBundle(m),
+		CABundle:  caBundle(m),
 	}
 	if f.Hostname, err = os.Hostname(); err != nil {
 		return f, err
@@ -115,6 +115,6 @@ func Gather(ctx context.Context, m machine.Machine, ask node.Ask) (node.Facts, e
 	if inv.Cluster == "" {
 		f.Leftovers = leftovers(m)
 	}
-	f.Operation, err = lock.Operation(m)
+	f.Operation, err = lock.ReadOperation(m)
 	return f, err
 }

@@ -25,7 +25,7 @@ func TestFactsOfThisMachine(t *testing.T) {
 	}
 	defer l.Close()
 	port := l.Addr().(*net.TCPAddr).Port
-	f, err := Gather(context.Background(), machine.Machine{}, node.Ask{Ports: []int{port, 1}, Routes: []string{"127.0.0.1", "nowhere"}, Programs: []string{"none", "facts.test"}})
+	f, err := Gather(context.Background(), machine.Machine{}, node.FactsRequest{Ports: []int{port, 1}, Routes: []string{"127.0.0.1", "nowhere"}, Programs: []string{"none", "facts.test"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -54,7 +54,7 @@ func TestFactsOfThisMachine(t *testing.T) {
 
 func TestSchedulesOfThisMachine(t *testing.T) {
 	needtest.Program(t, "systemd-analyze", "systemd")
-	f, err := Gather(t.Context(), machine.Machine{}, node.Ask{Schedules: []string{"*-*-* 02:00:00 UTC", "02:00 Nowhere/City"}})
+	f, err := Gather(t.Context(), machine.Machine{}, node.FactsRequest{Schedules: []string{"*-*-* 02:00:00 UTC", "02:00 Nowhere/City"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,10 +16,10 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Fill fills the file system of etcd's data with one file. It first arranges for the file to be deleted after f.For, or
+// FillDisk fills the file system of etcd's data with one file. It first arranges for the file to be deleted after f.For, or
 // at the next boot.
-func Fill(ctx context.Context, m machine.Machine, f node.Fill) error {
-	if err := Empty(ctx, m); err != nil {
+func FillDisk(ctx context.Context, m machine.Machine, f node.FillRequest) error {
+	if err := FreeDisk(ctx, m); err != nil {
 		return err
 	}
 	if err := scheduleFree(ctx, m, f.For); err != nil {

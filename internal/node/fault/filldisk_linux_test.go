@@ -25,7 +25,7 @@ func TestFill(t *testing.T) {
 	if err := os.MkdirAll(place, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if d, err := etcddata.Disk(m); err != nil || d.Own {
+	if d, err := etcddata.Disk(m); err != nil || d.Dedicated {
 		t.Fatalf("a folder is no file system of its own: %+v, %v", d, err)
 	}
 	if err := unix.Mount("tmpfs", place, "tmpfs", 0, "size=16m"); err != nil {
@@ -33,11 +33,11 @@ func TestFill(t *testing.T) {
 	}
 	t.Cleanup(func() { _ = unix.Unmount(place, unix.MNT_DETACH) })
 	before, err := etcddata.Disk(m)
-	if err != nil || !before.Own || before.Size != 16<<20 {
+	if err != nil || !before.Dedicated || before.Size != 16<<20 {
 		t.Fatalf("%+v, %v", before, err)
 	}
 	said := nodetest.FakeSystemd(t)
-	if err := Fill(t.Context(), m, node.Fill{For: time.Minute}); err != nil {
+	if err := FillDisk(t.Context(), m, node.FillRequest{For: time.Minute}); err != nil {
 		t.Fatal(err)
 	}
 	if timer := "--on-active=60 rm -f " + m.Path(node.BallastFile) + " " + m.Path(tmpfilesPath); !strings.Contains(said(), timer) {
@@ -46,7 +46,7 @@ func TestFill(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(place, "more"), make([]byte, 4096), 0o600); err == nil {
 		t.Error("there is room left")
 	}
-	if err := Empty(t.Context(), m); err != nil {
+	if err := FreeDisk(t.Context(), m); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Lstat(m.Path(tmpfilesPath)); !os.IsNotExist(err) {

@@ -42,9 +42,9 @@ func scheduleFree(ctx context.Context, m machine.Machine, after time.Duration) e
 	return err
 }
 
-// Empty undoes [Fill]: it deletes the ballast file and stops the timer that would have. A disk that is not filled is
+// FreeDisk undoes [FillDisk]: it deletes the ballast file and stops the timer that would have. A disk that is not filled is
 // not an error.
-func Empty(ctx context.Context, m machine.Machine) error {
+func FreeDisk(ctx context.Context, m machine.Machine) error {
 	for _, path := range []string{node.BallastFile, tmpfilesPath} { // in this order: cut off between them, the next boot finishes
 		if err := durable.Remove(m.Path(path)); err != nil {
 			return err
@@ -55,11 +55,11 @@ func Empty(ctx context.Context, m machine.Machine) error {
 	return err
 }
 
-// FreeDiskIfFilled calls [Empty] if [Fill] has left a file. Otherwise it does nothing, and needs no systemd.
+// FreeDiskIfFilled calls [FreeDisk] if [FillDisk] has left a file. Otherwise it does nothing, and needs no systemd.
 func FreeDiskIfFilled(ctx context.Context, m machine.Machine) error {
 	for _, path := range []string{node.BallastFile, tmpfilesPath} {
 		if _, err := os.Lstat(m.Path(path)); err == nil {
-			return Empty(ctx, m)
+			return FreeDisk(ctx, m)
 		}
 	}
 	return nil

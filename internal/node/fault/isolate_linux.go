@@ -14,12 +14,12 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// IsolateTable is the name of the nftables tables that [Sever] creates.
+// IsolateTable is the name of the nftables tables that [Isolate] creates.
 const IsolateTable = "slipway-drill"
 
-// Sever cuts the machine off from the network with nftables rules, except for SSH from s.Peer. The rules use set
+// Isolate cuts the machine off from the network with nftables rules, except for SSH from s.Peer. The rules use set
 // elements that the kernel expires after s.For, so the isolation ends even if no process is left to end it.
-func Sever(m machine.Machine, s node.Sever) error {
+func Isolate(m machine.Machine, s node.IsolateRequest) error {
 	if !s.Peer.IsValid() || s.Port == 0 || s.For <= 0 {
 		return errors.New("sever: it takes whose SSH connections stay, and for how long")
 	}
@@ -44,7 +44,7 @@ func Sever(m machine.Machine, s node.Sever) error {
 	return nil
 }
 
-// Reconnect undoes [Sever] before its time is over. A machine that is not isolated is not an error.
+// Reconnect undoes [Isolate] before its time is over. A machine that is not isolated is not an error.
 func Reconnect(m machine.Machine) error {
 	k, err := kernel.Current(m)
 	if err != nil || !k.Has("nf_tables") {
@@ -75,7 +75,7 @@ func deleteTables(c *nftables.Conn) error {
 
 // dropTraffic adds the rules that drop everything that enters or leaves the machine. Traffic within the machine and its
 // pods still flows.
-func dropTraffic(s node.Sever, c *nftables.Conn) error {
+func dropTraffic(s node.IsolateRequest, c *nftables.Conn) error {
 	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyINet, Name: IsolateTable})
 	set := &nftables.Set{Table: table, Name: "severed", KeyType: nftables.TypeNFProto, HasTimeout: true}
 	elements := []nftables.SetElement{{Key: []byte{unix.NFPROTO_IPV4}, Timeout: s.For},
@@ -107,7 +107,7 @@ func dropTraffic(s node.Sever, c *nftables.Conn) error {
 }
 
 // dropARP adds the rules that drop ARP for the virtual IP address, as if the machine had no power.
-func dropARP(s node.Sever, c *nftables.Conn) error {
+func dropARP(s node.IsolateRequest, c *nftables.Conn) error {
 	table := c.AddTable(&nftables.Table{Family: nftables.TableFamilyARP, Name: IsolateTable})
 	set := &nftables.Set{Table: table, Name: "severed", KeyType: nftables.TypeIPAddr, HasTimeout: true}
 	if err := c.AddSet(set, []nftables.SetElement{{Key: s.Address.AsSlice(), Timeout: s.For}}); err != nil {
@@ -133,7 +133,7 @@ func dropARP(s node.Sever, c *nftables.Conn) error {
 }
 
 // ssh matches packets of the peer's SSH connections, from it or to it.
-func ssh(s node.Sever, out bool) []expr.Any {
+func ssh(s node.IsolateRequest, out bool) []expr.Any {
 	family, offset, length := byte(unix.NFPROTO_IPV4), uint32(12), uint32(4) // of the sender's address
 	if s.Peer.Is6() {
 		family, offset, length = unix.NFPROTO_IPV6, 8, 16

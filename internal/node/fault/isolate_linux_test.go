@@ -24,9 +24,9 @@ func TestSever(t *testing.T) {
 	if err := c.Flush(); err != nil {
 		t.Fatal(err)
 	}
-	s := node.Sever{Peer: netip.MustParseAddr("10.0.0.1"), Port: 22, Address: netip.MustParseAddr("10.0.0.100"), For: time.Hour}
+	s := node.IsolateRequest{Peer: netip.MustParseAddr("10.0.0.1"), Port: 22, Address: netip.MustParseAddr("10.0.0.100"), For: time.Hour}
 	for range 2 {
-		if err := Sever(m, s); err != nil {
+		if err := Isolate(m, s); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -62,7 +62,7 @@ func TestSever(t *testing.T) {
 		t.Errorf("%d elements, %d rules", elements, rules)
 	}
 	s.For = 100 * time.Millisecond
-	if err := Sever(m, s); err != nil {
+	if err := Isolate(m, s); err != nil {
 		t.Fatal(err)
 	}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
@@ -89,7 +89,7 @@ func TestSever(t *testing.T) {
 }
 
 func TestSeverNeedsAWayBack(t *testing.T) {
-	if err := Sever(machine.Machine{}, node.Sever{For: time.Second}); err == nil {
+	if err := Isolate(machine.Machine{}, node.IsolateRequest{For: time.Second}); err == nil {
 		t.Error("a machine was cut off for everybody")
 	}
 }

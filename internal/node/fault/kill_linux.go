@@ -16,12 +16,12 @@ import (
 
 // Kill sends SIGKILL to the processes in pods that run one of k.Programs, and returns how many there were. It fails if
 // there are none.
-func Kill(m machine.Machine, k node.Kill) (node.Killed, error) {
+func Kill(m machine.Machine, k node.KillRequest) (node.KillResult, error) {
 	pids, err := pods.ProcessesByName(m, k.Programs)
 	if err != nil {
-		return node.Killed{}, err
+		return node.KillResult{}, err
 	}
-	out := node.Killed{}
+	out := node.KillResult{}
 	for _, pid := range pids {
 		err := syscall.Kill(pid, syscall.SIGKILL)
 		if err == nil {

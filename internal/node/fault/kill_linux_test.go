@@ -12,12 +12,12 @@ import (
 // TestKill ends pods' programs of that name, and nobody else's.
 func TestKill(t *testing.T) {
 	m := nodetest.New(t)
-	if _, err := Kill(m, node.Kill{Programs: []string{"etcd"}}); err == nil {
+	if _, err := Kill(m, node.KillRequest{Programs: []string{"etcd"}}); err == nil {
 		t.Error("nothing ran, and was killed")
 	}
 	nodetest.StartPod(t, m, "etcd")
 	nodetest.StartPod(t, m, "haproxy")
-	if k, err := Kill(m, node.Kill{Programs: []string{"etcd"}}); err != nil || k.Processes != 1 {
+	if k, err := Kill(m, node.KillRequest{Programs: []string{"etcd"}}); err != nil || k.Processes != 1 {
 		t.Fatalf("%+v, %v", k, err)
 	}
 	for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(10 * time.Millisecond) {

@@ -126,8 +126,8 @@ func TestSeverOnTheWire(t *testing.T) {
 		}
 	}
 	m := nodetest.New(t)
-	s := node.Sever{Peer: netip.MustParseAddr("10.9.0.1"), Port: 22, Address: netip.MustParseAddr("10.9.0.100"), For: time.Minute}
-	if err := Sever(m, s); err != nil {
+	s := node.IsolateRequest{Peer: netip.MustParseAddr("10.9.0.1"), Port: 22, Address: netip.MustParseAddr("10.9.0.100"), For: time.Minute}
+	if err := Isolate(m, s); err != nil {
 		t.Fatal(err)
 	}
 	if seen := all(); seen != [4]bool{true, false, false, false} {
@@ -140,7 +140,7 @@ func TestSeverOnTheWire(t *testing.T) {
 		t.Errorf("plugged in again, %v were reached", seen)
 	}
 	s.Peer, s.For = netip.MustParseAddr("10.9.0.7"), 2*time.Second
-	if err := Sever(m, s); err != nil {
+	if err := Isolate(m, s); err != nil {
 		t.Fatal(err)
 	}
 	if there.reaches(t, "10.9.0.2", 22) {

@@ -18,7 +18,7 @@ func TestDataStaysInPlace(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/precious/snap/db", "root's")
 	nodetest.Write(t, m, layout.EtcdMember+"/snap/db", "data")
-	d := &node.Data{Path: layout.EtcdMember, User: 379, Group: 378}
+	d := &node.DataDir{Path: layout.EtcdMember, User: 379, Group: 378}
 	swapped := false
 	err := walkOthers(m, d, func(root *os.Root, name string, user, group int) error {
 		if filepath.Base(name) != "db" {

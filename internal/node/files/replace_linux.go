@@ -18,8 +18,8 @@ func Replace(path string, mode uint32, user int, write func(io.Writer) error) er
 	return ReplaceIn(filepath.Dir(path), filepath.Base(path), mode, user, user, write)
 }
 
-// ReplaceOwn atomically replaces the file at path with content. The file has mode 0600 and belongs to the current user.
-func ReplaceOwn(path string, content []byte) error {
+// ReplacePrivate atomically replaces the file at path with content. The file has mode 0600 and belongs to the current user.
+func ReplacePrivate(path string, content []byte) error {
 	return Replace(path, 0o600, os.Getuid(), func(w io.Writer) error {
 		_, err := w.Write(content)
 		return err

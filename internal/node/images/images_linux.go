@@ -21,7 +21,7 @@ import (
 // Load imports images into containerd from the machine's blob store, and deletes their blobs from the store. It pins
 // the images, so that the kubelet does not delete them. It locks the machine.
 func Load(ctx context.Context, m machine.Machine, list []*node.Image) error {
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func Load(ctx context.Context, m machine.Machine, list []*node.Image) error {
 
 // List returns the images in containerd, sorted by name. It omits references by digest, and fails if containerd does
 // not run.
-func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.HeldImage, error) {
+func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.ImageInfo, error) {
 	inv, err := inventory.Read(m)
 	if err != nil {
 		return nil, err
@@ -58,12 +58,12 @@ func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.HeldImage,
 	if down {
 		return nil, errors.New("containerd does not run")
 	}
-	out := []node.HeldImage{}
+	out := []node.ImageInfo{}
 	for _, ref := range slices.Sorted(maps.Keys(all)) {
 		if strings.HasPrefix(ref, "sha256:") || strings.Contains(ref, "@sha256:") {
 			continue // the kubelet's other names of the same images
 		}
-		out = append(out, node.HeldImage{
+		out = append(out, node.ImageInfo{
 			Ref: ref, Digest: all[ref].Digest, Pinned: all[ref].Pinned, Bundle: inv.Entry(node.KindImage.ID(ref)) != nil,
 		})
 	}
@@ -73,7 +73,7 @@ func List(ctx context.Context, m machine.Machine, _ struct{}) ([]node.HeldImage,
 // Remove deletes the named images from containerd, and ignores missing ones. If one belongs to the cluster's bundle, it
 // fails and deletes none. It locks the machine.
 func Remove(ctx context.Context, m machine.Machine, refs []string) error {
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -100,7 +100,7 @@ func Remove(ctx context.Context, m machine.Machine, refs []string) error {
 			continue
 		}
 		last := !slices.ContainsFunc(held,
-			func(o node.HeldImage) bool { return o.Digest == i.Digest && !slices.Contains(refs, o.Ref) })
+			func(o node.ImageInfo) bool { return o.Digest == i.Digest && !slices.Contains(refs, o.Ref) })
 		if err := client.RemoveWithAliases(ctx, i.Ref, i.Digest, last); err != nil {
 			return fmt.Errorf("remove image %s: %w", i.Ref, err)
 		}

@@ -106,7 +106,7 @@ func (inv *Inventory) Drop(id node.ResourceID) {
 // Orphans returns the entries to delete because s no longer has them, newest first. It omits spared images and implied
 // parent directories, and returns nil for a partial state.
 func (inv *Inventory) Orphans(s node.State) []*Entry {
-	if s.Part {
+	if s.Partial {
 		return nil
 	}
 	wanted := map[node.ResourceID]bool{}

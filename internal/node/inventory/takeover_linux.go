@@ -40,14 +40,14 @@ var inherited = [...]string{
 
 // TakenOver reports whether the machine was taken over from kubeadm into the cluster with that ID.
 func TakenOver(m machine.Machine, cluster string) bool {
-	_, err := os.Stat(m.Path(node.KeptDir(cluster)))
+	_, err := os.Stat(m.Path(node.KubeadmBackupDir(cluster)))
 	return err == nil
 }
 
-// BackUpKubeadmFiles copies kubeadm's configuration and certificates to [node.KeptDir], atomically. It does nothing if
+// BackUpKubeadmFiles copies kubeadm's configuration and certificates to [node.KubeadmBackupDir], atomically. It does nothing if
 // the copy exists.
 func BackUpKubeadmFiles(m machine.Machine, cluster string) error {
-	to := node.KeptDir(cluster)
+	to := node.KubeadmBackupDir(cluster)
 	if TakenOver(m, cluster) {
 		return nil
 	}

@@ -11,11 +11,11 @@ import (
 func TestKeepIsWholeOrNot(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/kubernetes/admin.conf", "x")
-	nodetest.Write(t, m, node.KeptDir("one")+".unfinished/etc/kubernetes/stale", "y")
+	nodetest.Write(t, m, node.KubeadmBackupDir("one")+".unfinished/etc/kubernetes/stale", "y")
 	if err := BackUpKubeadmFiles(m, "one"); err != nil {
 		t.Fatal(err)
 	}
-	if nodetest.Has(m, node.KeptDir("one")+"/etc/kubernetes/stale") || nodetest.Read(t, m, node.KeptDir("one")+"/etc/kubernetes/admin.conf") != "x" || nodetest.Has(m, node.KeptDir("one")+".unfinished") {
+	if nodetest.Has(m, node.KubeadmBackupDir("one")+"/etc/kubernetes/stale") || nodetest.Read(t, m, node.KubeadmBackupDir("one")+"/etc/kubernetes/admin.conf") != "x" || nodetest.Has(m, node.KubeadmBackupDir("one")+".unfinished") {
 		t.Error(nodetest.Tree(t, m))
 	}
 }

@@ -26,9 +26,9 @@ const lockPath = "/run/slipway/lock"
 // event.
 const waitTimeout = time.Minute
 
-// Take locks the machine for this process, and waits up to a minute for another process to unlock it. It fails if
+// Acquire locks the machine for this process, and waits up to a minute for another process to unlock it. It fails if
 // another operator's operation has claimed the machine. The caller must call release.
-func Take(ctx context.Context, m machine.Machine) (release func(), err error) {
+func Acquire(ctx context.Context, m machine.Machine) (release func(), err error) {
 	return acquire(ctx, m, waitTimeout)
 }
 

@@ -15,8 +15,8 @@ import (
 func TestClaim(t *testing.T) {
 	m, ctx := nodetest.New(t), t.Context()
 	begun := time.Date(2026, 12, 17, 12, 0, 0, 0, time.UTC)
-	a := node.Operation{Verb: "restore", Operator: "ann@ops:/srv/a (1)", Begun: begun, Cluster: "c"}
-	b := node.Operation{Verb: "apply", Operator: "bob@ci:/srv/b (2)", Begun: begun.Add(time.Hour), Cluster: "c"}
+	a := node.Operation{Command: "restore", Operator: "ann@ops:/srv/a (1)", Begun: begun, Cluster: "c"}
+	b := node.Operation{Command: "apply", Operator: "bob@ci:/srv/b (2)", Begun: begun.Add(time.Hour), Cluster: "c"}
 	// changes reports what a change of the machine as part of o comes to.
 	changes := func(o node.Operation) error {
 		text, err := json.Marshal(o)
@@ -40,12 +40,12 @@ func TestClaim(t *testing.T) {
 			}
 		}
 	}
-	kept := func(o node.Operation) node.Operation { o.Kept = true; return o }
+	kept := func(o node.Operation) node.Operation { o.Claimed = true; return o }
 
 	if err := changes(b); err != nil {
 		t.Errorf("a machine that nobody has: %v", err)
 	}
-	if out, err := Claim(ctx, m, node.Claim{Operation: a}); !out.Kept || err != nil {
+	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: a}); !out.Granted || err != nil {
 		t.Fatal(out, err)
 	}
 	at := kept(a)
@@ -55,7 +55,7 @@ func TestClaim(t *testing.T) {
 	}
 	refused(b, "slipway restore by ann@ops:/srv/a (1), begun 2026-12-17 12:00:00 UTC, at the step stop-etcd")
 	refused(node.Operation{}, "slipway restore by ann@ops") // by hand
-	if out, err := Claim(ctx, m, node.Claim{Operation: b}); err != nil || out.Kept || out.Other == nil || out.Other.Operator != a.Operator {
+	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: b}); err != nil || out.Granted || out.Other == nil || out.Other.Operator != a.Operator {
 		t.Errorf("claimed beside another: %v, %v", out, err)
 	}
 	if err := Release(ctx, m, b); err != nil {
@@ -63,14 +63,14 @@ func TestClaim(t *testing.T) {
 	}
 	later := a
 	later.Begun = b.Begun
-	if out, err := Claim(ctx, m, node.Claim{Operation: later}); !out.Kept || err != nil {
+	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: later}); !out.Granted || err != nil {
 		t.Errorf("gone on with: %v, %v", out, err)
 	}
-	if o, err := Operation(m); err != nil || !o.Begun.Equal(begun) {
+	if o, err := ReadOperation(m); err != nil || !o.Begun.Equal(begun) {
 		t.Errorf("%v, %v", o, err)
 	}
 
-	if out, err := Claim(ctx, m, node.Claim{Operation: b, Break: true}); !out.Kept || err != nil {
+	if out, err := Claim(ctx, m, node.ClaimRequest{Operation: b, Break: true}); !out.Granted || err != nil {
 		t.Fatal(out, err)
 	}
 	refused(kept(a), "another operator has taken the cluster over")
@@ -89,7 +89,7 @@ func TestClaimForeign(t *testing.T) {
 	if err := inventory.Write(m, &inventory.Inventory{Cluster: "one", Node: "cp-1"}); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := Claim(t.Context(), m, node.Claim{Operation: node.Operation{Cluster: "other"}}); err != nil || out.Kept || out.Other != nil || nodetest.Has(m, node.OperationFile) {
+	if out, err := Claim(t.Context(), m, node.ClaimRequest{Operation: node.Operation{Cluster: "other"}}); err != nil || out.Granted || out.Other != nil || nodetest.Has(m, node.OperationFile) {
 		t.Errorf("%+v, %v", out, err)
 	}
 }

@@ -10,10 +10,10 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// KeepRecord replaces the machine's copy of the record of what was applied to the cluster. It locks the machine, and
+// WriteRecord replaces the machine's copy of the record of what was applied to the cluster. It locks the machine, and
 // does nothing on one that is in no cluster.
-func KeepRecord(ctx context.Context, m machine.Machine, record json.RawMessage) error {
-	release, err := Take(ctx, m)
+func WriteRecord(ctx context.Context, m machine.Machine, record json.RawMessage) error {
+	release, err := Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -22,5 +22,5 @@ func KeepRecord(ctx context.Context, m machine.Machine, record json.RawMessage) 
 	if err != nil || inv.Cluster == "" {
 		return err
 	}
-	return files.ReplaceOwn(m.Path(node.RecordFile), record)
+	return files.ReplacePrivate(m.Path(node.RecordFile), record)
 }

@@ -15,16 +15,16 @@ func TestApplyTimesOut(t *testing.T) {
 		verb  string
 		age   time.Duration
 		taken bool
-	}{{node.ApplyVerb, 0, false}, {node.ApplyVerb, 2 * node.ApplyTimeout, true}, {"restore", 24 * time.Hour, false}, {"etcd recover", 24 * time.Hour, false}} {
+	}{{node.ApplyCommand, 0, false}, {node.ApplyCommand, 2 * node.ApplyTimeout, true}, {"restore", 24 * time.Hour, false}, {"etcd recover", 24 * time.Hour, false}} {
 		m := nodetest.New(t)
-		if _, err := Claim(t.Context(), m, node.Claim{Operation: node.Operation{Verb: c.verb, Operator: "alice"}}); err != nil {
+		if _, err := Claim(t.Context(), m, node.ClaimRequest{Operation: node.Operation{Command: c.verb, Operator: "alice"}}); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.Chtimes(m.Path(node.OperationFile), time.Time{}, time.Now().Add(-c.age)); err != nil {
 			t.Fatal(err)
 		}
-		got, err := Claim(t.Context(), m, node.Claim{Operation: node.Operation{Verb: node.ApplyVerb, Operator: "bob"}})
-		if err != nil || got.Kept != c.taken {
+		got, err := Claim(t.Context(), m, node.ClaimRequest{Operation: node.Operation{Command: node.ApplyCommand, Operator: "bob"}})
+		if err != nil || got.Granted != c.taken {
 			t.Errorf("%+v: %+v, %v", c, got, err)
 		}
 	}

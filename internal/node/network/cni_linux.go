@@ -33,7 +33,7 @@ const (
 // their addresses: it copies their allocations first, so that none is given out twice. It locks the machine, and is
 // idempotent.
 func Adopt(ctx context.Context, m machine.Machine) error {
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// ForgetUntranslated deletes the conntrack entries of TCP connections to the Service range that began before kube-proxy
+// DeleteStaleConntrack deletes the conntrack entries of TCP connections to the Service range that began before kube-proxy
 // had rules, and returns how many. The kernel would keep them for two minutes and misroute every retry. kube-proxy does
 // this for UDP only.
-func ForgetUntranslated(_ context.Context, _ machine.Machine, services netip.Prefix) (uint, error) {
+func DeleteStaleConntrack(_ context.Context, _ machine.Machine, services netip.Prefix) (uint, error) {
 	n, err := netlink.ConntrackDeleteFilters(netlink.ConntrackTable, netlink.FAMILY_V4, untranslated{services})
 	if err != nil {
 		return n, fmt.Errorf("delete conntrack entries for %s: %w", services, err)

@@ -35,7 +35,7 @@ var errSilent = errors.New("small packets are not answered")
 
 // Ping measures the path MTU to ask.To with ICMP echoes: the largest packet up to ask.Size that is answered without
 // fragmentation. On a healthy path it takes one round trip.
-func Ping(ctx context.Context, _ machine.Machine, ask node.Ping) (node.PingResult, error) {
+func Ping(ctx context.Context, _ machine.Machine, ask node.PingRequest) (node.PingResult, error) {
 	if !ask.To.Is4() || ask.Size <= smallEcho || ask.Size > math.MaxUint16 {
 		return node.PingResult{}, fmt.Errorf("ping %s with %d bytes: expected an IPv4 address, and %d to %d bytes",
 			ask.To, ask.Size, smallEcho+1, math.MaxUint16)

@@ -39,7 +39,7 @@ func TestPing(t *testing.T) {
 			if out, err := exec.Command("sh", "-ec", "ip link set lo up; "+c.script).CombinedOutput(); err != nil {
 				t.Fatalf("%v: %s", err, out)
 			}
-			got, err := Ping(t.Context(), machine.Machine{}, node.Ping{To: netip.MustParseAddr("127.0.0.1"), Size: 1450})
+			got, err := Ping(t.Context(), machine.Machine{}, node.PingRequest{To: netip.MustParseAddr("127.0.0.1"), Size: 1450})
 			if err != nil || got.Largest != c.want {
 				t.Errorf("got %d, %v; want %d", got.Largest, err, c.want)
 			}

@@ -20,7 +20,7 @@ import (
 
 // Probe tests in parallel whether a Service, DNS and other pods can be reached from the machine, or from the network
 // namespace of ask.Pod. Failed tests are in the result. It only opens sockets, and changes nothing.
-func Probe(ctx context.Context, m machine.Machine, ask node.Probe) (found node.Probed, err error) {
+func Probe(ctx context.Context, m machine.Machine, ask node.ProbeRequest) (found node.ProbeResult, err error) {
 	var from namespace
 	if ask.Pod.IsValid() {
 		if from, err = namespaceOf(m, ask.Pod); err != nil {
@@ -44,7 +44,7 @@ func Probe(ctx context.Context, m machine.Machine, ask node.Probe) (found node.P
 		all.Go(func() error {
 			defer exit.OnPanic()
 			return from.do(func() (err error) {
-				pongs[i], err = Ping(ctx, m, node.Ping{To: peer, Size: smallEcho + 1})
+				pongs[i], err = Ping(ctx, m, node.PingRequest{To: peer, Size: smallEcho + 1})
 				return err
 			})
 		})
@@ -74,7 +74,7 @@ func thrice(ctx context.Context, try func(context.Context) error) string {
 	return ""
 }
 
-func resolve(ctx context.Context, from namespace, ask node.Probe) error {
+func resolve(ctx context.Context, from namespace, ask node.ProbeRequest) error {
 	resolver := net.Resolver{PreferGo: true, Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 		return from.dial(ctx, network, ask.DNS)
 	}}

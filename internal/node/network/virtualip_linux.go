@@ -21,9 +21,9 @@ import (
 // yieldTimeout is longer than keepalived takes to react: two failed checks, a second apart.
 const yieldTimeout = 15 * time.Second
 
-// Yield makes keepalived give up the virtual IP address for y.For, and waits up to 15 seconds until the address is
+// YieldAddress makes keepalived give up the virtual IP address for y.For, and waits up to 15 seconds until the address is
 // gone. The request expires by itself. If y.For is 0, it lets the machine take the address again.
-func Yield(ctx context.Context, m machine.Machine, y node.Yield) error {
+func YieldAddress(ctx context.Context, m machine.Machine, y node.YieldRequest) error {
 	path := m.Path(y.File)
 	if y.For == 0 {
 		return machine.Ignore(fs.ErrNotExist, os.Remove(path))

@@ -38,9 +38,9 @@ func Sysctl(key, value string) node.Resource {
 	return node.Resource{Sysctl: &node.Sysctl{Key: key, Value: value}}
 }
 
-// Send puts content into the machine's blob store, compressed as in a bundle, and returns the resource that installs it
+// StoreBinary puts content into the machine's blob store, compressed as in a bundle, and returns the resource that installs it
 // at path.
-func Send(t *testing.T, m machine.Machine, path, content string) node.Resource {
+func StoreBinary(t *testing.T, m machine.Machine, path, content string) node.Resource {
 	t.Helper()
 	enc, err := zstd.NewWriter(nil)
 	if err != nil {

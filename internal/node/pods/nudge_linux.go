@@ -27,7 +27,7 @@ const (
 // That restarts nothing, since the pod keeps its UID. The next apply removes an annotation that was left behind.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/pod_workers.go (allowStaticPodStart)
 func nudge(ctx context.Context, m machine.Machine, names []string) (err error) {
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func nudge(ctx context.Context, m machine.Machine, names []string) (err error) {
 	plain := map[string][]byte{}
 	defer func() {
 		for path, text := range plain {
-			err = errors.Join(err, files.ReplaceOwn(path, text))
+			err = errors.Join(err, files.ReplacePrivate(path, text))
 		}
 	}()
 	for _, name := range names {
@@ -60,7 +60,7 @@ func nudge(ctx context.Context, m machine.Machine, names []string) (err error) {
 			return err
 		}
 		plain[path] = text
-		if err := files.ReplaceOwn(path, marked); err != nil {
+		if err := files.ReplacePrivate(path, marked); err != nil {
 			return err
 		}
 	}

@@ -31,14 +31,14 @@ import (
 // its address, and etcd to flush.
 const TerminationGrace = 5 * time.Second
 
-// Halt moves the manifests of the static pods in h aside, and waits until their processes are gone. If the kubelet does
+// Stop moves the manifests of the static pods in h aside, and waits until their processes are gone. If the kubelet does
 // not stop them within h.Grace, containerd does, and as a last resort they are killed. It locks the machine, and is
 // idempotent.
-func Halt(ctx context.Context, m machine.Machine, h node.Halt) error {
+func Stop(ctx context.Context, m machine.Machine, h node.StopRequest) error {
 	if err := h.Validate(); err != nil {
 		return err
 	}
-	release, err := lock.Take(ctx, m)
+	release, err := lock.Acquire(ctx, m)
 	if err != nil {
 		return err
 	}
@@ -46,10 +46,10 @@ func Halt(ctx context.Context, m machine.Machine, h node.Halt) error {
 	return StopLocked(ctx, m, h)
 }
 
-// StopLocked is like [Halt], for a caller that holds the machine's lock.
-func StopLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
+// StopLocked is like [Stop], for a caller that holds the machine's lock.
+func StopLocked(ctx context.Context, m machine.Machine, h node.StopRequest) error {
 	for _, pod := range h.Pods {
-		if err := moveManifest(m, pod, h.Aside); err != nil {
+		if err := moveManifest(m, pod, h.AsideDir); err != nil {
 			return err
 		}
 	}
@@ -57,7 +57,7 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
 	if !kubeletWorks(ctx, m) {
 		grace = 0
 	}
-	if h.Kubelet {
+	if h.StopKubelet {
 		if err := stopKubelet(ctx, m); err != nil {
 			return err
 		}
@@ -67,7 +67,7 @@ func StopLocked(ctx context.Context, m machine.Machine, h node.Halt) error {
 	if err != nil {
 		return err
 	}
-	if (h.Afresh || !gone) && !h.Kubelet {
+	if (h.RestartKubelet || !gone) && !h.StopKubelet {
 		if err := restartKubelet(ctx, m); err != nil {
 			return err
 		}
@@ -95,7 +95,7 @@ func moveManifest(m machine.Machine, pod, aside string) error {
 	if err := durable.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 		return err
 	}
-	if err := files.ReplaceOwn(to, content); err != nil {
+	if err := files.ReplacePrivate(to, content); err != nil {
 		return err
 	}
 	if err := durable.Remove(from); err != nil {

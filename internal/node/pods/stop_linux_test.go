@@ -18,9 +18,9 @@ func TestHalt(t *testing.T) {
 	nodetest.Write(t, m, "/etc/kubernetes/manifests/haproxy.yaml", "haproxy")
 	nodetest.StartPod(t, m, "etcd")
 	nodetest.StartPod(t, m, "haproxy")
-	h := node.Halt{Pods: []string{"etcd", "kube-apiserver"}, Aside: "restore-a", Grace: time.Millisecond}
+	h := node.StopRequest{Pods: []string{"etcd", "kube-apiserver"}, AsideDir: "restore-a", Grace: time.Millisecond}
 	for range 2 { // the second time there is nothing to do
-		if err := Halt(ctx, m, h); err != nil {
+		if err := Stop(ctx, m, h); err != nil {
 			t.Fatal(err)
 		}
 		if left, err := ProcessesByName(m, []string{"etcd", "haproxy"}); err != nil || len(left) != 1 {
@@ -39,7 +39,7 @@ func TestHaltKnowsPodsByTheirCgroup(t *testing.T) {
 	nodetest.Write(t, m, "/var/log/pods/kube-system_haproxy-cp-1_4567abcd/haproxy/0.log", "")
 	nodetest.StartPod(t, m, "pod0123abcd/innocent")
 	nodetest.StartPod(t, m, "pod4567abcd/haproxy")
-	if err := Halt(t.Context(), m, node.Halt{Pods: []string{"etcd"}, Aside: "a", Grace: time.Millisecond}); err != nil {
+	if err := Stop(t.Context(), m, node.StopRequest{Pods: []string{"etcd"}, AsideDir: "a", Grace: time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := ProcessesByName(m, []string{"innocent", "haproxy"}); err != nil || len(left) != 1 {
@@ -50,8 +50,8 @@ func TestHaltKnowsPodsByTheirCgroup(t *testing.T) {
 func TestHaltRefuses(t *testing.T) {
 	m := nodetest.New(t)
 	nodetest.Write(t, m, "/etc/kubernetes/admin.yaml", "")
-	for _, h := range []node.Halt{{Pods: []string{"../admin"}, Aside: "a"}, {Pods: []string{"etcd"}, Aside: "../a"}, {Pods: []string{"etcd"}}, {Pods: []string{""}, Aside: "a"}} {
-		if err := Halt(context.Background(), m, h); err == nil || !strings.Contains(err.Error(), "halt: ") {
+	for _, h := range []node.StopRequest{{Pods: []string{"../admin"}, AsideDir: "a"}, {Pods: []string{"etcd"}, AsideDir: "../a"}, {Pods: []string{"etcd"}}, {Pods: []string{""}, AsideDir: "a"}} {
+		if err := Stop(context.Background(), m, h); err == nil || !strings.Contains(err.Error(), "halt: ") {
 			t.Errorf("%+v: %v", h, err)
 		}
 	}

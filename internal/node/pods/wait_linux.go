@@ -23,17 +23,17 @@ const (
 	awaitInterval          = 200 * time.Millisecond
 )
 
-// Await waits until containerd runs the static pods of a in the wanted versions, and no old version. When the timeout
+// Wait waits until containerd runs the static pods of a in the wanted versions, and no old version. When the timeout
 // is over, it returns the missing pods and no error. It edits manifests briefly to make the kubelet react sooner.
-func Await(ctx context.Context, m machine.Machine, a node.Await) (node.Awaited, error) {
+func Wait(ctx context.Context, m machine.Machine, a node.WaitRequest) (node.WaitResult, error) {
 	c, err := containerd.Dial(m)
 	if err != nil {
-		return node.Awaited{}, err
+		return node.WaitResult{}, err
 	}
 	defer c.Close()
-	within, cancel := context.WithTimeout(ctx, a.Patience)
+	within, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
-	var found node.Awaited
+	var found node.WaitResult
 	var nudged time.Time
 	err = wait.PollUntilContextCancel(within, awaitInterval, true, func(context.Context) (done bool, err error) {
 		var late []string
@@ -50,7 +50,7 @@ func Await(ctx context.Context, m machine.Machine, a node.Await) (node.Awaited, 
 }
 
 // podsMissing says which of the pods do not run as wanted. late are those that could start by now.
-func podsMissing(ctx context.Context, c containerd.Client, a node.Await) (found node.Awaited, late []string, err error) {
+func podsMissing(ctx context.Context, c containerd.Client, a node.WaitRequest) (found node.WaitResult, late []string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
 	cri := c.CRI()
@@ -63,17 +63,17 @@ func podsMissing(ctx context.Context, c containerd.Client, a node.Await) (found 
 		return found, nil, fmt.Errorf("ask containerd for its containers: %w", err)
 	}
 	is := compare(a, sandboxes.Items, containers.Containers)
-	found.Ended = map[string]int{}
+	found.Exits = map[string]int{}
 	for _, name := range slices.Sorted(maps.Keys(a.Pods)) {
 		switch {
 		case is.old[name]:
 			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s still runs as it did before", name))
 		case is.now[name]:
 		case is.ended[name] != nil:
-			found.Ended[name] = int(is.ended[name].GetMetadata().GetAttempt()) + 1
+			found.Exits[name] = int(is.ended[name].GetMetadata().GetAttempt()) + 1
 			found.Missing = append(found.Missing,
 				fmt.Sprintf("static pod %s does not run: %s", name,
-					describeExit(ctx, cri, is.ended[name].Id, found.Ended[name])))
+					describeExit(ctx, cri, is.ended[name].Id, found.Exits[name])))
 		default:
 			found.Missing = append(found.Missing, fmt.Sprintf("static pod %s does not run", name))
 		}
@@ -89,7 +89,7 @@ type podStates struct {
 	ended    map[string]*runtimeapi.Container // it did, and its container has ended
 }
 
-func compare(a node.Await, sandboxes []*runtimeapi.PodSandbox, containers []*runtimeapi.Container) podStates {
+func compare(a node.WaitRequest, sandboxes []*runtimeapi.PodSandbox, containers []*runtimeapi.Container) podStates {
 	latest := map[string]*runtimeapi.Container{} // by sandbox
 	for _, container := range containers {
 		if was := latest[container.PodSandboxId]; was == nil || was.CreatedAt < container.CreatedAt {
@@ -121,7 +121,7 @@ func compare(a node.Await, sandboxes []*runtimeapi.PodSandbox, containers []*run
 // Before the kubelet starts a static pod it deletes the old mirror pod, and an API server without etcd blocks that for
 // ten seconds.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/kubelet.go (tryReconcileMirrorPods)
-func (is podStates) late(a node.Await) (names []string) {
+func (is podStates) late(a node.WaitRequest) (names []string) {
 	_, hasEtcd := a.Pods["etcd"]
 	for _, name := range slices.Sorted(maps.Keys(a.Pods)) {
 		there := is.old[name] || is.now[name] || is.starting[name] || is.ended[name] != nil
@@ -133,7 +133,7 @@ func (is podStates) late(a node.Await) (names []string) {
 }
 
 // named is the pod's name in its file: the kubelet adds the node's.
-func named(a node.Await, sandbox string) string {
+func named(a node.WaitRequest, sandbox string) string {
 	found := ""
 	for name := range a.Pods {
 		if strings.HasPrefix(sandbox, name+"-") && len(name) > len(found) {

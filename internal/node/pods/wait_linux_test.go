@@ -11,7 +11,7 @@ import (
 
 // TestLate: the kubelet is asked to look again only at what it could start, and at etcd first.
 func TestLate(t *testing.T) {
-	a := node.Await{Annotation: "inputs", Pods: map[string]string{"etcd": "new", "kube-apiserver": "new", "kube-scheduler": "new"}}
+	a := node.WaitRequest{Annotation: "inputs", Pods: map[string]string{"etcd": "new", "kube-apiserver": "new", "kube-scheduler": "new"}}
 	for name, test := range map[string]struct {
 		etcd, apiserver, scheduler string // inputs of those that run; "" for none
 		want                       []string

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Order asks a machine to download blobs from another machine's relay server.
-type Order struct {
+// FetchRequest asks a machine to download blobs from another machine's relay server.
+type FetchRequest struct {
 	Keys  Keys           `json:"keys"`
 	From  netip.AddrPort `json:"from"`
 	Blobs []node.Blob    `json:"blobs"`
@@ -23,7 +23,7 @@ type Order struct {
 
 // Fetch downloads the blobs in o over TLS and stores them in into. It fails if a blob has the wrong digest, or the
 // transfer stalls.
-func Fetch(ctx context.Context, o Order, into blob.Store) error {
+func Fetch(ctx context.Context, o FetchRequest, into blob.Store) error {
 	config, err := o.Keys.config()
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ func TestBlobs(t *testing.T) {
 			t.Fatal(err)
 		}
 		into := blob.Store{Dir: t.TempDir()}
-		err := Fetch(t.Context(), Order{c.keys, at, []node.Blob{b}}, into)
+		err := Fetch(t.Context(), FetchRequest{c.keys, at, []node.Blob{b}}, into)
 		if kept, _ := os.ReadDir(into.Dir + "/sha256"); (err == nil) != (name == "good") || (len(kept) == 1) != (name == "good") {
 			t.Errorf("%s: %v, kept %v", name, err, kept)
 		}

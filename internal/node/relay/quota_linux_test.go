@@ -31,7 +31,7 @@ func TestIdleConnectionsDoNotBlockPeers(t *testing.T) {
 				defer conn.Close()
 			}
 			for range 2 * connectionsPerPeer { // a connection that has ended no longer counts
-				if err := Fetch(t.Context(), Order{keys, at, []node.Blob{b}}, blob.Store{Dir: t.TempDir()}); err != nil {
+				if err := Fetch(t.Context(), FetchRequest{keys, at, []node.Blob{b}}, blob.Store{Dir: t.TempDir()}); err != nil {
 					t.Fatal(err)
 				}
 			}

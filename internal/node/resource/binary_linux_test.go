@@ -20,7 +20,7 @@ func TestSharedBinary(t *testing.T) {
 	}
 	offer := func(content string) {
 		t.Helper()
-		b := nodetest.Send(t, m, path, content)
+		b := nodetest.StoreBinary(t, m, path, content)
 		b.Binary.Shared = true
 		convergetest.Converge(t, m, nodetest.State(b))
 	}

@@ -29,7 +29,7 @@ func (f file) chownData(ctx context.Context, p *Pass) error {
 		return err
 	}
 	if len(running) > 0 || p.Exists(f.Path) {
-		if err := pods.StopLocked(ctx, p.Machine, node.Halt{Pods: []string{pod}, Aside: node.Stopped, Grace: chownGrace}); err != nil {
+		if err := pods.StopLocked(ctx, p.Machine, node.StopRequest{Pods: []string{pod}, AsideDir: node.StoppedManifestsDir, Grace: chownGrace}); err != nil {
 			return fmt.Errorf("stop %s to give its data to another user: %w", pod, err)
 		}
 	}

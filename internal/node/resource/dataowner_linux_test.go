@@ -19,7 +19,7 @@ func TestDataChangesHands(t *testing.T) {
 	needtest.Root(t, "give files away")
 	m := nodetest.New(t)
 	manifest := nodetest.File(layout.Manifests+"/some-program.yaml", "a pod")
-	manifest.File.Data = &node.Data{Path: layout.EtcdMember, User: 379, Group: 378}
+	manifest.File.Data = &node.DataDir{Path: layout.EtcdMember, User: 379, Group: 378}
 	nodetest.Write(t, m, layout.EtcdMember+"/snap/db", "data")
 	if err := os.Symlink("/etc/shadow", m.Path(layout.EtcdMember, "link")); err != nil {
 		t.Fatal(err)

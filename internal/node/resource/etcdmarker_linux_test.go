@@ -21,7 +21,7 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 	m := nodetest.New(t)
 	mark := layout.EtcdMark + "0123456789abcdef"
 	s := node.State{Version: node.StateVersion, Cluster: "c", Node: "cp-1", Resources: []node.Resource{{File: &node.File{Path: mark, Mode: 0o600, User: os.Getuid(), Group: os.Getgid(), Content: []byte("x"), Once: "where is the disk?"}}}}
-	data := func(want node.EtcdData) {
+	data := func(want node.EtcdDataState) {
 		t.Helper()
 		inv, err := inventory.Read(m)
 		if err != nil {
@@ -37,7 +37,7 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 	data(node.NoEtcdData)
 	nodetest.Write(t, m, layout.EtcdWAL+"/0.wal", "log")
 	nodetest.Write(t, m, mark+layout.EtcdStarted, "")
-	data(node.EtcdDataHere)
+	data(node.EtcdDataPresent)
 	for _, lost := range []string{layout.EtcdWAL + "/0.wal", layout.EtcdWAL} {
 		if err := os.Remove(m.Path(lost)); err != nil {
 			t.Fatal(err)
@@ -47,7 +47,7 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 	if err := os.Remove(m.Path(mark + layout.EtcdStarted)); err != nil { // as under an earlier release
 		t.Fatal(err)
 	}
-	for applied, want := range []node.EtcdData{node.NoEtcdData, node.EtcdDataMissing} {
+	for applied, want := range []node.EtcdDataState{node.NoEtcdData, node.EtcdDataMissing} {
 		writeDatabase(t, m.Path(layout.EtcdMember, "snap", "db"), byte(applied))
 		data(want)
 	}
@@ -87,14 +87,14 @@ func TestMissingDataIsNotBegunAgain(t *testing.T) {
 	// Data comes back that has another's mark, and then none, as it was before there were marks.
 	write(m.Path(layout.EtcdWAL, "0.wal"))
 	write(m.Path(layout.EtcdMark + "fedcba9876543210"))
-	data(node.EtcdDataOther)
+	data(node.EtcdDataForeign)
 	if err := converge.Converge(t.Context(), m, s); err == nil || !strings.Contains(err.Error(), "belongs to another etcd member") {
 		t.Errorf("another's data is taken: %v", err)
 	}
 	if err := os.Remove(m.Path(layout.EtcdMark + "fedcba9876543210")); err != nil {
 		t.Fatal(err)
 	}
-	data(node.EtcdDataHere)
+	data(node.EtcdDataPresent)
 	if err := converge.Converge(t.Context(), m, s); err != nil || !nodetest.Has(m, mark) {
 		t.Errorf("data without a mark gets none: %v", err)
 	}

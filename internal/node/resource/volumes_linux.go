@@ -55,7 +55,7 @@ func (v volumesDir) apply(ctx context.Context, p *Pass) error {
 		}
 	}
 	// The mark comes first: an inventory that is ahead of it would say that the disk is missing.
-	if err := files.ReplaceOwn(p.Path(v.Path, layout.VolumesMark), []byte("Slipway makes volumes only beside this file.\n")); err != nil {
+	if err := files.ReplacePrivate(p.Path(v.Path, layout.VolumesMark), []byte("Slipway makes volumes only beside this file.\n")); err != nil {
 		return err
 	}
 	if err := durable.SyncDir(p.Path(v.Path)); err != nil {

@@ -62,7 +62,7 @@ func apiTrouble(ctx context.Context, m machine.Machine) (string, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	client, err := kube.ConnectAs(m.Path(layout.KubeletConf))
+	client, err := kube.ConnectWithKubeconfig(m.Path(layout.KubeletConf))
 	if err == nil {
 		err = client.Typed.Discovery().RESTClient().Get().AbsPath("/api").MaxRetries(1).Do(ctx).Error()
 	}

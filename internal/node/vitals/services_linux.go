@@ -22,8 +22,8 @@ import (
 
 // services asks systemd about containerd and the kubelet, and then the programs themselves: one that hangs is still
 // active.
-func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
-	out := make([]node.Program, 2)
+func services(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, error) {
+	out := make([]node.ProgramStatus, 2)
 	var both errgroup.Group
 	both.Go(func() (err error) {
 		defer exit.OnPanic()
@@ -39,8 +39,8 @@ func services(ctx context.Context, m machine.Machine) ([]node.Program, error) {
 	return out, both.Wait()
 }
 
-func service(ctx context.Context, name string, answers func() error) (node.Program, error) {
-	p := node.Program{Name: name}
+func service(ctx context.Context, name string, answers func() error) (node.ProgramStatus, error) {
+	p := node.ProgramStatus{Name: name}
 	said, err := machine.Output(ctx, nil, "systemctl", "show",
 		"--property=LoadState,ActiveState,SubState,Result,ExecMainStatus,DropInPaths", name)
 	if err != nil {
@@ -64,7 +64,7 @@ func service(ctx context.Context, name string, answers func() error) (node.Progr
 	}
 	said, err = machine.Output(ctx, nil, "journalctl", "--quiet", "--output=cat", "--lines=30",
 		"_SYSTEMD_UNIT="+name+".service")
-	p.Said = sanitize.LastError(said)
+	p.LastError = sanitize.LastError(said)
 	return p, err
 }
 

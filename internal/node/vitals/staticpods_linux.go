@@ -32,14 +32,14 @@ import (
 const restartWindow = 5 * time.Minute
 
 // staticPods checks the pod of every file that the kubelet reads, whatever its name ends in.
-func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) {
+func staticPods(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, error) {
 	entries, err := os.ReadDir(m.Path(layout.Manifests))
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() || strings.HasPrefix(e.Name(), ".") })
 	if len(entries) == 0 {
 		return nil, machine.Ignore(fs.ErrNotExist, err)
 	}
 	containers, unlisted := latestContainers(ctx, m)
-	out, declared := make([]node.Program, len(entries)), map[string]string{}
+	out, declared := make([]node.ProgramStatus, len(entries)), map[string]string{}
 	var all sync.WaitGroup
 	for i, entry := range entries {
 		file := layout.Manifests + "/" + entry.Name()
@@ -47,11 +47,11 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.Program, error) 
 		switch {
 		case err != nil:
 			name, _, _ := strings.Cut(entry.Name(), ".")
-			out[i] = node.Program{
+			out[i] = node.ProgramStatus{
 				Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error(),
 			}
 		case declared[pod.Name] != "":
-			out[i] = node.Program{
+			out[i] = node.ProgramStatus{
 				Name: pod.Name, Trouble: node.TwoManifests,
 				Detail: "the kubelet reads both " + declared[pod.Name] + " and " + file,
 			}
@@ -80,8 +80,8 @@ func readManifest(file string) (*corev1.Pod, error) {
 }
 
 // staticPod judges by the pod's probe alone unless containers were listed.
-func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStatus, listed bool) node.Program {
-	p := node.Program{Name: pod.Name}
+func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStatus, listed bool) node.ProgramStatus {
+	p := node.ProgramStatus{Name: pod.Name}
 	switch address := healthURL(pod); {
 	case listed && c == nil:
 		p.Trouble, p.Detail = "does not run", "containerd has no container of it"
@@ -103,7 +103,7 @@ func staticPod(ctx context.Context, pod *corev1.Pod, c *runtimeapi.ContainerStat
 		if err != nil {
 			said = err.Error()
 		}
-		p.Said = sanitize.LastError(said)
+		p.LastError = sanitize.LastError(said)
 	}
 	return p
 }

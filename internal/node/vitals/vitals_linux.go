@@ -29,9 +29,9 @@ const (
 
 var errHung = errors.New("no result")
 
-// Take runs all health checks of the machine in parallel, for at most 12 seconds. A check that fails or hangs is noted
+// Collect runs all health checks of the machine in parallel, for at most 12 seconds. A check that fails or hangs is noted
 // in the result and does not affect the others. volumes is the directory of local volumes, or "".
-func Take(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
+func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	v := node.Vitals{Time: time.Now()}

@@ -17,14 +17,14 @@ const frameEvery = 100 * time.Millisecond
 type liveFeed struct {
 	*record
 	look.Stream
-	course Course
+	course Options
 	screen screen
 	stop   chan struct{}
 	done   chan struct{}
 	once   sync.Once
 }
 
-func newLiveFeed(s look.Stream, c Course) *liveFeed {
+func newLiveFeed(s look.Stream, c Options) *liveFeed {
 	f := &liveFeed{
 		record: newRecord(c), Stream: s, course: c, screen: screen{w: s.W},
 		stop: make(chan struct{}), done: make(chan struct{}),

@@ -44,7 +44,7 @@ func child() int {
 		return 1
 	}
 	defer f.Close()
-	feed := New(look.NewStream(os.Stderr, os.Getenv), Course{Title: "apply prod", Nodes: machines, Query: os.Getenv(childEnv) == "query"})
+	feed := New(look.NewStream(os.Stderr, os.Getenv), Options{Title: "apply prod", Nodes: machines, Query: os.Getenv(childEnv) == "query"})
 	n := 0
 	if err := event.Decode(f, event.SinkFunc(func(e event.Event) {
 		if n++; n <= 180 {

@@ -9,8 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/ui/look"
 )
 
-// Course configures a progress [Feed]: its title, its nodes and how much it shows.
-type Course struct {
+// Options configures a progress [Feed]: its title, its nodes and how much it shows.
+type Options struct {
 	Title string   // "apply prod"
 	Nodes []string // in the order to show; others are added as they appear
 	// Query is set for a command whose result is a document, such as plan or status. The live display then leaves only
@@ -32,7 +32,7 @@ type Feed interface {
 // New starts a progress feed on s: a live display if s is a large enough terminal, and otherwise log lines. With
 // c.Quiet it prints only warnings. The caller must close the feed. It never changes the terminal's mode, so nothing
 // needs restoring if the process is killed.
-func New(s look.Stream, c Course) Feed {
+func New(s look.Stream, c Options) Feed {
 	if c.Quiet {
 		return &quietFeed{newRecord(c), s}
 	}
@@ -43,7 +43,7 @@ func New(s look.Stream, c Course) Feed {
 }
 
 // NewJSON returns a feed that writes each event to w as one line of JSON. With c.Quiet it writes only warnings.
-func NewJSON(w io.Writer, c Course) Feed {
+func NewJSON(w io.Writer, c Options) Feed {
 	return &jsonFeed{Sink: event.NewEncoder(w), record: newRecord(c), quiet: c.Quiet}
 }
 

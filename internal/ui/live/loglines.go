@@ -29,7 +29,7 @@ type lineFeed struct {
 	failed  map[string]bool      // stages that were said to have failed, by node
 }
 
-func newLineFeed(s look.Stream, c Course, now func() time.Time) *lineFeed {
+func newLineFeed(s look.Stream, c Options, now func() time.Time) *lineFeed {
 	f := &lineFeed{
 		record: &record{track: newTracker(c.Nodes, now())}, Stream: s, now: now, nodes: len("cluster"),
 		told: map[string]time.Time{}, subject: map[string]time.Time{}, failed: map[string]bool{},

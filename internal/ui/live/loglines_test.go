@@ -18,7 +18,7 @@ func TestLines(t *testing.T) {
 	var now time.Time
 	at := func() time.Time { return now }
 	now = events[0].Time
-	f := newLineFeed(plain(&b), Course{Title: "apply prod", Nodes: machines}, at)
+	f := newLineFeed(plain(&b), Options{Title: "apply prod", Nodes: machines}, at)
 	for _, e := range events {
 		now = e.Time
 		f.Emit(e)
@@ -44,7 +44,7 @@ func TestLines(t *testing.T) {
 func TestLinesAreFew(t *testing.T) {
 	var b bytes.Buffer
 	now := time.Date(2026, 3, 14, 10, 0, 0, 0, time.UTC)
-	f := newLineFeed(plain(&b), Course{}, func() time.Time { return now })
+	f := newLineFeed(plain(&b), Options{}, func() time.Time { return now })
 	for i := range 10_000 {
 		now = now.Add(time.Millisecond)
 		f.Emit(event.Event{Kind: event.Progress, Node: "cp-1", Stage: "payload", Done: int64(i), Total: 10_000})
@@ -63,7 +63,7 @@ func TestBundleLines(t *testing.T) {
 	var b bytes.Buffer
 	began := time.Date(2026, 3, 14, 10, 0, 0, 0, time.UTC)
 	now := began
-	f := newLineFeed(plain(&b), Course{Title: "bundle 1.30.3"}, func() time.Time { return now })
+	f := newLineFeed(plain(&b), Options{Title: "bundle 1.30.3"}, func() time.Time { return now })
 	f.Emit(event.Event{Kind: event.Started, Subject: "part kube"})
 	for n := range int64(40) {
 		now = began.Add(time.Duration(n) * 5 * time.Second)
@@ -92,7 +92,7 @@ func TestTimes(t *testing.T) {
 func TestJSONFeed(t *testing.T) {
 	sent := recorded(t)
 	var b bytes.Buffer
-	f := NewJSON(&b, Course{Title: "apply prod"})
+	f := NewJSON(&b, Options{Title: "apply prod"})
 	for _, e := range sent {
 		f.Emit(e)
 	}

@@ -12,7 +12,7 @@ func TestQuiet(t *testing.T) {
 	warning := event.Event{Kind: event.Warning, Node: "cp-2", Stage: "preflight", Message: "cgroup v1"}
 	course := []event.Event{{Kind: event.Started, Stage: "preflight"}, warning, warning, {Kind: event.Failed, Stage: "preflight", Message: "no"}}
 	var text, json bytes.Buffer
-	for _, f := range []Feed{New(plain(&text), Course{Quiet: true}), NewJSON(&json, Course{Quiet: true})} {
+	for _, f := range []Feed{New(plain(&text), Options{Quiet: true}), NewJSON(&json, Options{Quiet: true})} {
 		for _, e := range course {
 			f.Emit(e)
 		}

@@ -13,7 +13,7 @@ type record struct {
 	track *tracker
 }
 
-func newRecord(c Course) *record {
+func newRecord(c Options) *record {
 	return &record{track: newTracker(c.Nodes, time.Now())}
 }
 

@@ -134,7 +134,7 @@ func testNothingIsReplaced(t *testing.T, s store.Store) {
 	if err := s.Put(t.Context(), "a.slipway", path); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("put over another: %v", err)
 	}
-	if err := store.Keep(t.Context(), s, "a.slipway", path); !errors.Is(err, fs.ErrExist) {
+	if err := store.PutVerified(t.Context(), s, "a.slipway", path); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("kept over another: %v", err)
 	}
 	if got := read(t, s, "a.slipway", 0, -1); !bytes.Equal(got, content) {
@@ -228,7 +228,7 @@ func testFetch(t *testing.T, s store.Store) {
 
 func testKeep(t *testing.T, s store.Store) {
 	path, content := file(t, 5000)
-	if err := store.Keep(t.Context(), s, "a.slipway", path); err != nil {
+	if err := store.PutVerified(t.Context(), s, "a.slipway", path); err != nil {
 		t.Fatal(err)
 	}
 	if got := read(t, s, "a.slipway", 0, -1); !bytes.Equal(got, content) {
