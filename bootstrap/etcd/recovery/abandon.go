@@ -37,7 +37,7 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 	back, err := backWithData(ctx, f, p)
 	if err == nil && !p.Needless(back) {
 		err = journal.RecoveryError(exit.Quorum, p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
-			"finish the recovery: "+journal.RecoverCommand(f))
+			"finish the recovery: "+f.CommandLine("etcd recover"))
 	}
 	return p, err
 }

@@ -70,7 +70,7 @@ func guardLiving(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, given
 	if p.Forced {
 		what = fmt.Sprintf("%s came back with data and are a majority of etcd's %d voters, while %s is a cluster of its own by now", names, p.Electorate(), p.Survivor)
 	}
-	return journal.RecoveryError(exit.Quorum, what, fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s", journal.RecoverCommand(f), names))
+	return journal.RecoveryError(exit.Quorum, what, fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s", f.CommandLine("etcd recover"), names))
 }
 
 // backWithData returns the other control planes of the cluster that answer and have data from which etcd can start.

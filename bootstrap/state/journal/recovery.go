@@ -61,7 +61,7 @@ func GuardRecovery(f *fleet.Fleet) error {
 		return err
 	}
 	return RecoveryError(exit.Quorum, "the recovery of etcd from "+kept.Survivor+" is unfinished, begun "+kept.Begun.Format(time.DateTime),
-		"finish it: "+RecoverCommand(f))
+		"finish it: "+f.CommandLine("etcd recover"))
 }
 
 // Needless reports whether the cluster is whole enough without a recovery, now that those are back.
@@ -71,12 +71,4 @@ func (p *Recovery) Needless(back []*fleet.Machine) bool {
 		whole++ // the survivor is still one of them
 	}
 	return whole > p.Electorate()/2
-}
-
-// RecoverCommand is what finishes a recovery.
-func RecoverCommand(f *fleet.Fleet) string {
-	if f.LocalNode != "" {
-		return "slipway etcd recover"
-	}
-	return "slipway etcd recover -f " + f.Cluster.File
 }
