@@ -19,57 +19,7 @@ import (
 
 const module = "github.com/slipway/slipway"
 
-var update = flag.Bool("update", false, "write imports.txt anew, with the packages in the order that they have there")
-
-// row is one package and those of this module that it may import.
-type row struct {
-	name string
-	may  []string
-}
-
-// table is testdata/imports.txt. Imports go one way: a package imports only from rows above its own.
-func table(t *testing.T) (rows []row) {
-	t.Helper()
-	text, err := os.ReadFile("testdata/imports.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
-		name, may, _ := strings.Cut(line, ":")
-		rows = append(rows, row{name, strings.Fields(may)})
-	}
-	return rows
-}
-
-// write makes the table say what packages import. A new package stands above the first that imports it.
-func write(t *testing.T, rows []row, packages map[string][]string) []row {
-	t.Helper()
-	rows = slices.DeleteFunc(rows, func(r row) bool { return packages[r.name] == nil })
-	for _, name := range slices.Sorted(maps.Keys(packages)) {
-		if slices.ContainsFunc(rows, func(r row) bool { return r.name == name }) {
-			continue
-		}
-		at := slices.IndexFunc(rows, func(r row) bool { return slices.Contains(packages[r.name], module+"/"+name) })
-		if at < 0 {
-			at = len(rows)
-		}
-		rows = slices.Insert(rows, at, row{name: name})
-	}
-	var out strings.Builder
-	for i, r := range rows {
-		rows[i].may = nil
-		for _, imported := range packages[r.name] {
-			if name, ours := strings.CutPrefix(imported, module+"/"); ours {
-				rows[i].may = append(rows[i].may, name)
-			}
-		}
-		out.WriteString(strings.TrimSpace(r.name+": "+strings.Join(rows[i].may, " ")) + "\n")
-	}
-	if err := os.WriteFile("testdata/imports.txt", []byte(out.String()), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	return rows
-}
+var update = flag.Bool("update", false, "write testdata/imports.txt again")
 
 // found are this module's packages with their imports, as built for each system that Slipway runs on.
 func found(t *testing.T) map[string][]string {
@@ -115,57 +65,95 @@ var readPackages = sync.OnceValues(func() (map[string][]string, error) {
 	return out, err
 })
 
-func TestImportsGoOneWay(t *testing.T) {
-	above, packages, rows := map[string]bool{}, found(t), table(t)
+// ownImports returns the packages of this repository among imports, without the module's path.
+func ownImports(imports []string) (own []string) {
+	for _, imported := range imports {
+		if name, ok := strings.CutPrefix(imported, module+"/"); ok {
+			own = append(own, name)
+		}
+	}
+	return own
+}
+
+// isIn reports whether the package is one of groups, or lies below one.
+func isIn(name string, groups ...string) bool {
+	return slices.ContainsFunc(groups, func(group string) bool { return strings.HasPrefix(name+"/", group+"/") })
+}
+
+// TestImportsAreListed makes each new dependency between packages visible in a review.
+func TestImportsAreListed(t *testing.T) {
+	packages := found(t)
+	var got strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(packages)) {
+		got.WriteString(strings.TrimSpace(name+": "+strings.Join(ownImports(packages[name]), " ")) + "\n")
+	}
 	if *update {
-		rows = write(t, rows, packages)
+		if err := os.WriteFile("testdata/imports.txt", []byte(got.String()), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
-	for _, r := range rows {
-		imports, there := packages[r.name]
-		if !there {
-			t.Errorf("%s is in the table and not in the tree", r.name)
-		}
-		delete(packages, r.name)
-		var ours []string
-		for _, imported := range imports {
-			if name, is := strings.CutPrefix(imported, module+"/"); is {
-				ours = append(ours, name)
-			}
-		}
-		if !slices.Equal(ours, r.may) {
-			t.Errorf("%s imports %q, and the table says %q: if that is meant, run go test ./internal -update", r.name, ours, r.may)
-		}
-		for _, name := range ours {
-			if !above[name] && !strings.HasPrefix(name, "distro/") { // another module, which cannot import this one
-				t.Errorf("%s imports %s, which does not stand above it", r.name, name)
-			}
-		}
-		above[r.name] = true
+	want, err := os.ReadFile("testdata/imports.txt")
+	if err != nil {
+		t.Fatal(err)
 	}
-	for name := range packages {
-		t.Errorf("%s is not in the table: run go test ./internal -update", name)
+	if diff := cmp.Diff(string(want), got.String()); diff != "" {
+		t.Errorf("imports have changed; if that is meant, run go test ./internal -update: %s", diff)
 	}
 }
 
-// TestTheManualSaysTheSame: docs/architecture.md says what is in each package, in the same order.
-func TestTheManualSaysTheSame(t *testing.T) {
+// TestImportsGoOneWay checks the layers that docs/architecture.md describes. A package imports only from its own layer
+// and from those before it.
+func TestImportsGoOneWay(t *testing.T) {
+	layers := [][]string{
+		{"distro"},
+		{"internal/base"},
+		{"internal", "components", "pki", "templates"},
+		{"bootstrap/fleet"},
+		{"bootstrap/state", "bootstrap/step", "bootstrap/etcd/admin"},
+		{"bootstrap"},
+		{"cmd", "examples"},
+	}
+	layerOf := func(name string) int {
+		return slices.IndexFunc(layers, func(groups []string) bool { return isIn(name, groups...) })
+	}
+	for name, imports := range found(t) {
+		for _, imported := range ownImports(imports) {
+			if layerOf(imported) > layerOf(name) && !strings.HasSuffix(name, "test") {
+				t.Errorf("%s imports %s, which is in a higher layer", name, imported)
+			}
+		}
+	}
+}
+
+// TestPackagesAreDocumented: each package has a doc comment, and belongs to a group in docs/architecture.md.
+func TestPackagesAreDocumented(t *testing.T) {
 	text, err := os.ReadFile("../docs/architecture.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	var told, want []string
-	for _, line := range strings.Split(string(text), "\n") {
-		if cells := strings.Split(line, "|"); len(cells) == 4 && strings.Contains(cells[1], "`") {
-			told = append(told, strings.Trim(cells[1], " `"))
+	var groups []string
+	for line := range strings.Lines(string(text)) {
+		if cells := strings.Split(line, "|"); len(cells) == 4 {
+			for _, m := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(cells[1], -1) {
+				groups = append(groups, m[1])
+			}
 		}
 	}
-	for _, r := range table(t) {
-		if !strings.HasSuffix(r.name, "test") { // which is told of with the package that it tests
-			want = append(want, r.name)
+	names := slices.Collect(maps.Keys(found(t)))
+	for _, group := range groups {
+		if !slices.ContainsFunc(names, func(name string) bool { return isIn(name, group) }) {
+			t.Errorf("docs/architecture.md describes %s, which has no package", group)
 		}
 	}
-	if diff := cmp.Diff(want, told); diff != "" {
-		t.Errorf("the packages in docs/architecture.md: %s", diff)
+	for _, name := range names {
+		if !isIn(name, groups...) {
+			t.Errorf("%s is in no group of docs/architecture.md", name)
+		}
+		linux := build.Default
+		linux.GOOS = "linux"
+		if p, err := linux.ImportDir(filepath.Join("..", name), 0); err != nil || p.Doc == "" {
+			t.Errorf("%s has no doc comment (%v)", name, err)
+		}
 	}
 }
 

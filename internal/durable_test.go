@@ -40,6 +40,7 @@ func TestRenamesAreDurable(t *testing.T) {
 		}
 	}
 	slices.Sort(got)
+	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("use durable.Rename, durable.WriteFile or durable.Create in the files with a plus:\n%s", diff)
 	}

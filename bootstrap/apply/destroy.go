@@ -92,5 +92,6 @@ func leave(f *fleet.Fleet, skipped []*fleet.Machine) error {
 		return err
 	}
 	f.OnClose(dir.Close)
-	return errors.Join(dir.PutNodes(nil, left...), skippedError(names))
+	err = dir.PutNodes(nil, left...)
+	return errors.Join(err, skippedError(names))
 }

@@ -9,5 +9,7 @@ import (
 	"github.com/slipway/slipway/internal/check/diagnose"
 )
 
-// Here returns [errors.ErrUnsupported], since only Linux machines can be nodes.
-func Here(context.Context, diagnose.Object) (*Examination, error) { return nil, errors.ErrUnsupported }
+// ExamineLocalNode returns [errors.ErrUnsupported], since only Linux machines can be nodes.
+func ExamineLocalNode(context.Context, diagnose.Object) (*Examination, error) {
+	return nil, errors.ErrUnsupported
+}

@@ -2,8 +2,8 @@ package verify
 
 import "syscall"
 
-// alone puts the program in its own process group, so that Ctrl-C does not reach it, and kills it when this process
+// isolatedProcAttr puts the program in its own process group, so that Ctrl-C does not reach it, and kills it when this process
 // dies.
-func alone() *syscall.SysProcAttr {
+func isolatedProcAttr() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

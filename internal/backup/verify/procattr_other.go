@@ -1,8 +1,8 @@
 //go:build !linux
 
-package proof
+package verify
 
 import "syscall"
 
-// alone is never used: programs of a bundle run on Linux.
-func alone() *syscall.SysProcAttr { return nil }
+// isolatedProcAttr is never used: programs of a bundle run on Linux.
+func isolatedProcAttr() *syscall.SysProcAttr { return nil }

@@ -47,7 +47,7 @@ func (r *run) command(ctx context.Context, file string, args ...string) *exec.Cm
 	cmd := exec.CommandContext(ctx, r.dir.Path(file), args...)
 	cmd.Dir = r.dir.Path("")
 	cmd.Env = []string{"HOME=" + cmd.Dir, "TMPDIR=" + cmd.Dir}
-	cmd.SysProcAttr = alone()
+	cmd.SysProcAttr = isolatedProcAttr()
 	cmd.WaitDelay = time.Second
 	return cmd
 }
