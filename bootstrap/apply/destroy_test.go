@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
@@ -42,8 +43,7 @@ func TestReachMost(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = reachMost(t.Context(), r, all, false)
-	var remedied interface{ Remedy() string }
-	if err == nil || !strings.Contains(err.Error(), "w-1 (127.0.0.1:1)") || !errors.As(err, &remedied) || !strings.Contains(remedied.Remedy(), "--skip-unreachable") || !errors.As(err, new(*host.UnreachableError)) {
+	if err == nil || !strings.Contains(err.Error(), "w-1 (127.0.0.1:1)") || !strings.Contains(exit.Remedy(err), "--skip-unreachable") || !errors.As(err, new(*host.UnreachableError)) {
 		t.Errorf("without skipping: %v", err)
 	}
 	skipped, err := reachMost(t.Context(), r, all, true)
@@ -113,7 +113,12 @@ func TestSkippedAreRemembered(t *testing.T) {
 		t.Error(err)
 	}
 
-	r.fleet.Machines, r.fleet.Certs = nil, nil
+	// The next command opens the new state directory.
+	r.fleet.Close()
+	if r.fleet, err = fleet.Open(r.fleet.Cluster, event.Discard, fleet.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(r.fleet.Close)
 	if _, err := r.fleet.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		t.Errorf("the new state directory: %v", err)
 	}

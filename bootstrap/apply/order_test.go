@@ -168,7 +168,7 @@ func compareUnchanged(t *testing.T, r *Apply) {
 	}
 	f.Bundle = b
 	for _, m := range f.Machines {
-		m.Agent = agent.New(unchanged{}, f.Binary)
+		m.Agent, m.Facts.EtcdUser = agent.New(unchanged{}, f.Binary), node.Account{Name: "etcd", User: 379, Group: 379}
 	}
 	if r.desired, err = desired.Read(f, r.members.Entries); err != nil {
 		t.Fatal(err)

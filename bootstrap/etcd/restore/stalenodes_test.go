@@ -8,6 +8,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
+	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -37,6 +38,7 @@ func TestDropStale(t *testing.T) {
 		}, nil},
 	} {
 		r, api := New(fleettest.New(t), Options{}), fake.NewClientset()
+		r.removal = membership.NewRemoval(membership.NoChanges(r.fleet, nil), nil)
 		test.change(r)
 		for name, role := range map[string]string{"cp-1": "control-plane", "cp-2": "control-plane", "w-1": "worker", "w-2": "worker", "w-3": "worker"} {
 			n := fleettest.Registered(name, role, "")

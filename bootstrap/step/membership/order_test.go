@@ -26,9 +26,9 @@ func TestMemberSteps(t *testing.T) {
 			[]string{"cp-4 enters 4 voters 1", "cp-5 enters 5 voters 2"}, 0},
 		"five shrink to three": {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.Voting(1, 2, 3, 4, 5), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(4), fleettest.Plane(5)}}}, []int{1, 2, 3},
 			[]string{"cp-4 leaves 4 voters 1", "cp-5 leaves 3 voters 1"}, 1},
-		"a dead one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(3)}}, joining: map[string]string{"cp-4": ""}}, []int{1, 2, 4},
+		"a dead one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(3)}}, joining: map[string]string{"cp-4": "as a learner"}}, []int{1, 2, 4},
 			[]string{"cp-3 drops 2 voters 0", "cp-4 enters 3 voters 1"}, 0},
-		"a live one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(3)}}, joining: map[string]string{"cp-4": ""}}, []int{1, 2, 4},
+		"a live one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(3)}}, joining: map[string]string{"cp-4": "as a learner"}}, []int{1, 2, 4},
 			[]string{"cp-4 enters 4 voters 1", "cp-3 leaves 3 voters 1"}, 0},
 		"one comes back empty": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), lostData: fleettest.Members(3), joining: map[string]string{"cp-3": ""}}, []int{1, 2, 3},
 			[]string{"cp-3 drops 2 voters 0", "cp-3 enters 3 voters 1"}, 0},
@@ -78,7 +78,7 @@ func TestRefusal(t *testing.T) {
 
 // TestPlanEntries: a plan shows the entry of a member that will join; a member that runs keeps its own.
 func TestPlanEntries(t *testing.T) {
-	r := &Changes{fleet: fleettest.New(t), Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), joining: map[string]string{"cp-4": ""}}
+	r := &Changes{fleet: fleettest.New(t), Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), joining: map[string]string{"cp-4": "as a learner"}}
 	r.fleet.Cluster.Nodes, r.fleet.Machines = nil, nil
 	for _, n := range []int{1, 2, 4} {
 		m := fleettest.Plane(n)
