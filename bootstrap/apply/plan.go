@@ -42,7 +42,7 @@ func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := r.connect(ctx); err != nil {
 		return nil, err
 	}
-	if err := keys.Load(ctx, f, r.options.TakeOver); err != nil {
+	if err := fleet.EnsureKeys(ctx, f, r.options.TakeOver); err != nil {
 		return nil, err
 	}
 	if err := r.observe(ctx); err != nil {

@@ -2,14 +2,14 @@ package fleet
 
 import (
 	"context"
-	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Clean takes Slipway off one machine, which refuses if it is another cluster's by now.
+// Clean removes the cluster and all that Slipway installed from m. It moves etcd's data aside, or deletes it if purge
+// is set. The machine refuses if it belongs to another cluster by now.
 func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error {
 	program, err := m.Agent.BinaryPath()
 	if err != nil {
@@ -19,7 +19,7 @@ func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error 
 	if m.fleet.Cluster.LoadBalancer.Kind == config.VIP {
 		cleaning.Addresses = []string{m.fleet.Cluster.Endpoint.Addr().String()}
 	}
-	if m.fleet.BreakLock && !m.HoldsLock { // one that was skipped before may keep an operation of which nothing else is left
+	if m.fleet.BreakLock && !m.HoldsLock { // a machine that was skipped may still store an old operation
 		facts, err := m.Agent.GatherFacts(ctx, node.FactsRequest{})
 		if err != nil {
 			return err
@@ -31,28 +31,6 @@ func (m *Machine) Clean(ctx context.Context, purge bool, sink event.Sink) error 
 	if err := m.Agent.Clean(ctx, cleaning, sink); err != nil {
 		return err
 	}
-	m.HoldsLock = false // with all else
+	m.HoldsLock = false // cleaning has removed the operation's file
 	return nil
-}
-
-// StopGrace is how long static pods have that are stopped where etcd has no quorum or no member: an API server would spend its whole
-// half minute on requests that it cannot finish, and etcd loses nothing by being killed.
-const StopGrace = 5 * time.Second
-
-// StopPods stops static pods on m, whose names are those of their programs. Converging makes their manifests again, and what they
-// were lies aside on the machine. The kubelet is started anew, since it may have had no API server to hear from for long.
-func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string) error {
-	ctx, cancel := m.fleet.WithTimeout(ctx)
-	defer cancel()
-	return m.Agent.StopStaticPods(ctx, node.StopRequest{Pods: names, AsideDir: node.StoppedManifestsDir, RestartKubelet: true, Grace: StopGrace}, sink)
-}
-
-func RestartKubelets(ctx context.Context, f *Fleet, machines []*Machine, why string) error {
-	return f.EachStage("rejoin", machines, func(m *Machine, sink event.Sink) error {
-		sink.Emit(event.Event{Kind: event.Changed, Subject: string(node.KubeletUnitID), Message: "restart: " + why})
-		if m.Host == nil {
-			return m.notConnected()
-		}
-		return m.Agent.RestartKubelet(ctx)
-	})
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"time"
 
@@ -27,7 +26,8 @@ func (f *Fleet) Connect(ctx context.Context) error {
 	})
 }
 
-// Declare makes the machines of nodes the fleet's machines. Those that it has already keep their connections.
+// Declare replaces f.Machines by one machine for each of nodes. A machine that is connected, or has failed to connect,
+// is reused. Declare connects to nothing.
 func (f *Fleet) Declare(nodes []config.Node) {
 	known := map[string]*Machine{}
 	for _, m := range f.Machines {
@@ -43,33 +43,7 @@ func (f *Fleet) Declare(nodes []config.Node) {
 	}
 }
 
-// DeclareLocal makes the machine that this process runs on the fleet's only machine, as the node n.
-func (f *Fleet) DeclareLocal(n config.Node) *Machine {
-	m := f.NewMachine(n)
-	m.useLocal()
-	f.Machines = []*Machine{m}
-	return m
-}
-
-// DeclareLocalControlPlanes makes the declared control planes the fleet's machines, with the one that this process
-// runs on first, and returns that one. The others have only their API servers and etcd members.
-// It returns nil if this machine is not a declared control plane.
-func (f *Fleet) DeclareLocalControlPlanes() (self *Machine) {
-	f.Machines = nil
-	for _, n := range f.Cluster.ControlPlanes() {
-		m := f.NewMachine(n)
-		if n.Name == f.LocalNode {
-			m.useLocal()
-			self, f.Machines = m, slices.Insert(f.Machines, 0, m)
-		} else {
-			m.Host = host.NetworkOnly(n.Name)
-			f.Machines = append(f.Machines, m)
-		}
-	}
-	return self
-}
-
-// Drop takes the machines for which unwanted returns true out of f.Machines. Their connections stay open.
+// Drop removes the machines for which unwanted returns true from f.Machines. Their connections stay open.
 func (f *Fleet) Drop(unwanted func(*Machine) bool) {
 	f.Machines = slices.DeleteFunc(f.Machines, unwanted)
 }
@@ -120,20 +94,9 @@ func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
 	return GuardOwners(f.Machines) // now that the ID is known
 }
 
-// Unreached returns an error for each of the fleet's machines that could not be reached.
+// Unreached returns the joined connection errors of f.Machines, or nil if no connection has failed.
 func Unreached(f *Fleet) error {
 	return Each(f.Machines, func(m *Machine) error { return m.Unreached })
-}
-
-// ReachHere makes this very machine the only one of the fleet, as it is in a cluster made by hand, and connects to it.
-func ReachHere(ctx context.Context, f *Fleet) (*Machine, error) {
-	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == f.LocalNode })
-	if i < 0 {
-		return nil, fmt.Errorf("%s does not know %s", f.Cluster.File, f.LocalNode)
-	}
-	self := f.NewMachine(f.Cluster.Nodes[i])
-	f.Machines = []*Machine{self}
-	return self, self.Reach(ctx)
 }
 
 // Reach connects to m and checks its owner. If the machine belongs to another cluster or is another node, the error is
@@ -149,7 +112,7 @@ func (m *Machine) Reach(ctx context.Context) error {
 	return err
 }
 
-// ReachAny is Reach for a machine of any owner.
+// ReachAny connects to m and reads its owner, like [Machine.Reach], but accepts a machine of any cluster.
 func (m *Machine) ReachAny(ctx context.Context) error { return m.connect(ctx, true) }
 
 func (m *Machine) connect(ctx context.Context, readOwner bool) error {
@@ -171,7 +134,8 @@ func (m *Machine) disconnect(why error) {
 	m.Host, m.Agent, m.Unreached = nil, nil, why
 }
 
-// Dial connects to n's machine, which is this very one where the run says so.
+// Dial opens a new connection to n's machine: a local one if n is f.LocalNode, and otherwise over SSH. Each command on
+// it is reported to f.Sink. The caller closes it.
 func (f *Fleet) Dial(ctx context.Context, n config.Node) (host.Host, error) {
 	if f.LocalNode == n.Name {
 		return reported{host.NewLocal(), n.Name, f.Sink}, nil
@@ -205,10 +169,7 @@ func (m *Machine) run(ctx context.Context, c host.Command) error {
 	return m.Host.Run(ctx, c)
 }
 
-// useLocal connects m to the machine that this process runs on.
-func (m *Machine) useLocal() { m.use(reported{host.NewLocal(), m.Node.Name, m.fleet.Sink}) }
-
-// use makes h the way to m.
+// use sets m.Host to h, and m.Agent to an agent that uses h.
 func (m *Machine) use(h host.Host) {
 	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
 	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
@@ -219,34 +180,8 @@ func (m *Machine) use(h host.Host) {
 	m.Agent.Operation = func() node.Operation { return operationOn(m.fleet, m) }
 }
 
-func sshOptions(n config.Node) (host.Options, error) {
-	o := route(n)
-	if path := n.SSH.SudoPasswordFile; path != "" {
-		password, err := os.ReadFile(path)
-		if err != nil {
-			return o, fmt.Errorf("read the sudo password: %w", err)
-		}
-		o.SudoPassword = password
-	}
-	return o, nil
-}
-
-// route is the way to n's machine.
-func route(n config.Node) host.Options {
-	o := host.Options{
-		Name: n.Name, Address: n.Address.String(), Port: n.SSH.Port, User: n.SSH.User,
-		PrivateKey: n.SSH.PrivateKey, KnownHosts: n.SSH.KnownHosts, Timeout: n.SSH.Timeout,
-	}
-	if n.SSHAddress != "" {
-		o.Address = n.SSHAddress
-	}
-	for _, b := range n.SSH.Bastions {
-		o.Bastions = append(o.Bastions, host.Hop{Address: b.Address, Port: b.Port, User: b.User, PrivateKey: b.PrivateKey})
-	}
-	return o
-}
-
-// ReachSome connects to those of the machines that answer, and looks at them; of the others it notes why they do not.
+// ReachSome connects to the machines in parallel and gathers their facts. A machine that cannot be reached, or has
+// another owner, causes no error: its [Machine.Unreached] is set.
 func ReachSome(ctx context.Context, f *Fleet, machines []*Machine) error {
 	return Each(machines, func(m *Machine) error {
 		if m.Host == nil && m.Unreached == nil {
@@ -257,4 +192,14 @@ func ReachSome(ctx context.Context, f *Fleet, machines []*Machine) error {
 		}
 		return m.Look(ctx)
 	})
+}
+
+// RequireCluster calls [ReachControlPlanes] for a command that needs an existing cluster. If nobody has the cluster's
+// keys, the error tells the user to apply first.
+func RequireCluster(ctx context.Context, f *Fleet) error {
+	err := ReachControlPlanes(ctx, f)
+	if errors.Is(err, statedir.ErrEmpty) {
+		return fmt.Errorf("read the cluster's certificates: %w, and no control plane that answers has them; apply the cluster first", err)
+	}
+	return err
 }

@@ -3,7 +3,6 @@ package fleet
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
 	"net"
 	"net/http"
@@ -16,9 +15,11 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// EndpointCondition is that clients reach a ready API server at the endpoint. It is asked from a worker,
-// or from a control plane where there is none: an operator may sit behind a bastion. A balancer that is the user's own is
-// waited for as well: the pod network and kube-proxy of every node go by it.
+// EndpointCondition returns the condition that a ready API server answers at the cluster's endpoint. It returns nil
+// unless the endpoint is a virtual IP or an external load balancer.
+//
+// The test connects from a worker, or else from the first machine, because the operator may be behind a bastion. An
+// external load balancer counts too: the pod network and kube-proxy of every node depend on it.
 func (f *Fleet) EndpointCondition() *wait.Condition {
 	kind := f.Cluster.LoadBalancer.Kind
 	if kind != config.VIP && kind != config.External {
@@ -38,6 +39,7 @@ func (f *Fleet) EndpointCondition() *wait.Condition {
 	}}
 }
 
+// askEndpoint requests /readyz at the endpoint, over a new connection from the machine from.
 func askEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
 	server, err := url.Parse((&components.Input{Cluster: f.Cluster, Certs: f.Certs}).AdminServerURL())
 	if err != nil {
@@ -66,13 +68,4 @@ func askEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
 		return fmt.Errorf("%s, asked from %s: %s", server.Host, from.Node.Name, answer.Status)
 	}
 	return nil
-}
-
-// Roots are the certificates of these of the cluster's authorities, to check others by.
-func (f *Fleet) Roots(authorities ...string) *x509.CertPool {
-	pool := x509.NewCertPool()
-	for _, a := range authorities {
-		pool.AppendCertsFromPEM(f.Certs.CA(a).Cert)
-	}
-	return pool
 }

@@ -29,8 +29,8 @@ func NodeError(name string, err error) error {
 // ErrUnfit matches the errors that [Unfit] returns.
 var ErrUnfit = errors.New("a machine is unfit")
 
-// Unfit returns an error with code [exit.Machine] about a finding that forbids going on. name is the machine, or "" if
-// the finding is about the whole cluster.
+// Unfit returns an error with code [exit.Machine] for a failed check that stops the command. It matches [ErrUnfit].
+// name is the node, or "" if the check is about the whole cluster.
 func Unfit(name, what, remedy string) error {
 	return exit.New(exit.Machine, strings.TrimPrefix(name+": "+what, ": "), remedy).WithNode(name).WithKind(ErrUnfit)
 }

@@ -97,7 +97,8 @@ func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 // OnClose registers a function that [Fleet.Disconnect] calls. Its error is ignored.
 func (f *Fleet) OnClose(end func() error) { f.closers = append(f.closers, end) }
 
-// StoredCerts is the PKI as the state directory has it; the error is statedir.ErrEmpty where there is none.
+// StoredCerts reads the cluster's keys and certificates from the state directory. The error is [statedir.ErrEmpty] if
+// there are none.
 func (f *Fleet) StoredCerts() (*pki.Set, error) {
 	if f.Dir == nil {
 		return nil, fmt.Errorf("%s: %w", f.Cluster.StateDir, statedir.ErrEmpty)
@@ -105,7 +106,8 @@ func (f *Fleet) StoredCerts() (*pki.Set, error) {
 	return f.Dir.Load()
 }
 
-// OpenBundle finds and opens the bundle, and refuses one that is not trusted. Verbs that install nothing do without.
+// OpenBundle finds the bundle, opens it, and sets f.Bundle. It refuses a bundle that is not trusted or is for another
+// Kubernetes version. Commands that install nothing need not call it.
 func (f *Fleet) OpenBundle() (err error) {
 	path := f.Cluster.Bundle
 	if path == "" {
@@ -123,21 +125,22 @@ func (f *Fleet) OpenBundle() (err error) {
 	return nil
 }
 
-// Fork is another run on the same cluster, under this one's lock, which tells sink what it does. It must be disconnected before this one
-// is closed.
+// Fork returns a new fleet for the same cluster that reports to sink. It shares f's options and state directory, and
+// has no machines, keys or bundle. The caller must call [Fleet.Disconnect] on it before closing f.
 func (f *Fleet) Fork(sink event.Sink) *Fleet {
 	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options, Binary: f.Binary, Dir: f.Dir}
 }
 
-// Close ends connections and gives the state directory free.
+// Close calls [Fleet.Disconnect] and unlocks the state directory.
 func (f *Fleet) Close() {
 	f.Disconnect()
 	if f.Dir != nil {
-		_ = f.Dir.Close() // the lock goes with the process at the latest
+		_ = f.Dir.Close() // the lock ends with the process anyway
 	}
 }
 
-// Disconnect ends connections.
+// Disconnect calls the functions of [Fleet.OnClose], and closes all connections and the bundle. The state directory
+// stays open.
 func (f *Fleet) Disconnect() {
 	for _, end := range f.closers {
 		_ = end() // every request has had its answer, and the files were only read

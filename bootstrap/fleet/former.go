@@ -8,7 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// UndeclaredNodes are those that were applied and are no longer declared, and those that left the cluster without being cleaned.
+// UndeclaredNodes reads two lists from the state directory. nodes were applied and are no longer in the cluster file.
+// left have left the cluster, and their machines are not cleaned yet.
 func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.RemovedNode, err error) {
 	if nodes, err = f.Dir.Nodes(); err != nil {
 		return nil, nil, err
@@ -17,11 +18,7 @@ func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.RemovedN
 	return slices.DeleteFunc(nodes, func(n config.Node) bool { return f.Declares(n.Name) }), left, err
 }
 
-func (f *Fleet) Declares(name string) bool {
-	return slices.ContainsFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name })
-}
-
-// ReachFormer looks for the control planes that were applied and are no longer declared.
+// ReachFormer calls [FindFormer], and connects to the machines that it finds with [ReachSome].
 func ReachFormer(ctx context.Context, f *Fleet) error {
 	if err := FindFormer(f); err != nil {
 		return err
@@ -54,10 +51,3 @@ func (f *Fleet) DropFormer(unwanted func(*Machine) bool) {
 		return drop
 	})
 }
-
-// AllControlPlanes are all control planes that are declared, or were applied.
-func (f *Fleet) AllControlPlanes() []*Machine { return slices.Concat(f.ControlPlanes(), f.Former) }
-
-// IsRemote reports whether m is another machine than the one that this run is on and stays on: there is no way to it but
-// what its control plane offers to the network.
-func (m *Machine) IsRemote() bool { return m.fleet.LocalNode != "" && m.Node.Name != m.fleet.LocalNode }

@@ -5,14 +5,13 @@ import (
 	"errors"
 	"slices"
 	"sync/atomic"
-	"time"
 
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// APIReady asks m's own API server.
+// APIReady returns nil if the API server on m is ready.
 func (m *Machine) APIReady(ctx context.Context) error {
 	client, err := m.API()
 	if err != nil {
@@ -21,7 +20,7 @@ func (m *Machine) APIReady(ctx context.Context) error {
 	return client.CheckReady(ctx)
 }
 
-// Voting asks m's own etcd member.
+// Voting returns nil if the etcd member on m is healthy, which needs a quorum.
 func (m *Machine) Voting(ctx context.Context) error {
 	client, err := m.Etcd()
 	if err != nil {
@@ -31,12 +30,14 @@ func (m *Machine) Voting(ctx context.Context) error {
 	return errors.Join(err, client.Close())
 }
 
-// Serves reports whether m is a control plane at work: then it must not be disturbed together with another.
+// Serves reports whether m is a control plane of this cluster whose API server is ready or whose etcd member is
+// healthy. Two such machines must not be disrupted at the same time.
 func (m *Machine) Serves(ctx context.Context) bool {
 	return (m.FromKubeadm || m.Facts.Cluster == m.fleet.Certs.ClusterID()) && (m.APIReady(ctx) == nil || m.Voting(ctx) == nil)
 }
 
-// ReadyConditions is what must hold of one control plane.
+// ReadyConditions returns the conditions for a healthy control plane: m's etcd member votes, and its API server is
+// ready.
 func (m *Machine) ReadyConditions() []wait.Condition {
 	return []wait.Condition{
 		{Name: "etcd member votes", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.Voting(ctx) }},
@@ -44,6 +45,7 @@ func (m *Machine) ReadyConditions() []wait.Condition {
 	}
 }
 
+// NodesReady returns nil if the Nodes of all control planes and workers are Ready. Skipped machines do not count.
 func (f *Fleet) NodesReady(ctx context.Context) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -57,35 +59,15 @@ func (f *Fleet) NodesReady(ctx context.Context) error {
 	return client.CheckNodesReady(ctx, names)
 }
 
-// HasServed reports whether the cluster has ever served, whether or not it does now. The control planes report
-// that: one of them has, or once had, etcd data. It needs their facts.
+// HasServed reports whether the cluster has ever run, even if it is down now: one of its control planes has etcd data,
+// or once had. It needs their facts.
 func HasServed(f *Fleet) bool {
 	return slices.ContainsFunc(f.ControlPlanes(), func(m *Machine) bool {
 		return m.FromKubeadm || m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData != node.NoEtcdData
 	})
 }
 
-// outageTime is how long a test must keep failing before it counts as an outage. One failure may be an election or
-// a busy machine.
-const outageTime = 10 * time.Second
-
-// Outage repeats test until it passes, and then returns nil. It returns the last error if test fails for ten
-// seconds. Use it wherever a failure leads to a less careful path.
-func Outage(ctx context.Context, test func(context.Context) error) error {
-	for end := time.Now().Add(outageTime); ; {
-		err := test(ctx)
-		if err == nil || time.Now().After(end) {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return err
-		case <-time.After(time.Second):
-		}
-	}
-}
-
-// AnyServes reports whether some control plane is at work.
+// AnyServes reports whether [Machine.Serves] is true for any control plane. It asks them in parallel.
 func (f *Fleet) AnyServes(ctx context.Context) bool {
 	var serving atomic.Bool
 	_ = Each(f.ControlPlanes(), func(m *Machine) error {
@@ -97,6 +79,7 @@ func (f *Fleet) AnyServes(ctx context.Context) bool {
 	return serving.Load()
 }
 
+// NodeReady returns nil if m's Node is Ready.
 func (m *Machine) NodeReady(ctx context.Context) error {
 	client, err := m.fleet.AnyAPI(ctx)
 	if err != nil {
@@ -105,7 +88,7 @@ func (m *Machine) NodeReady(ctx context.Context) error {
 	return client.CheckNodeReady(ctx, m.Node.Name)
 }
 
-// FollowsLeader is nil once m's own member follows the others, as a learner or voting.
+// FollowsLeader returns nil if the etcd member on m knows a leader. The member may be a learner.
 func (m *Machine) FollowsLeader(ctx context.Context) error {
 	client, err := m.Etcd()
 	if err != nil {
@@ -116,4 +99,15 @@ func (m *Machine) FollowsLeader(ctx context.Context) error {
 		err = errors.New("it has not found the others yet")
 	}
 	return errors.Join(err, client.Close())
+}
+
+// Bare reports whether the cluster is new: none of its control planes belongs to a cluster, Slipway's or kubeadm's. It
+// needs their facts.
+func (f *Fleet) Bare() bool {
+	for _, m := range f.ControlPlanes() {
+		if m.Facts.Cluster != "" || m.FromKubeadm {
+			return false
+		}
+	}
+	return true
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// HostKeys asks every declared machine for its SSH host key, and the bastions on the way for theirs, or tells all that do not answer or that
-// known_hosts refuses. A machine is missing in the result while the key of a bastion before it is not known. It logs in to bastions only.
+// HostKeys scans the SSH host keys of all declared machines and their bastions, and returns each key once. It logs in
+// only to bastions. A machine is left out while the key of its bastion is unknown. The error lists all machines that do
+// not answer, or whose keys known_hosts refuses.
 func HostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
 	machines := make([]*Machine, len(c.Nodes))
 	for i, n := range c.Nodes {
@@ -24,7 +25,7 @@ func HostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
 		return nil, err
 	}
 	var all []host.HostKey
-	for _, k := range slices.Concat(found...) { // a bastion is on the way to many
+	for _, k := range slices.Concat(found...) { // many machines share a bastion
 		same := func(other host.HostKey) bool {
 			return other.Name == k.Name && other.File == k.File && other.Address == k.Address && other.Fingerprint == k.Fingerprint
 		}

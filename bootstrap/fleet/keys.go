@@ -3,6 +3,7 @@ package fleet
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -14,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -26,6 +28,7 @@ func (f *Fleet) LoadCerts() (err error) {
 	return f.ensureClients()
 }
 
+// ensureClients issues the client certificates for the API and etcd that are missing or have expired.
 func (f *Fleet) ensureClients() error {
 	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return f.LocalNode != "" && n.Name != f.LocalNode })
 	return f.Certs.EnsureClients(f.Cluster, planes, time.Now())
@@ -82,4 +85,37 @@ func TakeOverError(nodes []string) error {
 	return exit.Errorf(exit.Machine, "%s: %w", strings.Join(nodes, ", "), ErrTakeOver).WithRemedy(
 		"if it was made by kubeadm and is to be taken over with all that is in it, say so with --take-over, and let " +
 			"slipway plan show what that changes; or else remove it first (kubeadm reset), or use other machines")
+}
+
+// EnsureKeys makes sure that the cluster has keys, and that the state directory has them. If the directory is empty, it
+// saves f.Certs. If that is nil, it first fetches the keys with [FetchKeys], or creates them for a new cluster. The
+// machines must be connected.
+func EnsureKeys(ctx context.Context, f *Fleet, takeOver bool) (err error) {
+	if _, err := f.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
+		return err
+	}
+	message := "the state directory was empty: its certificates and keys were fetched back from the machines"
+	if f.Certs == nil {
+		if f.Certs, err = FetchKeys(ctx, f, takeOver); err != nil {
+			return err
+		}
+		message = "the cluster's authorities were fetched from its control planes"
+	}
+	if f.Certs == nil { // a new cluster
+		if f.Certs, err = pki.Create(f.Cluster, time.Now()); err != nil {
+			return err
+		}
+	} else if !f.Dir.KeysInMemory {
+		Warn(f.Sink, message)
+	}
+	return f.Dir.Save(f.Certs)
+}
+
+// Roots returns a pool with the certificates of the named CAs of the cluster, such as [pki.KubernetesCA].
+func (f *Fleet) Roots(authorities ...string) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, a := range authorities {
+		pool.AppendCertsFromPEM(f.Certs.CA(a).Cert)
+	}
+	return pool
 }

@@ -1,16 +1,10 @@
 package fleet
 
 import (
-	"errors"
-	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -18,44 +12,37 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Machine is one node of the cluster with the connection to it, and what was seen there. Fleet.NewMachine makes it.
+// Machine is one node of the cluster, the connection to it, and what the command has seen there.
+// [Fleet.NewMachine] makes it.
 type Machine struct {
 	fleet *Fleet
 	Node  config.Node
-	Host  host.Host // nil while there is no connection
-	Agent *agent.Agent
+
+	Host      host.Host    // nil while there is no connection
+	Agent     *agent.Agent // sends requests over Host; nil until the machine is connected
+	Unreached error        // why the connection failed; nil if it succeeded or was not tried
+	Kube      *kube.Client // the client that [Machine.API] has cached; nil makes it connect again
+	kubeMu    sync.Mutex   // guards Kube
 
 	Facts     node.Facts
-	Skew      time.Duration   // of its clock
-	DataCheck *node.EtcdCheck // of its etcd data, if that was looked into
-	Unreached error           // why it does not answer, if that does not end the command
+	Skew      time.Duration   // how far the machine's clock is ahead of this process's; negative if it is behind
+	DataCheck *node.EtcdCheck // the result of checking its etcd data; nil if that was not checked
 
-	State   node.State    // what it should be
-	Changes []node.Change // how it differs from that
+	State        node.State    // the desired state, as last passed to [Machine.Diff]
+	Changes      []node.Change // how the machine differs from State
+	inSyncDigest string        // from the last [Machine.Observe]; the next Diff clears it
 
-	Standing
-	access
-}
-
-// Standing is how a machine stands to the cluster, and to the command.
-type Standing struct {
-	FromKubeadm     bool   // a node of the cluster that is taken over, and not Slipway's yet
-	HoldsLock       bool   // it keeps a note of the command's operation
-	FormerClusterID string // ID of the cluster that its node has left, while the machine is still to be cleaned
-	TornDown        bool   // taken apart already, so that it need not be cleaned
-	Cleaned         bool   // or given up
+	FromKubeadm     bool   // kubeadm made the node, and Slipway has not taken it over yet
+	HoldsLock       bool   // the machine stores this command's [Operation], and refuses other operators
+	FormerClusterID string // ID of the cluster that the node has left, until the machine is cleaned
+	TornDown        bool   // this command has stopped the machine's pods already
+	Cleaned         bool   // the machine needs no more cleaning: it was cleaned, or given up
 
 	skipped atomic.Bool
-	settled string // as in node.Observation, until the first comparison
 }
 
-// access is a client of the machine's own API server, made when it is first needed and kept, since each holds connections.
-type access struct {
-	clients sync.Mutex
-	Kube    *kube.Client
-}
-
-// NewMachine is a machine of the cluster, or one that was. Nothing is connected to.
+// NewMachine returns an unconnected machine for n. It does not add the machine to f.Machines, but [Fleet.Disconnect]
+// closes its connection.
 func (f *Fleet) NewMachine(n config.Node) *Machine {
 	if f.peers == nil {
 		f.peers = agent.NewPeers()
@@ -64,24 +51,4 @@ func (f *Fleet) NewMachine(n config.Node) *Machine {
 	m := &Machine{fleet: f, Node: n}
 	f.made = append(f.made, m)
 	return m
-}
-
-// Each calls do for all machines in parallel and joins what fails, in the order of names. One
-// machine's failure does not stop the others: what they finish need not be done again.
-func Each(machines []*Machine, do func(*Machine) error) error {
-	failures := make([]error, len(machines))
-	var g errgroup.Group
-	for i, m := range machines {
-		g.Go(func() error {
-			defer exit.OnPanic()
-			if err := do(m); err != nil {
-				failures[i] = NodeError(m.Node.Name, err)
-			}
-			return nil
-		})
-	}
-	_ = g.Wait() // the functions return nil; failures are kept by machine
-	failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil })
-	slices.SortStableFunc(failures, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
-	return errors.Join(failures...)
 }

@@ -9,29 +9,19 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Changed are those of machines that differ from their state.
-func Changed(machines []*Machine) []*Machine {
-	var out []*Machine
-	for _, m := range machines {
-		if len(m.Changes) > 0 {
-			out = append(out, m)
-		}
-	}
-	return out
-}
-
 // Diff sets m.State to wanted, and m.Changes to how the machine differs from it. It changes nothing on the machine.
 func (m *Machine) Diff(ctx context.Context, wanted node.State) error {
-	settled := m.settled
-	m.State, m.settled, m.Changes = wanted, "", nil
+	inSync := m.inSyncDigest
+	m.State, m.inSyncDigest, m.Changes = wanted, "", nil
 	digest, err := wanted.Digest()
-	if err == nil && digest != settled {
+	if err == nil && digest != inSync {
 		m.Changes, err = m.Agent.Diff(ctx, wanted)
 	}
 	return err
 }
 
-// Look asks one machine for the facts that an apply needs.
+// Look sets m.Facts and m.Skew. It gathers the facts that an apply needs: those for the preflight checks, and the
+// certificates.
 func (m *Machine) Look(ctx context.Context) error {
 	return m.Ask(ctx, m.asks())
 }
@@ -42,29 +32,30 @@ func (m *Machine) asks() node.FactsRequest {
 	return ask
 }
 
-// Ask gets the machine's facts and compares its clock.
-func (m *Machine) Ask(ctx context.Context, ask node.FactsRequest) (err error) {
+// Ask sets m.Facts to the facts that the request selects, and m.Skew to the offset of the machine's clock.
+func (m *Machine) Ask(ctx context.Context, request node.FactsRequest) (err error) {
 	asked := time.Now()
-	if m.Facts, err = m.Agent.GatherFacts(ctx, ask); err != nil {
+	if m.Facts, err = m.Agent.GatherFacts(ctx, request); err != nil {
 		return err
 	}
 	m.compareClock(asked)
 	return nil
 }
 
-// Observe is Look for a machine that is compared next. If it is as it should be, that then takes no further command.
+// Observe gathers facts like [Machine.Look], and also has the machine check itself against its last state. If nothing
+// has changed, the next [Machine.Diff] needs no request.
 func (m *Machine) Observe(ctx context.Context) error {
 	asked := time.Now()
 	seen, err := m.Agent.Observe(ctx, m.asks())
 	if err == nil {
-		m.Facts, m.settled = seen.Facts, seen.InSyncDigest
+		m.Facts, m.inSyncDigest = seen.Facts, seen.InSyncDigest
 		m.compareClock(asked)
 	}
 	return err
 }
 
 func (m *Machine) compareClock(asked time.Time) {
-	// The machine reads its clock somewhere between question and answer.
+	// The machine has read its clock between the request and the response.
 	earliest, latest := asked, time.Now()
 	switch {
 	case m.Facts.Time.Before(earliest):

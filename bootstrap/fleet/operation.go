@@ -7,16 +7,21 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Operation is a verb at work that has the cluster for itself. While an API server answers, a Lease tells others so, which ends by itself
-// when the operator dies. Where none does, or none soon will, the control planes keep it: nobody else can change them until it is finished.
+// Operation is a running command that holds the cluster's lock. While an API server answers, the lock is a Lease, which
+// expires if the command dies. Otherwise the control planes store the operation, and refuse other operators until it is
+// finished.
 type Operation struct {
 	node.Operation
 	step       atomic.Pointer[string]
-	Leased     atomic.Bool // it had the lease once
-	OnMachines atomic.Bool // control planes keep it
-	Unfinished bool        // something was begun before that keeps no journal here: control planes keep the operation until the cluster is whole
+	Leased     atomic.Bool // the operation has held the Lease at some time
+	OnMachines atomic.Bool // the control planes store the operation
+
+	// Unfinished says that work without a journal has begun. The control planes then store the operation until an
+	// apply, a restore or a recovery succeeds.
+	Unfinished bool
 }
 
+// Now returns a copy of the operation with the name of the stage that is running.
 func (o *Operation) Now() node.Operation {
 	out := o.Operation
 	if step := o.step.Load(); step != nil {
@@ -25,10 +30,11 @@ func (o *Operation) Now() node.Operation {
 	return out
 }
 
+// Note returns [Operation.Now] as JSON, for the annotation of the Lease.
 func (o *Operation) Note() string {
 	text, err := json.Marshal(o.Now())
 	if err != nil {
-		return "" // of plain texts and a time, which always can be
+		return "" // strings and a time always marshal
 	}
 	return string(text)
 }
@@ -42,7 +48,7 @@ func (f *Fleet) BeginOperation(o *Operation) (end func()) {
 	return func() { f.operation = nil }
 }
 
-// operationOn is as part of what m is changed.
+// operationOn returns the operation to send with a request that changes m. It is zero if the command holds no lock.
 func operationOn(f *Fleet, m *Machine) (o node.Operation) {
 	if f.operation != nil {
 		o = f.operation.Now()

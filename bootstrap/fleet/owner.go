@@ -83,7 +83,8 @@ func (m *Machine) CheckOwner() error {
 	return Foreign(m)
 }
 
-// Foreign returns the error for a machine that is not the node that the command names, with a remedy.
+// Foreign returns a [node.ErrForeign] for m, which belongs to another cluster or is another node. The error names both
+// owners and has a remedy.
 func Foreign(m *Machine) error {
 	stateDir := ""
 	if c := m.fleet.Cluster; c != nil {

@@ -11,32 +11,33 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// DraftName stands for the file in errors about what flags have made of it.
+// DraftName is the file name in errors about a cluster that was described by flags, without a cluster file.
 const DraftName = "flags"
 
-// FlagWarnings are what upstream says of flags and feature gates of the file that are on their way out, each with its place.
-func FlagWarnings(r *Fleet) (out []string, err error) {
-	if len(r.ControlPlanes()) == 0 { // a worker that changes itself: none of them is run there
+// FlagWarnings returns a warning for each deprecated component flag or feature gate in the cluster file, with its line.
+// It also warns if the bundle has another etcd release than the flags were checked for. The error lists invalid flags.
+func FlagWarnings(f *Fleet) (out []string, err error) {
+	if len(f.ControlPlanes()) == 0 { // a worker that changes only itself runs none of these components
 		return nil, nil
 	}
-	found, err := preflight.CheckFlags(r.Cluster)
-	for _, f := range found {
+	found, err := preflight.CheckFlags(f.Cluster)
+	for _, p := range found {
 		switch {
-		case !f.Warning:
-		case f.At.Filename == "":
-			out = append(out, f.Detail)
+		case !p.Warning:
+		case p.At.Filename == "":
+			out = append(out, p.Detail)
 		default:
-			out = append(out, fmt.Sprintf("%s line %d: %s", f.At.Filename, f.At.Start.Line, f.Detail))
+			out = append(out, fmt.Sprintf("%s line %d: %s", p.At.Filename, p.At.Start.Line, p.Detail))
 		}
 	}
-	if err != nil || len(r.Cluster.Flags["etcd"]) == 0 {
+	if err != nil || len(f.Cluster.Flags["etcd"]) == 0 {
 		return out, err
 	}
 	known, err := kubeflags.Etcd()
 	if err != nil {
 		return nil, err
 	}
-	if v := r.Bundle.Manifest().Versions["etcd"]; kubeversion.MinorOf(v) != known.Version {
+	if v := f.Bundle.Manifest().Versions["etcd"]; kubeversion.MinorOf(v) != known.Version {
 		out = append(out, fmt.Sprintf("the bundle's etcd is release %s, and the flags of the file were checked by those of %s", v, known.Version))
 	}
 	return out, nil
@@ -44,37 +45,38 @@ func FlagWarnings(r *Fleet) (out []string, err error) {
 
 // Preflight checks the facts of the observed machines. The error lists all that forbids installing on them.
 // Each warning appears once, with the names of all machines that it is about.
-func Preflight(r *Fleet, observed []*Machine) (texts []string, err error) {
+func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 	var machines []preflight.Machine
 	for _, m := range observed {
-		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew, PayloadBytes: Needs(r, m), FromKubeadm: m.FromKubeadm})
+		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew, PayloadBytes: Needs(f, m), FromKubeadm: m.FromKubeadm})
 	}
 	var unfit []error
 	var warnings []string
 	about := map[string][]string{}
-	judged := *r.Cluster
-	if r.LocalNode != "" || r.Cluster.File == DraftName {
-		judged.Etcd.AllowSlowDisk = true // by hand there is no file that could say so, and whoever is there sees the warning
+	judged := *f.Cluster
+	if f.LocalNode != "" || f.Cluster.File == DraftName {
+		judged.Etcd.AllowSlowDisk = true // there is no cluster file that could allow it; the user sees a warning
 	}
-	for _, f := range preflight.Check(&judged, r.Certs.ClusterID(), machines) {
-		if !f.Warning {
-			unfit = append(unfit, Unfit(f.Node, f.What, f.Remedy))
+	for _, p := range preflight.Check(&judged, f.Certs.ClusterID(), machines) {
+		if !p.Warning {
+			unfit = append(unfit, Unfit(p.Node, p.What, p.Remedy))
 			continue
 		}
-		text := f.What + " (" + f.Remedy + ")"
+		text := p.What + " (" + p.Remedy + ")"
 		if about[text] == nil {
 			warnings = append(warnings, text)
 		}
-		about[text] = append(about[text], f.Node)
+		about[text] = append(about[text], p.Node)
 	}
 	for _, text := range warnings {
 		texts = append(texts, strings.Join(about[text], ", ")+": "+text)
 	}
-	old, err := FlagWarnings(r)
+	old, err := FlagWarnings(f)
 	return append(texts, old...), errors.Join(append(unfit, err)...)
 }
 
-// Needs is the size of what the machine's role is sent, in bytes, on a machine that has none of it.
+// Needs returns the size in bytes of the programs and images that m's role gets from the bundle. It returns 0 if m
+// belongs to a cluster already.
 func Needs(f *Fleet, m *Machine) (bytes int64) {
 	if m.Facts.Cluster != "" {
 		return 0

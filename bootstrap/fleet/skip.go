@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// skipped are the machines that a run goes on without.
+// skipped records the machines that a command continues without.
 type skipped struct {
 	allowed bool // silent workers are skipped
 	mu      sync.Mutex
@@ -27,7 +27,8 @@ func (f *Fleet) RequireAllWorkers() { f.skipped.allowed = false }
 // SkipsWorkers reports whether [Fleet.SkipSilentWorkers] is in effect.
 func (f *Fleet) SkipsWorkers() bool { return f.skipped.allowed }
 
-// Silent reports whether err says that a machine does not answer. A wrong host key or a refused login is no silence.
+// Silent reports whether err says that a machine does not answer. It is false for a wrong host key and for a refused
+// login.
 func Silent(err error) bool {
 	_, is := errors.AsType[*host.UnreachableError](err)
 	return is
@@ -47,10 +48,11 @@ func (m *Machine) Skip(why error) {
 	}
 }
 
-// Skipped reports whether the run goes on without it.
+// Skipped reports whether [Machine.Skip] was called for m.
 func (m *Machine) Skipped() bool { return m.skipped.Load() }
 
-// skipIfSilent reports whether m is skipped because of err.
+// skipIfSilent skips m if it is a worker that may be skipped and err says that it does not answer. It reports whether
+// it did.
 func (m *Machine) skipIfSilent(err error) bool {
 	if m.fleet == nil || !m.fleet.skipped.allowed || m.Node.Role != config.Worker || m.Host == nil {
 		return false
@@ -63,7 +65,8 @@ func (m *Machine) skipIfSilent(err error) bool {
 	return true
 }
 
-// SkipLost skips the workers whose connections have ended while nothing was asked of them. It returns the names of all that are skipped.
+// SkipLost skips the workers whose SSH connections have broken, if [Fleet.SkipSilentWorkers] is in effect. It returns
+// the sorted names of all skipped machines, including earlier ones.
 func SkipLost(f *Fleet) []string {
 	for _, m := range f.Machines {
 		if r, ok := m.Host.(reported); ok {
@@ -81,7 +84,7 @@ func (s *skipped) names() []string {
 	return slices.Sorted(maps.Keys(s.why))
 }
 
-// WhySkipped has an error for each machine that is skipped; nil if none is.
+// WhySkipped calls [SkipLost], and returns the joined errors for which machines were skipped, or nil if none was.
 func WhySkipped(f *Fleet) error {
 	var all []error
 	for _, name := range SkipLost(f) {

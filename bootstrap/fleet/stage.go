@@ -50,3 +50,6 @@ func report(sink event.Sink, do func(event.Sink) error) error {
 	sink.Emit(event.Event{Kind: event.Done})
 	return nil
 }
+
+// Warn emits text as a warning event.
+func Warn(sink event.Sink, text string) { sink.Emit(event.Event{Kind: event.Warning, Message: text}) }

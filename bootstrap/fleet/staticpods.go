@@ -13,7 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Container is the one container of the static pod in the file at path.
+// Container parses the static pod manifest files[path] and returns its container. It fails if the file is missing, or
+// the pod has not exactly one container.
 func Container(files map[string][]byte, path string) (corev1.Container, error) {
 	text, ok := files[path]
 	if !ok {
@@ -36,7 +37,8 @@ func staticPod(path string, text []byte) (pod corev1.Pod, err error) {
 	return pod, nil
 }
 
-// Option is the value of --name=value in c's command.
+// Option returns the value of a flag in c's command, or "" if it is absent. name includes the dashes, as in
+// "--cluster-cidr".
 func Option(c corev1.Container, name string) string {
 	for _, word := range c.Command {
 		if value, ok := strings.CutPrefix(word, name+"="); ok {
@@ -46,7 +48,7 @@ func Option(c corev1.Container, name string) string {
 	return ""
 }
 
-// The manifests of those static pods that something is to be known of.
+// Paths of the static pod manifests on a machine.
 const (
 	EtcdManifest       = layout.Manifests + "/etcd.yaml"
 	APIServerManifest  = layout.Manifests + "/kube-apiserver.yaml"
@@ -55,7 +57,8 @@ const (
 	KeepalivedManifest = layout.Manifests + "/keepalived.yaml"
 )
 
-// StaticPods are the pods that the State's manifests make, with the mark by which they are known to run so.
+// StaticPods returns the static pods of s: for each name, the value of its [components.InputsAnnotation]. A running pod
+// is up to date if it has that value.
 func StaticPods(s node.State) (marks map[string]string, err error) {
 	marks = map[string]string{}
 	for _, r := range s.Resources {

@@ -9,7 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// YieldAddress lets another machine have the shared address, which m may hold.
+// YieldAddress makes keepalived on m hand the virtual IP to another control plane, for up to [YieldFor]. It does
+// nothing unless the control planes hold a virtual IP.
 func (m *Machine) YieldAddress(ctx context.Context) error {
 	if m.fleet.Cluster.LoadBalancer.Kind != config.VIP || m.fleet.Cluster.LoadBalancers()[0].Role != config.ControlPlane {
 		return nil
@@ -17,5 +18,6 @@ func (m *Machine) YieldAddress(ctx context.Context) error {
 	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile, Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldFor})
 }
 
-// YieldFor is how long another keeps the address if nobody comes back to say that it may return.
+// YieldFor is how long a control plane stays without the virtual IP after yielding it, if the command is interrupted
+// before it ends the yield.
 const YieldFor = 10 * time.Minute

@@ -18,9 +18,11 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
+// Recipient is a valid age recipient for tests that never decrypt.
 const Recipient = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa"
 
-// LastingFiles are those of pki.IrreplaceablePaths on a control plane of the cluster.
+// LastingFiles returns the contents of the files at [pki.IrreplaceablePaths] on a control plane with these keys, by
+// path.
 func LastingFiles(certs *pki.Set) map[string][]byte {
 	files := map[string][]byte{
 		pki.ServiceAccountPath + ".pub": certs.ServiceAccount.Cert, pki.ServiceAccountPath + ".key": certs.ServiceAccount.Key,
@@ -32,7 +34,8 @@ func LastingFiles(certs *pki.Set) map[string][]byte {
 	return files
 }
 
-// NewArchive writes an archive of r's cluster, changed by change, and the identity that opens it.
+// NewArchive writes a backup archive of r's cluster, and returns its path and the path of the age identity that
+// decrypts it. change may edit the contents first, or be nil.
 func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (path, identity string) {
 	t.Helper()
 	key, err := age.GenerateX25519Identity()

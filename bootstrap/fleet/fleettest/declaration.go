@@ -15,7 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Begun is a cluster of one control plane, with or without an address of its own.
+// Begun returns a cluster of one control plane, as slipway init makes it. endpoint is its virtual IP with port, or ""
+// for none.
 func Begun(t *testing.T, endpoint string) *config.Cluster {
 	t.Helper()
 	c := &config.Cluster{Name: "test", Kubernetes: kubeversion.Default(), Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11")}}
@@ -30,7 +31,8 @@ func Begun(t *testing.T, endpoint string) *config.Cluster {
 	return out
 }
 
-// Declaring is an API that holds the declaration of a cluster of the version, and nodes.
+// Declaring returns a fake API client that holds these Nodes and the declaration of a cluster with that Kubernetes
+// version.
 func Declaring(t *testing.T, version string, more ...corev1.Node) *kube.Client {
 	t.Helper()
 	declared := Begun(t, "10.0.0.100:6443")

@@ -29,7 +29,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// EtcdLab is a real etcd of three members on addresses of the loopback interface, each with the certificates of its control plane.
+// EtcdLab is a real etcd of three members on loopback addresses. Each member has the certificates of its control plane.
 type EtcdLab struct {
 	T       *testing.T
 	Cluster *config.Cluster
@@ -148,13 +148,13 @@ func (l *EtcdLab) start(n config.Node) *embed.Etcd {
 	return e
 }
 
+// Stop stops the named member.
 func (l *EtcdLab) Stop(name string) {
 	l.Running[name].Close()
 	delete(l.Running, name)
 }
 
-// On is a run on cp-1 itself: the others are reached by their addresses.
-// The run stays the user of the test where it would become root.
+// On returns a fleet for a command that runs on cp-1, without SSH. Commands that need root run as the user of the test.
 func (l *EtcdLab) On() *fleet.Fleet {
 	if os.Geteuid() != 0 {
 		withoutSudo(l.T)
@@ -178,7 +178,7 @@ func withoutSudo(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
-// Api is a plain client of cp-1's member.
+// Api returns a raw etcd client of the member cp-1. It is closed when the test ends.
 func (l *EtcdLab) Api() *clientv3.Client {
 	l.T.Helper()
 	pair := l.Certs.NodeLeaves("cp-1")[pki.EtcdHealthcheckClient]
@@ -199,7 +199,7 @@ func (l *EtcdLab) Api() *clientv3.Client {
 	return c
 }
 
-// Write puts values of 64 KiB at few keys, again and again: what is superseded stays until it is compacted.
+// Write puts a value of 64 KiB that many times, at four keys. The database grows until it is compacted.
 func (l *EtcdLab) Write(times int) error {
 	c, value := l.Api(), strings.Repeat("slipway ", 8<<10)
 	for i := range times {

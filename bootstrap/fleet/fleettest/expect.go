@@ -9,7 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Objections are what err refuses, each as "summary: detail", without the wrapping.
+// Objections returns the diagnostics of an [hclfile.Error], each as "summary: detail". It returns nil for nil, and
+// fails the test for any other error.
 func Objections(t *testing.T, err error) []string {
 	t.Helper()
 	if err == nil {
@@ -26,6 +27,7 @@ func Objections(t *testing.T, err error) []string {
 	return out
 }
 
+// Says fails the test unless err is not nil and its message contains all parts.
 func Says(t *testing.T, err error, parts ...string) {
 	t.Helper()
 	for _, p := range parts {
@@ -35,7 +37,7 @@ func Says(t *testing.T, err error, parts ...string) {
 	}
 }
 
-// Told reports whether there was such an event with that in its message.
+// Told reports whether l has an event of that kind whose message contains part.
 func Told(l *Log, kind event.Kind, part string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -1,5 +1,5 @@
-// Package fleettest has fleets for tests: machines that were looked at already, hosts that are folders, an API that serves objects, and a
-// real etcd of three members.
+// Package fleettest provides fleets for tests: machines with facts, hosts backed by a directory, a fake API server, and
+// a real etcd of three members.
 package fleettest
 
 import (
@@ -37,11 +37,13 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
+// Declare returns a node with that name, role and IP address.
 func Declare(name string, role config.Role, address string) config.Node {
 	return config.Node{Name: name, Role: role, Address: netip.MustParseAddr(address)}
 }
 
-// New is a run over three machines that were looked at already, with a state directory and a bundle.
+// New returns a fleet with keys, a state directory and a bundle. Its machines cp-1, w-1 and lb-1 have facts and no
+// connections.
 func New(t *testing.T) *fleet.Fleet {
 	t.Helper()
 	c := &config.Cluster{
@@ -81,27 +83,30 @@ func New(t *testing.T) *fleet.Fleet {
 	return r
 }
 
-// Log is a Sink that keeps what it is given.
+// Log is an [event.Sink] that records all events.
 type Log struct {
 	mu     sync.Mutex
 	Events []event.Event
 }
 
+// Emit appends e to l.Events. It may be called concurrently.
 func (l *Log) Emit(e event.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.Events = append(l.Events, e)
 }
 
-// Unprivileged is this machine without becoming root on it.
+// Unprivileged is the local host, on which commands never run as root.
 type Unprivileged struct{ *host.Local }
 
+// Run runs c as the user of the test.
 func (u Unprivileged) Run(ctx context.Context, c host.Command) error {
 	c.Root = false
 	return u.Local.Run(ctx, c)
 }
 
-// Reachable is how an SSH server on this machine is reached; silent is a port where none is.
+// Reachable starts an SSH server in this process. It returns the settings that reach the server, and the same settings
+// with a closed port.
 func Reachable(t *testing.T) (reachable, silent config.SSH) {
 	t.Helper()
 	server := hosttest.ServeInProcess(t, "")
@@ -111,19 +116,22 @@ func Reachable(t *testing.T) (reachable, silent config.SSH) {
 	return reachable, silent
 }
 
-// Dialled is this machine, from which every connection leads to one address, and which has no files.
+// Dialled is a host whose connections all lead to the address To, and whose commands do nothing.
 type Dialled struct {
 	Unprivileged
 	To string
 }
 
+// Dial connects to d.To, whatever address is asked for.
 func (d Dialled) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, network, d.To)
 }
 
+// Run succeeds without running the command.
 func (d Dialled) Run(context.Context, host.Command) error { return nil }
 
-// ServeNodes gives cp-1 of r an API server with its right certificate that knows these nodes, which Slipway made.
+// ServeNodes starts a fake API server that is ready and lists nodes, marked as managed by Slipway. It connects r's
+// first machine, cp-1, to that server.
 func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	t.Helper()
 	pair := r.Certs.NodeLeaves("cp-1")[pki.APIServer]
@@ -147,6 +155,7 @@ func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	r.Machines[0].Host = Dialled{To: server.Listener.Addr().String()}
 }
 
+// Registered returns a Node object with that name, role label and internal IP address.
 func Registered(name, role, address string) corev1.Node {
 	return corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"node-role.kubernetes.io/" + role: ""}},
@@ -154,12 +163,13 @@ func Registered(name, role, address string) corev1.Node {
 	}
 }
 
-// Files is a machine that holds these files below a directory of this one.
+// Files is a host whose file system is the local directory Root.
 type Files struct {
 	Unprivileged
 	Root string
 }
 
+// Run runs c locally, with Root before each argument that is an absolute path.
 func (f Files) Run(ctx context.Context, c host.Command) error {
 	c.Args = slices.Clone(c.Args)
 	for i, arg := range c.Args {
@@ -170,6 +180,7 @@ func (f Files) Run(ctx context.Context, c host.Command) error {
 	return f.Unprivileged.Run(ctx, c)
 }
 
+// Write creates files below f.Root, from their contents by path.
 func (f Files) Write(t *testing.T, files map[string]string) {
 	t.Helper()
 	for path, text := range files {

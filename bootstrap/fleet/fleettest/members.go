@@ -10,12 +10,12 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Plane is a control plane of the subnet 10.0.0.
+// Plane returns the control plane cp-n at 10.0.0.(10+n), connected to the local host.
 func Plane(n int) *fleet.Machine {
 	return &fleet.Machine{Node: Declare(fmt.Sprintf("cp-%d", n), config.ControlPlane, fmt.Sprintf("10.0.0.%d", 10+n)), Host: Unprivileged{host.NewLocal()}}
 }
 
-// Members are those of control planes that have started.
+// Members returns the started etcd members of the control planes with these numbers: see [Plane].
 func Members(planes ...int) (out []etcd.Member) {
 	for _, n := range planes {
 		m := Plane(n).Node
@@ -24,6 +24,7 @@ func Members(planes ...int) (out []etcd.Member) {
 	return out
 }
 
+// Voting returns the set of the peer URLs of [Members].
 func Voting(planes ...int) map[string]bool {
 	out := map[string]bool{}
 	for _, m := range Members(planes...) {

@@ -16,7 +16,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// ObjectStore is what the operator's files say of where archives go. On a machine of the cluster it is what an apply has put there, if any has.
+// ObjectStore reads the credentials and the CA certificate of the S3 store for backups from the files that c names. If
+// c names none, as on a node of the cluster, it reads those that an apply has installed locally. The result is zero if
+// c has no such store.
 func ObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 	b := c.Backup
 	if b == nil || b.S3 == nil {
@@ -36,6 +38,7 @@ func ObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 	return o, nil
 }
 
+// storeHere reads the object store's credentials and CA that an apply has installed on this machine, if any.
 func storeHere() (o components.ObjectStore, err error) {
 	if o.Credentials, err = os.ReadFile(schedule.CredentialsPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return o, err
@@ -50,8 +53,8 @@ func storeHere() (o components.ObjectStore, err error) {
 	return o, err
 }
 
-// registryPasswords are those of the registries' users that the operator's files hold. On a machine of the cluster they are what an apply has put there,
-// if any has.
+// registryPasswords reads the registries' passwords, by host. For a user without a password file, as on a node of the
+// cluster, it reads the password that an apply has installed locally, if any.
 func registryPasswords(c *config.Cluster) (map[string]string, error) {
 	passwords := map[string]string{}
 	for _, r := range c.Registries {
@@ -73,7 +76,8 @@ func registryPasswords(c *config.Cluster) (map[string]string, error) {
 	return passwords, nil
 }
 
-// bmcs are those that the cloud controller needs, by node name. On a machine of the cluster there are none: the operator's files are not there.
+// bmcs reads the BMC logins that the cloud controller needs, by node name. There are none on a node of the cluster,
+// which does not have the operator's files.
 func bmcs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
 	all = map[string]bmc.BMC{}
 	for _, n := range f.Cluster.Nodes {
@@ -87,8 +91,9 @@ func bmcs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
 	return all, nil
 }
 
-// Credentials returns the secret inputs that the cluster file only names, by a description without secrets.
-// There are none on a machine of the cluster, which does not have the operator's files.
+// Credentials reads the passwords and other secrets that the cluster file refers to. The keys of the result are
+// descriptions that may be shown. The result is empty on a node of the cluster, which does not have the operator's
+// files.
 func Credentials(f *fleet.Fleet) (map[string][]byte, error) {
 	all := map[string][]byte{}
 	if f.LocalNode != "" {

@@ -13,20 +13,20 @@ func Nodes(f *fleet.Fleet) []kube.DesiredNode {
 	in := components.Input{Cluster: f.Cluster}
 	var out []kube.DesiredNode
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
-		wish := kube.DesiredNode{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
+		desired := kube.DesiredNode{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
 		for k, v := range m.Node.Labels {
-			wish.Labels[k] = v
+			desired.Labels[k] = v
 		}
-		wish.Labels[layout.RoleLabelPrefix+string(m.Node.Role)] = ""
+		desired.Labels[layout.RoleLabelPrefix+string(m.Node.Role)] = ""
 		if f.Cluster.Cloud == config.OwnCloud { // its controller sets these only once, and only on new Nodes
-			wish.ProviderID = components.ProviderID(f.Cluster, wish.Name)
+			desired.ProviderID = components.ProviderID(f.Cluster, desired.Name)
 			for _, l := range config.CloudLabels() {
-				if value, ok := wish.Labels[l.Key]; ok {
-					wish.Labels[l.OldKey] = value
+				if value, ok := desired.Labels[l.Key]; ok {
+					desired.Labels[l.OldKey] = value
 				}
 			}
 		}
-		out = append(out, wish)
+		out = append(out, desired)
 	}
 	return out
 }

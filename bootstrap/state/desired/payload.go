@@ -6,7 +6,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Payload is the bundle's programs and images under the names that components know.
+// Payload converts a bundle's manifest to the programs and images, by name, from which package components renders the
+// desired state.
 func Payload(m bundle.Manifest) components.Payload {
 	p := components.Payload{Binaries: map[string]node.Binary{}, Images: map[string]node.Image{}}
 	p.NoEnforcer, p.NoCloud = m.Versions[bundle.PolicyPlugin] == "", m.Versions[bundle.CloudController] == ""

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/config"
@@ -11,8 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// GuardSkipped refuses machines that were skipped when the cluster before was destroyed: a control plane among them
-// would be taken for that cluster, still there, and the others for members that have lost their data.
+// GuardSkipped returns an objection for each declared node that slipway destroy skipped in an earlier cluster. Such a
+// control plane would be mistaken for the running cluster, and the others for members that have lost their data.
 func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
 	left, err := f.Dir.RemovedNodes()
 	if err != nil || len(left) == 0 {
@@ -35,8 +36,8 @@ func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
 	return out, nil
 }
 
-// GuardMachines refuses a machine that is another node of this cluster already, whatever the state directory
-// knows: it would be that node and this one at once. It also refuses machines of other clusters.
+// GuardMachines returns an error if a machine's facts say that it is another node of this cluster, or belongs to
+// another cluster. It does not depend on the state directory.
 func GuardMachines(f *fleet.Fleet) error {
 	var out []config.Objection
 	for _, m := range f.Machines {
@@ -47,6 +48,39 @@ func GuardMachines(f *fleet.Fleet) error {
 	return cmp.Or(f.Cluster.Refuse(out...), fleet.GuardOwners(f.Machines))
 }
 
+// Objection returns an error message about n's block in the cluster file. detail is a format for args.
 func Objection(n config.Node, summary, detail string, args ...any) config.Objection {
 	return config.Objection{At: n.Range, Summary: summary, Detail: fmt.Sprintf(detail, args...)}
+}
+
+// GuardNodes compares the declared nodes with the applied ones in before. It returns an objection for each changed
+// role, address or name, and one if all control planes are replaced. Certificates, etcd's membership and API objects
+// depend on those values.
+func GuardNodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
+	was, at := map[string]config.Node{}, map[string]config.Node{}
+	kept, running := false, false
+	for _, n := range before {
+		was[n.Name], at[n.Address.String()] = n, n
+		running = running || n.Role == config.ControlPlane
+		kept = kept || n.Role == config.ControlPlane && slices.ContainsFunc(f.Cluster.ControlPlanes(), func(o config.Node) bool { return o.Name == n.Name })
+	}
+	for _, n := range f.Cluster.Nodes {
+		old, known := was[n.Name]
+		other := at[n.Address.String()]
+		switch {
+		case known && old.Role != n.Role:
+			out = append(out, Objection(n, "Changed role", "%s was applied as a %s. Write role = %q, or take the block out of the file, apply, and put it back with its new role.", n.Name, old.Role, old.Role))
+		case known && old.Role == config.ControlPlane && old.Address != n.Address:
+			out = append(out, Objection(n, "Changed address", "The address of a control plane cannot be changed in place: %s was applied as %s. Write address = %q, or replace the node by one of another name, which joins etcd anew.", n.Name, old.Address, old.Address))
+		case known && old.Address != n.Address:
+			out = append(out, Objection(n, "Changed address", "%s was applied as %s, and a node's address cannot be changed in place. Write address = %q, or take the block out of the file, apply, and put it back with its new address.", n.Name, old.Address, old.Address))
+		case other.Name != "" && other.Name != n.Name && !known:
+			out = append(out, Objection(n, "Changed name", "The machine at %s was applied as %s, and a node cannot be renamed in place. Write node %q, or take the block out of the file, apply, and put it back with its new name.", n.Address, other.Name, other.Name))
+		}
+	}
+	if running && !kept {
+		out = append(out, config.Objection{At: f.Cluster.Places.Cluster, Summary: "All control planes replaced",
+			Detail: "None of the control planes that were applied is in the file any more, and the cluster's data is on them. Keep one, apply, and take it out when the others have joined."})
+	}
+	return out
 }

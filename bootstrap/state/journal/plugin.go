@@ -7,10 +7,11 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// UnknownPlugin is kept for a cluster of kubeadm's until it is taken over. Only its API tells which network it has.
+// UnknownPlugin is the value of [Applied.Plugin] for a kubeadm cluster until it is taken over. Only its API knows its
+// pod network.
 const UnknownPlugin = "unknown"
 
-// guardPlugin refuses another pod network, and that kube-proxy comes or goes.
+// guardPlugin refuses to change the pod network, and to add or remove kube-proxy.
 func guardPlugin(c *config.Cluster, was Applied) (out []config.Objection) {
 	if was.Services == "" || was.Plugin == UnknownPlugin { // nothing was applied yet
 		return nil

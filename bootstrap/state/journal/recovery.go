@@ -9,40 +9,42 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Recovery is what it takes to make a cluster of the one member that is left. The state directory keeps it from before the first
-// change until the last, so that a run which is cut off is gone on with, by the same member.
+// Recovery is the journal of slipway etcd recover, which rebuilds etcd from one surviving member. The state directory
+// holds it from before the first change until after the last, so an interrupted recovery resumes with the same member.
 type Recovery struct {
 	Survivor string    `json:"survivor"`
 	Begun    time.Time `json:"begun"`
-	Revision int64     `json:"revision"`           // the last that the survivor has
-	Written  time.Time `json:"written,omitzero"`   // when it was last written to, to some seconds; zero where nothing tells
-	Reached  int64     `json:"reached"`            // the last revision that is known of any member
-	Base     int64     `json:"base"`               // that the cluster goes on from, later than any that a client can have seen
-	Others   []Other   `json:"others"`             // what there is to say of each other control plane
-	GivenUp  []string  `json:"givenUp,omitempty"`  // those whose members are lost for good, as people said
-	Voters   int       `json:"voters"`             // how many etcd had; 0 where an older program began it
-	Snapshot string    `json:"snapshot,omitempty"` // of what the survivor has, in the state directory
+	Revision int64     `json:"revision"`           // the survivor's last revision
+	Written  time.Time `json:"written,omitzero"`   // approximate time of the survivor's last write; zero if unknown
+	Reached  int64     `json:"reached"`            // the highest revision known of any member
+	Base     int64     `json:"base"`               // the revision that the recovered cluster starts at
+	Others   []Other   `json:"others"`             // the other control planes
+	GivenUp  []string  `json:"givenUp,omitempty"`  // control planes that the operator has declared lost
+	Voters   int       `json:"voters"`             // voting members before the recovery; 0 if an older release began it
+	Snapshot string    `json:"snapshot,omitempty"` // path of the snapshot of the survivor's data
 	Forced   bool      `json:"forced"`             // the survivor may be the only member already
-	GoesOn   bool      `json:"-"`                  // it was begun before, and cut off
+	GoesOn   bool      `json:"-"`                  // this command resumes an interrupted recovery
 	Replaced bool      `json:"-"`                  // another operator has taken the cluster over since
 
-	Etcd      []byte `json:"etcd"` // the survivor's manifests
+	Etcd      []byte `json:"etcd"` // the survivor's static pod manifest, as is APIServer
 	APIServer []byte `json:"apiServer"`
 }
 
-// Id is the name that the survivor's new data bears.
+// Id returns the identifier with which the survivor's new etcd data is marked.
 func (p *Recovery) Id() string { return p.Begun.Format("20060102T150405Z") + "-recover" }
 
+// Electorate returns how many voting members etcd had before the recovery.
 func (p *Recovery) Electorate() int { return cmp.Or(p.Voters, len(p.Others)+1) }
 
-// Other is a control plane that is no member afterwards.
+// Other is a control plane, other than the survivor, that a recovery removes from etcd.
 type Other struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
-	Is      string `json:"is"`
-	Silent  bool   `json:"silent"` // it does not answer, so that nothing can be done to it
+	Is      string `json:"is"`     // its condition and what the recovery does to it, for the user
+	Silent  bool   `json:"silent"` // it does not answer, and is left as it is
 }
 
+// RecoveryFile is the file in the state directory that holds an unfinished [Recovery].
 const RecoveryFile = "recovery"
 
 // ErrRecovery matches the errors that [RecoveryError] returns.
@@ -54,7 +56,7 @@ func RecoveryError(code int, what, remedy string) error {
 	return exit.New(code, what, remedy).WithKind(ErrRecovery)
 }
 
-// GuardRecovery refuses to change a cluster while its recovery is unfinished.
+// GuardRecovery returns an [ErrRecovery] if the state directory holds an unfinished recovery of etcd.
 func GuardRecovery(f *fleet.Fleet) error {
 	var kept Recovery
 	if begun, err := f.Dir.Get(RecoveryFile, &kept); err != nil || !begun {
@@ -64,7 +66,7 @@ func GuardRecovery(f *fleet.Fleet) error {
 		"finish it: "+f.CommandLine("etcd recover"))
 }
 
-// Needless reports whether the cluster is whole enough without a recovery, now that those are back.
+// Needless reports whether etcd has a quorum again without the recovery. back are the other members that have returned.
 func (p *Recovery) Needless(back []*fleet.Machine) bool {
 	whole := len(back)
 	if !p.Forced && whole > 0 {

@@ -11,7 +11,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// RestoreRemedy is what goes on with a restore that is unfinished.
+// RestoreRemedy returns a sentence with the command that finishes the interrupted restore j.
 func RestoreRemedy(f *fleet.Fleet, j *Restore) string {
 	if f.LocalNode == "" {
 		return fmt.Sprintf("slipway restore -f %s %s finishes it", f.Cluster.File, j.File)
@@ -30,20 +30,21 @@ func RestoreRemedy(f *fleet.Fleet, j *Restore) string {
 	return command + " finishes it"
 }
 
-// RestoreFile is the journal of a restore: it is there from before the first thing is stopped, so that a run after one that was cut
-// off goes on where that stood, and it stays afterwards, for the revisions that were given out.
+// RestoreFile is the file in the state directory that holds the last [Restore]. It is written before anything is
+// stopped, so that an interrupted restore can resume. It stays afterwards, because the next restore must start at a
+// later revision.
 const RestoreFile = "restore"
 
-// Restore is a restore.
+// Restore is the journal of one slipway restore: its source, its members and its progress.
 type Restore struct {
-	ID         string       `json:"id"`     // of this one; data that came from it bears it
+	ID         string       `json:"id"`     // identifies the restore, and marks the data that it writes
 	SHA256     string       `json:"sha256"` // of the snapshot
 	File       string       `json:"file"`
 	Taken      time.Time    `json:"taken"`
 	Kubernetes string       `json:"kubernetes"`
 	Members    string       `json:"members"`          // NAME=URL,… of all that get the data
-	Former     []FormerNode `json:"former,omitempty"` // control planes there were: nobody else knows of them when all is done but them
-	Copy       bool         `json:"copy,omitempty"`   // the original may run on beside the restored cluster
+	Former     []FormerNode `json:"former,omitempty"` // earlier control planes, which are recorded nowhere else
+	Copy       bool         `json:"copy,omitempty"`   // the original cluster may still run
 	Bump       int64        `json:"bump"`             // added to the snapshot's revision
 	Base       int64        `json:"base"`             // the revision that the restored cluster begins with
 	Begun      time.Time    `json:"begun"`
@@ -51,20 +52,21 @@ type Restore struct {
 	Finished   time.Time    `json:"finished,omitzero"`
 }
 
-// FormerNode is a machine that was part of the cluster.
+// FormerNode is a machine that was part of the cluster before a restore.
 type FormerNode struct {
 	Name    string      `json:"name"`
 	Role    config.Role `json:"role"`
 	Address netip.Addr  `json:"address"`
 }
 
-// Unfinished reports whether somebody has yet to finish it.
+// Unfinished reports whether the restore has begun and not finished.
 func (j *Restore) Unfinished() bool { return !j.Begun.IsZero() && j.Finished.IsZero() }
 
-// Token is that of the membership that the restore makes: what is left of the one before cannot speak with it.
+// Token returns etcd's initial cluster token after the restore, for the cluster with that ID. Members from before the
+// restore have another token, and cannot join.
 func (j *Restore) Token(cluster string) string { return cluster + "-" + j.ID }
 
-// GuardRestore refuses all else while a restore is unfinished.
+// GuardRestore returns an error if the state directory holds an unfinished restore.
 func GuardRestore(f *fleet.Fleet) error {
 	var j Restore
 	if _, err := f.Dir.Get(RestoreFile, &j); err != nil || !j.Unfinished() {
@@ -73,12 +75,13 @@ func GuardRestore(f *fleet.Fleet) error {
 	return exit.New(exit.Input, j.HalfWay(), RestoreRemedy(f, &j))
 }
 
+// HalfWay returns the message that this restore is unfinished, with its file and its start time.
 func (j *Restore) HalfWay() string {
 	return fmt.Sprintf("a restore of %s, begun %s, is unfinished", j.File, j.Begun.Local().Format(time.DateTime))
 }
 
-// Pending are the former machines of a restore that was not finished: whoever begins anew has them to stop, too. By hand they are never
-// stopped nor cleaned, so that they may be there with their disks after one that was.
+// Pending returns the former control planes that a new restore inherits from j and must also handle. A finished restore
+// leaves none, unless byHand is set: a restore without SSH never stops or cleans other machines.
 func (j *Restore) Pending(byHand bool) []FormerNode {
 	if !j.Unfinished() && !byHand {
 		return nil
@@ -86,10 +89,11 @@ func (j *Restore) Pending(byHand bool) []FormerNode {
 	return j.Former
 }
 
-// NewCopyFile keeps a [NewCopy] from before a restore gives the state directory the ID of a copy until that restore ends.
+// NewCopyFile is the file in the state directory that holds a [NewCopy]. It exists from before a restore gives the
+// directory the copy's ID until that restore ends.
 const NewCopyFile = "new-copy"
 
-// NewCopy is a copy that a restore is making.
+// NewCopy holds the cluster IDs of the copy that a restore is making, and of its original.
 type NewCopy struct {
 	ID string `json:"id"`
 	Of string `json:"of"` // ID of the original

@@ -1,10 +1,10 @@
 package journal
 
-// TakeOverFile keeps that a cluster is being taken over, until that is finished, and what was there before.
+// TakeOverFile is the file in the state directory that holds [TakeOver].
 const TakeOverFile = "take-over"
 
-// TakeOver is what is kept of it.
+// TakeOver is the journal of taking over a cluster that kubeadm made.
 type TakeOver struct {
 	Unfinished bool             `json:"unfinished"`
-	Replaced   []map[string]any `json:"replaced"` // objects of the API as they were, none of them secret
+	Replaced   []map[string]any `json:"replaced"` // API objects from before the takeover; none is secret
 }

@@ -41,8 +41,9 @@ func NewReuseGuard(c *config.Cluster, controlPlanes []config.Node, names, allowe
 	return g
 }
 
-// GuardReuse checks the names and addresses that an apply adds to the API servers' certificates, except for those in allowed.
-// It needs the machines' facts. It returns the guard for a second check, once the approver knows the names.
+// GuardReuse returns an error if a worker may hold a certificate for a name or an address that this apply adds to the
+// API servers' certificates. Those in allowed are not checked. It needs the machines' facts. The returned guard serves
+// for a second check, once the approver knows the names.
 func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGuard, error) {
 	applied, err := f.Dir.Nodes()
 	if err != nil || !fleet.HasServed(f) {
@@ -90,7 +91,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 
 func (g ReuseGuard) isEmpty() bool { return len(g.names)+len(g.newWorkers) == 0 }
 
-// Recheck is [ReuseGuard.Check] through any API server of f, without warnings.
+// Recheck runs [ReuseGuard.Check] again through any API server of f, without warnings.
 func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	if g.isEmpty() {
 		return nil
@@ -102,8 +103,9 @@ func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	return g.Check(ctx, client.Typed, event.Discard)
 }
 
-// Check reads the cluster's record of certificates, and changes nothing. The error is [fleet.ErrUnfit] that names the
-// certificates in the way. Check warns if the record may lack some.
+// Check returns a [fleet.ErrUnfit] that lists the workers' certificates for the guarded names, or nil if there are
+// none. It reads the cluster's record of issued certificates, changes nothing, and warns if that record may be
+// incomplete.
 func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink event.Sink) error {
 	if g.isEmpty() {
 		return nil

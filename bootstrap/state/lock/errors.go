@@ -18,7 +18,8 @@ func heldError(what, remedy string) error {
 	return exit.New(exit.Failed, what, remedy).WithKind(ErrHeld)
 }
 
-// atWork is the error that another operator or machine holds the lock. A machine that joins by hand leaves no note.
+// atWork returns the [ErrHeld] that names the holder of the Lease. A holder without a note is a node that joins, leaves
+// or is upgraded by hand.
 func atWork(t kube.LockInfo) error {
 	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder), t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
 	if by := new(node.Operation); t.Note != "" && json.Unmarshal([]byte(t.Note), by) == nil {
@@ -31,7 +32,8 @@ func atWork(t kube.LockInfo) error {
 	return heldError(what, "one operation at a time changes a cluster: run this again when that has ended")
 }
 
-// HalfWayBy is the error of an operation that control planes keep.
+// HalfWayBy returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is
+// running or was interrupted, and who can finish it.
 func HalfWayBy(o node.Operation) error {
 	if o.Command == apply {
 		return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",

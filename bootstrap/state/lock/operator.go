@@ -10,9 +10,10 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 )
 
-// operatorFile tells one state directory from others that were at the same path, as in one job of a CI and the next.
+// operatorFile holds a random ID. It distinguishes state directories that had the same path, as in successive CI jobs.
 const operatorFile = "operator"
 
+// nameOperator writes [operatorFile] if it is missing.
 func nameOperator(f *fleet.Fleet) error {
 	var id string
 	found, err := f.Dir.Get(operatorFile, &id)
@@ -22,8 +23,8 @@ func nameOperator(f *fleet.Fleet) error {
 	return f.Dir.Put(operatorFile, strings.ToLower(rand.Text()[:6]))
 }
 
-// Operator names who runs the command: user, host and state directory. Only one run at a time has a state directory,
-// so an earlier run of the same operator has ended.
+// Operator returns the identity of this command's operator: user, host and state directory. Only one command at a time
+// can lock a state directory, so an earlier command with the same identity has ended.
 func Operator(f *fleet.Fleet) (string, error) {
 	name, host := "somebody", "an unnamed host"
 	if u, err := user.Current(); err == nil {

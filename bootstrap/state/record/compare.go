@@ -37,7 +37,7 @@ func (l *Log) Since() []Entry {
 	return slices.DeleteFunc(l.last.entries(), func(e Entry) bool { return e.Serial <= base })
 }
 
-// Matches reports whether the record is finished, and has all the settings of in.
+// Matches reports whether the last apply has finished, and has applied exactly the settings of in.
 func (l *Log) Matches(in Inputs) bool {
 	return l.HasState() && !l.last.Unfinished && len(in.changed(l.last)) == 0
 }
@@ -112,8 +112,8 @@ func (l *Log) OlderBundle(m bundle.Manifest) string {
 	return ""
 }
 
-// GuardRelease refuses a release of Slipway that is older than the one that last installed a bundle on the machines.
-// Programs whose release is unknown are not compared.
+// GuardRelease returns an error if the Slipway release this is older than the release that last installed a bundle on
+// the machines. Unknown releases are not compared.
 func (l *Log) GuardRelease(this string) error {
 	own, err := version.ParseSemantic(this)
 	if err != nil || l.last == nil {

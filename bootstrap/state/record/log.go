@@ -24,7 +24,8 @@ type cursor struct {
 	Cached  string `json:"cached,omitempty"`  // which record the directory's files come from
 }
 
-// Log is the record of a cluster during one command.
+// Log reads and extends the [Record] of a cluster during one command. It also tracks which entry this state directory
+// last applied.
 type Log struct {
 	fleet  *fleet.Fleet
 	last   *Record // nil if the cluster has none

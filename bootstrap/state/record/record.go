@@ -34,11 +34,13 @@ type Entry struct {
 	Kubernetes string    `json:"kubernetes"`
 }
 
+// String returns one line that says who ran which command, and when.
 func (e Entry) String() string {
 	return sanitize.Line(fmt.Sprintf("%s ran slipway %s at %s (serial %d)", e.Operator, e.Command, e.Time.UTC().Format("2006-01-02 15:04:05 MST"), e.Serial))
 }
 
-// Record is the cluster as the last command left it.
+// Record is what the cluster stores about the commands that changed it: the last entry, the earlier ones, and the
+// resulting state and settings.
 type Record struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"` // ID

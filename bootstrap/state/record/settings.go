@@ -26,15 +26,17 @@ type Setting struct {
 	Past   []string `json:"past,omitempty"` // earlier values
 }
 
-// Inputs is what a command applies.
+// Inputs holds keyed hashes of what a command applies: the cluster file's settings, its credentials and the objects of
+// its manifests.
 type Inputs struct {
 	digest  string
 	values  map[string]string // as Setting.Value
 	objects bool              // the manifests are applied, too
 }
 
-// NewInputs describes the cluster file of f, which has that digest, and the credentials that it names. objects has the
-// text of each object of the manifests, by ID. It is nil for a command that leaves those objects alone.
+// NewInputs returns the [Inputs] of f's cluster file, which has that digest. It reads the credentials that the file
+// names. objects has the text of each object of the manifests, by ID; it is nil for a command that does not apply
+// manifests.
 func NewInputs(f *fleet.Fleet, digest string, objects map[string][]byte) (Inputs, error) {
 	in, err := newSettings(f)
 	if err != nil {

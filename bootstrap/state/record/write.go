@@ -25,14 +25,15 @@ func (l *Log) Begin(ctx context.Context, command string, in Inputs) error {
 	return l.write(ctx, true)
 }
 
-// End writes the entry of [Log.Begin] again, with what the state directory knows now.
-// done says whether the command has succeeded.
+// End stores the entry of [Log.Begin] again, with what the state directory knows now. The entry stays unfinished unless
+// done is set.
 func (l *Log) End(ctx context.Context, done bool) error {
 	l.last.Revision++
 	return l.write(ctx, !done)
 }
 
-// Add is [Log.Begin] and [Log.End] in one write, for a command that has succeeded.
+// Add appends and stores a finished entry for a command that has applied in. It does the work of [Log.Begin] and
+// [Log.End] in one write.
 func (l *Log) Add(ctx context.Context, command string, in Inputs) error {
 	if err := l.advance(command); err != nil {
 		return err
@@ -41,7 +42,8 @@ func (l *Log) Add(ctx context.Context, command string, in Inputs) error {
 	return l.write(ctx, false)
 }
 
-// Acknowledge notes in the state directory that its file agrees with the last entry, as if it had applied that.
+// Acknowledge notes in the state directory that its cluster file agrees with the last entry, as if this directory had
+// applied it.
 func (l *Log) Acknowledge() error {
 	l.cursor.Cluster, l.cursor.Applied = node.OriginalID(l.fleet.Certs.ClusterID()), new(l.Last())
 	return l.fleet.Dir.Put(cursorFile, l.cursor)

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Listens is the port of etcd or the API server that takes connections at the address, from here or from any of the machines; 0
-// where none does.
+// Listens returns a port of etcd or the API server that accepts TCP connections at address, or 0 if none does within
+// three seconds. It tries from this process and from each connected machine.
 func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 	dials := []func(context.Context, string, string) (net.Conn, error){(&net.Dialer{}).DialContext}
 	for _, m := range f.Machines {
@@ -35,7 +35,7 @@ func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 					found <- 0
 					return
 				}
-				_ = conn.Close() // that it was taken is all there was to know
+				_ = conn.Close() // nothing was sent
 				found <- port
 			}()
 		}
@@ -53,8 +53,9 @@ func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 	return 0
 }
 
-// Lives is the port of etcd or the API server at which m, which cannot be asked, seems to live still; 0 for none. What people say is dead does
-// not live where another cluster's has its address by now.
+// Lives returns a port at which etcd or the API server still listens on m, which the command cannot log in to; 0 if
+// there is none. saidDead means that the operator has declared m dead: a server with another cluster's certificate then
+// does not count.
 func Lives(ctx context.Context, f *Fleet, m *Machine, saidDead bool) int {
 	if IsForeign(m.Unreached) { // the machine itself says so
 		return 0
@@ -66,21 +67,29 @@ func Lives(ctx context.Context, f *Fleet, m *Machine, saidDead bool) int {
 	return port
 }
 
-// foreign reports whether what listens there shows a certificate, and none by an authority of this cluster: the machine, or its address,
-// is somebody else's by now.
+// foreign reports whether the server at address and port shows a certificate that no CA of this cluster has signed. The
+// machine, or its address, then belongs to another cluster.
 func foreign(ctx context.Context, f *Fleet, address netip.Addr, port int) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	foreign := false
-	dialer := &tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: func(s tls.ConnectionState) error { //nolint:gosec // nothing is sent: whose it is is all that is asked
+	verify := func(s tls.ConnectionState) error {
 		shown := s.PeerCertificates[0]
-		_, err := shown.Verify(x509.VerifyOptions{Roots: f.Roots(pki.KubernetesCA, pki.EtcdCA), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}, CurrentTime: shown.NotAfter.Add(-time.Second)})
+		_, err := shown.Verify(x509.VerifyOptions{
+			Roots:       f.Roots(pki.KubernetesCA, pki.EtcdCA),
+			KeyUsages:   []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+			CurrentTime: shown.NotAfter.Add(-time.Second),
+		})
 		foreign = err != nil
 		return nil
-	}}}
+	}
+	dialer := &tls.Dialer{Config: &tls.Config{
+		MinVersion: tls.VersionTLS12, VerifyConnection: verify,
+		InsecureSkipVerify: true, //nolint:gosec // only the certificate is read, and nothing is sent
+	}}
 	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(address.String(), strconv.Itoa(port)))
 	if err == nil {
-		_ = conn.Close() // it was only looked at
+		_ = conn.Close() // nothing was sent
 	}
 	return foreign
 }

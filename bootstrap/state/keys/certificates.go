@@ -3,39 +3,14 @@ package keys
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
-
-// Load makes sure that f has keys: those that it has already, those of kubeadm's cluster if takeOver is set, or new
-// ones. A state directory without keys gets them. The machines must be connected.
-func Load(ctx context.Context, f *fleet.Fleet, takeOver bool) (err error) {
-	if _, err := f.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
-		return err
-	}
-	message := "the state directory was empty: its certificates and keys were fetched back from the machines"
-	if f.Certs == nil {
-		if f.Certs, err = fleet.FetchKeys(ctx, f, takeOver); err != nil {
-			return err
-		}
-		message = "the cluster's authorities were fetched from its control planes"
-	}
-	if f.Certs == nil { // a new cluster
-		if f.Certs, err = pki.Create(f.Cluster, time.Now()); err != nil {
-			return err
-		}
-	} else if !f.Dir.KeysInMemory {
-		fleet.Warn(f.Sink, message)
-	}
-	return f.Dir.Save(f.Certs)
-}
 
 // Ensure gives every declared node its certificates in f.Certs. A machine keeps those that it has, if they fit the
 // cluster file and are not due. Ensure needs the machines' facts, and saves nothing.

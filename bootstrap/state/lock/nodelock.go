@@ -13,8 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// InTurn is one machine's turn to enter the cluster, or to leave it. It waits for other machines, and not for operators. The turn lasts
-// while one of the peers takes its renewals.
+// InTurn calls do while the named node holds the cluster's Lease, to join, leave or upgrade by hand. It waits while
+// another node holds the Lease, and returns [ErrHeld] if an operator does. It renews the Lease through any of peers.
 func InTurn(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name string, do func(context.Context) error) error {
 	return kube.Lock{Lease: layout.OperationLease, Holder: name, Servers: peers, OnHeld: func(other kube.LockInfo) error {
 		if other.Released {
@@ -28,13 +28,13 @@ func InTurn(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name stri
 	}}.Run(ctx, do)
 }
 
-// Peers are the control planes other than the named one.
+// Peers returns the declared control planes, except for the one named self.
 func Peers(f *fleet.Fleet, self string) []config.Node {
 	return slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == self })
 }
 
-// PeerAPIs are clients of the API servers of nodes, by their own addresses: the endpoint may move while balancers learn of one another.
-// The first is ready.
+// PeerAPIs returns clients of the API servers of nodes, with a ready one first. It fails if none is ready. The clients
+// use the nodes' own addresses, because the endpoint may move while load balancers are reconfigured.
 func PeerAPIs(ctx context.Context, f *fleet.Fleet, nodes []config.Node) ([]*kube.Client, error) {
 	peers := make([]*kube.Client, len(nodes))
 	for i, n := range nodes {

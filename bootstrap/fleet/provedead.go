@@ -18,7 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// AliveError is a sign of life from a machine that was to be declared dead. Its pods may still run.
+// AliveError says that a machine which was to be declared dead shows a sign of life. Its pods may still run.
 type AliveError struct {
 	sign, remedy string
 	heartbeat    bool // the sign is a recent heartbeat, which ends a minute after the machine has died
@@ -29,7 +29,7 @@ func (e *AliveError) Error() string { return e.sign + ", so its pods and volumes
 // Remedy returns what the user should do next.
 func (e *AliveError) Remedy() string { return e.remedy }
 
-// ExitCode is for exit.Code.
+// ExitCode returns [exit.Machine].
 func (*AliveError) ExitCode() int { return exit.Machine }
 
 // ProveDead returns an [*AliveError] at any sign of life from m: an answer over SSH, a BMC that does not report
@@ -83,7 +83,7 @@ func proveOff(ctx context.Context, m *Machine) error {
 		return &AliveError{sign: "its BMC reports that the machine is not off",
 			remedy: "switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + m.Node.Name}
 	}
-	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // there is no way to it by SSH
+	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
 		return ctx.Err()
 	}
 	probe, cancel := context.WithTimeout(ctx, probeTimeout)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"os"
 	"strconv"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -18,7 +19,8 @@ func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 	return len(found.Bytes()) > 0, err
 }
 
-// Fetch reads files that may be missing, all in one answer: a far machine takes its time for each. Their contents stay in memory.
+// Fetch reads files on m as root, in one round trip, and returns their contents by path. Missing and empty files are
+// left out. Nothing is written to the local disk.
 func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
 	const script = `i=0; for f; do test ! -e "$f" || { printf '%d ' $i; base64 -w0 -- "$f" || exit; echo; }; i=$((i + 1)); done`
 	var text host.LimitedBuffer
@@ -41,4 +43,10 @@ func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, 
 		}
 	}
 	return files, nil
+}
+
+// Exists reports whether path exists on the machine that this process runs on. Any error counts as false.
+func Exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }

@@ -29,7 +29,7 @@ func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sin
 	if err := client.DeleteNode(ctx, name); err != nil {
 		return err
 	}
-	// DaemonSets made theirs again until the Node was gone.
+	// DaemonSets have recreated their pods for as long as the Node existed.
 	within, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(within, sink, PodsDropped(client, name))
@@ -58,9 +58,14 @@ func awaitDeath(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, 
 	return cmp.Or(running, err)
 }
 
-// detach waits a while for m's volumes, so that pods that need them start elsewhere at once.
+// detachTimeout limits the wait for the volumes of a dead machine. Kubernetes detaches them anyway, some minutes
+// after the Node is gone.
+const detachTimeout = 30 * time.Second
+
+// detach waits up to [detachTimeout] for m's volumes to be detached, so that their pods can start elsewhere. Volumes
+// that stay attached cause only a warning.
 func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sink) error {
-	within, cancel := context.WithTimeout(ctx, detachPatience)
+	within, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	var volumes []string
 	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
@@ -80,7 +85,7 @@ func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sin
 	return err
 }
 
-// PodsDropped is that no pod of the node is left.
+// PodsDropped returns the condition that the named node has no pods. Each test force-deletes the pods that it finds.
 func PodsDropped(client *kube.Client, name string) wait.Condition {
 	return wait.Condition{Name: "its pods are given up", Node: name, Test: func(ctx context.Context) error {
 		n, err := client.ForceDeletePods(ctx, name)

@@ -6,13 +6,14 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// IsCopy reports whether the cluster was restored, and its original may still run. It needs the facts of the control planes.
+// IsCopy reports whether the cluster is a restored copy whose original may still run. It needs the facts of the control
+// planes.
 func IsCopy(f *Fleet) bool {
 	return !f.ReplacesOriginal && slices.ContainsFunc(f.Machines, func(m *Machine) bool { return m.Facts.Copy })
 }
 
-// OfOriginal reports whether a machine that has left the cluster with that ID belongs to the original of this copy.
-// A copy never changes such a machine. It needs the facts of the control planes.
+// OfOriginal reports whether the cluster ID left, which a removed machine has, is that of the cluster from which this
+// one was copied. A copy never changes such a machine. OfOriginal needs the facts of the control planes.
 func OfOriginal(f *Fleet, left string) bool {
 	id := f.Certs.ClusterID()
 	if left == "" || node.OriginalID(left) != node.OriginalID(id) {

@@ -9,18 +9,19 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// ownPlanes are the control planes that there are or were, as far as they were reached.
+// ownPlanes returns the declared and former control planes on which this command can run requests.
 func ownPlanes(f *fleet.Fleet) []*fleet.Machine {
 	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
 }
 
-// GuardKept refuses while control planes keep another operator's operation, or takes its place.
+// GuardKept reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
+// takes the lock over instead if f.BreakLock is set, or if that operation is an apply that has timed out and this
+// command may finish it. It sets [fleet.Machine.HoldsLock].
 func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 	self, err := Operator(f)
 	if err != nil {
@@ -66,7 +67,8 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 	return nil
 }
 
-// KeepOnMachines lets the control planes keep this run's operation, before the API cannot tell of it any more.
+// KeepOnMachines stores this command's operation on the connected control planes, so that the lock holds while the API
+// is down. The error is [ErrHeld] if one of them stores another operator's. It does nothing outside [WithCluster].
 func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 	if f.Operation() == nil {
 		return nil
@@ -90,14 +92,14 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 	return nil
 }
 
-// These verbs keep no journal. What they have begun, machines know, until they are clean or whole again.
+// These commands keep no journal. Only the operation on the control planes shows that they are unfinished.
 const apply, destroy = node.ApplyCommand, "destroy"
 
-// forgetOnMachines lets the control planes forget it, unless something is unfinished that only this operator can finish. done is whether
-// this run came to its end.
+// forgetOnMachines removes this command's operation from the control planes, unless work is unfinished that only this
+// operator can finish. done says whether the command has succeeded.
 func forgetOnMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
-	whole := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Command)
-	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !whole {
+	repaired := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Command)
+	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !repaired {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
@@ -109,25 +111,26 @@ func forgetOnMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
 	})
 }
 
-// GuardFacts refuses by what the machines told of themselves, before anything is judged that another operator may have stopped. Whoever only
-// looks is told.
-func GuardFacts(f *fleet.Fleet, looks bool) error {
+// GuardFacts returns [ErrHeld] if the facts of a control plane show another operator's operation, unless f.BreakLock is
+// set. It only warns if dryRun is set, or if that operation is an apply. Call it before judging the cluster's health,
+// since the other operator may have stopped parts of it.
+func GuardFacts(f *fleet.Fleet, dryRun bool) error {
 	o, err := Others(f)
 	if err != nil || o == nil || f.BreakLock {
 		return err
 	}
-	half := HalfWayBy(*o)
-	if looks || o.Command == apply { // GuardKept finds out whether an apply still runs
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: half.Error()})
+	held := HalfWayBy(*o)
+	if dryRun || o.Command == apply { // GuardKept finds out whether an apply still runs
+		f.Sink.Emit(event.Event{Kind: event.Warning, Message: held.Error()})
 		return nil
 	}
-	return half
+	return held
 }
 
-// Others is an operation of another operator that a control plane keeps; nil for none.
+// Others returns another operator's operation from the facts of the control planes, or nil if there is none.
 func Others(f *fleet.Fleet) (*node.Operation, error) { return kept(f, false) }
 
-// Own is an operation of this operator that a control plane keeps; nil for none.
+// Own returns this operator's operation from the facts of the control planes, or nil if there is none.
 func Own(f *fleet.Fleet) (*node.Operation, error) { return kept(f, true) }
 
 func kept(f *fleet.Fleet, own bool) (*node.Operation, error) {
@@ -141,17 +144,4 @@ func kept(f *fleet.Fleet, own bool) (*node.Operation, error) {
 		}
 	}
 	return nil, nil
-}
-
-// AtWork tells who has the cluster for himself, as the API knows it; "" for nobody.
-func AtWork(ctx context.Context, f *fleet.Fleet) string {
-	client, err := f.AnyAPI(ctx)
-	if err != nil {
-		return "" // which is told elsewhere
-	}
-	other, err := client.LockHolder(ctx, layout.OperationLease)
-	if err != nil || other == nil {
-		return ""
-	}
-	return atWork(*other).Error()
 }

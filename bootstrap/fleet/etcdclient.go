@@ -8,7 +8,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Etcd is a client of m's etcd member, through its machine where there is a way.
+// Etcd returns a client of the etcd member on m. The client connects through m.Host, or directly if [Machine.IsRemote].
+// The caller closes it.
 func (m *Machine) Etcd() (*etcd.Client, error) {
 	if m.IsRemote() {
 		return m.fleet.EtcdAt(m.fleet.LocalNode, ClientURL(m.Node.Address))
@@ -16,28 +17,31 @@ func (m *Machine) Etcd() (*etcd.Client, error) {
 	return m.fleet.ConnectEtcd(m.MemberAccess())
 }
 
-// EtcdAt is a client of the etcd member at url, with self's certificate.
+// EtcdAt returns a direct client of the etcd member at url, with the client certificate of the control plane named
+// self. The caller closes it.
 func (f *Fleet) EtcdAt(self, url string) (*etcd.Client, error) {
 	return f.ConnectEtcd(f.EtcdAccess(url, self))
 }
 
-// MemberAccess is the way to m's own etcd member, through the connection to m.
+// MemberAccess returns the URL and the credentials of the etcd member on m, with a dialer that connects through m.Host.
 func (m *Machine) MemberAccess() etcd.Access {
 	a := m.fleet.EtcdAccess(ClientURL(m.Node.Address), m.Node.Name)
-	if a.Cert == nil { // it left the file, and its certificates with it: another's do as well
+	if a.Cert == nil { // m is no longer declared and has no certificates; those of any control plane work
 		a = m.fleet.EtcdAccess(a.Endpoint, m.fleet.Cluster.ControlPlanes()[0].Name)
 	}
 	a.Dial = m.dialer()
 	return a
 }
 
-// EtcdAccess is the way to the etcd member at url with the named control plane's certificate. Members ask who signed a client's
-// certificate, and not whose it is; which one is here depends on where this runs.
+// EtcdAccess returns the settings for a client of the etcd member at url, with the client certificate of the named
+// control plane. Every member accepts the certificate of any control plane. Cert is nil if f.Certs has none for that
+// name.
 func (f *Fleet) EtcdAccess(url, name string) etcd.Access {
 	pair := f.Certs.NodeLeaves(name)[pki.EtcdHealthcheckClient]
 	return etcd.Access{Endpoint: url, CA: f.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key}
 }
 
+// ClientURL returns the URL at which the etcd member with address a serves clients.
 func ClientURL(a netip.Addr) string {
 	return "https://" + netip.AddrPortFrom(a, layout.EtcdClientPort).String()
 }

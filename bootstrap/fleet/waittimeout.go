@@ -8,22 +8,19 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// detachPatience is how long volumes are waited for to be detached from a dead machine. Kubernetes detaches
-// them by itself later, some minutes after the Node is gone.
-const detachPatience = 30 * time.Second
-
-// DefaultTimeout is the longest wait for one condition, unless --timeout says otherwise.
+// DefaultTimeout limits each wait for a condition, unless --timeout is given.
 const DefaultTimeout = 5 * time.Minute
 
-// WaitTimeout is the longest wait for one condition.
+// WaitTimeout returns the limit of one wait for a condition: f.Timeout, or else [DefaultTimeout].
 func (f *Fleet) WaitTimeout() time.Duration { return cmp.Or(f.Timeout, DefaultTimeout) }
 
-// WithTimeout bounds one wait by the run's timeout.
+// WithTimeout returns a context that ends after [Fleet.WaitTimeout].
 func (f *Fleet) WithTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, f.WaitTimeout())
 }
 
-// WithinAfter bounds one wait by the run's timeout, counted from when since is closed.
+// WithinAfter returns a context that ends [Fleet.WaitTimeout] after since is closed. Its cause is then
+// [context.DeadlineExceeded].
 func WithinAfter(ctx context.Context, f *Fleet, since <-chan struct{}) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {

@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// reported is a machine that reports each command that ran on it, for logs: its arguments, which hold no secrets, its exit status and how long it
-// took. What it read and wrote is in no event.
+// reported is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit status
+// and its duration. The command's input and output are in no event.
 type reported struct {
 	host.Host
 	node string
@@ -34,7 +34,7 @@ func outcome(err error) string {
 	case err == nil:
 		return "exit status 0"
 	case errors.As(err, &failed):
-		return "exit status " + strconv.Itoa(failed.Status) // what it has said may be anything
+		return "exit status " + strconv.Itoa(failed.Status) // its output may hold secrets
 	}
 	return err.Error() // it did not run to its end
 }

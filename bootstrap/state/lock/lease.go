@@ -1,9 +1,7 @@
-// Package lock lets one operation at a time change a cluster, whoever runs it.
 package lock
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -14,46 +12,13 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/node"
 )
 
-// WithCluster runs do, which changes the cluster, while no other verb does, of whatever operator. Every verb that changes more than its own
-// machine comes through here, when it knows the cluster's machines and before it changes anything. What interrupts it half way stays known on
-// the control planes: the same operator can go on, and another with BreakLock.
-func WithCluster(ctx context.Context, f *fleet.Fleet, verb string, do func(context.Context) error) error {
-	if f.Operation() != nil || f.Certs.ClusterID() == "" {
-		return do(ctx)
-	}
-	if err := nameOperator(f); err != nil {
-		return err
-	}
-	operator, err := Operator(f)
-	if err != nil {
-		return err
-	}
-	o := &fleet.Operation{Operation: node.Operation{Command: verb, Operator: operator, Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
-	ctx, stop := context.WithCancelCause(ctx)
-	defer stop(nil)
-	release, err := lease(ctx, f, o, stop)
-	if err != nil {
-		return err
-	}
-	defer release()
-	defer f.BeginOperation(o)()
-	if err := GuardKept(ctx, f); err != nil {
-		return err
-	}
-	err = do(ctx)
-	if taken := context.Cause(ctx); errors.Is(taken, ErrHeld) {
-		return errors.Join(taken, err)
-	}
-	return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, err == nil))
-}
-
-// leaseWithin is the least time that the lease is waited for. That of an operator who was cut off ends after a minute.
+// leaseWithin is the least time to wait for the Lease. The Lease of an interrupted command expires after a minute.
 const leaseWithin = 2 * time.Minute
 
-// lease has the cluster's Lease for o until release, as far as an API server answers. stop ends the operation when it is another's.
+// lease acquires the cluster's Lease for o, and renews it until release is called. It does not wait for the Lease if no
+// API server is ready. It calls stop if another command takes the Lease.
 func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context.CancelCauseFunc) (release func(), err error) {
 	servers, serves, err := servers(ctx, f)
 	if err != nil || len(servers) == 0 {
@@ -64,9 +29,9 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	isFull := sync.OnceFunc(func() { close(full) })
 	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.Note, OnEtcdFull: isFull, OnHeld: func(other kube.LockInfo) error {
 		switch {
-		case o.OnMachines.Load(): // whoever has the lease finds that on the control planes, and gives it back
+		case o.OnMachines.Load(): // the new holder finds the operation on the control planes, and releases the Lease
 			return nil
-		case other.Renewed, other.Released, o.Leased.Load(): // also what has just ended: this run has looked at the cluster before
+		case other.Renewed, other.Released, o.Leased.Load(): // even a finished command may have outdated this one's plan
 			return atWork(other)
 		}
 		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: atWork(other).Error() + ", or was cut off less than a minute ago: that is being found out"})
@@ -94,7 +59,7 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	}
 	select {
 	case <-had:
-	case <-full: // which must not keep anybody from mending that
+	case <-full: // a full etcd must not block its own repair
 	case <-ended:
 		release()
 		return nil, context.Cause(ctx)
@@ -111,8 +76,8 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	return release, nil
 }
 
-// servers are the API servers of the control planes that were reached, those first that are ready, and whether one is. Bare machines
-// have none yet.
+// servers returns clients of the API servers of the connected control planes, the ready ones first, and whether any is
+// ready.
 func servers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready bool, err error) {
 	var mu sync.Mutex
 	err = fleet.Each(ownPlanes(f), func(m *fleet.Machine) error {
@@ -120,10 +85,10 @@ func servers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready boo
 		if err != nil {
 			return err
 		}
-		well := client.CheckReady(ctx) == nil
+		isReady := client.CheckReady(ctx) == nil
 		mu.Lock()
 		defer mu.Unlock()
-		if well {
+		if isReady {
 			out, ready = slices.Insert(out, 0, client), true
 		} else {
 			out = append(out, client)
@@ -131,4 +96,18 @@ func servers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready boo
 		return nil
 	})
 	return out, ready, err
+}
+
+// AtWork returns a sentence that says who holds the cluster's Lease. It returns "" if nobody does, or if the API does
+// not answer.
+func AtWork(ctx context.Context, f *fleet.Fleet) string {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return "" // the caller reports an API that is down
+	}
+	other, err := client.LockHolder(ctx, layout.OperationLease)
+	if err != nil || other == nil {
+		return ""
+	}
+	return atWork(*other).Error()
 }

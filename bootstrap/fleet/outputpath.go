@@ -10,8 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// KeptPath is where what is kept of a cluster goes, absolute: the path that was asked for, or name in that folder of the state directory, or
-// in the folder that was asked for. What is there already is refused, unless force says otherwise.
+// KeptPath returns the path at which to save a snapshot or a backup. If path is "", that is folder/name in the state
+// directory, and the folder is created. Otherwise it is path made absolute, with name appended if path is a directory;
+// an existing file is then an error unless force is set.
 func KeptPath(f *Fleet, path, folder, name string, force bool) (string, error) {
 	if path == "" {
 		dir := filepath.Join(f.Dir.Path(), folder)

@@ -1,0 +1,64 @@
+package fleet
+
+import (
+	"context"
+	"net/netip"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/pki"
+)
+
+// API returns an administrator's client of the API server on m. The client connects through m.Host, so the operator
+// needs no route to the API. API sends no request, and may be called concurrently.
+func (m *Machine) API() (*kube.Client, error) {
+	m.kubeMu.Lock()
+	defer m.kubeMu.Unlock()
+	if m.Kube != nil {
+		return m.Kube, nil
+	}
+	a := adminAccess(m.fleet, m.Node.Address)
+	a.Dial = m.dialer()
+	client, err := m.fleet.connector().API(a)
+	if m.Host != nil { // otherwise a later connection needs a new client
+		m.Kube = client
+	}
+	return client, err
+}
+
+// APIAt returns an administrator's client of the API server at address, without an SSH tunnel. It fails unless that
+// server is ready.
+func (f *Fleet) APIAt(ctx context.Context, address netip.Addr) (*kube.Client, error) {
+	client, err := ClientAt(f, address)
+	if err != nil {
+		return nil, err
+	}
+	if err := client.CheckReady(ctx); err != nil {
+		return nil, err
+	}
+	return client, nil
+}
+
+// ClientAt returns an administrator's client of the API server at address, without an SSH tunnel. It sends no request.
+func ClientAt(f *Fleet, address netip.Addr) (*kube.Client, error) {
+	return f.connector().API(adminAccess(f, address))
+}
+
+func adminAccess(f *Fleet, address netip.Addr) kube.Access {
+	admin := f.Certs.SharedLeaf(pki.SuperAdmin)
+	return kube.Access{Server: APIURL(address), CA: f.Certs.CA(pki.KubernetesCA).Cert, Cert: admin.Cert, Key: admin.Key}
+}
+
+// APIURL returns the URL of the API server on the control plane with address a.
+func APIURL(a netip.Addr) string {
+	return "https://" + netip.AddrPortFrom(a, layout.APIServerPort).String()
+}
+
+// Registered returns the set of the names of all Nodes in the API.
+func Registered(ctx context.Context, f *Fleet) (map[string]bool, error) {
+	client, err := f.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return client.NodeNames(ctx)
+}

@@ -1,0 +1,37 @@
+package fleet
+
+import (
+	"fmt"
+	"os"
+
+	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// sshOptions returns [route] with the sudo password, which it reads from the operator's file.
+func sshOptions(n config.Node) (host.Options, error) {
+	o := route(n)
+	if path := n.SSH.SudoPasswordFile; path != "" {
+		password, err := os.ReadFile(path)
+		if err != nil {
+			return o, fmt.Errorf("read the sudo password: %w", err)
+		}
+		o.SudoPassword = password
+	}
+	return o, nil
+}
+
+// route returns the address, the user, the keys and the bastions for an SSH connection to n.
+func route(n config.Node) host.Options {
+	o := host.Options{
+		Name: n.Name, Address: n.Address.String(), Port: n.SSH.Port, User: n.SSH.User,
+		PrivateKey: n.SSH.PrivateKey, KnownHosts: n.SSH.KnownHosts, Timeout: n.SSH.Timeout,
+	}
+	if n.SSHAddress != "" {
+		o.Address = n.SSHAddress
+	}
+	for _, b := range n.SSH.Bastions {
+		o.Bastions = append(o.Bastions, host.Hop{Address: b.Address, Port: b.Port, User: b.User, PrivateKey: b.PrivateKey})
+	}
+	return o
+}

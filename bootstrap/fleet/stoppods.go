@@ -1,0 +1,21 @@
+package fleet
+
+import (
+	"context"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// StopGrace is how long a static pod may take to stop while etcd has no quorum. An API server would spend 30 s on
+// requests that it cannot finish, and etcd loses nothing when it is killed.
+const StopGrace = 5 * time.Second
+
+// StopPods stops the named static pods on m by moving their manifests to [node.StoppedManifestsDir]. The next converge
+// writes the manifests again. StopPods also restarts the kubelet, which may have been without an API server for long.
+func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string) error {
+	ctx, cancel := m.fleet.WithTimeout(ctx)
+	defer cancel()
+	return m.Agent.StopStaticPods(ctx, node.StopRequest{Pods: names, AsideDir: node.StoppedManifestsDir, RestartKubelet: true, Grace: StopGrace}, sink)
+}

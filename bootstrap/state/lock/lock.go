@@ -1,0 +1,49 @@
+// Package lock lets only one command at a time change a cluster, across all operators. The lock is a Lease in the API.
+// While the API may be down, it is also a file on each control plane.
+package lock
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// WithCluster calls do while it holds the cluster's lock for the named command. Every command that changes more than
+// its own machine calls it, after connecting and before the first change. The error is [ErrHeld] if another command
+// holds the lock or takes it; do's context is then cancelled. If f holds the lock already, or has no cluster ID,
+// WithCluster only calls do.
+//
+// An interrupted operation stays on the control planes. The same operator can resume it, and another one needs
+// [fleet.Options.BreakLock].
+func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(context.Context) error) error {
+	if f.Operation() != nil || f.Certs.ClusterID() == "" {
+		return do(ctx)
+	}
+	if err := nameOperator(f); err != nil {
+		return err
+	}
+	operator, err := Operator(f)
+	if err != nil {
+		return err
+	}
+	o := &fleet.Operation{Operation: node.Operation{Command: command, Operator: operator, Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
+	ctx, stop := context.WithCancelCause(ctx)
+	defer stop(nil)
+	release, err := lease(ctx, f, o, stop)
+	if err != nil {
+		return err
+	}
+	defer release()
+	defer f.BeginOperation(o)()
+	if err := GuardKept(ctx, f); err != nil {
+		return err
+	}
+	err = do(ctx)
+	if taken := context.Cause(ctx); errors.Is(taken, ErrHeld) {
+		return errors.Join(taken, err)
+	}
+	return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, err == nil))
+}
