@@ -11,15 +11,15 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// reported is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit status
+// loggingHost is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit status
 // and its duration. The command's input and output are in no event.
-type reported struct {
+type loggingHost struct {
 	host.Host
 	node string
 	sink event.Sink
 }
 
-func (r reported) Run(ctx context.Context, c host.Command) error {
+func (r loggingHost) Run(ctx context.Context, c host.Command) error {
 	began := time.Now()
 	err := r.Host.Run(ctx, c)
 	r.sink.Emit(event.Event{

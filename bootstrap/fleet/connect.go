@@ -120,7 +120,7 @@ func (m *Machine) connect(ctx context.Context, readOwner bool) error {
 	if err != nil {
 		return err
 	}
-	m.use(h)
+	m.setHost(h)
 	if readOwner {
 		if err = m.ReadOwner(ctx); err != nil {
 			m.disconnect(err)
@@ -138,13 +138,13 @@ func (m *Machine) disconnect(why error) {
 // it is reported to f.Sink. The caller closes it.
 func (f *Fleet) Dial(ctx context.Context, n config.Node) (host.Host, error) {
 	if f.LocalNode == n.Name {
-		return reported{host.NewLocal(), n.Name, f.Sink}, nil
+		return loggingHost{host.NewLocal(), n.Name, f.Sink}, nil
 	}
 	h, err := f.connector().Host(ctx, n)
 	if err != nil {
 		return nil, err
 	}
-	return reported{h, n.Name, f.Sink}, nil
+	return loggingHost{h, n.Name, f.Sink}, nil
 }
 
 // notConnected is the error of a request to a machine that has no connection.
@@ -169,15 +169,15 @@ func (m *Machine) run(ctx context.Context, c host.Command) error {
 	return m.Host.Run(ctx, c)
 }
 
-// use sets m.Host to h, and m.Agent to an agent that uses h.
-func (m *Machine) use(h host.Host) {
+// setHost sets m.Host to h, and m.Agent to an agent that uses h.
+func (m *Machine) setHost(h host.Host) {
 	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
 	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
 	if m.Node.Role == config.Worker && m.fleet.skipped.allowed { // one that hangs must not hold up the others
 		m.Agent.IdleTimeout = max(m.fleet.WaitTimeout(), time.Minute)
 	}
 	m.Agent.Owner = m.expectedOwner
-	m.Agent.Operation = func() node.Operation { return operationOn(m.fleet, m) }
+	m.Agent.Operation = func() node.Operation { return operationFor(m.fleet, m) }
 }
 
 // ReachSome connects to the machines in parallel and gathers their facts. A machine that cannot be reached, or has

@@ -31,7 +31,7 @@ func (f *Fleet) EndpointCondition() *wait.Condition {
 		if workers := f.WithRole(config.Worker); len(workers) > 0 {
 			from = workers[0]
 		}
-		err := askEndpoint(ctx, f, from)
+		err := checkEndpoint(ctx, f, from)
 		if err != nil && kind == config.External {
 			return fmt.Errorf("your load balancer does not lead to the cluster: have it forward TCP to port 6443 of every control plane: %w", err)
 		}
@@ -39,8 +39,8 @@ func (f *Fleet) EndpointCondition() *wait.Condition {
 	}}
 }
 
-// askEndpoint requests /readyz at the endpoint, over a new connection from the machine from.
-func askEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
+// checkEndpoint requests /readyz at the endpoint, over a new connection from the machine from.
+func checkEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
 	server, err := url.Parse((&components.Input{Cluster: f.Cluster, Certs: f.Certs}).AdminServerURL())
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func HostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
 	}
 	found := make([][]host.HostKey, len(machines))
 	err := Each(machines, func(m *Machine) (err error) {
-		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, route(m.Node))
+		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, sshRoute(m.Node))
 		return err
 	})
 	if err != nil {

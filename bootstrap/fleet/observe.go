@@ -23,10 +23,10 @@ func (m *Machine) Diff(ctx context.Context, wanted node.State) error {
 // Look sets m.Facts and m.Skew. It gathers the facts that an apply needs: those for the preflight checks, and the
 // certificates.
 func (m *Machine) Look(ctx context.Context) error {
-	return m.Ask(ctx, m.asks())
+	return m.Ask(ctx, m.factsRequest())
 }
 
-func (m *Machine) asks() node.FactsRequest {
+func (m *Machine) factsRequest() node.FactsRequest {
 	ask := preflight.FactsRequest(m.fleet.Cluster, m.Node)
 	ask.Certificates = pki.CertificatePaths(m.Node.Role)
 	return ask
@@ -46,7 +46,7 @@ func (m *Machine) Ask(ctx context.Context, request node.FactsRequest) (err error
 // has changed, the next [Machine.Diff] needs no request.
 func (m *Machine) Observe(ctx context.Context) error {
 	asked := time.Now()
-	seen, err := m.Agent.Observe(ctx, m.asks())
+	seen, err := m.Agent.Observe(ctx, m.factsRequest())
 	if err == nil {
 		m.Facts, m.inSyncDigest = seen.Facts, seen.InSyncDigest
 		m.compareClock(asked)

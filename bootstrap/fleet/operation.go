@@ -48,8 +48,8 @@ func (f *Fleet) BeginOperation(o *Operation) (end func()) {
 	return func() { f.operation = nil }
 }
 
-// operationOn returns the operation to send with a request that changes m. It is zero if the command holds no lock.
-func operationOn(f *Fleet, m *Machine) (o node.Operation) {
+// operationFor returns the operation to send with a request that changes m. It is zero if the command holds no lock.
+func operationFor(f *Fleet, m *Machine) (o node.Operation) {
 	if f.operation != nil {
 		o = f.operation.Now()
 		o.Claimed = m.HoldsLock

@@ -61,15 +61,15 @@ func Lives(ctx context.Context, f *Fleet, m *Machine, saidDead bool) int {
 		return 0
 	}
 	port := Listens(ctx, f, m.Node.Address)
-	if port != 0 && saidDead && foreign(ctx, f, m.Node.Address, port) {
+	if port != 0 && saidDead && hasForeignCertificate(ctx, f, m.Node.Address, port) {
 		return 0
 	}
 	return port
 }
 
-// foreign reports whether the server at address and port shows a certificate that no CA of this cluster has signed. The
+// hasForeignCertificate reports whether the server at address and port shows a certificate that no CA of this cluster has signed. The
 // machine, or its address, then belongs to another cluster.
-func foreign(ctx context.Context, f *Fleet, address netip.Addr, port int) bool {
+func hasForeignCertificate(ctx context.Context, f *Fleet, address netip.Addr, port int) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	foreign := false

@@ -79,7 +79,7 @@ func proveOff(ctx context.Context, m *Machine) error {
 	if m.TornDown { // this run has stopped its pods
 		return nil
 	}
-	if m.Node.BMC != nil && !IsCopy(m.fleet) && reportsOn(ctx, m) { // a copy's BMCs are the original's
+	if m.Node.BMC != nil && !IsCopy(m.fleet) && bmcReportsOn(ctx, m) { // a copy's BMCs are the original's
 		return &AliveError{sign: "its BMC reports that the machine is not off",
 			remedy: "switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + m.Node.Name}
 	}
@@ -114,9 +114,9 @@ func stalledAfterHandshake(err error) bool {
 	return ok && e.Phase != host.PhaseConnect && e.Phase != host.PhaseHandshake
 }
 
-// reportsOn reports whether m's BMC answers with another state than Off. A dead machine's BMC may be dead, too, so
+// bmcReportsOn reports whether m's BMC answers with another state than Off. A dead machine's BMC may be dead, too, so
 // a BMC that cannot be asked gives only a warning.
-func reportsOn(ctx context.Context, m *Machine) bool {
+func bmcReportsOn(ctx context.Context, m *Machine) bool {
 	var state bmc.Machine
 	b, err := BMCOf(m.Node)
 	if err == nil {

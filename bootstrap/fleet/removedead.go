@@ -20,10 +20,10 @@ import (
 // Idempotent.
 func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
 	name := m.Node.Name
-	if err := awaitDeath(ctx, f, client, m, sink); err != nil {
+	if err := waitUntilDead(ctx, f, client, m, sink); err != nil {
 		return err
 	}
-	if err := detach(ctx, client, m, sink); err != nil {
+	if err := waitForDetach(ctx, client, m, sink); err != nil {
 		return err
 	}
 	if err := client.DeleteNode(ctx, name); err != nil {
@@ -38,8 +38,8 @@ func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sin
 // heartbeatTimeout limits the wait until the API sees that a machine is dead. That takes about 50 s.
 const heartbeatTimeout = 3 * time.Minute
 
-// awaitDeath calls DeclareDead until the last heartbeat is old enough. Any other sign of life ends the wait.
-func awaitDeath(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+// waitUntilDead calls DeclareDead until the last heartbeat is old enough. Any other sign of life ends the wait.
+func waitUntilDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
 	within, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, heartbeatTimeout))
 	defer cancel()
 	var running error
@@ -62,9 +62,9 @@ func awaitDeath(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, 
 // after the Node is gone.
 const detachTimeout = 30 * time.Second
 
-// detach waits up to [detachTimeout] for m's volumes to be detached, so that their pods can start elsewhere. Volumes
+// waitForDetach waits up to [detachTimeout] for m's volumes to be detached, so that their pods can start elsewhere. Volumes
 // that stay attached cause only a warning.
-func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sink) error {
+func waitForDetach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sink) error {
 	within, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	var volumes []string

@@ -8,9 +8,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// sshOptions returns [route] with the sudo password, which it reads from the operator's file.
+// sshOptions returns [sshRoute] with the sudo password, which it reads from the operator's file.
 func sshOptions(n config.Node) (host.Options, error) {
-	o := route(n)
+	o := sshRoute(n)
 	if path := n.SSH.SudoPasswordFile; path != "" {
 		password, err := os.ReadFile(path)
 		if err != nil {
@@ -21,8 +21,8 @@ func sshOptions(n config.Node) (host.Options, error) {
 	return o, nil
 }
 
-// route returns the address, the user, the keys and the bastions for an SSH connection to n.
-func route(n config.Node) host.Options {
+// sshRoute returns the address, the user, the keys and the bastions for an SSH connection to n.
+func sshRoute(n config.Node) host.Options {
 	o := host.Options{
 		Name: n.Name, Address: n.Address.String(), Port: n.SSH.Port, User: n.SSH.User,
 		PrivateKey: n.SSH.PrivateKey, KnownHosts: n.SSH.KnownHosts, Timeout: n.SSH.Timeout,

@@ -17,15 +17,15 @@ func (f *Fleet) Stage(name string, do func(event.Sink) error) error {
 // EachStage calls do for all machines in parallel, as one stage. It leaves out skipped machines, and does nothing if
 // none is left. After [Fleet.SkipSilentWorkers], a worker that stops answering is skipped and causes no error.
 func (f *Fleet) EachStage(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
-	return f.eachStage(name, machines, true, do)
+	return f.runParallelStage(name, machines, true, do)
 }
 
 // EachStageStrict is like [Fleet.EachStage], but a worker that stops answering is an error.
 func (f *Fleet) EachStageStrict(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
-	return f.eachStage(name, machines, false, do)
+	return f.runParallelStage(name, machines, false, do)
 }
 
-func (f *Fleet) eachStage(name string, machines []*Machine, maySkip bool, do func(*Machine, event.Sink) error) error {
+func (f *Fleet) runParallelStage(name string, machines []*Machine, maySkip bool, do func(*Machine, event.Sink) error) error {
 	if machines = slices.DeleteFunc(slices.Clone(machines), (*Machine).Skipped); len(machines) == 0 {
 		return nil
 	}

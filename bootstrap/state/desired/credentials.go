@@ -25,7 +25,7 @@ func ObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 		return o, nil
 	}
 	if b.S3.Credentials == "" {
-		return storeHere()
+		return readInstalledObjectStore()
 	}
 	if o.Credentials, err = os.ReadFile(b.S3.Credentials); err != nil {
 		return o, fmt.Errorf("read the object store's credentials: %w", err)
@@ -38,8 +38,8 @@ func ObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 	return o, nil
 }
 
-// storeHere reads the object store's credentials and CA that an apply has installed on this machine, if any.
-func storeHere() (o components.ObjectStore, err error) {
+// readInstalledObjectStore reads the object store's credentials and CA that an apply has installed on this machine, if any.
+func readInstalledObjectStore() (o components.ObjectStore, err error) {
 	if o.Credentials, err = os.ReadFile(schedule.CredentialsPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return o, err
 	}
@@ -76,9 +76,9 @@ func registryPasswords(c *config.Cluster) (map[string]string, error) {
 	return passwords, nil
 }
 
-// bmcs reads the BMC logins that the cloud controller needs, by node name. There are none on a node of the cluster,
+// readBMCs reads the BMC logins that the cloud controller needs, by node name. There are none on a node of the cluster,
 // which does not have the operator's files.
-func bmcs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
+func readBMCs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
 	all = map[string]bmc.BMC{}
 	for _, n := range f.Cluster.Nodes {
 		if n.BMC == nil || n.Role == config.LoadBalancer || f.LocalNode != "" {
@@ -119,7 +119,7 @@ func Credentials(f *fleet.Fleet) (map[string][]byte, error) {
 		}
 		all[name] = bytes.TrimSpace(text)
 	}
-	controllers, err := bmcs(f)
+	controllers, err := readBMCs(f)
 	if err != nil {
 		return nil, err
 	}

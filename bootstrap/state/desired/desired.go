@@ -47,7 +47,7 @@ func Read(f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *component
 	if in.Logins.Registries, err = registryPasswords(f.Cluster); err != nil {
 		return nil, err
 	}
-	if in.Logins.BMCs, err = bmcs(f); err != nil {
+	if in.Logins.BMCs, err = readBMCs(f); err != nil {
 		return nil, err
 	}
 	in.Logins.Routers, err = routerPasswords(f.Cluster)

@@ -18,9 +18,9 @@ func heldError(what, remedy string) error {
 	return exit.New(exit.Failed, what, remedy).WithKind(ErrHeld)
 }
 
-// atWork returns the [ErrHeld] that names the holder of the Lease. A holder without a note is a node that joins, leaves
+// leaseHeldError returns the [ErrHeld] that names the holder of the Lease. A holder without a note is a node that joins, leaves
 // or is upgraded by hand.
-func atWork(t kube.LockInfo) error {
+func leaseHeldError(t kube.LockInfo) error {
 	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder), t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
 	if by := new(node.Operation); t.Note != "" && json.Unmarshal([]byte(t.Note), by) == nil {
 		what = sanitize.Line(by.String()) + " is at work"

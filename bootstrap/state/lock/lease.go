@@ -14,13 +14,13 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// leaseWithin is the least time to wait for the Lease. The Lease of an interrupted command expires after a minute.
-const leaseWithin = 2 * time.Minute
+// minLeaseTimeout is the least time to wait for the Lease. The Lease of an interrupted command expires after a minute.
+const minLeaseTimeout = 2 * time.Minute
 
-// lease acquires the cluster's Lease for o, and renews it until release is called. It does not wait for the Lease if no
+// acquireLease acquires the cluster's Lease for o, and renews it until release is called. It does not wait for the Lease if no
 // API server is ready. It calls stop if another command takes the Lease.
-func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context.CancelCauseFunc) (release func(), err error) {
-	servers, serves, err := servers(ctx, f)
+func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context.CancelCauseFunc) (release func(), err error) {
+	servers, serves, err := apiServers(ctx, f)
 	if err != nil || len(servers) == 0 {
 		return func() {}, err
 	}
@@ -32,9 +32,9 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 		case o.OnMachines.Load(): // the new holder finds the operation on the control planes, and releases the Lease
 			return nil
 		case other.Renewed, other.Released, o.Leased.Load(): // even a finished command may have outdated this one's plan
-			return atWork(other)
+			return leaseHeldError(other)
 		}
-		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: atWork(other).Error() + ", or was cut off less than a minute ago: that is being found out"})
+		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: leaseHeldError(other).Error() + ", or was cut off less than a minute ago: that is being found out"})
 		return nil
 	}}
 	var lost error
@@ -63,7 +63,7 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	case <-ended:
 		release()
 		return nil, context.Cause(ctx)
-	case <-time.After(max(f.WaitTimeout(), leaseWithin)):
+	case <-time.After(max(f.WaitTimeout(), minLeaseTimeout)):
 		what := fmt.Sprintf("the lease kube-system/%s cannot be had, so nothing tells whether somebody else is changing the cluster", layout.OperationLease)
 		if f.BreakLock {
 			f.Sink.Emit(event.Event{Kind: event.Warning, Message: what})
@@ -76,11 +76,11 @@ func lease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context
 	return release, nil
 }
 
-// servers returns clients of the API servers of the connected control planes, the ready ones first, and whether any is
+// apiServers returns clients of the API servers of the connected control planes, the ready ones first, and whether any is
 // ready.
-func servers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready bool, err error) {
+func apiServers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready bool, err error) {
 	var mu sync.Mutex
-	err = fleet.Each(ownPlanes(f), func(m *fleet.Machine) error {
+	err = fleet.Each(connectedControlPlanes(f), func(m *fleet.Machine) error {
 		client, err := m.API()
 		if err != nil {
 			return err
@@ -109,5 +109,5 @@ func AtWork(ctx context.Context, f *fleet.Fleet) string {
 	if err != nil || other == nil {
 		return ""
 	}
-	return atWork(*other).Error()
+	return leaseHeldError(*other).Error()
 }

@@ -22,7 +22,7 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(co
 	if f.Operation() != nil || f.Certs.ClusterID() == "" {
 		return do(ctx)
 	}
-	if err := nameOperator(f); err != nil {
+	if err := ensureOperatorID(f); err != nil {
 		return err
 	}
 	operator, err := Operator(f)
@@ -32,7 +32,7 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(co
 	o := &fleet.Operation{Operation: node.Operation{Command: command, Operator: operator, Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	release, err := lease(ctx, f, o, stop)
+	release, err := acquireLease(ctx, f, o, stop)
 	if err != nil {
 		return err
 	}
@@ -45,5 +45,5 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(co
 	if taken := context.Cause(ctx); errors.Is(taken, ErrHeld) {
 		return errors.Join(taken, err)
 	}
-	return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, err == nil))
+	return errors.Join(err, unlockMachines(context.WithoutCancel(ctx), f, err == nil))
 }

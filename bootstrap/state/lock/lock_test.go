@@ -14,7 +14,7 @@ import (
 // TestOthersOperation: what another operator has left on a control plane refuses a change, and is only told to whoever looks.
 func TestOthersOperation(t *testing.T) {
 	r := fleettest.New(t)
-	if err := nameOperator(r); err != nil {
+	if err := ensureOperatorID(r); err != nil {
 		t.Fatal(err)
 	}
 	self, err := Operator(r)

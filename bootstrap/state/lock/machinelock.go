@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// ownPlanes returns the declared and former control planes on which this command can run requests.
-func ownPlanes(f *fleet.Fleet) []*fleet.Machine {
+// connectedControlPlanes returns the declared and former control planes on which this command can run requests.
+func connectedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
 	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
 }
 
@@ -27,7 +27,7 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil {
 		return err
 	}
-	planes := ownPlanes(f)
+	planes := connectedControlPlanes(f)
 	found := make([]*node.Operation, len(planes))
 	err = fleet.Each(planes, func(m *fleet.Machine) error {
 		files, err := fleet.Fetch(ctx, m, []string{node.OperationFile})
@@ -74,7 +74,7 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 		return nil
 	}
 	claim := node.ClaimRequest{Operation: f.Operation().Now(), Break: f.BreakLock}
-	err := fleet.Each(ownPlanes(f), func(m *fleet.Machine) error {
+	err := fleet.Each(connectedControlPlanes(f), func(m *fleet.Machine) error {
 		claimed, err := m.Agent.ClaimOperation(ctx, claim)
 		m.HoldsLock = m.HoldsLock || claimed.Granted
 		if claimed.Other != nil {
@@ -83,10 +83,10 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	})
 	if err != nil {
-		return errors.Join(err, forgetOnMachines(context.WithoutCancel(ctx), f, false))
+		return errors.Join(err, unlockMachines(context.WithoutCancel(ctx), f, false))
 	}
 	if !f.Operation().OnMachines.Swap(true) && f.Operation().Command == apply {
-		renewOnMachines(ctx, ownPlanes(f))
+		renewOnMachines(ctx, connectedControlPlanes(f))
 	}
 	f.Operation().Unfinished = f.Operation().Unfinished || f.Operation().Command == destroy
 	return nil
@@ -95,16 +95,16 @@ func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
 // These commands keep no journal. Only the operation on the control planes shows that they are unfinished.
 const apply, destroy = node.ApplyCommand, "destroy"
 
-// forgetOnMachines removes this command's operation from the control planes, unless work is unfinished that only this
+// unlockMachines removes this command's operation from the control planes, unless work is unfinished that only this
 // operator can finish. done says whether the command has succeeded.
-func forgetOnMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
+func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
 	repaired := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Command)
 	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !repaired {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	kept := slices.DeleteFunc(ownPlanes(f), func(m *fleet.Machine) bool { return !m.HoldsLock })
+	kept := slices.DeleteFunc(connectedControlPlanes(f), func(m *fleet.Machine) bool { return !m.HoldsLock })
 	return fleet.Each(kept, func(m *fleet.Machine) error {
 		m.HoldsLock = false
 		return m.Agent.ReleaseOperation(ctx, f.Operation().Operation)
@@ -128,12 +128,12 @@ func GuardFacts(f *fleet.Fleet, dryRun bool) error {
 }
 
 // Others returns another operator's operation from the facts of the control planes, or nil if there is none.
-func Others(f *fleet.Fleet) (*node.Operation, error) { return kept(f, false) }
+func Others(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, false) }
 
 // Own returns this operator's operation from the facts of the control planes, or nil if there is none.
-func Own(f *fleet.Fleet) (*node.Operation, error) { return kept(f, true) }
+func Own(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, true) }
 
-func kept(f *fleet.Fleet, own bool) (*node.Operation, error) {
+func findOperation(f *fleet.Fleet, own bool) (*node.Operation, error) {
 	for _, m := range f.WithRole(config.ControlPlane) {
 		if m.Facts.Operation == nil {
 			continue

@@ -21,9 +21,9 @@ func InTurn(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name stri
 			return nil
 		}
 		if other.Renewed && other.Note != "" {
-			return atWork(other)
+			return leaseHeldError(other)
 		}
-		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: atWork(other).Error() + ": one at a time"})
+		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: leaseHeldError(other).Error() + ": one at a time"})
 		return nil
 	}}.Run(ctx, do)
 }

@@ -13,8 +13,8 @@ import (
 // operatorFile holds a random ID. It distinguishes state directories that had the same path, as in successive CI jobs.
 const operatorFile = "operator"
 
-// nameOperator writes [operatorFile] if it is missing.
-func nameOperator(f *fleet.Fleet) error {
+// ensureOperatorID writes [operatorFile] if it is missing.
+func ensureOperatorID(f *fleet.Fleet) error {
 	var id string
 	found, err := f.Dir.Get(operatorFile, &id)
 	if err != nil || found {
