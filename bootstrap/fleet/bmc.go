@@ -11,7 +11,8 @@ import (
 // BMCOf returns the address and the login of n's BMC. It reads the password and the CA certificate from the operator's
 // files. n.BMC must not be nil.
 func BMCOf(n config.Node) (b bmc.BMC, err error) {
-	b = bmc.BMC{Address: n.BMC.Address, User: n.BMC.User, Fingerprint: n.BMC.Fingerprint, System: n.BMC.System, Fence: n.BMC.Fence}
+	b = bmc.BMC{Address: n.BMC.Address, User: n.BMC.User, Fingerprint: n.BMC.Fingerprint, System: n.BMC.System,
+		Fence: n.BMC.Fence}
 	if b.Password, err = config.ReadPassword(n.BMC.PasswordFile); err != nil {
 		return b, fmt.Errorf("password of the BMC of %s: %s: %w", n.Name, n.BMC.PasswordFile, err)
 	}

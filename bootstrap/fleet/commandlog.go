@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// loggingHost is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit status
-// and its duration. The command's input and output are in no event.
+// loggingHost is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit
+// status and its duration. The command's input and output are in no event.
 type loggingHost struct {
 	host.Host
 	node string
@@ -23,7 +23,8 @@ func (r loggingHost) Run(ctx context.Context, c host.Command) error {
 	began := time.Now()
 	err := r.Host.Run(ctx, c)
 	r.sink.Emit(event.Event{
-		Kind: event.Ran, Node: r.node, Subject: strings.Join(c.Args, " "), Message: outcome(err), Seconds: time.Since(began).Seconds(),
+		Kind: event.Ran, Node: r.node, Subject: strings.Join(c.Args, " "), Message: outcome(err),
+		Seconds: time.Since(began).Seconds(),
 	})
 	return err
 }

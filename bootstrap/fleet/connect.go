@@ -62,8 +62,8 @@ func (f *Fleet) connectAll(ctx context.Context) error {
 // ReachControlPlanes makes the declared control planes the fleet's machines, connects to them, and sets f.Certs.
 // The keys come from the state directory, or else from the control planes. Nothing is saved.
 //
-// A control plane that cannot be reached is no error: see [Machine.Unreached]. One that belongs to another cluster gives
-// [node.ErrForeign], unless its name is in lost. The error is [statedir.ErrEmpty] if nobody has keys.
+// A control plane that cannot be reached is no error: see [Machine.Unreached]. One that belongs to another cluster
+// gives [node.ErrForeign], unless its name is in lost. The error is [statedir.ErrEmpty] if nobody has keys.
 func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
 	var empty error
 	if f.Certs == nil {
@@ -172,7 +172,8 @@ func (m *Machine) run(ctx context.Context, c host.Command) error {
 // setHost sets m.Host to h, and m.Agent to an agent that uses h.
 func (m *Machine) setHost(h host.Host) {
 	m.Host, m.Agent = h, agent.New(h, m.fleet.Binary)
-	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address, Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
+	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address,
+		Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
 	if m.Node.Role == config.Worker && m.fleet.skipped.allowed { // one that hangs must not hold up the others
 		m.Agent.IdleTimeout = max(m.fleet.WaitTimeout(), time.Minute)
 	}
@@ -199,7 +200,8 @@ func ReachSome(ctx context.Context, f *Fleet, machines []*Machine) error {
 func RequireCluster(ctx context.Context, f *Fleet) error {
 	err := ReachControlPlanes(ctx, f)
 	if errors.Is(err, statedir.ErrEmpty) {
-		return fmt.Errorf("read the cluster's certificates: %w, and no control plane that answers has them; apply the cluster first", err)
+		return fmt.Errorf("read the cluster's certificates: %w, and no control plane that answers has them; "+
+			"apply the cluster first", err)
 	}
 	return err
 }

@@ -33,7 +33,8 @@ func (f *Fleet) EndpointCondition() *wait.Condition {
 		}
 		err := checkEndpoint(ctx, f, from)
 		if err != nil && kind == config.External {
-			return fmt.Errorf("your load balancer does not lead to the cluster: have it forward TCP to port 6443 of every control plane: %w", err)
+			return fmt.Errorf("your load balancer does not lead to the cluster: have it forward TCP to port 6443 "+
+				"of every control plane: %w", err)
 		}
 		return err
 	}}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -18,7 +17,7 @@ func QuickestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Cl
 	ctx, found := context.WithCancel(ctx)
 	defer found()
 	var first atomic.Pointer[kube.Client]
-	err := Each(slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool { return m.Host == nil }), func(m *Machine) error {
+	err := Each(f.connectedControlPlanes(), func(m *Machine) error {
 		client, err := connect(m)
 		if err != nil {
 			return err
@@ -31,7 +30,8 @@ func QuickestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Cl
 	if client := first.Load(); client != nil {
 		return client, nil
 	}
-	return nil, fmt.Errorf("no API server is ready: %w", cmp.Or(err, errors.New("none of the control planes was reached")))
+	return nil, fmt.Errorf("no API server is ready: %w",
+		cmp.Or(err, errors.New("none of the control planes was reached")))
 }
 
 // ReadyAPI returns a client of an API server that serves reads: the result of the one search after [PinAPI], or else

@@ -120,7 +120,8 @@ func (f *Fleet) OpenBundle() (err error) {
 		return err
 	}
 	if v := f.Bundle.Manifest().Kubernetes; v != f.Cluster.Kubernetes {
-		return fmt.Errorf("bundle %s is for Kubernetes %s, and the cluster of %s: name another bundle or build one", path, v, f.Cluster.Kubernetes)
+		return fmt.Errorf("bundle %s is for Kubernetes %s, and the cluster of %s: name another bundle or build one",
+			path, v, f.Cluster.Kubernetes)
 	}
 	return nil
 }
@@ -128,7 +129,8 @@ func (f *Fleet) OpenBundle() (err error) {
 // Fork returns a new fleet for the same cluster that reports to sink. It shares f's options and state directory, and
 // has no machines, keys or bundle. The caller must call [Fleet.Disconnect] on it before closing f.
 func (f *Fleet) Fork(sink event.Sink) *Fleet {
-	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options, Binary: f.Binary, Dir: f.Dir}
+	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options,
+		Binary: f.Binary, Dir: f.Dir}
 }
 
 // Close calls [Fleet.Disconnect] and unlocks the state directory.

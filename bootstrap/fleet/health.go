@@ -33,15 +33,16 @@ func (m *Machine) Voting(ctx context.Context) error {
 // Serves reports whether m is a control plane of this cluster whose API server is ready or whose etcd member is
 // healthy. Two such machines must not be disrupted at the same time.
 func (m *Machine) Serves(ctx context.Context) bool {
-	return (m.FromKubeadm || m.Facts.Cluster == m.fleet.Certs.ClusterID()) && (m.APIReady(ctx) == nil || m.Voting(ctx) == nil)
+	return (m.FromKubeadm || m.Facts.Cluster == m.fleet.Certs.ClusterID()) &&
+		(m.APIReady(ctx) == nil || m.Voting(ctx) == nil)
 }
 
 // ReadyConditions returns the conditions for a healthy control plane: m's etcd member votes, and its API server is
 // ready.
 func (m *Machine) ReadyConditions() []wait.Condition {
 	return []wait.Condition{
-		{Name: "etcd member votes", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.Voting(ctx) }},
-		{Name: "API server is ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.APIReady(ctx) }},
+		{Name: "etcd member votes", Node: m.Node.Name, Test: m.Voting},
+		{Name: "API server is ready", Node: m.Node.Name, Test: m.APIReady},
 	}
 }
 

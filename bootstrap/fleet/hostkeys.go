@@ -27,7 +27,8 @@ func HostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
 	var all []host.HostKey
 	for _, k := range slices.Concat(found...) { // many machines share a bastion
 		same := func(other host.HostKey) bool {
-			return other.Name == k.Name && other.File == k.File && other.Address == k.Address && other.Fingerprint == k.Fingerprint
+			return other.Name == k.Name && other.File == k.File && other.Address == k.Address &&
+				other.Fingerprint == k.Fingerprint
 		}
 		if !slices.ContainsFunc(all, same) {
 			all = append(all, k)

@@ -30,7 +30,8 @@ func (f *Fleet) LoadCerts() (err error) {
 
 // ensureClients issues the client certificates for the API and etcd that are missing or have expired.
 func (f *Fleet) ensureClients() error {
-	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return f.LocalNode != "" && n.Name != f.LocalNode })
+	planes := slices.DeleteFunc(f.Cluster.ControlPlanes(),
+		func(n config.Node) bool { return f.LocalNode != "" && n.Name != f.LocalNode })
 	return f.Certs.EnsureClients(f.Cluster, planes, time.Now())
 }
 
@@ -39,11 +40,12 @@ func (f *Fleet) ensureClients() error {
 func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	var mu sync.Mutex
 	found := map[string]map[string][]byte{}
-	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool { return m.Host == nil })
+	planes := f.connectedControlPlanes()
 	err := Each(planes, func(m *Machine) error {
 		files, err := Fetch(ctx, m, pki.RebuildPaths(m.Node.Role))
 		if name := clusterNameIn(files[layout.AdminConf]); name != "" && name != f.Cluster.Name {
-			return Unfit(m.Node.Name, fmt.Sprintf("belongs to the cluster %q, not %q", name, f.Cluster.Name), "check the node's address in the cluster file")
+			return Unfit(m.Node.Name, fmt.Sprintf("belongs to the cluster %q, not %q", name, f.Cluster.Name),
+				"check the node's address in the cluster file")
 		}
 		mu.Lock()
 		defer mu.Unlock()

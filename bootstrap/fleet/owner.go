@@ -40,7 +40,8 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	defer cancel()
 	files, err := Fetch(within, m, []string{node.InventoryFile, layout.Copy})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
-		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand, Err: fmt.Errorf("no progress for %s", timeout)}
+		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand,
+			Err: fmt.Errorf("no progress for %s", timeout)}
 	}
 	if err != nil {
 		return err
@@ -48,7 +49,8 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	var o node.Owner
 	if text, found := files[node.InventoryFile]; found {
 		if err := json.Unmarshal(text, &o); err != nil {
-			return fmt.Errorf("%s is damaged: %w; restore it from a backup, or install the machine again", node.InventoryFile, err)
+			return fmt.Errorf("%s is damaged: %w; restore it from a backup, or install the machine again",
+				node.InventoryFile, err)
 		}
 	}
 	m.Facts.Copy = files[layout.Copy] != nil
@@ -110,14 +112,16 @@ func IsForeign(err error) bool { return errors.Is(err, node.ErrForeign) }
 // ownerRemedy returns what the user should do about a machine of owner that a command took for request.
 func ownerRemedy(owner, request node.Owner, stateDir string) string {
 	const check = "nothing was changed. Check the node's address in the cluster file. "
-	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: mv %s %[1]s.old", stateDir)
+	aside := fmt.Sprintf("If the machines are right and the state directory is not, move it away: mv %s %[1]s.old",
+		stateDir)
 	switch {
 	case owner.ClusterName != "" && request.ClusterName != "" && owner.ClusterName != request.ClusterName:
 		return check + "To free the machine, remove it with the file of its own cluster, or run slipway reset on it"
 	case owner.Node != request.Node && (owner.Cluster == request.Cluster || request.Cluster == ""):
 		return check + "To rename a node, take its block out of the file, apply, and put it back with the new name"
 	case node.IsCopyID(request.Cluster) && node.OriginalID(owner.Cluster) == node.OriginalID(request.Cluster):
-		return check + "The machine belongs to the original of this copy. If the copy takes its place for good, add --replaces-original to apply or restore. " + aside
+		return check + "The machine belongs to the original of this copy. If the copy takes its place for good, " +
+			"add --replaces-original to apply or restore. " + aside
 	}
 	return check + "To free the machine, run slipway reset on it. " + aside
 }

@@ -15,7 +15,7 @@ import (
 const DraftName = "flags"
 
 // FlagWarnings returns a warning for each deprecated component flag or feature gate in the cluster file, with its line.
-// It also warns if the bundle has another etcd release than the flags were checked for. The error lists invalid flags.
+// It also warns if the bundle has another etcd release than the flags were checked for.
 func FlagWarnings(f *Fleet) (out []string, err error) {
 	if len(f.ControlPlanes()) == 0 { // a worker that changes only itself runs none of these components
 		return nil, nil
@@ -38,7 +38,8 @@ func FlagWarnings(f *Fleet) (out []string, err error) {
 		return nil, err
 	}
 	if v := f.Bundle.Manifest().Versions["etcd"]; kubeversion.MinorOf(v) != known.Version {
-		out = append(out, fmt.Sprintf("the bundle's etcd is release %s, and the flags of the file were checked by those of %s", v, known.Version))
+		out = append(out, fmt.Sprintf("the bundle's etcd is release %s, and the flags of the file were checked "+
+			"by those of %s", v, known.Version))
 	}
 	return out, nil
 }
@@ -48,7 +49,8 @@ func FlagWarnings(f *Fleet) (out []string, err error) {
 func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 	var machines []preflight.Machine
 	for _, m := range observed {
-		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew, PayloadBytes: Needs(f, m), FromKubeadm: m.FromKubeadm})
+		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew,
+			PayloadBytes: Needs(f, m), FromKubeadm: m.FromKubeadm})
 	}
 	var unfit []error
 	var warnings []string

@@ -67,8 +67,8 @@ func Lives(ctx context.Context, f *Fleet, m *Machine, saidDead bool) int {
 	return port
 }
 
-// hasForeignCertificate reports whether the server at address and port shows a certificate that no CA of this cluster has signed. The
-// machine, or its address, then belongs to another cluster.
+// hasForeignCertificate reports whether the server at address and port shows a certificate that no CA of this cluster
+// has signed. The machine, or its address, then belongs to another cluster.
 func hasForeignCertificate(ctx context.Context, f *Fleet, address netip.Addr, port int) bool {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

@@ -81,7 +81,8 @@ func proveOff(ctx context.Context, m *Machine) error {
 	}
 	if m.Node.BMC != nil && !IsCopy(m.fleet) && bmcReportsOn(ctx, m) { // a copy's BMCs are the original's
 		return &AliveError{sign: "its BMC reports that the machine is not off",
-			remedy: "switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + m.Node.Name}
+			remedy: "switch the machine off, and run this again. While the node is in the cluster file: " +
+				"slipway power off " + m.Node.Name}
 	}
 	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
 		return ctx.Err()
@@ -108,7 +109,8 @@ func proveOff(ctx context.Context, m *Machine) error {
 }
 
 // stalledAfterHandshake reports whether a machine has proved its host key and then stopped answering, as one with a
-// hanging disk does. Earlier failures are no sign of life: a forwarded port accepts connections for a machine that is off.
+// hanging disk does. Earlier failures are no sign of life: a forwarded port accepts connections for a machine that is
+// off.
 func stalledAfterHandshake(err error) bool {
 	e, ok := errors.AsType[*host.UnreachableError](err)
 	return ok && e.Phase != host.PhaseConnect && e.Phase != host.PhaseHandshake
@@ -123,7 +125,8 @@ func bmcReportsOn(ctx context.Context, m *Machine) bool {
 		state, err = b.Read(ctx)
 	}
 	if err != nil {
-		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its BMC does not confirm that it is off: " + err.Error()})
+		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
+			Message: "its BMC does not confirm that it is off: " + err.Error()})
 	}
 	return err == nil && state.Power != bmc.Off
 }

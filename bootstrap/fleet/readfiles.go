@@ -15,7 +15,10 @@ import (
 // HasEtcdData reports whether the machine holds the data of an etcd member, with a file in its write-ahead log.
 func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 	var found host.LimitedBuffer
-	err := m.run(ctx, host.Command{Args: []string{"sh", "-c", `set -- "$1"/*.wal; test ! -e "$1" || echo yes`, "slipway", layout.EtcdWAL}, Stdout: &found, Root: true})
+	err := m.run(ctx, host.Command{
+		Args:   []string{"sh", "-c", `set -- "$1"/*.wal; test ! -e "$1" || echo yes`, "slipway", layout.EtcdWAL},
+		Stdout: &found, Root: true,
+	})
 	return len(found.Bytes()) > 0, err
 }
 
@@ -24,7 +27,8 @@ func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
 	const script = `i=0; for f; do test ! -e "$f" || { printf '%d ' $i; base64 -w0 -- "$f" || exit; echo; }; i=$((i + 1)); done`
 	var text host.LimitedBuffer
-	if err := m.run(ctx, host.Command{Args: append([]string{"sh", "-c", script, "slipway-fetch"}, paths...), Stdout: &text, Root: true}); err != nil {
+	args := append([]string{"sh", "-c", script, "slipway-fetch"}, paths...)
+	if err := m.run(ctx, host.Command{Args: args, Stdout: &text, Root: true}); err != nil {
 		return nil, err
 	}
 	files := map[string][]byte{}
@@ -32,7 +36,8 @@ func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, 
 		number, code, _ := bytes.Cut(bytes.TrimSuffix(line, []byte("\n")), []byte(" "))
 		i, err := strconv.Atoi(string(number))
 		if err != nil || i < 0 || i >= len(paths) {
-			return nil, fmt.Errorf("%s: it was asked for %d files and answered with number %.20q", m.Host, len(paths), number)
+			return nil, fmt.Errorf("%s: it was asked for %d files and answered with number %.20q", m.Host, len(paths),
+				number)
 		}
 		content, err := base64.StdEncoding.AppendDecode(nil, code)
 		if err != nil {

@@ -62,24 +62,26 @@ func waitUntilDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machin
 // after the Node is gone.
 const detachTimeout = 30 * time.Second
 
-// waitForDetach waits up to [detachTimeout] for m's volumes to be detached, so that their pods can start elsewhere. Volumes
-// that stay attached cause only a warning.
+// waitForDetach waits up to [detachTimeout] for m's volumes to be detached, so that their pods can start elsewhere.
+// Volumes that stay attached cause only a warning.
 func waitForDetach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sink) error {
 	within, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	var volumes []string
-	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
-		attached, err := client.AttachedVolumes(ctx, m.Node.Name)
-		if err != nil {
-			return err
-		}
-		if volumes = attached; len(volumes) > 0 {
-			return fmt.Errorf("still attached: %s", strings.Join(volumes, ", "))
-		}
-		return nil
-	}})
+	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name,
+		Test: func(ctx context.Context) (err error) {
+			attached, err := client.AttachedVolumes(ctx, m.Node.Name)
+			if err != nil {
+				return err
+			}
+			if volumes = attached; len(volumes) > 0 {
+				return fmt.Errorf("still attached: %s", strings.Join(volumes, ", "))
+			}
+			return nil
+		}})
 	if err != nil && len(volumes) > 0 && ctx.Err() == nil {
-		sink.Emit(event.Event{Kind: event.Warning, Message: "volumes stay attached for some minutes, and pods that need them wait: " + strings.Join(volumes, ", ")})
+		sink.Emit(event.Event{Kind: event.Warning, Message: "volumes stay attached for some minutes, and pods " +
+			"that need them wait: " + strings.Join(volumes, ", ")})
 		return nil
 	}
 	return err

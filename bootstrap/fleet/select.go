@@ -48,3 +48,8 @@ func Changed(machines []*Machine) []*Machine {
 	}
 	return out
 }
+
+// connectedControlPlanes returns those of [Fleet.ControlPlanes] that have a connection.
+func (f *Fleet) connectedControlPlanes() []*Machine {
+	return slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool { return m.Host == nil })
+}

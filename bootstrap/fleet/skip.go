@@ -44,7 +44,8 @@ func (m *Machine) Skip(why error) {
 	}
 	if !m.skipped.Swap(true) {
 		s.why[m.Node.Name] = why
-		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "does not answer, and is skipped"})
+		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
+			Message: "does not answer, and is skipped"})
 	}
 }
 

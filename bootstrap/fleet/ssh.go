@@ -31,7 +31,8 @@ func sshRoute(n config.Node) host.Options {
 		o.Address = n.SSHAddress
 	}
 	for _, b := range n.SSH.Bastions {
-		o.Bastions = append(o.Bastions, host.Hop{Address: b.Address, Port: b.Port, User: b.User, PrivateKey: b.PrivateKey})
+		o.Bastions = append(o.Bastions,
+			host.Hop{Address: b.Address, Port: b.Port, User: b.User, PrivateKey: b.PrivateKey})
 	}
 	return o
 }

@@ -17,5 +17,7 @@ const StopGrace = 5 * time.Second
 func (m *Machine) StopPods(ctx context.Context, sink event.Sink, names ...string) error {
 	ctx, cancel := m.fleet.WithTimeout(ctx)
 	defer cancel()
-	return m.Agent.StopStaticPods(ctx, node.StopRequest{Pods: names, AsideDir: node.StoppedManifestsDir, RestartKubelet: true, Grace: StopGrace}, sink)
+	return m.Agent.StopStaticPods(ctx, node.StopRequest{
+		Pods: names, AsideDir: node.StoppedManifestsDir, RestartKubelet: true, Grace: StopGrace,
+	}, sink)
 }

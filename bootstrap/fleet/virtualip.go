@@ -12,10 +12,12 @@ import (
 // YieldAddress makes keepalived on m hand the virtual IP to another control plane, for up to [YieldFor]. It does
 // nothing unless the control planes hold a virtual IP.
 func (m *Machine) YieldAddress(ctx context.Context) error {
-	if m.fleet.Cluster.LoadBalancer.Kind != config.VIP || m.fleet.Cluster.LoadBalancers()[0].Role != config.ControlPlane {
+	if m.fleet.Cluster.LoadBalancer.Kind != config.VIP ||
+		m.fleet.Cluster.LoadBalancers()[0].Role != config.ControlPlane {
 		return nil
 	}
-	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile, Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldFor})
+	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile,
+		Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldFor})
 }
 
 // YieldFor is how long a control plane stays without the virtual IP after yielding it, if the command is interrupted

@@ -25,8 +25,10 @@ const Recipient = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7p
 // path.
 func LastingFiles(certs *pki.Set) map[string][]byte {
 	files := map[string][]byte{
-		pki.ServiceAccountPath + ".pub": certs.ServiceAccount.Cert, pki.ServiceAccountPath + ".key": certs.ServiceAccount.Key,
-		pki.EncryptionPath: []byte("resources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: [{name: a, secret: " + base64.StdEncoding.EncodeToString(certs.EncryptionKey) + "}]}\n"),
+		pki.ServiceAccountPath + ".pub": certs.ServiceAccount.Cert,
+		pki.ServiceAccountPath + ".key": certs.ServiceAccount.Key,
+		pki.EncryptionPath: []byte("resources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: " +
+			"[{name: a, secret: " + base64.StdEncoding.EncodeToString(certs.EncryptionKey) + "}]}\n"),
 	}
 	for _, a := range pki.Authorities() {
 		files[a.Path+".crt"], files[a.Path+".key"] = certs.CA(a.Name).Cert, certs.CA(a.Name).Key
@@ -51,16 +53,21 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 	sum := sha256.Sum256(page)
 	snapshot := filepath.Join(dir, "snapshot.db")
 	identity = filepath.Join(dir, "key.txt")
-	if err := errors.Join(os.WriteFile(snapshot, append(page, sum[:]...), 0o600), os.WriteFile(identity, []byte(key.String()+"\n"), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(snapshot, append(page, sum[:]...), 0o600),
+		os.WriteFile(identity, []byte(key.String()+"\n"), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	c := archive.Contents{
 		Manifest: archive.Manifest{
-			Taken: time.Now().Add(-time.Hour), Cluster: archive.Cluster{Name: r.Cluster.Name, ID: r.Certs.ClusterID()}, Node: "cp-1",
+			Taken: time.Now().Add(-time.Hour), Cluster: archive.Cluster{Name: r.Cluster.Name, ID: r.Certs.ClusterID()},
+			Node:     "cp-1",
 			Versions: archive.Versions{Kubernetes: versiontest.LaterPatch(), Etcd: "3.6.14"},
-			Etcd:     archive.Etcd{Revision: 4000, Members: []archive.Member{{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"}}},
+			Etcd: archive.Etcd{Revision: 4000, Members: []archive.Member{
+				{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"},
+			}},
 		},
-		Spec: config.Write(r.Cluster), Secrets: LastingFiles(r.Certs), Snapshot: snapshot, Recipients: []archive.Recipient{recipient},
+		Spec: config.Write(r.Cluster), Secrets: LastingFiles(r.Certs), Snapshot: snapshot,
+		Recipients: []archive.Recipient{recipient},
 	}
 	if c.Signer, err = r.Certs.CASigner(); err != nil {
 		t.Fatal(err)

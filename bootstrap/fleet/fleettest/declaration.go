@@ -19,12 +19,14 @@ import (
 // for none.
 func Begun(t *testing.T, endpoint string) *config.Cluster {
 	t.Helper()
-	c := &config.Cluster{Name: "test", Kubernetes: kubeversion.Default(), Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11")}}
+	c := &config.Cluster{Name: "test", Kubernetes: kubeversion.Default(),
+		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11")}}
 	c.LoadBalancer.Kind = config.Direct
 	if endpoint != "" {
 		c.Endpoint, c.LoadBalancer.Kind = netip.MustParseAddrPort(endpoint), config.VIP
 	}
-	out, err := config.Complete("flags", c, config.LoadOptions{Growing: true, StateDir: "/var/lib/slipway/cluster/state"})
+	out, err := config.Complete("flags", c,
+		config.LoadOptions{Growing: true, StateDir: "/var/lib/slipway/cluster/state"})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,8 @@ type EtcdLab struct {
 	quota   int64
 }
 
-// NewEtcdLab starts the members and waits until they are ready. Each lab has addresses of its own, so labs can run at the same time.
+// NewEtcdLab starts the members and waits until they are ready. Each lab has addresses of its own, so labs can run at
+// the same time.
 func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	t.Helper()
 	base := New(t)
@@ -46,7 +47,8 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	subnet := reserveSubnet(t)
 	c.Nodes = nil
 	for i := 1; i <= 3; i++ {
-		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), config.ControlPlane, fmt.Sprintf("%s.%d", subnet, 10+i)))
+		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), config.ControlPlane,
+			fmt.Sprintf("%s.%d", subnet, 10+i)))
 	}
 	c.StateDir = filepath.Join(t.TempDir(), "state")
 	l := &EtcdLab{T: t, Cluster: &c, Running: map[string]*embed.Etcd{}, quota: quota}
@@ -80,7 +82,8 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	return l
 }
 
-// reserveSubnet returns the first three numbers of loopback addresses that no other test uses. They spell a port that this test holds.
+// reserveSubnet returns the first three numbers of loopback addresses that no other test uses. They spell a port that
+// this test holds.
 func reserveSubnet(t *testing.T) string {
 	t.Helper()
 	held, err := net.Listen("tcp", "127.0.0.1:0")
@@ -137,8 +140,10 @@ func (l *EtcdLab) start(n config.Node) *embed.Etcd {
 	config.InitialCluster = (&components.Input{Cluster: l.Cluster}).EtcdEntry(n).Initial
 	config.ClientTLSInfo.ClientCertAuth, config.PeerTLSInfo.ClientCertAuth = true, true
 	config.ClientTLSInfo.TrustedCAFile, config.PeerTLSInfo.TrustedCAFile = ca, ca
-	config.ClientTLSInfo.CertFile, config.ClientTLSInfo.KeyFile = file("server.crt", pairs[pki.EtcdServer].Cert), file("server.key", pairs[pki.EtcdServer].Key)
-	config.PeerTLSInfo.CertFile, config.PeerTLSInfo.KeyFile = file("peer.crt", pairs[pki.EtcdPeer].Cert), file("peer.key", pairs[pki.EtcdPeer].Key)
+	config.ClientTLSInfo.CertFile, config.ClientTLSInfo.KeyFile = file("server.crt", pairs[pki.EtcdServer].Cert),
+		file("server.key", pairs[pki.EtcdServer].Key)
+	config.PeerTLSInfo.CertFile, config.PeerTLSInfo.KeyFile = file("peer.crt", pairs[pki.EtcdPeer].Cert),
+		file("peer.key", pairs[pki.EtcdPeer].Key)
 	config.QuotaBackendBytes, config.LogLevel, config.LogOutputs = l.quota, "panic", []string{"stderr"}
 	e, err := embed.StartEtcd(config)
 	if err != nil {
@@ -163,7 +168,8 @@ func (l *EtcdLab) On() *fleet.Fleet {
 	if err != nil {
 		l.T.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)), Options: fleet.Options{LocalNode: "cp-1", Timeout: 20 * time.Second}}
+	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)),
+		Options: fleet.Options{LocalNode: "cp-1", Timeout: 20 * time.Second}}
 	l.T.Cleanup(r.Close)
 	return r
 }

@@ -47,14 +47,17 @@ func Declare(name string, role config.Role, address string) config.Node {
 func New(t *testing.T) *fleet.Fleet {
 	t.Helper()
 	c := &config.Cluster{
-		Name: "test", Kubernetes: kubeversion.Default(), File: "cluster.hcl", Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
+		Name: "test", Kubernetes: kubeversion.Default(), File: "cluster.hcl",
+		Endpoint:     netip.MustParseAddrPort("10.0.0.100:6443"),
 		LoadBalancer: config.LoadBalancing{Kind: config.VIP, RouterID: 51},
 		Network: config.Network{
-			Pods: netip.MustParsePrefix("10.244.0.0/16"), Services: netip.MustParsePrefix("10.96.0.0/16"), Proxy: "nftables", Backend: "vxlan",
+			Pods: netip.MustParsePrefix("10.244.0.0/16"), Services: netip.MustParsePrefix("10.96.0.0/16"),
+			Proxy: "nftables", Backend: "vxlan",
 			DNS: "cluster.local", NodePorts: "30000-32767",
 		},
-		PKI:   config.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * 365 * time.Hour, Lifetime: 24 * 90 * time.Hour},
-		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11"), Declare("w-1", config.Worker, "10.0.0.21"), Declare("lb-1", config.LoadBalancer, "10.0.0.31")},
+		PKI: config.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * 365 * time.Hour, Lifetime: 24 * 90 * time.Hour},
+		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11"),
+			Declare("w-1", config.Worker, "10.0.0.21"), Declare("lb-1", config.LoadBalancer, "10.0.0.31")},
 	}
 	path := filepath.Join(t.TempDir(), "b.bundle")
 	bundletest.Write(t, path, c.Kubernetes, "one", "two")
@@ -67,7 +70,8 @@ func New(t *testing.T) *fleet.Fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)), Bundle: b, Dir: dir}
+	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)),
+		Bundle: b, Dir: dir}
 	t.Cleanup(r.Close)
 	if r.Certs, err = pki.Create(c, time.Now()); err != nil {
 		t.Fatal(err)
@@ -76,7 +80,8 @@ func New(t *testing.T) *fleet.Fleet {
 		m := r.NewMachine(n)
 		m.Facts = node.Facts{
 			Arch: "amd64", Systemd: true, Cgroup: 2, CPUs: 2, MemoryBytes: 4 << 30, Hostname: n.Name, MachineID: n.Name,
-			Addresses: map[string]string{n.Address.String(): "eth0"}, Resolvers: []string{"192.0.2.53"}, DiskFree: map[string]int64{"/": 100 << 30},
+			Addresses: map[string]string{n.Address.String(): "eth0"}, Resolvers: []string{"192.0.2.53"},
+			DiskFree: map[string]int64{"/": 100 << 30},
 		}
 		r.Machines = append(r.Machines, m)
 	}
@@ -110,7 +115,8 @@ func (u Unprivileged) Run(ctx context.Context, c host.Command) error {
 func Reachable(t *testing.T) (reachable, silent config.SSH) {
 	t.Helper()
 	server := hosttest.ServeInProcess(t, "")
-	reachable = config.SSH{User: "root", Port: server.Port, PrivateKey: server.Key, KnownHosts: hosttest.KnownHosts(t, server), Timeout: 5 * time.Second}
+	reachable = config.SSH{User: "root", Port: server.Port, PrivateKey: server.Key,
+		KnownHosts: hosttest.KnownHosts(t, server), Timeout: 5 * time.Second}
 	silent = reachable
 	silent.Port = 1
 	return reachable, silent
@@ -146,7 +152,8 @@ func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok")) })
 	mux.HandleFunc("GET /api/v1/nodes", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(corev1.NodeList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "NodeList"}, Items: nodes})
+		_ = json.NewEncoder(w).Encode(corev1.NodeList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "NodeList"},
+			Items: nodes})
 	})
 	server := httptest.NewUnstartedServer(mux)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}

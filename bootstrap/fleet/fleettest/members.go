@@ -12,14 +12,16 @@ import (
 
 // Plane returns the control plane cp-n at 10.0.0.(10+n), connected to the local host.
 func Plane(n int) *fleet.Machine {
-	return &fleet.Machine{Node: Declare(fmt.Sprintf("cp-%d", n), config.ControlPlane, fmt.Sprintf("10.0.0.%d", 10+n)), Host: Unprivileged{host.NewLocal()}}
+	return &fleet.Machine{Node: Declare(fmt.Sprintf("cp-%d", n), config.ControlPlane, fmt.Sprintf("10.0.0.%d", 10+n)),
+		Host: Unprivileged{host.NewLocal()}}
 }
 
 // Members returns the started etcd members of the control planes with these numbers: see [Plane].
 func Members(planes ...int) (out []etcd.Member) {
 	for _, n := range planes {
 		m := Plane(n).Node
-		out = append(out, etcd.Member{ID: uint64(n), Name: m.Name, Peer: components.PeerURL(m), Client: "https://" + m.Address.String() + ":2379"})
+		out = append(out, etcd.Member{ID: uint64(n), Name: m.Name, Peer: components.PeerURL(m),
+			Client: "https://" + m.Address.String() + ":2379"})
 	}
 	return out
 }

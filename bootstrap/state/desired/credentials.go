@@ -38,7 +38,8 @@ func ObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 	return o, nil
 }
 
-// readInstalledObjectStore reads the object store's credentials and CA that an apply has installed on this machine, if any.
+// readInstalledObjectStore reads the object store's credentials and CA that an apply has installed on this machine, if
+// any.
 func readInstalledObjectStore() (o components.ObjectStore, err error) {
 	if o.Credentials, err = os.ReadFile(schedule.CredentialsPath); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return o, err

@@ -22,7 +22,8 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 		Cluster: f.Cluster, Certs: f.Certs, Payload: Payload(f.Bundle.Manifest()), Members: entries,
 		Facts: map[string]node.Facts{}, Copy: fleet.IsCopy(f), Unreachable: fleet.SkipLost(f),
 		// API servers that kubeadm still manages could not read encrypted Secrets.
-		WritesPlaintext: len(planes) > 1 && slices.ContainsFunc(planes, func(m *fleet.Machine) bool { return m.FromKubeadm }),
+		WritesPlaintext: len(planes) > 1 &&
+			slices.ContainsFunc(planes, func(m *fleet.Machine) bool { return m.FromKubeadm }),
 	}
 	in.Payload.CRDs = f.Bundle.CRDs()
 	for _, m := range f.Machines {

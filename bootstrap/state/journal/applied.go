@@ -37,9 +37,9 @@ func AppliedFrom(c *config.Cluster) Applied {
 	}
 }
 
-// Inherit gives f.Cluster the applied value of each setting that the file omits and whose default depends on the cluster.
-// It reads the state directory, and reports whether that knows an applied cluster. A cluster that was made by hand has
-// these settings in its declaration, and is left alone.
+// Inherit gives f.Cluster the applied value of each setting that the file omits and whose default depends on the
+// cluster. It reads the state directory, and reports whether that knows an applied cluster. A cluster that was made by
+// hand has these settings in its declaration, and is left alone.
 func Inherit(f *fleet.Fleet) (found bool, err error) {
 	if f.LocalNode != "" || f.Dir == nil {
 		return false, nil
@@ -69,7 +69,8 @@ func Outdated(ctx context.Context, f *fleet.Fleet, api *kube.Client) (string, er
 // ReadBack returns the remedy for a state directory that no longer matches the cluster: move it aside, and let slipway
 // plan rebuild it.
 func ReadBack(f *fleet.Fleet) string {
-	return "if the cluster serves as it should, move " + f.Cluster.StateDir + " aside: slipway plan reads back from the cluster what it needs"
+	return "if the cluster serves as it should, move " + f.Cluster.StateDir +
+		" aside: slipway plan reads back from the cluster what it needs"
 }
 
 // ServedFile is the file in the state directory that holds the time at which the cluster was last healthy after an

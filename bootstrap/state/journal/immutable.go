@@ -20,7 +20,8 @@ func GuardApplied(f *fleet.Fleet, was Applied) (out []config.Objection) {
 		{"network.dns", was.DNS, now.DNS, config.Objection{At: at.DNS, Summary: "Changed domain"}},
 	} {
 		if v.was != "" && v.was != v.now {
-			v.place.Detail = fmt.Sprintf("%s cannot be changed in a running cluster yet: it was applied as %q, and the file says %q. Write what was applied; slipway destroy begins anew.", v.what, v.was, v.now)
+			v.place.Detail = fmt.Sprintf("%s cannot be changed in a running cluster yet: it was applied as %q, "+
+				"and the file says %q. Write what was applied; slipway destroy begins anew.", v.what, v.was, v.now)
 			out = append(out, v.place)
 		}
 	}

@@ -15,5 +15,6 @@ func GuardFamily(f *fleet.Fleet) []config.Objection {
 		return nil
 	}
 	return []config.Objection{{At: f.Cluster.Places.Pods, Summary: "IPv6 range of pods",
-		Detail: fmt.Sprintf("The pod network is IPv4 only so far, and a cluster is of one family: %s is an IPv6 range. Give nodes, endpoint and ranges IPv4 addresses.", first)}}
+		Detail: fmt.Sprintf("The pod network is IPv4 only so far, and a cluster is of one family: %s is an IPv6 "+
+			"range. Give nodes, endpoint and ranges IPv4 addresses.", first)}}
 }

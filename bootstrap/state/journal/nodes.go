@@ -27,8 +27,12 @@ func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
 	}
 	for _, n := range f.Cluster.Nodes {
 		for _, l := range left {
-			if node.OriginalID(l.Cluster) != node.OriginalID(certs.ClusterID()) && (l.Name == n.Name || l.Address == n.Address) {
-				out = append(out, Objection(n, "Left by destroy", "%s (%s) did not answer when the cluster before was destroyed, and may still be part of it. When it answers, run slipway destroy -f %s; if a new cluster was made since, take the block out of the file, apply, and put it back.",
+			if node.OriginalID(l.Cluster) != node.OriginalID(certs.ClusterID()) &&
+				(l.Name == n.Name || l.Address == n.Address) {
+				out = append(out, Objection(n, "Left by destroy",
+					"%s (%s) did not answer when the cluster before was destroyed, and may still be part of it. "+
+						"When it answers, run slipway destroy -f %s; if a new cluster was made since, take the block "+
+						"out of the file, apply, and put it back.",
 					l.Name, l.Address, f.Cluster.File))
 			}
 		}
@@ -42,7 +46,10 @@ func GuardMachines(f *fleet.Fleet) error {
 	var out []config.Objection
 	for _, m := range f.Machines {
 		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node != m.Node.Name {
-			out = append(out, Objection(m.Node, "Another node's machine", "The machine at %s is %s of this cluster, and a node cannot be renamed in place. Write node %q, or take the block out of the file, apply, and put it back with its new name.", m.Node.Address, m.Facts.Node, m.Facts.Node))
+			out = append(out, Objection(m.Node, "Another node's machine",
+				"The machine at %s is %s of this cluster, and a node cannot be renamed in place. Write node %q, "+
+					"or take the block out of the file, apply, and put it back with its new name.", m.Node.Address,
+				m.Facts.Node, m.Facts.Node))
 		}
 	}
 	return cmp.Or(f.Cluster.Refuse(out...), fleet.GuardOwners(f.Machines))
@@ -62,25 +69,38 @@ func GuardNodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 	for _, n := range before {
 		was[n.Name], at[n.Address.String()] = n, n
 		running = running || n.Role == config.ControlPlane
-		kept = kept || n.Role == config.ControlPlane && slices.ContainsFunc(f.Cluster.ControlPlanes(), func(o config.Node) bool { return o.Name == n.Name })
+		kept = kept || n.Role == config.ControlPlane &&
+			slices.ContainsFunc(f.Cluster.ControlPlanes(), func(o config.Node) bool { return o.Name == n.Name })
 	}
 	for _, n := range f.Cluster.Nodes {
 		old, known := was[n.Name]
 		other := at[n.Address.String()]
 		switch {
 		case known && old.Role != n.Role:
-			out = append(out, Objection(n, "Changed role", "%s was applied as a %s. Write role = %q, or take the block out of the file, apply, and put it back with its new role.", n.Name, old.Role, old.Role))
+			out = append(out, Objection(n, "Changed role",
+				"%s was applied as a %s. Write role = %q, or take the block out of the file, apply, and put it "+
+					"back with its new role.", n.Name, old.Role, old.Role))
 		case known && old.Role == config.ControlPlane && old.Address != n.Address:
-			out = append(out, Objection(n, "Changed address", "The address of a control plane cannot be changed in place: %s was applied as %s. Write address = %q, or replace the node by one of another name, which joins etcd anew.", n.Name, old.Address, old.Address))
+			out = append(out, Objection(n, "Changed address",
+				"The address of a control plane cannot be changed in place: %s was applied as %s. Write address "+
+					"= %q, or replace the node by one of another name, which joins etcd anew.", n.Name, old.Address,
+				old.Address))
 		case known && old.Address != n.Address:
-			out = append(out, Objection(n, "Changed address", "%s was applied as %s, and a node's address cannot be changed in place. Write address = %q, or take the block out of the file, apply, and put it back with its new address.", n.Name, old.Address, old.Address))
+			out = append(out, Objection(n, "Changed address",
+				"%s was applied as %s, and a node's address cannot be changed in place. Write address = %q, or "+
+					"take the block out of the file, apply, and put it back with its new address.", n.Name, old.Address,
+				old.Address))
 		case other.Name != "" && other.Name != n.Name && !known:
-			out = append(out, Objection(n, "Changed name", "The machine at %s was applied as %s, and a node cannot be renamed in place. Write node %q, or take the block out of the file, apply, and put it back with its new name.", n.Address, other.Name, other.Name))
+			out = append(out, Objection(n, "Changed name",
+				"The machine at %s was applied as %s, and a node cannot be renamed in place. Write node %q, or "+
+					"take the block out of the file, apply, and put it back with its new name.", n.Address, other.Name,
+				other.Name))
 		}
 	}
 	if running && !kept {
 		out = append(out, config.Objection{At: f.Cluster.Places.Cluster, Summary: "All control planes replaced",
-			Detail: "None of the control planes that were applied is in the file any more, and the cluster's data is on them. Keep one, apply, and take it out when the others have joined."})
+			Detail: "None of the control planes that were applied is in the file any more, and the cluster's " +
+				"data is on them. Keep one, apply, and take it out when the others have joined."})
 	}
 	return out
 }

@@ -62,7 +62,8 @@ func GuardRecovery(f *fleet.Fleet) error {
 	if begun, err := f.Dir.Get(RecoveryFile, &kept); err != nil || !begun {
 		return err
 	}
-	return RecoveryError(exit.Quorum, "the recovery of etcd from "+kept.Survivor+" is unfinished, begun "+kept.Begun.Format(time.DateTime),
+	return RecoveryError(exit.Quorum,
+		"the recovery of etcd from "+kept.Survivor+" is unfinished, begun "+kept.Begun.Format(time.DateTime),
 		"finish it: "+f.CommandLine("etcd recover"))
 }
 

@@ -18,7 +18,7 @@ type VersionChange struct {
 	Snapshot string              `json:"snapshot,omitempty"` // path of the etcd snapshot from before the upgrade
 	Forms    kube.StorageFormats `json:"forms,omitzero"`     // what API servers of From can read
 	Back     bool                `json:"back,omitempty"`     // it is being rolled back, from To to From
-	Inferred bool                `json:"inferred,omitempty"` // it was found half done, so Snapshot and Forms are not from before it
+	Inferred bool                `json:"inferred,omitempty"` // found half done; Snapshot and Forms are from later
 	Finished time.Time           `json:"finished,omitzero"`
 }
 

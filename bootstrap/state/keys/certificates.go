@@ -21,7 +21,8 @@ func Ensure(ctx context.Context, f *fleet.Fleet) error {
 	issued, err := f.Certs.Ensure(f.Cluster, time.Now())
 	for _, i := range issued {
 		if i.Name != pki.SuperAdmin {
-			f.Sink.Emit(event.Event{Kind: event.Changed, Node: i.Node, Subject: "certificate " + i.Name, Message: i.Reason})
+			f.Sink.Emit(event.Event{Kind: event.Changed, Node: i.Node, Subject: "certificate " + i.Name,
+				Message: i.Reason})
 		}
 	}
 	return err

@@ -64,7 +64,8 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 			names, planes = without(names, NodeNames(m.Node)), append(planes, m.Node)
 		}
 	}
-	planes = append(planes, slices.DeleteFunc(slices.Clone(applied), func(n config.Node) bool { return n.Role != config.ControlPlane })...)
+	planes = append(planes, slices.DeleteFunc(slices.Clone(applied),
+		func(n config.Node) bool { return n.Role != config.ControlPlane })...)
 	g := NewReuseGuard(f.Cluster, planes, without(names, deployed), allowed)
 	for _, m := range f.WithRole(config.Worker) {
 		isNew := !slices.ContainsFunc(applied, func(n config.Node) bool { return n.Name == m.Node.Name })
@@ -86,7 +87,8 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	}
 	return ReuseGuard{}, fleet.Unfit("",
 		fmt.Sprintf("cannot check whether a worker has a certificate for %s: %v", strings.Join(names, ", "), err),
-		"take that change out of the file and apply, which starts the cluster; then put it back. To skip the check, add "+allowFlags(names))
+		"take that change out of the file and apply, which starts the cluster; then put it back. To skip the "+
+			"check, add "+allowFlags(names))
 }
 
 func (g ReuseGuard) isEmpty() bool { return len(g.names)+len(g.newWorkers) == 0 }
@@ -110,7 +112,8 @@ func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink
 	if g.isEmpty() {
 		return nil
 	}
-	record := issued.Record{Client: client, Lifetime: components.SigningDuration(g.cluster), ControlPlanes: g.controlPlanes}
+	record := issued.Record{Client: client, Lifetime: components.SigningDuration(g.cluster),
+		ControlPlanes: g.controlPlanes}
 	list, complete, err := record.List(ctx)
 	if err != nil {
 		return err
@@ -146,8 +149,8 @@ func holds(c issued.Certificate, name string) bool {
 	return (&x509.Certificate{DNSNames: []string{name}}).VerifyHostname(c.Name) == nil
 }
 
-// RecordWorkers records the certificates of the workers among nodes, before they leave the cluster: a machine may keep its keys.
-// The error may be [issued.ErrFull].
+// RecordWorkers records the certificates of the workers among nodes, before they leave the cluster: a machine may keep
+// its keys. The error may be [issued.ErrFull].
 func RecordWorkers(ctx context.Context, client kubernetes.Interface, c *config.Cluster, nodes []config.Node) error {
 	list := workerCertificates(c, nodes)
 	if len(list) == 0 {
@@ -156,15 +159,16 @@ func RecordWorkers(ctx context.Context, client kubernetes.Interface, c *config.C
 	return issued.Record{Client: client}.Add(ctx, list...)
 }
 
-// workerCertificates returns the certificates of the workers among nodes, as if they were issued now. A worker could lie about the
-// real end, and may have had a certificate from the controller manager before.
+// workerCertificates returns the certificates of the workers among nodes, as if they were issued now. A worker could
+// lie about the real end, and may have had a certificate from the controller manager before.
 func workerCertificates(c *config.Cluster, nodes []config.Node) (list []issued.Certificate) {
 	end := time.Now().Add(max(c.PKI.Lifetime, components.SigningDuration(c)))
 	for _, n := range nodes {
 		if n.Role == config.Worker {
 			list = append(list,
 				issued.Certificate{Kind: issued.Client, Name: n.Name, Requester: "slipway apply", NotAfter: end},
-				issued.Certificate{Kind: issued.Serving, Name: n.Name, Address: n.Address.Unmap(), Requester: "slipway apply", NotAfter: end})
+				issued.Certificate{Kind: issued.Serving, Name: n.Name, Address: n.Address.Unmap(),
+					Requester: "slipway apply", NotAfter: end})
 		}
 	}
 	return list

@@ -18,10 +18,11 @@ func heldError(what, remedy string) error {
 	return exit.New(exit.Failed, what, remedy).WithKind(ErrHeld)
 }
 
-// leaseHeldError returns the [ErrHeld] that names the holder of the Lease. A holder without a note is a node that joins, leaves
-// or is upgraded by hand.
+// leaseHeldError returns the [ErrHeld] that names the holder of the Lease. A holder without a note is a node that
+// joins, leaves or is upgraded by hand.
 func leaseHeldError(t kube.LockInfo) error {
-	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder), t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
+	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder),
+		t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
 	if by := new(node.Operation); t.Note != "" && json.Unmarshal([]byte(t.Note), by) == nil {
 		what = sanitize.Line(by.String()) + " is at work"
 	}
@@ -40,5 +41,6 @@ func HalfWayBy(o node.Operation) error {
 			"wait until it has ended; then any operator can finish it with slipway apply")
 	}
 	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
-		"that operator finishes it by running it again. If nobody will, use --break-lock with apply, rollback, restore, etcd recover or destroy: the data that it was about to replace may then serve again")
+		"that operator finishes it by running it again. If nobody will, use --break-lock with apply, rollback, "+
+			"restore, etcd recover or destroy: the data that it was about to replace may then serve again")
 }

@@ -17,8 +17,8 @@ import (
 // minLeaseTimeout is the least time to wait for the Lease. The Lease of an interrupted command expires after a minute.
 const minLeaseTimeout = 2 * time.Minute
 
-// acquireLease acquires the cluster's Lease for o, and renews it until release is called. It does not wait for the Lease if no
-// API server is ready. It calls stop if another command takes the Lease.
+// acquireLease acquires the cluster's Lease for o, and renews it until release is called. It does not wait for the
+// Lease if no API server is ready. It calls stop if another command takes the Lease.
 func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop context.CancelCauseFunc) (release func(), err error) {
 	servers, serves, err := apiServers(ctx, f)
 	if err != nil || len(servers) == 0 {
@@ -27,16 +27,20 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 	keeping, end := context.WithCancel(ctx)
 	had, full, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	isFull := sync.OnceFunc(func() { close(full) })
-	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.Note, OnEtcdFull: isFull, OnHeld: func(other kube.LockInfo) error {
-		switch {
-		case o.OnMachines.Load(): // the new holder finds the operation on the control planes, and releases the Lease
+	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.Note,
+		OnEtcdFull: isFull, OnHeld: func(other kube.LockInfo) error {
+			switch {
+			case o.OnMachines.Load(): // the new holder finds the operation on the control planes, and releases the Lease
+				return nil
+			case other.Renewed, other.Released, o.Leased.Load():
+				// Even a command that has finished may have outdated this one's plan.
+				return leaseHeldError(other)
+			}
+			f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
+				Message: leaseHeldError(other).Error() +
+					", or was cut off less than a minute ago: that is being found out"})
 			return nil
-		case other.Renewed, other.Released, o.Leased.Load(): // even a finished command may have outdated this one's plan
-			return leaseHeldError(other)
-		}
-		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: leaseHeldError(other).Error() + ", or was cut off less than a minute ago: that is being found out"})
-		return nil
-	}}
+		}}
 	var lost error
 	go func() {
 		defer exit.OnPanic()
@@ -64,20 +68,22 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 		release()
 		return nil, context.Cause(ctx)
 	case <-time.After(max(f.WaitTimeout(), minLeaseTimeout)):
-		what := fmt.Sprintf("the lease kube-system/%s cannot be had, so nothing tells whether somebody else is changing the cluster", layout.OperationLease)
+		what := fmt.Sprintf("the lease kube-system/%s cannot be had, so nothing tells whether somebody else is "+
+			"changing the cluster", layout.OperationLease)
 		if f.BreakLock {
 			f.Sink.Emit(event.Event{Kind: event.Warning, Message: what})
 			return release, nil
 		}
 		release()
 		return nil, heldError(what+"; nothing was changed",
-			"slipway status shows what is wrong with the API. If nobody else is at work, use --break-lock with apply, rollback, restore, etcd recover or destroy")
+			"slipway status shows what is wrong with the API. If nobody else is at work, use --break-lock with "+
+				"apply, rollback, restore, etcd recover or destroy")
 	}
 	return release, nil
 }
 
-// apiServers returns clients of the API servers of the connected control planes, the ready ones first, and whether any is
-// ready.
+// apiServers returns clients of the API servers of the connected control planes, the ready ones first, and whether any
+// is ready.
 func apiServers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready bool, err error) {
 	var mu sync.Mutex
 	err = fleet.Each(connectedControlPlanes(f), func(m *fleet.Machine) error {

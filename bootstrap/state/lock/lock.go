@@ -29,7 +29,8 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(co
 	if err != nil {
 		return err
 	}
-	o := &fleet.Operation{Operation: node.Operation{Command: command, Operator: operator, Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
+	o := &fleet.Operation{Operation: node.Operation{Command: command, Operator: operator,
+		Begun: time.Now().UTC().Truncate(time.Second), Cluster: f.Certs.ClusterID()}}
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	release, err := acquireLease(ctx, f, o, stop)

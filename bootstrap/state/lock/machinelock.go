@@ -16,7 +16,8 @@ import (
 
 // connectedControlPlanes returns the declared and former control planes on which this command can run requests.
 func connectedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
-	return slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
+	return slices.DeleteFunc(f.AllControlPlanes(),
+		func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
 }
 
 // GuardKept reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
@@ -56,7 +57,8 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 		case !f.BreakLock:
 			return HalfWayBy(*o)
 		default:
-			f.Sink.Emit(event.Event{Kind: event.Warning, Message: "this run takes the place of " + sanitize.Line(o.String())})
+			f.Sink.Emit(event.Event{Kind: event.Warning,
+				Message: "this run takes the place of " + sanitize.Line(o.String())})
 			err := KeepOnMachines(ctx, f)
 			if err == nil && f.Operation() != nil {
 				f.Operation().Unfinished = true

@@ -16,16 +16,18 @@ import (
 // InTurn calls do while the named node holds the cluster's Lease, to join, leave or upgrade by hand. It waits while
 // another node holds the Lease, and returns [ErrHeld] if an operator does. It renews the Lease through any of peers.
 func InTurn(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name string, do func(context.Context) error) error {
-	return kube.Lock{Lease: layout.OperationLease, Holder: name, Servers: peers, OnHeld: func(other kube.LockInfo) error {
-		if other.Released {
+	return kube.Lock{Lease: layout.OperationLease, Holder: name, Servers: peers,
+		OnHeld: func(other kube.LockInfo) error {
+			if other.Released {
+				return nil
+			}
+			if other.Renewed && other.Note != "" {
+				return leaseHeldError(other)
+			}
+			f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn",
+				Message: leaseHeldError(other).Error() + ": one at a time"})
 			return nil
-		}
-		if other.Renewed && other.Note != "" {
-			return leaseHeldError(other)
-		}
-		f.Sink.Emit(event.Event{Kind: event.Waiting, Stage: "turn", Subject: "turn", Message: leaseHeldError(other).Error() + ": one at a time"})
-		return nil
-	}}.Run(ctx, do)
+		}}.Run(ctx, do)
 }
 
 // Peers returns the declared control planes, except for the one named self.

@@ -67,10 +67,12 @@ func (l *Log) Reverts(in Inputs, rollback bool) (out []string) {
 		if i := slices.IndexFunc(since, func(e Entry) bool { return e.Serial == serial }); i >= 0 {
 			who = since[i].String()
 		}
-		out = append(out, who+", and this file undoes these changes: "+strings.Join(sanitize.Lines(undone[serial], shownSettings), ", "))
+		out = append(out, who+", and this file undoes these changes: "+
+			strings.Join(sanitize.Lines(undone[serial], shownSettings), ", "))
 	}
 	if e, earlier := l.superseded(func(e Entry) string { return e.File }, in.digest); earlier && in.objects {
-		out = append(out, fmt.Sprintf("This file is an earlier one: it was last applied as serial %d, and another one since", e.Serial))
+		out = append(out, fmt.Sprintf("This file is an earlier one: it was last applied as serial %d, and "+
+			"another one since", e.Serial))
 	}
 	return out
 }
@@ -131,6 +133,7 @@ func (l *Log) GuardRelease(this string) error {
 }
 
 func newerSlipway(e Entry, this string) error {
-	return fleet.Unfit("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e, sanitize.Line(e.Slipway)),
+	return fleet.Unfit("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e,
+		sanitize.Line(e.Slipway)),
 		"install that release or a later one; nothing was changed")
 }

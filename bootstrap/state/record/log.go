@@ -35,7 +35,8 @@ type Log struct {
 }
 
 // Sync connects to the control planes, loads the keys, reads the record, and updates the state directory from it.
-// It changes nothing in the cluster. A cluster without keys has an empty Log. The errors are those of [fleet.ReachControlPlanes].
+// It changes nothing in the cluster. A cluster without keys has an empty Log. The errors are those of
+// [fleet.ReachControlPlanes].
 func Sync(ctx context.Context, f *fleet.Fleet) (l *Log, err error) {
 	err = f.Stage("record", func(event.Sink) error {
 		err := fleet.ReachControlPlanes(ctx, f)

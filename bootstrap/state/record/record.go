@@ -36,7 +36,8 @@ type Entry struct {
 
 // String returns one line that says who ran which command, and when.
 func (e Entry) String() string {
-	return sanitize.Line(fmt.Sprintf("%s ran slipway %s at %s (serial %d)", e.Operator, e.Command, e.Time.UTC().Format("2006-01-02 15:04:05 MST"), e.Serial))
+	return sanitize.Line(fmt.Sprintf("%s ran slipway %s at %s (serial %d)", e.Operator, e.Command,
+		e.Time.UTC().Format("2006-01-02 15:04:05 MST"), e.Serial))
 }
 
 // Record is what the cluster stores about the commands that changed it: the last entry, the earlier ones, and the
@@ -57,13 +58,15 @@ type Record struct {
 
 // newerThan reports whether r was written after other, which may be nil.
 func (r *Record) newerThan(other *Record) bool {
-	return other == nil || cmp.Or(cmp.Compare(r.Serial, other.Serial), cmp.Compare(r.Revision, other.Revision), r.Time.Compare(other.Time)) > 0
+	return other == nil || cmp.Or(cmp.Compare(r.Serial, other.Serial), cmp.Compare(r.Revision, other.Revision),
+		r.Time.Compare(other.Time)) > 0
 }
 
 // entries returns the history and the last entry, oldest first.
 func (r *Record) entries() []Entry { return append(slices.Clone(r.History), r.Entry) }
 
-// envelope is a stored Record. The MAC proves that a holder of the cluster's keys wrote it: others may be allowed to write ConfigMaps.
+// envelope is a stored Record. The MAC proves that a holder of the cluster's keys wrote it: others may be allowed to
+// write ConfigMaps.
 type envelope struct {
 	Record json.RawMessage `json:"record"`
 	MAC    []byte          `json:"mac"`

@@ -100,5 +100,7 @@ func (r *Record) set(key, value string, isNew bool) {
 
 // dropOldSettings forgets the settings that were removed before the history begins.
 func (r *Record) dropOldSettings() {
-	maps.DeleteFunc(r.Settings, func(_ string, s Setting) bool { return s.Value == "" && s.Serial <= r.Serial-historyLength })
+	maps.DeleteFunc(r.Settings, func(_ string, s Setting) bool {
+		return s.Value == "" && s.Serial <= r.Serial-historyLength
+	})
 }

@@ -35,7 +35,8 @@ type Node struct {
 }
 
 func newNode(n config.Node, left string) Node {
-	return Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSHPort: n.SSH.Port, Left: left}
+	return Node{Name: n.Name, Role: n.Role, Address: n.Address, SSHAddress: n.SSHAddress, SSHPort: n.SSH.Port,
+		Left: left}
 }
 
 // readState collects the State from a state directory. It returns nil if the directory does not know the nodes.
@@ -77,7 +78,8 @@ func writeState(f *fleet.Fleet, s *State) error {
 	if _, err := f.Dir.Get(journal.TakeOverFile, &takeOver); err != nil {
 		return err
 	}
-	files := map[string]any{journal.AppliedFile: s.Applied, journal.MembersFile: s.Members, journal.VersionChangeFile: s.Upgrade}
+	files := map[string]any{journal.AppliedFile: s.Applied, journal.MembersFile: s.Members,
+		journal.VersionChangeFile: s.Upgrade}
 	if takeOver.Unfinished != s.TakingOver {
 		takeOver.Unfinished = s.TakingOver
 		files[journal.TakeOverFile] = takeOver

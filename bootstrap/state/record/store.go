@@ -76,8 +76,8 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 	return newest, ignored, ctx.Err()
 }
 
-// store writes r to the connected control planes and to the API. One copy is enough. It warns of each control plane that
-// fails, and of the API if apiExpected is set.
+// store writes r to the connected control planes and to the API. One copy is enough. It warns of each control plane
+// that fails, and of the API if apiExpected is set.
 func store(ctx context.Context, f *fleet.Fleet, api *kube.Client, r *Record, apiExpected bool) error {
 	text, err := encode(r, f.Certs)
 	if err != nil {
@@ -92,7 +92,8 @@ func store(ctx context.Context, f *fleet.Fleet, api *kube.Client, r *Record, api
 		return err
 	})
 	err = withAPI(ctx, f, api, func(ctx context.Context, configMaps typedcorev1.ConfigMapInterface) error {
-		wanted := corev1ac.ConfigMap(layout.RecordConfigMap, metav1.NamespaceSystem).WithData(map[string]string{configMapKey: string(text)})
+		wanted := corev1ac.ConfigMap(layout.RecordConfigMap, metav1.NamespaceSystem).
+			WithData(map[string]string{configMapKey: string(text)})
 		_, err := configMaps.Apply(ctx, wanted, metav1.ApplyOptions{FieldManager: kube.FieldManager, Force: true})
 		return err
 	})

@@ -135,7 +135,8 @@ func (a Amendment) applyTo(r *Record, f *fleet.Fleet) error {
 	}
 	s := cmp.Or(r.State, new(State)) // without one, the next plan asks the machines
 	if a.Joined != nil {
-		s.Nodes = append(slices.DeleteFunc(s.Nodes, func(n Node) bool { return n.Name == a.Joined.Name }), newNode(*a.Joined, ""))
+		s.Nodes = append(slices.DeleteFunc(s.Nodes, func(n Node) bool { return n.Name == a.Joined.Name }),
+			newNode(*a.Joined, ""))
 		r.set(config.NodeSetting(a.Joined.Name), in.values[config.NodeSetting(a.Joined.Name)], false)
 	}
 	if a.Removed != "" {
