@@ -29,7 +29,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// EtcdLab is a real etcd of three members on addresses of the loopback interface, each with the certificates of its control plane.
+// EtcdLab is a real etcd of three members on loopback addresses. Each member has the certificates of its control plane.
 type EtcdLab struct {
 	T       *testing.T
 	Cluster *config.Cluster
@@ -38,7 +38,8 @@ type EtcdLab struct {
 	quota   int64
 }
 
-// NewEtcdLab starts the members and waits until they are ready. Each lab has addresses of its own, so labs can run at the same time.
+// NewEtcdLab starts the members and waits until they are ready. Each lab has addresses of its own, so labs can run at
+// the same time.
 func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	t.Helper()
 	base := New(t)
@@ -46,7 +47,8 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	subnet := reserveSubnet(t)
 	c.Nodes = nil
 	for i := 1; i <= 3; i++ {
-		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), config.ControlPlane, fmt.Sprintf("%s.%d", subnet, 10+i)))
+		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), config.ControlPlane,
+			fmt.Sprintf("%s.%d", subnet, 10+i)))
 	}
 	c.StateDir = filepath.Join(t.TempDir(), "state")
 	l := &EtcdLab{T: t, Cluster: &c, Running: map[string]*embed.Etcd{}, quota: quota}
@@ -80,7 +82,8 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	return l
 }
 
-// reserveSubnet returns the first three numbers of loopback addresses that no other test uses. They spell a port that this test holds.
+// reserveSubnet returns the first three numbers of loopback addresses that no other test uses. They spell a port that
+// this test holds.
 func reserveSubnet(t *testing.T) string {
 	t.Helper()
 	held, err := net.Listen("tcp", "127.0.0.1:0")
@@ -137,8 +140,10 @@ func (l *EtcdLab) start(n config.Node) *embed.Etcd {
 	config.InitialCluster = (&components.Input{Cluster: l.Cluster}).EtcdEntry(n).Initial
 	config.ClientTLSInfo.ClientCertAuth, config.PeerTLSInfo.ClientCertAuth = true, true
 	config.ClientTLSInfo.TrustedCAFile, config.PeerTLSInfo.TrustedCAFile = ca, ca
-	config.ClientTLSInfo.CertFile, config.ClientTLSInfo.KeyFile = file("server.crt", pairs[pki.EtcdServer].Cert), file("server.key", pairs[pki.EtcdServer].Key)
-	config.PeerTLSInfo.CertFile, config.PeerTLSInfo.KeyFile = file("peer.crt", pairs[pki.EtcdPeer].Cert), file("peer.key", pairs[pki.EtcdPeer].Key)
+	config.ClientTLSInfo.CertFile, config.ClientTLSInfo.KeyFile = file("server.crt", pairs[pki.EtcdServer].Cert),
+		file("server.key", pairs[pki.EtcdServer].Key)
+	config.PeerTLSInfo.CertFile, config.PeerTLSInfo.KeyFile = file("peer.crt", pairs[pki.EtcdPeer].Cert),
+		file("peer.key", pairs[pki.EtcdPeer].Key)
 	config.QuotaBackendBytes, config.LogLevel, config.LogOutputs = l.quota, "panic", []string{"stderr"}
 	e, err := embed.StartEtcd(config)
 	if err != nil {
@@ -148,13 +153,13 @@ func (l *EtcdLab) start(n config.Node) *embed.Etcd {
 	return e
 }
 
+// Stop stops the named member.
 func (l *EtcdLab) Stop(name string) {
 	l.Running[name].Close()
 	delete(l.Running, name)
 }
 
-// On is a run on cp-1 itself: the others are reached by their addresses.
-// The run stays the user of the test where it would become root.
+// On returns a fleet for a command that runs on cp-1, without SSH. Commands that need root run as the user of the test.
 func (l *EtcdLab) On() *fleet.Fleet {
 	if os.Geteuid() != 0 {
 		withoutSudo(l.T)
@@ -163,7 +168,8 @@ func (l *EtcdLab) On() *fleet.Fleet {
 	if err != nil {
 		l.T.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)), Options: fleet.Options{LocalNode: "cp-1", Timeout: 20 * time.Second}}
+	r := &fleet.Fleet{Cluster: l.Cluster, Sink: &Log{}, Dir: dir, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)),
+		Options: fleet.Options{LocalNode: "cp-1", Timeout: 20 * time.Second}}
 	l.T.Cleanup(r.Close)
 	return r
 }
@@ -178,7 +184,7 @@ func withoutSudo(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
-// Api is a plain client of cp-1's member.
+// Api returns a raw etcd client of the member cp-1. It is closed when the test ends.
 func (l *EtcdLab) Api() *clientv3.Client {
 	l.T.Helper()
 	pair := l.Certs.NodeLeaves("cp-1")[pki.EtcdHealthcheckClient]
@@ -199,7 +205,7 @@ func (l *EtcdLab) Api() *clientv3.Client {
 	return c
 }
 
-// Write puts values of 64 KiB at few keys, again and again: what is superseded stays until it is compacted.
+// Write puts a value of 64 KiB that many times, at four keys. The database grows until it is compacted.
 func (l *EtcdLab) Write(times int) error {
 	c, value := l.Api(), strings.Repeat("slipway ", 8<<10)
 	for i := range times {

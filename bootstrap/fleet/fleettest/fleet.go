@@ -1,5 +1,5 @@
-// Package fleettest has fleets for tests: machines that were looked at already, hosts that are folders, an API that serves objects, and a
-// real etcd of three members.
+// Package fleettest provides fleets for tests: machines with facts, hosts backed by a directory, a fake API server, and
+// a real etcd of three members.
 package fleettest
 
 import (
@@ -37,22 +37,27 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
+// Declare returns a node with that name, role and IP address.
 func Declare(name string, role config.Role, address string) config.Node {
 	return config.Node{Name: name, Role: role, Address: netip.MustParseAddr(address)}
 }
 
-// New is a run over three machines that were looked at already, with a state directory and a bundle.
+// New returns a fleet with keys, a state directory and a bundle. Its machines cp-1, w-1 and lb-1 have facts and no
+// connections.
 func New(t *testing.T) *fleet.Fleet {
 	t.Helper()
 	c := &config.Cluster{
-		Name: "test", Kubernetes: kubeversion.Default(), File: "cluster.hcl", Endpoint: netip.MustParseAddrPort("10.0.0.100:6443"),
+		Name: "test", Kubernetes: kubeversion.Default(), File: "cluster.hcl",
+		Endpoint:     netip.MustParseAddrPort("10.0.0.100:6443"),
 		LoadBalancer: config.LoadBalancing{Kind: config.VIP, RouterID: 51},
 		Network: config.Network{
-			Pods: netip.MustParsePrefix("10.244.0.0/16"), Services: netip.MustParsePrefix("10.96.0.0/16"), Proxy: "nftables", Backend: "vxlan",
+			Pods: netip.MustParsePrefix("10.244.0.0/16"), Services: netip.MustParsePrefix("10.96.0.0/16"),
+			Proxy: "nftables", Backend: "vxlan",
 			DNS: "cluster.local", NodePorts: "30000-32767",
 		},
-		PKI:   config.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * 365 * time.Hour, Lifetime: 24 * 90 * time.Hour},
-		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11"), Declare("w-1", config.Worker, "10.0.0.21"), Declare("lb-1", config.LoadBalancer, "10.0.0.31")},
+		PKI: config.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * 365 * time.Hour, Lifetime: 24 * 90 * time.Hour},
+		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11"),
+			Declare("w-1", config.Worker, "10.0.0.21"), Declare("lb-1", config.LoadBalancer, "10.0.0.31")},
 	}
 	path := filepath.Join(t.TempDir(), "b.bundle")
 	bundletest.Write(t, path, c.Kubernetes, "one", "two")
@@ -65,7 +70,8 @@ func New(t *testing.T) *fleet.Fleet {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)), Bundle: b, Dir: dir}
+	r := &fleet.Fleet{Cluster: c, Sink: event.Discard, Binary: agent.BinaryFromDigest(strings.Repeat("0", 64)),
+		Bundle: b, Dir: dir}
 	t.Cleanup(r.Close)
 	if r.Certs, err = pki.Create(c, time.Now()); err != nil {
 		t.Fatal(err)
@@ -74,56 +80,64 @@ func New(t *testing.T) *fleet.Fleet {
 		m := r.NewMachine(n)
 		m.Facts = node.Facts{
 			Arch: "amd64", Systemd: true, Cgroup: 2, CPUs: 2, MemoryBytes: 4 << 30, Hostname: n.Name, MachineID: n.Name,
-			Addresses: map[string]string{n.Address.String(): "eth0"}, Resolvers: []string{"192.0.2.53"}, DiskFree: map[string]int64{"/": 100 << 30},
+			Addresses: map[string]string{n.Address.String(): "eth0"}, Resolvers: []string{"192.0.2.53"},
+			DiskFree: map[string]int64{"/": 100 << 30},
 		}
 		r.Machines = append(r.Machines, m)
 	}
 	return r
 }
 
-// Log is a Sink that keeps what it is given.
+// Log is an [event.Sink] that records all events.
 type Log struct {
 	mu     sync.Mutex
 	Events []event.Event
 }
 
+// Emit appends e to l.Events. It may be called concurrently.
 func (l *Log) Emit(e event.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.Events = append(l.Events, e)
 }
 
-// Unprivileged is this machine without becoming root on it.
+// Unprivileged is the local host, on which commands never run as root.
 type Unprivileged struct{ *host.Local }
 
+// Run runs c as the user of the test.
 func (u Unprivileged) Run(ctx context.Context, c host.Command) error {
 	c.Root = false
 	return u.Local.Run(ctx, c)
 }
 
-// Reachable is how an SSH server on this machine is reached; silent is a port where none is.
+// Reachable starts an SSH server in this process. It returns the settings that reach the server, and the same settings
+// with a closed port.
 func Reachable(t *testing.T) (reachable, silent config.SSH) {
 	t.Helper()
 	server := hosttest.ServeInProcess(t, "")
-	reachable = config.SSH{User: "root", Port: server.Port, PrivateKey: server.Key, KnownHosts: hosttest.KnownHosts(t, server), Timeout: 5 * time.Second}
+	reachable = config.SSH{User: "root", Port: server.Port, PrivateKey: server.Key,
+		KnownHosts: hosttest.KnownHosts(t, server), Timeout: 5 * time.Second}
 	silent = reachable
 	silent.Port = 1
 	return reachable, silent
 }
 
-// Dialled is this machine, from which every connection leads to one address, and which has no files.
+// Dialled is a host whose connections all lead to the address To, and whose commands do nothing.
 type Dialled struct {
 	Unprivileged
 	To string
 }
 
+// Dial connects to d.To, whatever address is asked for.
 func (d Dialled) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, network, d.To)
 }
 
+// Run succeeds without running the command.
 func (d Dialled) Run(context.Context, host.Command) error { return nil }
 
-// ServeNodes gives cp-1 of r an API server with its right certificate that knows these nodes, which Slipway made.
+// ServeNodes starts a fake API server that is ready and lists nodes, marked as managed by Slipway. It connects r's
+// first machine, cp-1, to that server.
 func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	t.Helper()
 	pair := r.Certs.NodeLeaves("cp-1")[pki.APIServer]
@@ -138,7 +152,8 @@ func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("ok")) })
 	mux.HandleFunc("GET /api/v1/nodes", func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
-		_ = json.NewEncoder(w).Encode(corev1.NodeList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "NodeList"}, Items: nodes})
+		_ = json.NewEncoder(w).Encode(corev1.NodeList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "NodeList"},
+			Items: nodes})
 	})
 	server := httptest.NewUnstartedServer(mux)
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}
@@ -147,6 +162,7 @@ func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	r.Machines[0].Host = Dialled{To: server.Listener.Addr().String()}
 }
 
+// Registered returns a Node object with that name, role label and internal IP address.
 func Registered(name, role, address string) corev1.Node {
 	return corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"node-role.kubernetes.io/" + role: ""}},
@@ -154,12 +170,13 @@ func Registered(name, role, address string) corev1.Node {
 	}
 }
 
-// Files is a machine that holds these files below a directory of this one.
+// Files is a host whose file system is the local directory Root.
 type Files struct {
 	Unprivileged
 	Root string
 }
 
+// Run runs c locally, with Root before each argument that is an absolute path.
 func (f Files) Run(ctx context.Context, c host.Command) error {
 	c.Args = slices.Clone(c.Args)
 	for i, arg := range c.Args {
@@ -170,6 +187,7 @@ func (f Files) Run(ctx context.Context, c host.Command) error {
 	return f.Unprivileged.Run(ctx, c)
 }
 
+// Write creates files below f.Root, from their contents by path.
 func (f Files) Write(t *testing.T, files map[string]string) {
 	t.Helper()
 	for path, text := range files {

@@ -41,8 +41,9 @@ func NewReuseGuard(c *config.Cluster, controlPlanes []config.Node, names, allowe
 	return g
 }
 
-// GuardReuse checks the names and addresses that an apply adds to the API servers' certificates, except for those in allowed.
-// It needs the machines' facts. It returns the guard for a second check, once the approver knows the names.
+// GuardReuse returns an error if a worker may hold a certificate for a name or an address that this apply adds to the
+// API servers' certificates. Those in allowed are not checked. It needs the machines' facts. The returned guard serves
+// for a second check, once the approver knows the names.
 func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGuard, error) {
 	applied, err := f.Dir.Nodes()
 	if err != nil || !fleet.HasServed(f) {
@@ -63,7 +64,8 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 			names, planes = without(names, NodeNames(m.Node)), append(planes, m.Node)
 		}
 	}
-	planes = append(planes, slices.DeleteFunc(slices.Clone(applied), func(n config.Node) bool { return n.Role != config.ControlPlane })...)
+	planes = append(planes, slices.DeleteFunc(slices.Clone(applied),
+		func(n config.Node) bool { return n.Role != config.ControlPlane })...)
 	g := NewReuseGuard(f.Cluster, planes, without(names, deployed), allowed)
 	for _, m := range f.WithRole(config.Worker) {
 		isNew := !slices.ContainsFunc(applied, func(n config.Node) bool { return n.Name == m.Node.Name })
@@ -85,12 +87,13 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	}
 	return ReuseGuard{}, fleet.Unfit("",
 		fmt.Sprintf("cannot check whether a worker has a certificate for %s: %v", strings.Join(names, ", "), err),
-		"take that change out of the file and apply, which starts the cluster; then put it back. To skip the check, add "+allowFlags(names))
+		"take that change out of the file and apply, which starts the cluster; then put it back. To skip the "+
+			"check, add "+allowFlags(names))
 }
 
 func (g ReuseGuard) isEmpty() bool { return len(g.names)+len(g.newWorkers) == 0 }
 
-// Recheck is [ReuseGuard.Check] through any API server of f, without warnings.
+// Recheck runs [ReuseGuard.Check] again through any API server of f, without warnings.
 func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	if g.isEmpty() {
 		return nil
@@ -102,13 +105,15 @@ func (g ReuseGuard) Recheck(ctx context.Context, f *fleet.Fleet) error {
 	return g.Check(ctx, client.Typed, event.Discard)
 }
 
-// Check reads the cluster's record of certificates, and changes nothing. The error is [fleet.ErrUnfit] that names the
-// certificates in the way. Check warns if the record may lack some.
+// Check returns a [fleet.ErrUnfit] that lists the workers' certificates for the guarded names, or nil if there are
+// none. It reads the cluster's record of issued certificates, changes nothing, and warns if that record may be
+// incomplete.
 func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink event.Sink) error {
 	if g.isEmpty() {
 		return nil
 	}
-	record := issued.Record{Client: client, Lifetime: components.SigningDuration(g.cluster), ControlPlanes: g.controlPlanes}
+	record := issued.Record{Client: client, Lifetime: components.SigningDuration(g.cluster),
+		ControlPlanes: g.controlPlanes}
 	list, complete, err := record.List(ctx)
 	if err != nil {
 		return err
@@ -144,8 +149,8 @@ func holds(c issued.Certificate, name string) bool {
 	return (&x509.Certificate{DNSNames: []string{name}}).VerifyHostname(c.Name) == nil
 }
 
-// RecordWorkers records the certificates of the workers among nodes, before they leave the cluster: a machine may keep its keys.
-// The error may be [issued.ErrFull].
+// RecordWorkers records the certificates of the workers among nodes, before they leave the cluster: a machine may keep
+// its keys. The error may be [issued.ErrFull].
 func RecordWorkers(ctx context.Context, client kubernetes.Interface, c *config.Cluster, nodes []config.Node) error {
 	list := workerCertificates(c, nodes)
 	if len(list) == 0 {
@@ -154,15 +159,16 @@ func RecordWorkers(ctx context.Context, client kubernetes.Interface, c *config.C
 	return issued.Record{Client: client}.Add(ctx, list...)
 }
 
-// workerCertificates returns the certificates of the workers among nodes, as if they were issued now. A worker could lie about the
-// real end, and may have had a certificate from the controller manager before.
+// workerCertificates returns the certificates of the workers among nodes, as if they were issued now. A worker could
+// lie about the real end, and may have had a certificate from the controller manager before.
 func workerCertificates(c *config.Cluster, nodes []config.Node) (list []issued.Certificate) {
 	end := time.Now().Add(max(c.PKI.Lifetime, components.SigningDuration(c)))
 	for _, n := range nodes {
 		if n.Role == config.Worker {
 			list = append(list,
 				issued.Certificate{Kind: issued.Client, Name: n.Name, Requester: "slipway apply", NotAfter: end},
-				issued.Certificate{Kind: issued.Serving, Name: n.Name, Address: n.Address.Unmap(), Requester: "slipway apply", NotAfter: end})
+				issued.Certificate{Kind: issued.Serving, Name: n.Name, Address: n.Address.Unmap(),
+					Requester: "slipway apply", NotAfter: end})
 		}
 	}
 	return list

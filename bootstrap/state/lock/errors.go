@@ -18,9 +18,11 @@ func heldError(what, remedy string) error {
 	return exit.New(exit.Failed, what, remedy).WithKind(ErrHeld)
 }
 
-// atWork is the error that another operator or machine holds the lock. A machine that joins by hand leaves no note.
-func atWork(t kube.LockInfo) error {
-	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder), t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
+// leaseHeldError returns the [ErrHeld] that names the holder of the Lease. A holder without a note is a node that
+// joins, leaves or is upgraded by hand.
+func leaseHeldError(t kube.LockInfo) error {
+	what := fmt.Sprintf("%s is joining, leaving or being upgraded by hand, since %s", sanitize.Line(t.Holder),
+		t.Since.UTC().Format("2006-01-02 15:04:05 MST"))
 	if by := new(node.Operation); t.Note != "" && json.Unmarshal([]byte(t.Note), by) == nil {
 		what = sanitize.Line(by.String()) + " is at work"
 	}
@@ -31,12 +33,14 @@ func atWork(t kube.LockInfo) error {
 	return heldError(what, "one operation at a time changes a cluster: run this again when that has ended")
 }
 
-// HalfWayBy is the error of an operation that control planes keep.
+// HalfWayBy returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is
+// running or was interrupted, and who can finish it.
 func HalfWayBy(o node.Operation) error {
 	if o.Command == apply {
 		return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
 			"wait until it has ended; then any operator can finish it with slipway apply")
 	}
 	return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
-		"that operator finishes it by running it again. If nobody will, use --break-lock with apply, rollback, restore, etcd recover or destroy: the data that it was about to replace may then serve again")
+		"that operator finishes it by running it again. If nobody will, use --break-lock with apply, rollback, "+
+			"restore, etcd recover or destroy: the data that it was about to replace may then serve again")
 }

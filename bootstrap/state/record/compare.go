@@ -37,7 +37,7 @@ func (l *Log) Since() []Entry {
 	return slices.DeleteFunc(l.last.entries(), func(e Entry) bool { return e.Serial <= base })
 }
 
-// Matches reports whether the record is finished, and has all the settings of in.
+// Matches reports whether the last apply has finished, and has applied exactly the settings of in.
 func (l *Log) Matches(in Inputs) bool {
 	return l.HasState() && !l.last.Unfinished && len(in.changed(l.last)) == 0
 }
@@ -67,10 +67,12 @@ func (l *Log) Reverts(in Inputs, rollback bool) (out []string) {
 		if i := slices.IndexFunc(since, func(e Entry) bool { return e.Serial == serial }); i >= 0 {
 			who = since[i].String()
 		}
-		out = append(out, who+", and this file undoes these changes: "+strings.Join(sanitize.Lines(undone[serial], shownSettings), ", "))
+		out = append(out, who+", and this file undoes these changes: "+
+			strings.Join(sanitize.Lines(undone[serial], shownSettings), ", "))
 	}
 	if e, earlier := l.superseded(func(e Entry) string { return e.File }, in.digest); earlier && in.objects {
-		out = append(out, fmt.Sprintf("This file is an earlier one: it was last applied as serial %d, and another one since", e.Serial))
+		out = append(out, fmt.Sprintf("This file is an earlier one: it was last applied as serial %d, and "+
+			"another one since", e.Serial))
 	}
 	return out
 }
@@ -112,8 +114,8 @@ func (l *Log) OlderBundle(m bundle.Manifest) string {
 	return ""
 }
 
-// GuardRelease refuses a release of Slipway that is older than the one that last installed a bundle on the machines.
-// Programs whose release is unknown are not compared.
+// GuardRelease returns an error if the Slipway release this is older than the release that last installed a bundle on
+// the machines. Unknown releases are not compared.
 func (l *Log) GuardRelease(this string) error {
 	own, err := version.ParseSemantic(this)
 	if err != nil || l.last == nil {
@@ -131,6 +133,7 @@ func (l *Log) GuardRelease(this string) error {
 }
 
 func newerSlipway(e Entry, this string) error {
-	return fleet.Unfit("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e, sanitize.Line(e.Slipway)),
+	return fleet.Unfit("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e,
+		sanitize.Line(e.Slipway)),
 		"install that release or a later one; nothing was changed")
 }

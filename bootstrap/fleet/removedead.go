@@ -20,16 +20,16 @@ import (
 // Idempotent.
 func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
 	name := m.Node.Name
-	if err := awaitDeath(ctx, f, client, m, sink); err != nil {
+	if err := waitUntilDead(ctx, f, client, m, sink); err != nil {
 		return err
 	}
-	if err := detach(ctx, client, m, sink); err != nil {
+	if err := waitForDetach(ctx, client, m, sink); err != nil {
 		return err
 	}
 	if err := client.DeleteNode(ctx, name); err != nil {
 		return err
 	}
-	// DaemonSets made theirs again until the Node was gone.
+	// DaemonSets have recreated their pods for as long as the Node existed.
 	within, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(within, sink, PodsDropped(client, name))
@@ -38,8 +38,8 @@ func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sin
 // heartbeatTimeout limits the wait until the API sees that a machine is dead. That takes about 50 s.
 const heartbeatTimeout = 3 * time.Minute
 
-// awaitDeath calls DeclareDead until the last heartbeat is old enough. Any other sign of life ends the wait.
-func awaitDeath(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+// waitUntilDead calls DeclareDead until the last heartbeat is old enough. Any other sign of life ends the wait.
+func waitUntilDead(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
 	within, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, heartbeatTimeout))
 	defer cancel()
 	var running error
@@ -58,29 +58,36 @@ func awaitDeath(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, 
 	return cmp.Or(running, err)
 }
 
-// detach waits a while for m's volumes, so that pods that need them start elsewhere at once.
-func detach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sink) error {
-	within, cancel := context.WithTimeout(ctx, detachPatience)
+// detachTimeout limits the wait for the volumes of a dead machine. Kubernetes detaches them anyway, some minutes
+// after the Node is gone.
+const detachTimeout = 30 * time.Second
+
+// waitForDetach waits up to [detachTimeout] for m's volumes to be detached, so that their pods can start elsewhere.
+// Volumes that stay attached cause only a warning.
+func waitForDetach(ctx context.Context, client *kube.Client, m *Machine, sink event.Sink) error {
+	within, cancel := context.WithTimeout(ctx, detachTimeout)
 	defer cancel()
 	var volumes []string
-	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name, Test: func(ctx context.Context) (err error) {
-		attached, err := client.AttachedVolumes(ctx, m.Node.Name)
-		if err != nil {
-			return err
-		}
-		if volumes = attached; len(volumes) > 0 {
-			return fmt.Errorf("still attached: %s", strings.Join(volumes, ", "))
-		}
-		return nil
-	}})
+	err := wait.Wait(within, sink, wait.Condition{Name: "its volumes are detached", Node: m.Node.Name,
+		Test: func(ctx context.Context) (err error) {
+			attached, err := client.AttachedVolumes(ctx, m.Node.Name)
+			if err != nil {
+				return err
+			}
+			if volumes = attached; len(volumes) > 0 {
+				return fmt.Errorf("still attached: %s", strings.Join(volumes, ", "))
+			}
+			return nil
+		}})
 	if err != nil && len(volumes) > 0 && ctx.Err() == nil {
-		sink.Emit(event.Event{Kind: event.Warning, Message: "volumes stay attached for some minutes, and pods that need them wait: " + strings.Join(volumes, ", ")})
+		sink.Emit(event.Event{Kind: event.Warning, Message: "volumes stay attached for some minutes, and pods " +
+			"that need them wait: " + strings.Join(volumes, ", ")})
 		return nil
 	}
 	return err
 }
 
-// PodsDropped is that no pod of the node is left.
+// PodsDropped returns the condition that the named node has no pods. Each test force-deletes the pods that it finds.
 func PodsDropped(client *kube.Client, name string) wait.Condition {
 	return wait.Condition{Name: "its pods are given up", Node: name, Test: func(ctx context.Context) error {
 		n, err := client.ForceDeletePods(ctx, name)

@@ -11,19 +11,20 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// reported is a machine that reports each command that ran on it, for logs: its arguments, which hold no secrets, its exit status and how long it
-// took. What it read and wrote is in no event.
-type reported struct {
+// loggingHost is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit
+// status and its duration. The command's input and output are in no event.
+type loggingHost struct {
 	host.Host
 	node string
 	sink event.Sink
 }
 
-func (r reported) Run(ctx context.Context, c host.Command) error {
+func (r loggingHost) Run(ctx context.Context, c host.Command) error {
 	began := time.Now()
 	err := r.Host.Run(ctx, c)
 	r.sink.Emit(event.Event{
-		Kind: event.Ran, Node: r.node, Subject: strings.Join(c.Args, " "), Message: outcome(err), Seconds: time.Since(began).Seconds(),
+		Kind: event.Ran, Node: r.node, Subject: strings.Join(c.Args, " "), Message: outcome(err),
+		Seconds: time.Since(began).Seconds(),
 	})
 	return err
 }
@@ -34,7 +35,7 @@ func outcome(err error) string {
 	case err == nil:
 		return "exit status 0"
 	case errors.As(err, &failed):
-		return "exit status " + strconv.Itoa(failed.Status) // what it has said may be anything
+		return "exit status " + strconv.Itoa(failed.Status) // its output may hold secrets
 	}
 	return err.Error() // it did not run to its end
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// AliveError is a sign of life from a machine that was to be declared dead. Its pods may still run.
+// AliveError says that a machine which was to be declared dead shows a sign of life. Its pods may still run.
 type AliveError struct {
 	sign, remedy string
 	heartbeat    bool // the sign is a recent heartbeat, which ends a minute after the machine has died
@@ -29,7 +29,7 @@ func (e *AliveError) Error() string { return e.sign + ", so its pods and volumes
 // Remedy returns what the user should do next.
 func (e *AliveError) Remedy() string { return e.remedy }
 
-// ExitCode is for exit.Code.
+// ExitCode returns [exit.Machine].
 func (*AliveError) ExitCode() int { return exit.Machine }
 
 // ProveDead returns an [*AliveError] at any sign of life from m: an answer over SSH, a BMC that does not report
@@ -79,11 +79,12 @@ func proveOff(ctx context.Context, m *Machine) error {
 	if m.TornDown { // this run has stopped its pods
 		return nil
 	}
-	if m.Node.BMC != nil && !IsCopy(m.fleet) && reportsOn(ctx, m) { // a copy's BMCs are the original's
+	if m.Node.BMC != nil && !IsCopy(m.fleet) && bmcReportsOn(ctx, m) { // a copy's BMCs are the original's
 		return &AliveError{sign: "its BMC reports that the machine is not off",
-			remedy: "switch the machine off, and run this again. While the node is in the cluster file: slipway power off " + m.Node.Name}
+			remedy: "switch the machine off, and run this again. While the node is in the cluster file: " +
+				"slipway power off " + m.Node.Name}
 	}
-	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // there is no way to it by SSH
+	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
 		return ctx.Err()
 	}
 	probe, cancel := context.WithTimeout(ctx, probeTimeout)
@@ -108,22 +109,24 @@ func proveOff(ctx context.Context, m *Machine) error {
 }
 
 // stalledAfterHandshake reports whether a machine has proved its host key and then stopped answering, as one with a
-// hanging disk does. Earlier failures are no sign of life: a forwarded port accepts connections for a machine that is off.
+// hanging disk does. Earlier failures are no sign of life: a forwarded port accepts connections for a machine that is
+// off.
 func stalledAfterHandshake(err error) bool {
 	e, ok := errors.AsType[*host.UnreachableError](err)
 	return ok && e.Phase != host.PhaseConnect && e.Phase != host.PhaseHandshake
 }
 
-// reportsOn reports whether m's BMC answers with another state than Off. A dead machine's BMC may be dead, too, so
+// bmcReportsOn reports whether m's BMC answers with another state than Off. A dead machine's BMC may be dead, too, so
 // a BMC that cannot be asked gives only a warning.
-func reportsOn(ctx context.Context, m *Machine) bool {
+func bmcReportsOn(ctx context.Context, m *Machine) bool {
 	var state bmc.Machine
 	b, err := BMCOf(m.Node)
 	if err == nil {
 		state, err = b.Read(ctx)
 	}
 	if err != nil {
-		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its BMC does not confirm that it is off: " + err.Error()})
+		m.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
+			Message: "its BMC does not confirm that it is off: " + err.Error()})
 	}
 	return err == nil && state.Power != bmc.Off
 }

@@ -1,0 +1,149 @@
+package lock
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// connectedControlPlanes returns the declared and former control planes on which this command can run requests.
+func connectedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
+	return slices.DeleteFunc(f.AllControlPlanes(),
+		func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
+}
+
+// GuardKept reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
+// takes the lock over instead if f.BreakLock is set, or if that operation is an apply that has timed out and this
+// command may finish it. It sets [fleet.Machine.HoldsLock].
+func GuardKept(ctx context.Context, f *fleet.Fleet) error {
+	self, err := Operator(f)
+	if err != nil {
+		return err
+	}
+	planes := connectedControlPlanes(f)
+	found := make([]*node.Operation, len(planes))
+	err = fleet.Each(planes, func(m *fleet.Machine) error {
+		files, err := fleet.Fetch(ctx, m, []string{node.OperationFile})
+		if text := files[node.OperationFile]; err == nil && len(text) > 0 {
+			o, err := node.ParseOperation(text)
+			if err != nil {
+				return err
+			}
+			m.HoldsLock = o.Operator == self
+			found[slices.Index(planes, m)] = o
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for i, o := range found {
+		switch {
+		case o == nil:
+		case planes[i].HoldsLock:
+			if f.Operation() != nil && (o.Command == apply || o.Command == destroy) {
+				f.Operation().Unfinished = true
+			}
+		case !f.BreakLock && o.Command == apply && mayFinishApply(f.Operation()):
+			return takeOverApply(ctx, f, *o)
+		case !f.BreakLock:
+			return HalfWayBy(*o)
+		default:
+			f.Sink.Emit(event.Event{Kind: event.Warning,
+				Message: "this run takes the place of " + sanitize.Line(o.String())})
+			err := KeepOnMachines(ctx, f)
+			if err == nil && f.Operation() != nil {
+				f.Operation().Unfinished = true
+			}
+			return err
+		}
+	}
+	return nil
+}
+
+// KeepOnMachines stores this command's operation on the connected control planes, so that the lock holds while the API
+// is down. The error is [ErrHeld] if one of them stores another operator's. It does nothing outside [WithCluster].
+func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
+	if f.Operation() == nil {
+		return nil
+	}
+	claim := node.ClaimRequest{Operation: f.Operation().Now(), Break: f.BreakLock}
+	err := fleet.Each(connectedControlPlanes(f), func(m *fleet.Machine) error {
+		claimed, err := m.Agent.ClaimOperation(ctx, claim)
+		m.HoldsLock = m.HoldsLock || claimed.Granted
+		if claimed.Other != nil {
+			err = HalfWayBy(*claimed.Other)
+		}
+		return err
+	})
+	if err != nil {
+		return errors.Join(err, unlockMachines(context.WithoutCancel(ctx), f, false))
+	}
+	if !f.Operation().OnMachines.Swap(true) && f.Operation().Command == apply {
+		renewOnMachines(ctx, connectedControlPlanes(f))
+	}
+	f.Operation().Unfinished = f.Operation().Unfinished || f.Operation().Command == destroy
+	return nil
+}
+
+// These commands keep no journal. Only the operation on the control planes shows that they are unfinished.
+const apply, destroy = node.ApplyCommand, "destroy"
+
+// unlockMachines removes this command's operation from the control planes, unless work is unfinished that only this
+// operator can finish. done says whether the command has succeeded.
+func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
+	repaired := done && slices.Contains([]string{apply, "restore", "etcd recover"}, f.Operation().Command)
+	if errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)) != nil || f.Operation().Unfinished && !repaired {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	kept := slices.DeleteFunc(connectedControlPlanes(f), func(m *fleet.Machine) bool { return !m.HoldsLock })
+	return fleet.Each(kept, func(m *fleet.Machine) error {
+		m.HoldsLock = false
+		return m.Agent.ReleaseOperation(ctx, f.Operation().Operation)
+	})
+}
+
+// GuardFacts returns [ErrHeld] if the facts of a control plane show another operator's operation, unless f.BreakLock is
+// set. It only warns if dryRun is set, or if that operation is an apply. Call it before judging the cluster's health,
+// since the other operator may have stopped parts of it.
+func GuardFacts(f *fleet.Fleet, dryRun bool) error {
+	o, err := Others(f)
+	if err != nil || o == nil || f.BreakLock {
+		return err
+	}
+	held := HalfWayBy(*o)
+	if dryRun || o.Command == apply { // GuardKept finds out whether an apply still runs
+		f.Sink.Emit(event.Event{Kind: event.Warning, Message: held.Error()})
+		return nil
+	}
+	return held
+}
+
+// Others returns another operator's operation from the facts of the control planes, or nil if there is none.
+func Others(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, false) }
+
+// Own returns this operator's operation from the facts of the control planes, or nil if there is none.
+func Own(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, true) }
+
+func findOperation(f *fleet.Fleet, own bool) (*node.Operation, error) {
+	for _, m := range f.WithRole(config.ControlPlane) {
+		if m.Facts.Operation == nil {
+			continue
+		}
+		self, err := Operator(f)
+		if err != nil || (m.Facts.Operation.Operator == self) == own {
+			return m.Facts.Operation, err
+		}
+	}
+	return nil, nil
+}
