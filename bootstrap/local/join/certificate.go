@@ -36,7 +36,7 @@ func ensureClientCertificate(ctx context.Context, f *fleet.Fleet, client kuberne
 // renewClientCertificate replaces the first certificate by one that lasts longer, with the rights of the node: the machine may be switched off for
 // more than an hour.
 func renewClientCertificate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	client, err := KubeletClient(f, m)
+	client, err := m.KubeletClient()
 	if err != nil {
 		return err
 	}

@@ -15,36 +15,13 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/statedir"
 )
 
 // joinControlPlane makes this machine a control plane. All checks come before the first change, and slow preparations before its turn: machines enter
 // the cluster one at a time.
-func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, j Options, found *kube.Discovery) error {
-	n, err := j.self()
-	if err != nil {
-		return err
-	}
-	err = f.Stage("certificates", func(event.Sink) error {
-		return takeCertificates(ctx, f, client, j.CertificateKey, time.Now().Add(found.Skew))
-	})
-	if err != nil {
-		return err
-	}
-	c, err := declaration.Read(ctx, client, j.Bundle)
-	if err != nil {
-		return err
-	}
-	if err := declaration.GuardJoin(ctx, client, c, n.Name); err != nil {
-		return err
-	}
-	if f.Cluster, err = withControlPlane(c, n); err != nil {
-		return err
-	}
-	m := f.DeclareLocal(n)
-	m.Skew = -found.Skew
+func joinControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, j Options, reuse keys.ReuseGuard) error {
+	n := m.Node
 	if err := guardNotWorker(n); err != nil {
 		return err
 	}
@@ -58,7 +35,7 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err != nil {
 		return err
 	}
-	if err := j.reuseGuard(c, n).Check(ctx, peers[0].Typed, f.Sink); err != nil {
+	if err := reuse.Check(ctx, peers[0].Typed, f.Sink); err != nil {
 		return err
 	}
 	if err := inspect(ctx, f, m, client); err != nil {
@@ -135,23 +112,14 @@ func EnsureNodeCerts(f *fleet.Fleet, n config.Node) error {
 
 // keepState saves the certificates and the declaration on this machine, for commands that run on it later. It uses certificates that an earlier attempt
 // issued: new ones would restart what runs.
-func keepState(f *fleet.Fleet, n config.Node) (err error) {
-	if f.Dir == nil {
-		if err := durable.MkdirAll(declaration.Dir, 0o700); err != nil {
-			return err
-		}
-		if f.Dir, err = statedir.Open(declaration.StateDir); err != nil {
-			return err
-		}
-	}
-	switch stored, err := f.StoredCerts(); {
-	case errors.Is(err, statedir.ErrEmpty):
-	case err != nil:
+func keepState(f *fleet.Fleet, n config.Node) error {
+	if err := durable.MkdirAll(declaration.Dir, 0o700); err != nil {
 		return err
-	case stored.ClusterID() != f.Certs.ClusterID():
+	}
+	if ok, err := f.AdoptStateDir(declaration.StateDir); err != nil {
+		return err
+	} else if !ok {
 		return fleet.Unfit(n.Name, declaration.StateDir+" holds another cluster", "slipway reset first")
-	default:
-		f.Certs = stored
 	}
 	if err := EnsureNodeCerts(f, n); err != nil {
 		return err

@@ -22,11 +22,9 @@ import (
 // the declaration names the machine, then the load balancers know it, then its etcd member joins as a learner, then the machine starts, and last
 // its member votes.
 func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet.Machine, j Options) error {
-	c, err := declaration.Read(ctx, api.Typed, j.Bundle) // other machines may have joined while this one waited, or started an upgrade
+	// Other machines may have joined, or started an upgrade, while this one waited for the lock.
+	c, err := readDeclaration(ctx, api.Typed, j.Bundle, m.Node.Name)
 	if err != nil {
-		return err
-	}
-	if err := declaration.GuardJoin(ctx, api.Typed, c, m.Node.Name); err != nil {
 		return err
 	}
 	if v := f.Bundle.Manifest().Kubernetes; c.Kubernetes != v {

@@ -14,7 +14,6 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -33,9 +32,7 @@ func offerCertificates(ctx context.Context, client *kube.Client, in *components.
 		return "", err
 	}
 	secret := make([]byte, certificateKeySize)
-	if _, err := rand.Read(secret); err != nil {
-		return "", err
-	}
+	rand.Read(secret)
 	sealed, err := seal(files, secret)
 	if err != nil {
 		return "", err
@@ -44,29 +41,27 @@ func offerCertificates(ctx context.Context, client *kube.Client, in *components.
 }
 
 // takeCertificates fetches and decrypts the offered certificates. It refuses those of another cluster than the one that answered.
-func takeCertificates(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, key string, now time.Time) error {
+func takeCertificates(ctx context.Context, client kubernetes.Interface, public *pki.Set, key string, now time.Time) (*pki.Set, error) {
 	secret, err := hex.DecodeString(strings.TrimSpace(key))
 	if err != nil || len(secret) != certificateKeySize {
-		return kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits", 2*certificateKeySize))
+		return nil, kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits", 2*certificateKeySize))
 	}
 	sealed, err := kube.ReadExpiringSecret(ctx, client, layout.CertificatesSecret, now)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	files, err := unseal(sealed, secret)
 	if err != nil {
-		return kube.WrongKey("the certificate key does not open the cluster's certificates: it was mistyped, or they were offered anew since")
+		return nil, kube.WrongKey("the certificate key does not open the cluster's certificates: it was mistyped, or they were offered anew since")
 	}
 	certs, err := pki.Rebuild(map[string]map[string][]byte{"the cluster": files})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if certs.CAHash() != f.Certs.CAHash() {
-		return errors.New("the certificates that were handed over are of another cluster than the one that answers")
+	if certs.CAHash() != public.CAHash() {
+		return nil, errors.New("the certificates that were handed over are of another cluster than the one that answers")
 	}
-	id := f.Certs.ClusterID()
-	f.Certs = certs
-	return certs.SetClusterID(id)
+	return certs, certs.SetClusterID(public.ClusterID())
 }
 
 // seal encrypts files for a Secret. Each is bound to its path, so that nobody can swap them.
@@ -78,9 +73,7 @@ func seal(files map[string][]byte, key []byte) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for name, text := range files {
 		nonce := make([]byte, aead.NonceSize())
-		if _, err := rand.Read(nonce); err != nil {
-			return nil, err
-		}
+		rand.Read(nonce)
 		out[sealedName(name)] = aead.Seal(nonce, nonce, text, []byte(name))
 	}
 	return out, nil

@@ -4,7 +4,6 @@ package join
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/netip"
 	"os"
@@ -24,7 +23,6 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/pki"
 )
 
 // Options says which cluster this machine joins, and as which node.
@@ -51,14 +49,14 @@ type Options struct {
 // moment: joining again finishes, also with another token. What the user can fix has the exit code [exit.Input] or [exit.Machine], and
 // comes before anything has changed.
 func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration) error {
-	r, err := fleet.New(&config.Cluster{TrustedBundles: j.TrustedBundles}, sink, fleet.Options{Timeout: timeout})
+	probe, err := fleet.New(new(config.Cluster), sink, fleet.Options{Timeout: timeout}) // until the cluster is known
 	if err != nil {
 		return err
 	}
-	defer r.Close()
+	defer probe.Close()
 	var found *kube.Discovery
-	err = r.Stage("discover", func(sink event.Sink) (err error) {
-		found, err = discover(ctx, r, j, sink)
+	err = probe.Stage("discover", func(sink event.Sink) (err error) {
+		found, err = discover(ctx, j, probe.WaitTimeout(), sink)
 		return err
 	})
 	if err != nil {
@@ -68,36 +66,59 @@ func Join(ctx context.Context, j Options, sink event.Sink, timeout time.Duration
 		return err
 	}
 	client, err := kubernetes.NewForConfig(&rest.Config{
-		Host: "https://" + j.Endpoint, BearerToken: j.Token, TLSClientConfig: rest.TLSClientConfig{CAData: found.CA}, Timeout: 30 * time.Second,
+		Host: "https://" + j.Endpoint, BearerToken: j.Token, Timeout: 30 * time.Second,
+		TLSClientConfig: rest.TLSClientConfig{CAData: found.CA},
 	})
 	if err != nil {
 		return err
 	}
-	if r.Certs, err = pki.FromCACertificate(found.CA); err != nil {
-		return err
-	}
-	declared, err := declaration.ConfigMap(ctx, client)
+	certs, err := publicCerts(ctx, client, found.CA)
 	if err != nil {
 		return err
 	}
-	if err := r.Certs.SetClusterID(declared.Data[components.ClusterIDKey]); err != nil {
-		return fmt.Errorf("read the cluster's declaration: %w", err)
+	n, err := j.self()
+	if err == nil && j.ControlPlane {
+		err = probe.Stage("certificates", func(event.Sink) (err error) {
+			certs, err = takeCertificates(ctx, client, certs, j.CertificateKey, time.Now().Add(found.Skew))
+			return err
+		})
 	}
+	if err != nil {
+		return err
+	}
+	before, err := readDeclaration(ctx, client, j.Bundle, n.Name)
+	if err != nil {
+		return err
+	}
+	var c *config.Cluster
 	if j.ControlPlane {
-		err = joinControlPlane(ctx, r, client, j, found)
-	} else if r.Cluster, err = j.declaration(ctx, client); err == nil {
-		err = joinWorker(ctx, r, client, found)
+		c, err = withControlPlane(before, n)
+	} else if c, err = withWorker(before, n); err == nil {
+		n = c.Nodes[len(c.Nodes)-1] // with its defaults
 	}
-	if err == nil && !r.Cluster.Network.HasFlannel() {
-		sink.Emit(event.Event{Kind: event.Warning, Message: `network.plugin is "none": the node is Ready only once your pod network runs on it`})
+	if err != nil {
+		return err
+	}
+	c.TrustedBundles = j.TrustedBundles
+	f, m, err := fleet.NewLocal(c, certs, n, sink, probe.Options)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if j.ControlPlane {
+		m.Skew = -found.Skew
+		err = joinControlPlane(ctx, f, m, client, j, j.reuseGuard(before, n))
+	} else {
+		err = joinWorker(ctx, f, m, client, found)
+	}
+	if err == nil && !f.Cluster.Network.HasFlannel() {
+		fleet.Warn(sink, `network.plugin is "none": the node is Ready only once your pod network runs on it`)
 	}
 	return err
 }
 
 // joinWorker makes the machine a worker. Every check comes before the first change.
-func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, found *kube.Discovery) error {
-	n := f.Cluster.Nodes[len(f.Cluster.Nodes)-1]
-	m := f.DeclareLocal(n)
+func joinWorker(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, found *kube.Discovery) error {
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
@@ -111,7 +132,7 @@ func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface
 		if err := declaration.SaveHere(f); err != nil { // reset needs it, however far this gets
 			return err
 		}
-		return ensureClientCertificate(ctx, f, client, n.Name)
+		return ensureClientCertificate(ctx, f, client, m.Node.Name)
 	})
 	if err != nil {
 		return err
@@ -125,8 +146,8 @@ func joinWorker(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface
 	return f.Stage("ready", func(sink event.Sink) error {
 		ready, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		err := wait.Wait(ready, sink, install.Joined(f, n.Name, func(ctx context.Context) error {
-			return nodeReady(ctx, found, n.Name)
+		err := wait.Wait(ready, sink, install.Joined(f, m.Node.Name, func(ctx context.Context) error {
+			return nodeReady(ctx, found, m.Node.Name)
 		}))
 		if err != nil {
 			return err
@@ -149,7 +170,7 @@ func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kuber
 		return err
 	}
 	for _, text := range warnings {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
+		fleet.Warn(f.Sink, text)
 	}
 	in, err := desired.Read(f, nil)
 	if err != nil {
@@ -188,4 +209,13 @@ func nodeReady(ctx context.Context, found *kube.Discovery, name string) error {
 		return errors.New(why)
 	}
 	return nil
+}
+
+// readDeclaration reads the declaration from the API for the named node. It refuses a join during an upgrade.
+func readDeclaration(ctx context.Context, client kubernetes.Interface, bundle, name string) (*config.Cluster, error) {
+	c, err := declaration.Read(ctx, client, bundle)
+	if err != nil {
+		return nil, err
+	}
+	return c, declaration.GuardJoin(ctx, client, c, name)
 }

@@ -1,6 +1,7 @@
 package join
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -176,4 +178,17 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 			t.Errorf("%s: something was written back: %v\n%s", name, err, kept.Data[components.DeclarationKey])
 		}
 	}
+}
+
+// declaration returns the cluster as the worker that o describes sees it.
+func (o Options) declaration(ctx context.Context, client kubernetes.Interface) (*config.Cluster, error) {
+	n, err := o.self()
+	if err != nil {
+		return nil, err
+	}
+	c, err := readDeclaration(ctx, client, o.Bundle, n.Name)
+	if err != nil {
+		return nil, err
+	}
+	return withWorker(c, n)
 }

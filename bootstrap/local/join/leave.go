@@ -104,6 +104,6 @@ func removeFromBalancers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, 
 		})
 	})
 	if err != nil {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "balancers still count this machine among the control planes, which does no harm: " + err.Error()})
+		fleet.Warn(f.Sink, "balancers still count this machine among the control planes, which does no harm: "+err.Error())
 	}
 }

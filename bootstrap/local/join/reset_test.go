@@ -15,7 +15,7 @@ func TestSharedAddress(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	all := shared.FindAllSubmatch(text, -1)
+	all := sharedAddressLine.FindAllSubmatch(text, -1)
 	if len(all) != 1 || string(all[0][1]) != "10.0.0.100" {
 		t.Errorf("found %q in\n%s", all, text)
 	}

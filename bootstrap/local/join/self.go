@@ -35,19 +35,8 @@ func (j Options) self() (n config.Node, err error) {
 	return n, err
 }
 
-// declaration reads the cluster's declaration, and adds this machine as a worker.
-func (j Options) declaration(ctx context.Context, client kubernetes.Interface) (*config.Cluster, error) {
-	n, err := j.self()
-	if err != nil {
-		return nil, err
-	}
-	c, err := declaration.Read(ctx, client, j.Bundle)
-	if err != nil {
-		return nil, err
-	}
-	if err := declaration.GuardJoin(ctx, client, c, n.Name); err != nil {
-		return nil, err
-	}
+// withWorker adds n to c as its last node, and returns the completed cluster. It refuses a name or an address in use.
+func withWorker(c *config.Cluster, n config.Node) (*config.Cluster, error) {
 	for _, other := range c.Nodes {
 		if other.Address == n.Address {
 			return nil, addressTaken(n, other)

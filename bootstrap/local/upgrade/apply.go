@@ -103,7 +103,7 @@ func prepare(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	}
 	for _, text := range warnings {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
+		fleet.Warn(f.Sink, text)
 	}
 	if err := f.Dir.Save(f.Certs); err != nil {
 		return err

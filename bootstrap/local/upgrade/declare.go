@@ -91,9 +91,7 @@ func (r *Upgrade) declareLate(ctx context.Context) error {
 	if err := r.readDeclaration(ctx, client.Typed); err != nil {
 		return err
 	}
-	c := *r.fleet.Cluster
-	c.Kubernetes = r.change.To
-	r.fleet.Cluster = &c
+	r.useTargetVersion()
 	return r.declareHere(ctx)
 }
 

@@ -74,11 +74,16 @@ func (r *Upgrade) chooseTarget(to string) error {
 		}
 		r.change = &journal.VersionChange{From: from, To: to}
 	}
-	c := *r.fleet.Cluster
-	c.Kubernetes = r.change.To
-	r.fleet.Cluster = &c
+	r.useTargetVersion()
 	if r.change.Unfinished() { // a check could fail on what this command is about to repair
 		return nil
 	}
 	return guardFlags(r.fleet)
+}
+
+// useTargetVersion replaces the fleet's cluster by a copy that has the upgrade's target version.
+func (r *Upgrade) useTargetVersion() {
+	c := *r.fleet.Cluster
+	c.Kubernetes = r.change.To
+	r.fleet.Cluster = &c
 }

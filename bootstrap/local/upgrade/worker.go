@@ -1,7 +1,6 @@
 package upgrade
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/local/join"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
@@ -22,7 +20,6 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
@@ -39,7 +36,7 @@ func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink
 	defer f.Close()
 	r := New(f)
 	m := f.DeclareLocal(c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })])
-	if err := useKubeletRights(ctx, r.fleet, m); err != nil {
+	if err := f.UseKubeletCredentials(ctx, m); err != nil {
 		return u, err
 	}
 	if err := r.readDeclaration(ctx, r.fleet.KubeletAPI.Typed); err != nil {
@@ -74,32 +71,6 @@ func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink
 		u.Cordoned = live.Spec.Unschedulable
 	}
 	return u, err
-}
-
-// useKubeletRights makes f use the API with the rights of this machine's kubelet. It refuses a kubelet whose certificates slipway apply manages.
-func useKubeletRights(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	const authority, config = layout.PKI + "/ca.crt", layout.KubeletConf
-	files, err := fleet.Fetch(ctx, m, []string{authority, config})
-	if err != nil {
-		return err
-	}
-	if !bytes.Contains(files[config], []byte(components.KubeletClientCurrent)) {
-		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
-			`write kubernetes = "…" into the cluster's file and apply it`)
-	}
-	if f.Certs, err = pki.FromCACertificate(files[authority]); err != nil {
-		return err
-	}
-	if err := m.ReadOwner(ctx); err != nil {
-		return err
-	}
-	if err := f.Certs.SetClusterID(m.Facts.Cluster); err != nil {
-		return err
-	}
-	if f.KubeletAPI, err = join.KubeletClient(f, m); err != nil {
-		return fmt.Errorf("use the rights of this machine's kubelet: %w", err)
-	}
-	return nil
 }
 
 // guardControlPlanes refuses to upgrade a worker while an API server is older than its new kubelet would be, or does not answer.
@@ -143,7 +114,7 @@ func (r *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed b
 		return false, err
 	}
 	for _, text := range warnings {
-		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: text})
+		fleet.Warn(r.fleet.Sink, text)
 	}
 	if len(m.Changes) == 0 { // an interrupted upgrade may have left it cordoned
 		return false, r.fleet.KubeletAPI.Uncordon(ctx, m.Node.Name)

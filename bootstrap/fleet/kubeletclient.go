@@ -1,0 +1,53 @@
+package fleet
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"os"
+
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/pki"
+)
+
+// KubeletClient returns an API client with the certificate of the local kubelet. m must be the machine that this
+// process runs on. The error is [fs.ErrNotExist] if the kubelet has no certificate yet.
+func (m *Machine) KubeletClient() (*kube.Client, error) {
+	pair, err := os.ReadFile(components.KubeletClientCurrent)
+	if err != nil {
+		return nil, err
+	}
+	in := components.Input{Cluster: m.fleet.Cluster, Certs: m.fleet.Certs}
+	ca := in.Certs.CA(pki.KubernetesCA).Cert
+	return kube.Connect(kube.Access{Server: in.ServerURL(m.Node), CA: ca, Cert: pair, Key: pair})
+}
+
+// UseKubeletCredentials sets f.Certs and f.KubeletAPI from the files of m, the worker that this process runs on. It
+// refuses a worker whose kubelet certificates slipway apply manages.
+func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
+	const caPath = layout.PKI + "/ca.crt"
+	files, err := Fetch(ctx, m, []string{caPath, layout.KubeletConf})
+	if err != nil {
+		return err
+	}
+	if !bytes.Contains(files[layout.KubeletConf], []byte(components.KubeletClientCurrent)) {
+		return exit.New(exit.Input, "slipway apply looks after this machine, which joined by itself before",
+			`write kubernetes = "…" into the cluster's file and apply it`)
+	}
+	if f.Certs, err = pki.FromCACertificate(files[caPath]); err != nil {
+		return err
+	}
+	if err := m.ReadOwner(ctx); err != nil {
+		return err
+	}
+	if err := f.Certs.SetClusterID(m.Facts.Cluster); err != nil {
+		return err
+	}
+	if f.KubeletAPI, err = m.KubeletClient(); err != nil {
+		return fmt.Errorf("use the rights of this machine's kubelet: %w", err)
+	}
+	return nil
+}
