@@ -12,8 +12,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Export writes the cluster file of the running cluster, for slipway apply. It contains all present nodes, also those that joined by themselves, but no
-// secrets and no SSH settings.
+// Export returns a cluster file that describes the running cluster, for slipway apply. The file lists all current
+// nodes, including those that joined by hand, and has no secrets or SSH settings. Export fails during an unfinished
+// upgrade by hand.
 func Export(ctx context.Context, f *fleet.Fleet) ([]byte, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
@@ -29,7 +30,7 @@ func Export(ctx context.Context, f *fleet.Fleet) ([]byte, error) {
 	c := *f.Cluster
 	c.Nodes = nil
 	for _, l := range live {
-		n, err := DeclaredNode(f, l)
+		n, err := NodeFromAPI(f, l)
 		if err != nil {
 			return nil, err
 		}
@@ -43,8 +44,9 @@ func Export(ctx context.Context, f *fleet.Fleet) ([]byte, error) {
 	return config.Write(&c), nil
 }
 
-// DeclaredNode is the node as declared. If it is not declared, it is built from its Node in the API.
-func DeclaredNode(f *fleet.Fleet, l kube.ExportedNode) (config.Node, error) {
+// NodeFromAPI returns the node of f.Cluster that has the name of l. If there is none, it converts l, a Node from the
+// API. It then fails if l has no InternalIP.
+func NodeFromAPI(f *fleet.Fleet, l kube.ExportedNode) (config.Node, error) {
 	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == l.Name })
 	if i >= 0 {
 		return f.Cluster.Nodes[i], nil

@@ -21,16 +21,16 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// InitOptions describes the cluster that slipway init starts on this machine. The zero value takes everything from the machine and its bundle.
+// InitOptions are the settings of slipway init. The zero value takes all settings from this machine and its bundle.
 type InitOptions struct {
-	File         string // cluster file with this machine as its only node; then only Bundle and TrustedBundles are used besides
+	File         string // cluster file; if set, only Bundle and TrustedBundles also count
 	Bundle       string // path of the bundle; "" to look beside the program
-	Name         string // of the cluster
+	Name         string // cluster name; "" for "kubernetes"
 	Kubernetes   string
-	Node         string     // name; "" for the host's
-	Address      netip.Addr // invalid for the one that declaration.Suggest finds
+	Node         string     // node name; "" for the host name
+	Address      netip.Addr // node address; the zero value detects it
 	Endpoint     string
-	LoadBalancer config.LBKind // "" for a shared address if there is an endpoint, else none
+	LoadBalancer config.LBKind // "" for a virtual IP if there is an endpoint, else none
 	Pods         netip.Prefix
 	Services     netip.Prefix
 	Proxy        string
@@ -40,18 +40,19 @@ type InitOptions struct {
 	TrustedBundles []string // digests of bundles and fingerprints of keys, besides those in File
 }
 
-// NewCluster creates the cluster file with this machine as its only node, and saves it on the machine. With the same settings it returns the same
-// cluster again. With other settings it replaces a cluster of which nothing was installed yet, and refuses otherwise.
-func NewCluster(b InitOptions) (*config.Cluster, error) { return b.keep(layout.Home) }
+// NewCluster saves in [declaration.File] a cluster with this machine as its only node, and returns that cluster. It
+// installs nothing. Repeating the call with the same options is safe. Other options replace the saved cluster and its
+// keys if nothing is installed yet, and are refused otherwise.
+func NewCluster(o InitOptions) (*config.Cluster, error) { return o.save(layout.Home) }
 
-// keep is NewCluster with another home directory, for tests.
-func (b InitOptions) keep(home string) (*config.Cluster, error) {
-	c, err := b.declared()
+// save implements [NewCluster] for the given home directory.
+func (o InitOptions) save(home string) (*config.Cluster, error) {
+	c, err := o.load()
 	if err != nil {
 		return nil, err
 	}
-	c.TrustedBundles = append(c.TrustedBundles, b.TrustedBundles...)
-	if c, err = declaration.CompleteAs(fleet.DraftName, c, b.Bundle); err != nil {
+	c.TrustedBundles = append(c.TrustedBundles, o.TrustedBundles...)
+	if c, err = declaration.CompleteAs(fleet.DraftName, c, o.Bundle); err != nil {
 		return nil, err
 	}
 	dir := filepath.Join(home, filepath.Base(declaration.Dir))
@@ -60,21 +61,21 @@ func (b InitOptions) keep(home string) (*config.Cluster, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	kept, unreadable := declaration.ReadStored(declaration.File, before, c.Bundle)
+	saved, unreadable := declaration.ReadStored(declaration.File, before, c.Bundle)
 	if unreadable == nil {
-		before = config.Write(kept) // another version of the program may have left other lines empty
+		before = config.Write(saved) // another version of the program may have left other lines empty
 	}
 	changed, begun := fleet.Exists(filepath.Join(home, "inventory.json")), fleet.Exists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
 	protections := &config.Cluster{Network: config.Network{DenyExternalIPs: true}, PodSecurity: config.PodSecurity{Enforce: "baseline"}}
 	if changed && unreadable == nil { // an existing cluster stays as it is
-		protections = kept
+		protections = saved
 	}
 	c.Network.DefaultDenyExternalIPs(protections.Network.DenyExternalIPs)
 	c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, protections.PodSecurity.Enforce)
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
-	case changed && begun && !same && grown(before, c) != nil:
-		return nil, grown(before, c)
+	case changed && begun && !same && guardNotGrown(before, c) != nil:
+		return nil, guardNotGrown(before, c)
 	case changed && !begun:
 		return nil, exit.New(exit.Input, "this machine is in a cluster already, which was not begun on it",
 			"take it out of that cluster first, with slipway reset, or use another machine")
@@ -91,14 +92,14 @@ func (b InitOptions) keep(home string) (*config.Cluster, error) {
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	return declaration.Save(file, c, b.Bundle)
+	return declaration.Save(file, c, o.Bundle)
 }
 
-// Withdraw removes what NewCluster has kept, unless the machine was changed since: an init that is refused leaves nothing behind, and nothing
-// has the keys that go.
-func Withdraw() error { return withdraw(layout.Home) }
+// Withdraw undoes [NewCluster] after a refused init: it deletes the saved cluster file and keys. It does nothing if
+// something is installed on the machine already, or if another init is running.
+func Withdraw() error { return undoInit(layout.Home) }
 
-func withdraw(home string) error {
+func undoInit(home string) error {
 	dir := filepath.Join(home, filepath.Base(declaration.Dir))
 	state, err := statedir.Open(filepath.Join(dir, filepath.Base(declaration.StateDir)))
 	if err != nil {
@@ -111,9 +112,10 @@ func withdraw(home string) error {
 	return rmtree.RemoveAll(dir)
 }
 
-// grown returns an error if the saved cluster is c with more control planes, and nil if not.
-func grown(kept []byte, c *config.Cluster) error {
-	before, err := declaration.ReadStored(declaration.File, kept, c.Bundle)
+// guardNotGrown returns an error if the saved cluster file describes c plus control planes that joined later, and nil
+// otherwise.
+func guardNotGrown(saved []byte, c *config.Cluster) error {
+	before, err := declaration.ReadStored(declaration.File, saved, c.Bundle)
 	if err != nil {
 		return nil //nolint:nilerr // whatever it is, it is not c
 	}

@@ -55,7 +55,7 @@ func TestBeginningFiles(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			b, home := beginning(t), t.TempDir()
 			change(&b)
-			c, err := b.keep(home)
+			c, err := b.save(home)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -88,7 +88,7 @@ func TestBeginningFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, same := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
-				if _, err := same.keep(home); err != nil {
+				if _, err := same.save(home); err != nil {
 					t.Errorf("begun again with file %q: %v", same.File, err)
 				}
 			}
@@ -96,7 +96,7 @@ func TestBeginningFiles(t *testing.T) {
 			if err := os.WriteFile(c.File, append([]byte("\n"), got...), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := b.keep(home); err != nil {
+			if _, err := b.save(home); err != nil {
 				t.Errorf("begun again after another version of the program: %v", err)
 			}
 			if info, err := os.Stat(filepath.Join(home, "cluster")); err != nil || info.Mode().Perm() != 0o700 {
@@ -133,7 +133,7 @@ func TestBeginningRefused(t *testing.T) {
 	} {
 		b, home := beginning(t), t.TempDir()
 		change(&b)
-		if _, err := b.keep(home); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := b.save(home); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("want %q, got: %v", want, err)
 		}
 		if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
@@ -145,14 +145,14 @@ func TestBeginningRefused(t *testing.T) {
 // TestWithdraw: an init that is refused leaves nothing behind, and one that has changed the machine leaves all.
 func TestWithdraw(t *testing.T) {
 	home := t.TempDir()
-	if _, err := beginning(t).keep(home); err != nil {
+	if _, err := beginning(t).save(home); err != nil {
 		t.Fatal(err)
 	}
 	inventory := filepath.Join(home, "inventory.json")
 	if err := os.WriteFile(inventory, []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := withdraw(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
+	if err := undoInit(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
 		t.Errorf("the machine was changed, and its cluster is forgotten: %v", err)
 	}
 	if err := os.Remove(inventory); err != nil {
@@ -162,10 +162,10 @@ func TestWithdraw(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := withdraw(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
+	if err := undoInit(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
 		t.Errorf("another init has lost its cluster: %v", err)
 	}
-	if err := errors.Join(other.Close(), withdraw(home)); err != nil {
+	if err := errors.Join(other.Close(), undoInit(home)); err != nil {
 		t.Fatal(err)
 	}
 	if left, err := os.ReadDir(home); err != nil || len(left) > 0 {
@@ -180,7 +180,7 @@ func TestBegunAlready(t *testing.T) {
 	first, second := beginning(t), beginning(t)
 	second.Endpoint = "10.0.0.100"
 	begin := func(b InitOptions) (string, error) {
-		_, err := b.keep(home)
+		_, err := b.save(home)
 		text, readErr := os.ReadFile(file)
 		if readErr != nil {
 			t.Fatal(readErr)
@@ -226,7 +226,7 @@ func TestBegunAlready(t *testing.T) {
 
 func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if _, err := versionAt(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+kubeversion.Default()) {
+	if _, err := bundleVersion(""); err == nil || !strings.Contains(err.Error(), "--kubernetes "+kubeversion.Default()) {
 		t.Error(err)
 	}
 }
@@ -234,7 +234,7 @@ func TestWithoutABundleTheNewestVersionIsAdvised(t *testing.T) {
 // TestInitKeepsAnEarlierCluster: init, run again on a cluster from before the protections, neither refuses nor adds them.
 func TestInitKeepsAnEarlierCluster(t *testing.T) {
 	b, home := beginning(t), t.TempDir()
-	c, err := b.keep(home)
+	c, err := b.save(home)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,7 +245,7 @@ func TestInitKeepsAnEarlierCluster(t *testing.T) {
 		}
 	}
 	for _, again := range []InitOptions{b, {File: c.File, Bundle: b.Bundle}} {
-		if got, err := again.keep(home); err != nil || got.PodSecurity.IsSet() || got.Network.DenyExternalIPs {
+		if got, err := again.save(home); err != nil || got.PodSecurity.IsSet() || got.Network.DenyExternalIPs {
 			t.Errorf("file %q: %+v, %v", again.File, got, err)
 		}
 	}

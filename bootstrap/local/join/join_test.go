@@ -33,7 +33,7 @@ import (
 func declared(t *testing.T) *fake.Clientset {
 	t.Helper()
 	b := beginning(t)
-	c, err := b.declared()
+	c, err := b.load()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 
 // declaration returns the cluster as the worker that o describes sees it.
 func (o Options) declaration(ctx context.Context, client kubernetes.Interface) (*config.Cluster, error) {
-	n, err := o.self()
+	n, err := o.localNode()
 	if err != nil {
 		return nil, err
 	}

@@ -3,35 +3,29 @@ package join
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io/fs"
 	"slices"
 	"strings"
-	"time"
-
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// ResetOptions says how Reset removes this machine.
+// ResetOptions are the settings of slipway reset.
 type ResetOptions struct {
 	Purge bool // delete etcd's data instead of moving it aside
 	Force bool // reset the machine even if the cluster cannot be reached
 }
 
-// Reset removes this machine from its cluster: its etcd member, its Node, and everything that was installed on it. Run again, it finishes what was
-// interrupted.
-func Reset(ctx context.Context, sink event.Sink, how ResetOptions) error {
+// Reset removes this machine from its cluster: it deletes the machine's etcd member and Node, and uninstalls
+// everything that Slipway installed. If the cluster does not answer, Reset changes nothing unless [ResetOptions.Force]
+// is set. Running it again finishes an interrupted reset.
+func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	probe, err := fleet.New(new(config.Cluster), sink, fleet.Options{}) // until the cluster is known
 	if err != nil {
 		return err
@@ -43,7 +37,7 @@ func Reset(ctx context.Context, sink event.Sink, how ResetOptions) error {
 	}
 	op := local.Facts.Operation
 	// An operation that was started on this machine belongs to this operator.
-	if op != nil && !strings.Contains(op.Operator, ":"+declaration.StateDir+" ") && !how.Force {
+	if op != nil && !strings.Contains(op.Operator, ":"+declaration.StateDir+" ") && !o.Force {
 		return lock.HalfWayBy(*op)
 	}
 	c, err := identifyCluster(ctx, local)
@@ -73,7 +67,7 @@ func Reset(ctx context.Context, sink event.Sink, how ResetOptions) error {
 		peers, err = leaveCluster(ctx, f, m, sink)
 		return err
 	})
-	if err != nil && !how.Force {
+	if err != nil && !o.Force {
 		return exit.Errorf(exit.Machine, "the cluster could not be told: %w", err).WithRemedy(
 			"nothing was changed on this machine; try again when the cluster answers, or add --force to take the machine " +
 				"apart all the same: then its etcd member and its Node stay in the cluster until somebody removes them")
@@ -82,44 +76,10 @@ func Reset(ctx context.Context, sink event.Sink, how ResetOptions) error {
 		fleet.Warn(f.Sink, "the cluster still counts this machine as its own: "+err.Error())
 	}
 	err = f.EachStage("reset", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
-		return m.Clean(ctx, how.Purge, sink)
+		return m.Clean(ctx, o.Purge, sink)
 	})
 	if err == nil && len(peers) > 0 {
 		removeFromBalancers(ctx, f, m, peers)
 	}
 	return err
-}
-
-// leaveCluster removes this machine from its cluster, if it is in one. For a control plane it returns clients of the others.
-func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) ([]*kube.Client, error) {
-	switch {
-	case m.Facts.Cluster == "" || f.Certs == nil:
-		return nil, nil
-	case m.Node.Role == config.ControlPlane:
-		return leaveControlPlane(ctx, f, m, sink)
-	}
-	return nil, tryWithin(ctx, sink, wait.Condition{Name: "the node is deleted", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		client, err := m.KubeletClient()
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it was interrupted before it had joined
-		}
-		if err != nil {
-			return err
-		}
-		err = client.DeleteNode(ctx, m.Node.Name)
-		if apierrors.IsForbidden(err) && strings.Contains(err.Error(), components.NodeDeletionPolicy) {
-			fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete one with taints or node-restriction labels: kubectl delete node "+m.Node.Name)
-			return nil
-		}
-		return err
-	}})
-}
-
-// leaveTimeout is how long Reset tries to reach a cluster that may be gone.
-const leaveTimeout = 20 * time.Second
-
-func tryWithin(ctx context.Context, sink event.Sink, done wait.Condition) error {
-	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
-	defer cancel()
-	return wait.Wait(ctx, sink, done)
 }

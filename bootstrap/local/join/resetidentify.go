@@ -24,7 +24,7 @@ var sharedAddressLine = regexp.MustCompile(`(?m)^\s+(\S+)/\d+ dev \S+$`)
 // virtual IP address from the keepalived configuration, if any: a killed keepalived leaves that address on the
 // interface, and reset must remove it.
 func identifyCluster(ctx context.Context, m *fleet.Machine) (*config.Cluster, error) {
-	c, err := declaration.OwnCluster()
+	c, err := declaration.LoadLocalCluster()
 	if errors.Is(err, fs.ErrNotExist) {
 		c, err = new(config.Cluster), nil
 	}

@@ -19,61 +19,33 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// How long tokens are valid.
 const (
-	TokenLifetime    = 24 * time.Hour   // unless --ttl says otherwise
-	MinTokenLifetime = 10 * time.Second // the cluster needs some seconds to learn of a new token
+	// TokenLifetime is how long a bootstrap token is valid by default.
+	TokenLifetime = 24 * time.Hour
+	// MinTokenLifetime is the shortest --ttl. The cluster needs some seconds to accept a new token.
+	MinTokenLifetime = 10 * time.Second
 )
 
 // Token describes a bootstrap token, without its secret.
 type Token = kube.Token
 
-// Ticket is what a machine needs to join.
-type Ticket struct {
-	Token    string    `json:"token"`
-	Expires  time.Time `json:"expires,omitzero"`
-	Endpoint string    `json:"endpoint"`
-	CAHash   string    `json:"caHash"`
-
-	TrustedBundles []string `json:"trustedBundles,omitempty"` // as the operator has named them, never from the cluster
-
-	CertificateKey string `json:"certificateKey,omitempty"` // good for two hours
-}
-
-// Command returns the slipway join command for this ticket, as several lines for a POSIX shell. The last line must not be indented.
-// The secrets are in a here-document. A pipe from echo would put them into the arguments of a sudo that is written before the command.
-func (t Ticket) Command() string {
-	flags, secrets := "--token-file -", t.Token
-	if t.CertificateKey != "" {
-		flags += " --control-plane --certificate-key-file -"
-		secrets += "\n" + t.CertificateKey
-	}
-	for _, name := range t.TrustedBundles {
-		flags += " --trust-bundle=" + name
-	}
-	return fmt.Sprintf("slipway join %s --ca-hash %s %s <<EOF\n%s\nEOF", t.Endpoint, t.CAHash, flags, secrets)
-}
-
-// Worker is the ticket without the key that only control planes need.
-func (t Ticket) Worker() Ticket {
-	t.CertificateKey = ""
-	return t
-}
-
-// TicketOptions says what a ticket is for.
+// TicketOptions are the settings of [CreateToken].
 type TicketOptions struct {
 	Description  string
 	Lifetime     time.Duration // 0 for no limit
-	ControlPlane bool          // also offer the certificates that control planes need
+	ControlPlane bool          // also upload the encrypted certificates that control planes need
 }
 
-// CreateToken creates a token and returns what a machine needs to join. The first one opens the cluster for joining.
-func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Ticket, error) {
+// CreateToken creates a bootstrap token, waits until the cluster accepts it, and returns a [Ticket] with it. The first
+// call opens the cluster for joining: it creates the declaration's ConfigMap and the other objects that joining needs.
+// CreateToken refreshes f.Cluster, and fails during an unfinished restore.
+func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return Ticket{}, err
 	}
-	if err := errors.Join(journal.GuardRestore(f), lock.GuardKept(ctx, f)); err != nil { // a machine that joined now would learn of control planes that are gone
+	// A machine that joined during a restore would learn of control planes that are gone.
+	if err := errors.Join(journal.GuardRestore(f), lock.GuardKept(ctx, f)); err != nil {
 		return Ticket{}, err
 	}
 	s, err := declaration.Refresh(ctx, f, client)
@@ -98,21 +70,21 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Tic
 	if err := client.Apply(ctx, objects); err != nil {
 		return Ticket{}, fmt.Errorf("open the cluster for joining: %w", err)
 	}
-	if s.Open && s.UpToDate { // it may be in an older form
+	if s.Open && s.UpToDate { // rewrite the declaration, which may be in an older format
 		if err := declaration.Change(ctx, client.Typed, func(*config.Cluster) error { return nil }); err != nil {
 			return Ticket{}, err
 		}
 	}
 	t := Ticket{Endpoint: in.Endpoint(), CAHash: f.Certs.CAHash(), TrustedBundles: f.TrustedBundles}
-	if wanted.Lifetime > 0 {
-		t.Expires = time.Now().Add(wanted.Lifetime)
+	if o.Lifetime > 0 {
+		t.Expires = time.Now().Add(o.Lifetime)
 	}
-	if wanted.ControlPlane {
-		if t.CertificateKey, err = offerCertificates(ctx, client, in); err != nil {
+	if o.ControlPlane {
+		if t.CertificateKey, err = uploadCertificates(ctx, client, in); err != nil {
 			return Ticket{}, err
 		}
 	}
-	if t.Token, err = client.CreateToken(ctx, components.JoinersGroup, wanted.Description, t.Expires); err != nil {
+	if t.Token, err = client.CreateToken(ctx, components.JoinersGroup, o.Description, t.Expires); err != nil {
 		return Ticket{}, err
 	}
 	ctx, cancel := f.WithTimeout(ctx)
@@ -122,7 +94,8 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, wanted TicketOptions) (Tic
 	}})
 }
 
-// Opened reports whether the cluster is open for joining.
+// Opened reports whether the cluster is open for joining, that is, whether its API has a declaration. It refreshes
+// f.Cluster.
 func Opened(ctx context.Context, f *fleet.Fleet) (bool, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
@@ -132,7 +105,7 @@ func Opened(ctx context.Context, f *fleet.Fleet) (bool, error) {
 	return s.Open, err
 }
 
-// Tokens lists the bootstrap tokens.
+// Tokens lists the cluster's bootstrap tokens, without their secrets.
 func Tokens(ctx context.Context, f *fleet.Fleet) ([]Token, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
@@ -141,7 +114,7 @@ func Tokens(ctx context.Context, f *fleet.Fleet) ([]Token, error) {
 	return client.Tokens(ctx)
 }
 
-// DeleteToken deletes the token with that id.
+// DeleteToken deletes the bootstrap token with the given ID from the cluster.
 func DeleteToken(ctx context.Context, f *fleet.Fleet, id string) error {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/local/join"
@@ -12,11 +11,10 @@ import (
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 )
 
-// compareSelf opens the bundle, checks this machine, and compares it with its state at the new version. It returns the
-// input of that state. Nothing can be seen of other machines from here.
+// compareSelf opens the bundle, checks this machine, and computes its changes for the new version. It returns the
+// input of the desired state and the preflight warnings.
 func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, warnings []string, err error) {
 	if err := f.OpenBundle(); err != nil {
 		return nil, nil, err
@@ -54,23 +52,12 @@ func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, war
 // prepareControlPlane issues the certificates that m lacks, and adds to in the entry that its etcd member has started
 // with. Control planes that joined later are no reason to restart the member.
 func prepareControlPlane(ctx context.Context, f *fleet.Fleet, in *components.Input, m *fleet.Machine) error {
-	was, there, err := membership.ReadEntry(ctx, f, m)
+	was, found, err := membership.ReadEntry(ctx, f, m)
 	if err != nil {
 		return err
 	}
-	if there && was != in.EtcdEntry(m.Node) {
+	if found && was != in.EtcdEntry(m.Node) {
 		in.Members[m.Node.Name] = was
 	}
 	return join.EnsureNodeCerts(f, m.Node)
-}
-
-// spareImages keeps old images on m: until the whole cluster is upgraded, its pods run from them, and could not start again on m after a reboot.
-func spareImages(m *fleet.Machine) {
-	m.Changes = slices.DeleteFunc(m.Changes, func(c node.Change) bool {
-		old := c.Action == node.Delete && c.ID.Kind() == node.KindImage
-		if old {
-			m.State.Spared = append(m.State.Spared, c.ID)
-		}
-		return old
-	})
 }

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"strings"
-	"sync"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,59 +21,59 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
-	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Finish ends an upgrade by hand, on a control plane, when every machine has the new version. It updates kube-proxy and the cluster's other objects, and
-// all machines delete old images. Done again, it changes nothing.
-func (r *Upgrade) Finish(ctx context.Context) (u Progress, err error) {
-	heard, err := r.refresh(ctx)
+// Finish implements slipway upgrade finish, on a control plane. It updates kube-proxy and the other cluster objects,
+// deletes old images on all machines, and marks the upgrade as finished. It fails while a machine lacks the new
+// version, and changes nothing if no upgrade is unfinished.
+func (u *Upgrade) Finish(ctx context.Context) (progress Progress, err error) {
+	apiReady, err := u.refresh(ctx)
 	if err != nil {
-		return u, err
+		return progress, err
 	}
-	if !heard {
-		return u, errors.New("no API server is ready: slipway upgrade apply or node, run again on this machine, goes on with it first")
+	if !apiReady {
+		return progress, errors.New("no API server is ready: slipway upgrade apply or node, run again on this machine, goes on with it first")
 	}
-	if err := r.chooseTarget(""); err != nil {
-		return u, err
+	if err := u.chooseTarget(""); err != nil {
+		return progress, err
 	}
-	if r.change == nil {
-		return Progress{Version: r.fleet.Cluster.Kubernetes, Finished: true}, nil
+	if u.change == nil {
+		return Progress{Version: u.fleet.Cluster.Kubernetes, Finished: true}, nil
 	}
-	if err := r.fleet.OpenBundle(); err != nil {
-		return u, err
+	if err := u.fleet.OpenBundle(); err != nil {
+		return progress, err
 	}
-	client, err := r.fleet.AnyAPI(ctx)
+	client, err := u.fleet.AnyAPI(ctx)
 	if err != nil {
-		return u, err
+		return progress, err
 	}
-	if u, err = outdated(ctx, r.fleet, client, r.change.To); err != nil {
-		return u, err
+	if progress, err = listOutdated(ctx, u.fleet, client, u.change.To); err != nil {
+		return progress, err
 	}
-	if left := append(slices.Clone(u.ControlPlanes), u.Workers...); len(left) > 0 {
-		return u, exit.New(exit.Input, fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.List(left), u.Version),
+	if left := append(slices.Clone(progress.ControlPlanes), progress.Workers...); len(left) > 0 {
+		return progress, exit.New(exit.Input, fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.List(left), progress.Version),
 			"slipway upgrade node there, control planes first; a machine that is gone for good: kubectl delete node NAME")
 	}
-	u.Finished, u.Changed = true, true
-	return u, r.finish(ctx, client)
+	progress.Finished, progress.Changed = true, true
+	return progress, u.finish(ctx, client)
 }
 
 // finish does the work of Finish after its checks.
-func (r *Upgrade) finish(ctx context.Context, client *kube.Client) error {
-	in, err := desired.Read(r.fleet, nil)
+func (u *Upgrade) finish(ctx context.Context, client *kube.Client) error {
+	in, err := desired.Read(u.fleet, nil)
 	if err != nil {
 		return err
 	}
-	objects, err := r.allObjects(ctx, in, client)
+	objects, err := u.allObjects(ctx, in, client)
 	if err != nil {
 		return err
 	}
 	objects = slices.DeleteFunc(objects, install.Late)
-	err = r.fleet.Stage("objects", func(sink event.Sink) error {
-		ctx, cancel := r.fleet.WithTimeout(ctx)
+	err = u.fleet.Stage("objects", func(sink event.Sink) error {
+		ctx, cancel := u.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: "the API holds the cluster's objects", Test: func(ctx context.Context) error {
 			return install.PutObjects(ctx, client, in, objects)
@@ -84,31 +82,32 @@ func (r *Upgrade) finish(ctx context.Context, client *kube.Client) error {
 	if err != nil {
 		return err
 	}
-	if err := install.WaitSystem(ctx, r.fleet, in); err != nil {
+	if err := install.WaitSystem(ctx, u.fleet, in); err != nil {
 		return err
 	}
-	if err := r.deleteSparedImages(ctx, client); err != nil {
+	if err := u.deleteSparedImages(ctx, client); err != nil {
 		return err
 	}
-	if err := record.Amend(ctx, r.fleet, client, "upgrade", record.Amendment{Kubernetes: r.change.To}); err != nil {
+	if err := record.Amend(ctx, u.fleet, client, "upgrade", record.Amendment{Kubernetes: u.change.To}); err != nil {
 		return err
 	}
-	return r.endUpgrade(ctx, client, r.change.To)
+	return u.endUpgrade(ctx, client, u.change.To)
 }
 
-// allObjects lists the cluster's objects for all nodes that it has, with those that machines need to join.
-func (r *Upgrade) allObjects(ctx context.Context, in *components.Input, client *kube.Client) ([]*unstructured.Unstructured, error) {
+// allObjects returns the desired objects for all current nodes. If the cluster is open for joining, these include the
+// objects that joining needs.
+func (u *Upgrade) allObjects(ctx context.Context, in *components.Input, client *kube.Client) ([]*unstructured.Unstructured, error) {
 	live, err := client.ExportNodes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	c := *r.fleet.Cluster
+	c := *u.fleet.Cluster
 	c.Nodes = slices.Clone(c.Nodes)
 	for _, l := range live {
 		if slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Name == l.Name }) {
 			continue
 		}
-		n, err := join.DeclaredNode(r.fleet, l)
+		n, err := join.NodeFromAPI(u.fleet, l)
 		if err != nil {
 			return nil, err
 		}
@@ -116,11 +115,11 @@ func (r *Upgrade) allObjects(ctx context.Context, in *components.Input, client *
 	}
 	// The other machines' resolvers are unknown here, so DNS keeps forwarding, or not, as it does now.
 	var resolvers []string
-	kept, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "coredns", metav1.GetOptions{})
+	cm, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, "coredns", metav1.GetOptions{})
 	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("read the DNS's settings: %w", err)
 	}
-	if err == nil && strings.Contains(kept.Data["Corefile"], "forward ") {
+	if err == nil && strings.Contains(cm.Data["Corefile"], "forward ") {
 		resolvers = []string{"as it was"}
 	}
 	in = new(*in)
@@ -129,51 +128,9 @@ func (r *Upgrade) allObjects(ctx context.Context, in *components.Input, client *
 		in.Facts[n.Name] = node.Facts{Resolvers: resolvers}
 	}
 	objects, err := in.Objects()
-	if err != nil || !r.opened {
+	if err != nil || !u.openForJoining {
 		return objects, err
 	}
 	joining, err := declaration.JoinObjects(in, true)
 	return append(objects, joining...), err
-}
-
-// deleteSparedImages deletes old images on every machine. If one cannot be reached, it keeps them until its next change, which does no harm.
-func (r *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) error {
-	names, err := client.NodeNames(ctx)
-	if err != nil {
-		return err
-	}
-	self := r.fleet.Machines[0]
-	return r.fleet.Stage("settle", func(sink event.Sink) error {
-		own := event.On(sink, self.Node.Name, "settle")
-		var g sync.WaitGroup
-		for name := range names {
-			if name == self.Node.Name {
-				continue
-			}
-			g.Go(func() {
-				defer exit.OnPanic()
-				if err := r.deleteImagesOn(ctx, client, name, event.On(sink, name, "settle")); err != nil {
-					sink.Emit(event.Event{Kind: event.Warning, Node: name, Message: "it keeps images of the version before until its next change, which does no harm: " + err.Error()})
-				}
-			})
-		}
-		err := self.Agent.DeleteSparedImages(ctx, own)
-		g.Wait()
-		return err
-	})
-}
-
-// deleteImagesOn deletes old images on another node, by slipway in a pod that runs once.
-func (r *Upgrade) deleteImagesOn(ctx context.Context, client *kube.Client, name string, sink event.Sink) error {
-	ctx, cancel := r.fleet.WithTimeout(ctx)
-	defer cancel()
-	program, err := r.fleet.Machines[0].Agent.BinaryPath()
-	if err != nil {
-		return err
-	}
-	_, err = join.RunOnce(ctx, client, kube.OneShot{
-		Name: "slipway-settle-" + name, Node: name, Image: bundle.ImageRef("kube", r.change.To),
-		Command: []string{path.Join(kube.HostMount, program), "node", "delete-images-in-pod", "--root", kube.HostMount},
-	}, "it gives up the images of the version before", program, sink)
-	return err
 }

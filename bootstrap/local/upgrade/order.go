@@ -12,48 +12,49 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// applySteps returns the steps of slipway upgrade apply. heard says that an API server was ready when the command
+// applySteps returns the steps of slipway upgrade apply. apiReady says that an API server was ready when the command
 // began. The last step sets progress.
-func (r *Upgrade) applySteps(heard bool, progress *Progress) []plan.Step {
+func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 	return slices.Concat(
-		r.rollout().SnapshotStep(false),
-		aheadSteps(r.fleet),
-		r.selfStep("slipway upgrade apply "+r.change.To, func(ctx context.Context) error {
-			if heard {
-				if err := r.declareHere(ctx); err != nil {
+		u.rollout().SnapshotStep(false),
+		payloadSteps(u.fleet),
+		u.selfStep("slipway upgrade apply "+u.change.To, func(ctx context.Context) error {
+			if apiReady {
+				if err := u.declareStage(ctx); err != nil {
 					return err
 				}
 			}
-			err := r.changeHere(ctx)
+			err := u.changeControlPlane(ctx)
 			if failed, ok := errors.AsType[*rollout.RolloutError](err); ok && failed.PutBack() {
-				return errors.Join(err, r.withdraw(ctx))
+				return errors.Join(err, u.cancelUpgrade(ctx))
 			}
 			return err
 		}),
-		step.If(!heard, step.New("declare", "the new version is written into the declaration", r.declareLate)),
-		r.recordStep(progress),
+		step.If(!apiReady, step.New("declare", "the new version is written into the declaration", u.declareLate)),
+		u.recordStep(progress),
 	)
 }
 
 // nodeSteps returns the steps of slipway upgrade node on a control plane. The last step sets progress.
-func (r *Upgrade) nodeSteps(progress *Progress) []plan.Step {
-	return slices.Concat(aheadSteps(r.fleet), r.selfStep("slipway upgrade node", r.changeHere), r.recordStep(progress))
+func (u *Upgrade) nodeSteps(progress *Progress) []plan.Step {
+	return slices.Concat(payloadSteps(u.fleet), u.selfStep("slipway upgrade node", u.changeControlPlane), u.recordStep(progress))
 }
 
-// aheadSteps returns the steps that give this machine the programs and images of the new version. They disturb nothing.
-func aheadSteps(f *fleet.Fleet) []plan.Step {
+// payloadSteps returns the steps that send the new version's programs and images to this machine. They restart nothing.
+func payloadSteps(f *fleet.Fleet) []plan.Step {
 	return slices.Concat(install.SendStep(f, f.Machines[:1]), install.ImagesStep(f, f.Machines[:1]))
 }
 
 // selfStep returns the step in which the named command changes this control plane, while no other machine changes.
-func (r *Upgrade) selfStep(command string, change func(context.Context) error) []plan.Step {
-	return step.New("control-planes", "here: "+command+": "+install.DescribeRestarts(r.fleet.Machines[0].Changes),
-		func(ctx context.Context) error { return inTurn(ctx, r.fleet, change) }, r.fleet.LocalNode)
+func (u *Upgrade) selfStep(command string, change func(context.Context) error) []plan.Step {
+	return step.New("control-planes", "here: "+command+": "+install.DescribeRestarts(u.fleet.Machines[0].Changes),
+		func(ctx context.Context) error { return withJoinLock(ctx, u.fleet, change) }, u.fleet.LocalNode)
 }
 
-func (r *Upgrade) recordStep(progress *Progress) []plan.Step {
+// recordStep returns the step that saves the new version and sets progress.
+func (u *Upgrade) recordStep(progress *Progress) []plan.Step {
 	return step.New("record", "the new version is saved; on the last machine, the upgrade is finished", func(ctx context.Context) (err error) {
-		*progress, err = r.recordChanged(ctx)
+		*progress, err = u.recordChanged(ctx)
 		return err
 	})
 }

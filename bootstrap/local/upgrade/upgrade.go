@@ -1,4 +1,3 @@
-// Package upgrade upgrades Kubernetes in clusters made by hand. Its commands run on the machines themselves, one after the other.
 package upgrade
 
 import (
@@ -14,52 +13,53 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Upgrade is one command of an upgrade by hand, on one machine. Use it for one call.
+// Upgrade holds the state of one slipway upgrade command on one machine. Call only one of its methods.
 type Upgrade struct {
-	fleet    *fleet.Fleet
-	change   *journal.VersionChange // nil if there is nothing to upgrade
-	declared *declaration.Upgrade   // the cluster's unfinished upgrade, from the API; nil if there is none
-	opened   bool                   // the cluster is open for joining: the API holds its declaration
+	fleet          *fleet.Fleet
+	change         *journal.VersionChange // nil if there is nothing to upgrade
+	declared       *declaration.Upgrade   // the cluster's unfinished upgrade, from the API; nil if there is none
+	openForJoining bool                   // the cluster is open for joining: the API holds its declaration
 }
 
-// New prepares an upgrade command on the machine f.Here.
+// New returns an [Upgrade] for the machine f.LocalNode. It does no I/O.
 func New(f *fleet.Fleet) *Upgrade {
 	return &Upgrade{fleet: f}
 }
 
-func (r *Upgrade) rollout() *rollout.Rollout {
-	return &rollout.Rollout{Fleet: r.fleet, Change: r.change}
+func (u *Upgrade) rollout() *rollout.Rollout {
+	return &rollout.Rollout{Fleet: u.fleet, Change: u.change}
 }
 
-// refresh reads the cluster's declaration and an unfinished upgrade from the API. If no API server is ready, heard is false, and this machine's own
-// journal must do: that happens during the upgrade of the only control plane.
-func (r *Upgrade) refresh(ctx context.Context) (heard bool, err error) {
-	if r.fleet.Certs, err = r.fleet.StoredCerts(); err != nil {
+// refresh loads the keys, and reads the declaration and any unfinished upgrade from the API. If no API server is
+// ready, it returns false and relies on the local journal, which must show an unfinished upgrade. That happens while
+// the only control plane is upgraded.
+func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
+	if u.fleet.Certs, err = u.fleet.StoredCerts(); err != nil {
 		return false, fmt.Errorf("read the cluster's certificates: %w", err)
 	}
-	if err := journal.GuardRestore(r.fleet); err != nil {
+	if err := journal.GuardRestore(u.fleet); err != nil {
 		return false, err
 	}
 	var reasons []error
-	for _, n := range hereFirst(r.fleet, r.fleet.Cluster.ControlPlanes()) {
-		client, err := r.fleet.APIAt(ctx, n.Address)
+	for _, n := range localFirst(u.fleet, u.fleet.Cluster.ControlPlanes()) {
+		client, err := u.fleet.APIAt(ctx, n.Address)
 		if err != nil {
 			reasons = append(reasons, fleet.NodeError(n.Name, err))
 			continue
 		}
-		if err := r.readDeclaration(ctx, client.Typed); err != nil {
+		if err := u.readDeclaration(ctx, client.Typed); err != nil {
 			return false, err
 		}
-		return true, setMachines(r.fleet)
+		return true, setMachines(u.fleet)
 	}
-	j, err := r.journal()
+	j, err := u.readJournal()
 	if err != nil {
 		return false, err
 	}
 	if !j.Unfinished() {
 		return false, fmt.Errorf("a change of version needs a cluster that serves: no API server is ready: %w", errors.Join(reasons...))
 	}
-	return false, setMachines(r.fleet)
+	return false, setMachines(u.fleet)
 }
 
 // setMachines makes the control planes the fleet's machines, with this one first.
@@ -70,8 +70,8 @@ func setMachines(f *fleet.Fleet) error {
 	return nil
 }
 
-// hereFirst sorts nodes so that this machine comes first.
-func hereFirst(f *fleet.Fleet, nodes []config.Node) []config.Node {
+// localFirst returns a copy of nodes in which this machine comes first.
+func localFirst(f *fleet.Fleet, nodes []config.Node) []config.Node {
 	out := slices.Clone(nodes)
 	slices.SortStableFunc(out, func(a, b config.Node) int {
 		switch f.LocalNode {
@@ -85,11 +85,11 @@ func hereFirst(f *fleet.Fleet, nodes []config.Node) []config.Node {
 	return out
 }
 
-// journal reads this machine's record of the last upgrade; empty if there is none.
-func (r *Upgrade) journal() (j journal.VersionChange, err error) {
-	if r.fleet.Dir == nil {
+// readJournal reads this machine's record of the last upgrade. The result is the zero value if there is none.
+func (u *Upgrade) readJournal() (j journal.VersionChange, err error) {
+	if u.fleet.Dir == nil {
 		return j, nil
 	}
-	_, err = r.fleet.Dir.Get(journal.VersionChangeFile, &j)
+	_, err = u.fleet.Dir.Get(journal.VersionChangeFile, &j)
 	return j, err
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-func TestGuardHop(t *testing.T) {
+func TestGuardVersionSkew(t *testing.T) {
 	older, previous, newest := versiontest.Older(), versiontest.Previous(), kubeversion.Default()
 	for _, test := range []struct{ from, to, what, remedy string }{
 		{older, previous, "", ""},
@@ -35,7 +35,7 @@ func TestGuardHop(t *testing.T) {
 		{newest, "1.99.0", "Kubernetes 1.99 needs a newer Slipway", "slipway upgrade plan"},
 		{previous, "newest", `and not "newest"`, "slipway upgrade plan"},
 	} {
-		err := guardHop(test.from, test.to)
+		err := guardVersionSkew(test.from, test.to)
 		if test.what == "" {
 			if err != nil {
 				t.Errorf("%s to %s: %v", test.from, test.to, err)
@@ -53,7 +53,7 @@ func TestGuardHop(t *testing.T) {
 func begin(t *testing.T, client *kube.Client, c declaration.Upgrade) {
 	t.Helper()
 	r := New(&fleet.Fleet{Options: fleet.Options{LocalNode: c.By}})
-	r.opened, r.change = true, &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
+	r.openForJoining, r.change = true, &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 	if err := r.declare(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
@@ -79,7 +79,7 @@ func TestChange(t *testing.T) {
 	if err := r.readDeclaration(t.Context(), client.Typed); err != nil {
 		t.Fatal(err)
 	}
-	if r.fleet.Cluster.Kubernetes != newest || r.declared == nil || *r.declared != (declaration.Upgrade{From: previous, To: newest, By: "cp-1", Begun: now, Snapshot: "/s.db"}) || !r.opened {
+	if r.fleet.Cluster.Kubernetes != newest || r.declared == nil || *r.declared != (declaration.Upgrade{From: previous, To: newest, By: "cp-1", Begun: now, Snapshot: "/s.db"}) || !r.openForJoining {
 		t.Errorf("%s, %+v", r.fleet.Cluster.Kubernetes, r.declared)
 	}
 	if err := r.chooseTarget(newest); err != nil || r.change.Snapshot != "/s.db" || r.change.From != previous {
@@ -89,7 +89,7 @@ func TestChange(t *testing.T) {
 		t.Errorf("declared again: %v", err)
 	}
 	other := handRun(t, "cp-2")
-	other.opened, other.change = true, &journal.VersionChange{From: previous, To: newest}
+	other.openForJoining, other.change = true, &journal.VersionChange{From: previous, To: newest}
 	if err := other.declare(t.Context(), client); err == nil || !strings.Contains(err.Error(), "begun on cp-1, since this run began") {
 		t.Errorf("two began at once: %v", err)
 	}
@@ -125,10 +125,10 @@ func TestSpareImages(t *testing.T) {
 	}
 }
 
-func TestHereFirst(t *testing.T) {
+func TestLocalFirst(t *testing.T) {
 	r := &fleet.Fleet{Options: fleet.Options{LocalNode: "cp-2"}}
 	var names []string
-	for _, n := range hereFirst(r, []config.Node{{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3"}}) {
+	for _, n := range localFirst(r, []config.Node{{Name: "cp-1"}, {Name: "cp-2"}, {Name: "cp-3"}}) {
 		names = append(names, n.Name)
 	}
 	if got := strings.Join(names, " "); got != "cp-2 cp-1 cp-3" {

@@ -26,70 +26,71 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Worker upgrades the machine that it runs on, the named worker of c, to the declared version. It needs only the rights of the machine's
-// own kubelet: to cordon the node, evict its pods, and uncordon it. Interrupted, it is finished by running it again.
-func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink, timeout time.Duration) (u Progress, err error) {
+// Worker implements slipway upgrade node on a worker. It drains this machine, the named node of c, upgrades it to the
+// declared version, and uncordons it, all with the kubelet's credentials. It refuses while an API server is older than
+// that version. timeout limits each wait. Running it again finishes an interrupted upgrade.
+func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink, timeout time.Duration) (progress Progress, err error) {
 	f, err := fleet.New(c, sink, fleet.Options{LocalNode: name, Timeout: timeout})
 	if err != nil {
-		return u, err
+		return progress, err
 	}
 	defer f.Close()
-	r := New(f)
+	u := New(f)
 	m := f.DeclareLocal(c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })])
 	if err := f.UseKubeletCredentials(ctx, m); err != nil {
-		return u, err
+		return progress, err
 	}
-	if err := r.readDeclaration(ctx, r.fleet.KubeletAPI.Typed); err != nil {
-		return u, err
+	if err := u.readDeclaration(ctx, u.fleet.KubeletAPI.Typed); err != nil {
+		return progress, err
 	}
-	live, err := r.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	live, err := u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
-		return u, fmt.Errorf("read this machine's Node: %w", err)
+		return progress, fmt.Errorf("read this machine's Node: %w", err)
 	}
 	from := strings.TrimPrefix(live.Status.NodeInfo.KubeletVersion, "v")
-	u.Version = r.fleet.Cluster.Kubernetes
-	if r.declared == nil && !kubeversion.Older(from, u.Version) {
-		u.Finished = true
-		return u, nil
+	progress.Version = u.fleet.Cluster.Kubernetes
+	if u.declared == nil && !kubeversion.Older(from, progress.Version) {
+		progress.Finished = true
+		return progress, nil
 	}
-	r.change = &journal.VersionChange{From: from, To: r.fleet.Cluster.Kubernetes, Begun: time.Now()}
-	if err := r.guardControlPlanes(ctx); err != nil {
-		return u, err
+	u.change = &journal.VersionChange{From: from, To: u.fleet.Cluster.Kubernetes, Begun: time.Now()}
+	if err := u.guardControlPlanes(ctx); err != nil {
+		return progress, err
 	}
-	grown := *r.fleet.Cluster
-	grown.Nodes = append(slices.Clone(r.fleet.Cluster.Nodes), m.Node)
-	if r.fleet.Cluster, err = declaration.Complete(&grown); err != nil {
-		return u, err
+	grown := *u.fleet.Cluster
+	grown.Nodes = append(slices.Clone(u.fleet.Cluster.Nodes), m.Node)
+	if u.fleet.Cluster, err = declaration.Complete(&grown); err != nil {
+		return progress, err
 	}
-	if u.Changed, err = r.changeWorker(ctx, m); err != nil {
-		return u, err
+	if progress.Changed, err = u.changeWorker(ctx, m); err != nil {
+		return progress, err
 	}
-	if err := declaration.SaveHere(r.fleet); err != nil {
-		return u, err
+	if err := declaration.SaveHere(u.fleet); err != nil {
+		return progress, err
 	}
-	if live, err = r.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
-		u.Cordoned = live.Spec.Unschedulable
+	if live, err = u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
+		progress.Cordoned = live.Spec.Unschedulable
 	}
-	return u, err
+	return progress, err
 }
 
 // guardControlPlanes refuses to upgrade a worker while an API server is older than its new kubelet would be, or does not answer.
 // https://kubernetes.io/releases/version-skew-policy/#kubelet
-func (r *Upgrade) guardControlPlanes(ctx context.Context) error {
+func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
 	pair, err := os.ReadFile(components.KubeletClientCurrent)
 	if err != nil {
 		return err
 	}
 	behind := map[string]error{}
-	for _, n := range r.fleet.Cluster.ControlPlanes() {
+	for _, n := range u.fleet.Cluster.ControlPlanes() {
 		client, err := kube.Connect(kube.Access{
-			Server: fleet.APIURL(n.Address), CA: r.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: pair, Key: pair,
+			Server: fleet.APIURL(n.Address), CA: u.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: pair, Key: pair,
 		})
 		if err != nil {
 			return err
 		}
 		at, err := client.Version(ctx)
-		if err == nil && kubeversion.Older(at, r.change.To) {
+		if err == nil && kubeversion.Older(at, u.change.To) {
 			err = fmt.Errorf("its API server is of %s", at)
 		}
 		if err != nil {
@@ -103,27 +104,28 @@ func (r *Upgrade) guardControlPlanes(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(behind)) {
 		reasons = append(reasons, fleet.NodeError(name, behind[name]))
 	}
-	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", r.change.To, errors.Join(reasons...)),
+	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", u.change.To, errors.Join(reasons...)),
 		"slipway upgrade node on "+fleet.List(slices.Sorted(maps.Keys(behind)))+" first")
 }
 
-// changeWorker upgrades the worker as slipway apply would: images first, then it is drained, changed and awaited. If it fails, it is put back.
-func (r *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed bool, err error) {
-	_, warnings, err := compareSelf(ctx, r.fleet)
+// changeWorker upgrades m as slipway apply would: it sends images, drains, changes and waits. A worker that fails is
+// reverted.
+func (u *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed bool, err error) {
+	_, warnings, err := compareSelf(ctx, u.fleet)
 	if err != nil {
 		return false, err
 	}
 	for _, text := range warnings {
-		fleet.Warn(r.fleet.Sink, text)
+		fleet.Warn(u.fleet.Sink, text)
 	}
 	if len(m.Changes) == 0 { // an interrupted upgrade may have left it cordoned
-		return false, r.fleet.KubeletAPI.Uncordon(ctx, m.Node.Name)
+		return false, u.fleet.KubeletAPI.Uncordon(ctx, m.Node.Name)
 	}
-	if err := rollout.Judge(ctx, r.fleet, r.rollout().GuardDisk, r.rollout().GuardBarePods); err != nil {
+	if err := rollout.Judge(ctx, u.fleet, u.rollout().GuardDisk, u.rollout().GuardBarePods); err != nil {
 		return false, err
 	}
-	return true, step.Run(ctx, r.fleet, slices.Concat(
-		aheadSteps(r.fleet),
-		step.OnMachines(r.fleet, "workers", "drained, changed, Ready again, uncordoned", r.fleet.Machines, r.rollout().RollWorker),
+	return true, step.Run(ctx, u.fleet, slices.Concat(
+		payloadSteps(u.fleet),
+		step.OnMachines(u.fleet, "workers", "drained, changed, Ready again, uncordoned", u.fleet.Machines, u.rollout().RollWorker),
 	))
 }

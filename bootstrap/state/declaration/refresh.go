@@ -12,17 +12,18 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Status is the state of the declaration in the API.
+// Status is what [Refresh] found out about the declaration in the API.
 type Status struct {
 	Open     bool     // the cluster is open for joining: there is a declaration
 	UpToDate bool     // the declaration equals f.Cluster
 	Upgrade  *Upgrade // an unfinished upgrade by hand; always nil if the cluster comes from a file
 }
 
-// Refresh updates f.Cluster from the declaration in the API. On a machine of the cluster it replaces it, since the machine's own file may be
-// outdated. If the cluster comes from a file elsewhere, it only adds the control planes that joined since.
+// Refresh updates f.Cluster from the declaration in the API. If the command runs on a cluster node, the declaration
+// replaces f.Cluster, because the local file may be outdated. Otherwise Refresh only adds the control planes that
+// joined by hand. It returns the zero [Status] if the cluster is not open for joining.
 func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status, err error) {
-	kept, err := ConfigMap(ctx, client.Typed)
+	cm, err := ConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) {
 		return s, nil
 	}
@@ -30,24 +31,25 @@ func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status
 		return s, err
 	}
 	s.Open = true
-	c, err := FromConfigMap(kept, f.Cluster.Bundle)
+	c, err := FromConfigMap(cm, f.Cluster.Bundle)
 	if err != nil {
 		return s, err
 	}
 	if f.LocalNode != "" {
 		c.StateDir = f.Cluster.StateDir
 		f.Cluster, s.UpToDate = c, true
-		s.Upgrade, err = ReadUpgrade(kept)
+		s.Upgrade, err = ReadUpgrade(cm)
 		return s, err
 	}
 	if f.Cluster, err = withJoined(ctx, f, client, c); err != nil {
 		return s, err
 	}
-	s.UpToDate = kept.Data[components.DeclarationKey] == string(config.Write(f.Cluster))
+	s.UpToDate = cm.Data[components.DeclarationKey] == string(config.Write(f.Cluster))
 	return s, nil
 }
 
-// withJoined returns f.Cluster with the control planes that joined since: they are declared in the API, and have a Node.
+// withJoined returns a copy of f.Cluster plus the control planes that joined by hand: those of declared that have a
+// Node.
 func withJoined(ctx context.Context, f *fleet.Fleet, client *kube.Client, declared *config.Cluster) (*config.Cluster, error) {
 	registered, err := client.NodeNames(ctx)
 	if err != nil {
@@ -64,7 +66,8 @@ func withJoined(ctx context.Context, f *fleet.Fleet, client *kube.Client, declar
 	return &whole, nil
 }
 
-// RemoveNode removes a node from the declaration, if the cluster is open for joining. api is another control plane than the one that leaves.
+// RemoveNode refreshes f.Cluster and then removes the named node from the declaration in the API. api must not be
+// served by that node. It does nothing if the cluster is not open for joining.
 func RemoveNode(ctx context.Context, f *fleet.Fleet, api *kube.Client, name string) error {
 	s, err := Refresh(ctx, f, api)
 	if err != nil || !s.Open {
@@ -76,8 +79,8 @@ func RemoveNode(ctx context.Context, f *fleet.Fleet, api *kube.Client, name stri
 	})
 }
 
-// TryRefresh refreshes f.Cluster on a machine of the cluster, from the first API server that answers. If none does, f.Cluster stays as it
-// is. It returns an unfinished upgrade by hand, or nil.
+// TryRefresh calls [Refresh] with the first API server that answers, and returns the unfinished upgrade by hand, or
+// nil. It ignores errors, and does nothing unless the command runs on a cluster node.
 func TryRefresh(ctx context.Context, f *fleet.Fleet) *Upgrade {
 	if f.LocalNode == "" {
 		return nil

@@ -5,5 +5,5 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// ControlPlaneTaint keeps workloads off control planes, as with kubeadm.
+// ControlPlaneTaint is the NoSchedule taint that keeps workloads off control planes. kubeadm sets the same one.
 var ControlPlaneTaint = config.Taint{Key: layout.ControlPlaneRole, Effect: "NoSchedule"}

@@ -17,24 +17,25 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Update writes the cluster as it is after an apply or a restore into its declaration, with the machines that joined. It also notes whether
-// a cluster file elsewhere looks after the cluster. It does nothing if the cluster is not open for joining.
+// Update writes f.Cluster, plus the control planes that joined by hand, into the declaration after an apply or a
+// restore, and updates the objects that joining needs. It clears an unfinished [Upgrade], and sets [FileAnnotation]
+// unless the command runs on a cluster node. It does nothing if the cluster is not open for joining.
 func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
 	var whole *config.Cluster
-	err = editConfigMap(ctx, client.Typed, func(kept *corev1.ConfigMap) error {
-		declared, err := ReadPast(place, []byte(kept.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
+	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
+		declared, err := ReadPast(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
 		if err != nil {
 			return err
 		}
 		if whole, err = withJoined(ctx, f, client, declared); err != nil {
 			return err
 		}
-		kept.Data[components.ClusterIDKey] = f.Certs.ClusterID()
-		return setDeclaration(kept, whole, f.LocalNode == "")
+		cm.Data[components.ClusterIDKey] = f.Certs.ClusterID()
+		return setDeclaration(cm, whole, f.LocalNode == "")
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
 		return nil
@@ -54,15 +55,16 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return nil
 }
 
-// AnnounceNodes tells the approver of certificates which nodes there will be, before their machines run: nobody else can get certificates
-// for their names and addresses meanwhile. Nodes that are about to leave stay listed.
+// AnnounceNodes reserves the names and addresses of f.Cluster's nodes in the declaration's ConfigMap before those
+// nodes start, so that the certificate approver gives them to no other machine. Nodes that are about to leave stay
+// listed. It does nothing if no API server answers or the cluster is not open for joining.
 func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return nil // without an API server, nobody gets a certificate
 	}
-	err = editConfigMap(ctx, client.Typed, func(kept *corev1.ConfigMap) error {
-		declared, err := ReadPast(place, []byte(kept.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
+	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
+		declared, err := ReadPast(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
 		if err != nil {
 			return err
 		}
@@ -75,7 +77,7 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 		}
 		facts, err := components.DeclarationData(&all)
 		delete(facts, components.DeclarationKey)
-		maps.Copy(kept.Data, facts)
+		maps.Copy(cm.Data, facts)
 		return err
 	})
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
@@ -84,13 +86,14 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 	return err
 }
 
-// setDeclaration replaces the declaration, and ends an upgrade by hand. file says whether a cluster file elsewhere looks after the cluster.
-func setDeclaration(kept *corev1.ConfigMap, whole *config.Cluster, file bool) error {
-	delete(kept.Data, UpgradeKey) // all machines have the declared version now
-	if !file {
-		delete(kept.Annotations, FileAnnotation)
-	} else if kept.Annotations[FileAnnotation] == "" {
-		metav1.SetMetaDataAnnotation(&kept.ObjectMeta, FileAnnotation, time.Now().UTC().Format(time.DateOnly))
+// setDeclaration replaces the declaration in cm and clears an unfinished upgrade. fromFile says whether slipway apply
+// manages the cluster from a file.
+func setDeclaration(cm *corev1.ConfigMap, whole *config.Cluster, fromFile bool) error {
+	delete(cm.Data, UpgradeKey) // all machines have the declared version now
+	if !fromFile {
+		delete(cm.Annotations, FileAnnotation)
+	} else if cm.Annotations[FileAnnotation] == "" {
+		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, FileAnnotation, time.Now().UTC().Format(time.DateOnly))
 	}
-	return putCluster(kept, whole)
+	return putCluster(cm, whole)
 }

@@ -4,24 +4,18 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Upgrade is an unfinished upgrade by hand, machine by machine. The API keeps it beside the declaration from before the first machine is
-// upgraded until the last one is, so that every machine knows the new version.
+// Upgrade is the record of an unfinished slipway upgrade. The declaration's ConfigMap holds it until the upgrade is
+// finished, so that every machine knows the target version.
 type Upgrade struct {
 	From     string    `json:"from"`
 	To       string    `json:"to"`
@@ -31,19 +25,22 @@ type Upgrade struct {
 }
 
 const (
-	UpgradeKey = "upgrade.json" // where the ConfigMap keeps the Upgrade
-	// FileAnnotation marks a cluster that slipway apply looks after, from a cluster file elsewhere. Its value is the date since when.
+	// UpgradeKey is the key of the unfinished [Upgrade] in the declaration's ConfigMap.
+	UpgradeKey = "upgrade.json"
+	// FileAnnotation on the declaration's ConfigMap marks a cluster that slipway apply manages from a cluster file.
+	// Its value is the date on which that began.
 	FileAnnotation = "slipway.dev/applied-from-a-file"
 )
 
-func (c *Upgrade) String() string {
-	return fmt.Sprintf("a change from %s to %s is unfinished, begun on %s", c.From, c.To, c.By)
+// String describes the unfinished upgrade for error messages.
+func (u *Upgrade) String() string {
+	return fmt.Sprintf("a change from %s to %s is unfinished, begun on %s", u.From, u.To, u.By)
 }
 
-// ReadUpgrade reads the unfinished upgrade from the ConfigMap; nil if there is none.
-func ReadUpgrade(kept *corev1.ConfigMap) (*Upgrade, error) {
-	text, there := kept.Data[UpgradeKey]
-	if !there {
+// ReadUpgrade decodes the unfinished upgrade in cm. It returns nil if there is none.
+func ReadUpgrade(cm *corev1.ConfigMap) (*Upgrade, error) {
+	text, found := cm.Data[UpgradeKey]
+	if !found {
 		return nil, nil
 	}
 	c := new(Upgrade)
@@ -53,51 +50,29 @@ func ReadUpgrade(kept *corev1.ConfigMap) (*Upgrade, error) {
 	return c, nil
 }
 
-// GuardFromFile refuses an upgrade by hand of a cluster that slipway apply looks after.
-func GuardFromFile(kept *corev1.ConfigMap) error {
-	if since, applied := kept.Annotations[FileAnnotation]; applied {
+// GuardNotManagedByFile returns an error if cm has [FileAnnotation]: slipway apply manages such a cluster, so it must not be
+// upgraded by hand.
+func GuardNotManagedByFile(cm *corev1.ConfigMap) error {
+	if since, applied := cm.Annotations[FileAnnotation]; applied {
 		return exit.New(exit.Input, "slipway apply looks after this cluster from a file, since "+since,
 			`write kubernetes = "…" into that file and apply it: slipway plan -f FILE shows what it does`)
 	}
 	return nil
 }
 
-// GuardUpgrade refuses to change a cluster during an upgrade by hand.
+// GuardUpgrade returns an error if the API records an unfinished upgrade by hand.
 func GuardUpgrade(ctx context.Context, client *kube.Client) error {
-	kept, err := ConfigMap(ctx, client.Typed)
+	cm, err := ConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	c, err := ReadUpgrade(kept)
+	c, err := ReadUpgrade(cm)
 	if c == nil || err != nil {
 		return err
 	}
 	return exit.New(exit.Input, c.String()+": no one version describes the cluster",
 		"finish it first: slipway upgrade plan, on a control plane, shows what is left of it")
-}
-
-// GuardJoin refuses to join during an upgrade: the new machine would be newer than some control planes.
-func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Cluster, self string) error {
-	var behind []string
-	for _, n := range c.ControlPlanes() {
-		live, err := client.CoreV1().Nodes().Get(ctx, n.Name, metav1.GetOptions{})
-		if n.Name == self || apierrors.IsNotFound(err) {
-			continue
-		}
-		if err != nil {
-			return fmt.Errorf("ask for the version of %s: %w", n.Name, err)
-		}
-		if kubeversion.Older(live.Status.NodeInfo.KubeletVersion, c.Kubernetes) {
-			behind = append(behind, n.Name)
-		}
-	}
-	if len(behind) == 0 {
-		return nil
-	}
-	slices.Sort(behind)
-	return fleet.Unfit(self, fmt.Sprintf("the cluster is on its way to Kubernetes %s, and of its control planes %s are not there yet", c.Kubernetes, fleet.List(behind)),
-		"slipway upgrade node on those first; then join, with the bundle of "+c.Kubernetes)
 }

@@ -18,12 +18,12 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// enterInTurn lets this machine enter the cluster, while no other machine does. Its order keeps the cluster healthy if it is interrupted: first
-// the declaration names the machine, then the load balancers know it, then its etcd member joins as a learner, then the machine starts, and last
-// its member votes.
-func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet.Machine, j Options) error {
+// addControlPlane adds the control plane m to the cluster. The caller must hold the join lock. The order keeps the cluster
+// healthy after an interruption: declare the node, update the load balancers, add the etcd member as a learner, start
+// the machine, and promote the member.
+func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet.Machine, o Options) error {
 	// Other machines may have joined, or started an upgrade, while this one waited for the lock.
-	c, err := readDeclaration(ctx, api.Typed, j.Bundle, m.Node.Name)
+	c, err := readDeclaration(ctx, api.Typed, o.Bundle, m.Node.Name)
 	if err != nil {
 		return err
 	}
@@ -33,13 +33,13 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 	if f.Cluster, err = withControlPlane(c, m.Node); err != nil {
 		return err
 	}
-	if err := keepState(f, m.Node); err != nil {
+	if err := saveState(f, m.Node); err != nil {
 		return err
 	}
 	if err := snapshotPeers(ctx, f, m); err != nil {
 		return err
 	}
-	if err := declareControlPlane(ctx, api.Typed, m.Node, j); err != nil {
+	if err := declareControlPlane(ctx, api.Typed, m.Node, o); err != nil {
 		return err
 	}
 	if err := record.Amend(ctx, f, api, "join", record.Amendment{Joined: &m.Node}); err != nil {
@@ -58,8 +58,8 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		all := append(m.ReadyConditions(), install.Joined(f, m.Node.Name, f.NodesReady))
-		for _, wish := range desired.Nodes(f) {
-			all = append(all, wait.Condition{Name: "labels and taints are set", Node: wish.Name, Test: func(ctx context.Context) error { return api.UpdateNode(ctx, wish) }})
+		for _, want := range desired.Nodes(f) {
+			all = append(all, wait.Condition{Name: "labels and taints are set", Node: want.Name, Test: func(ctx context.Context) error { return api.UpdateNode(ctx, want) }})
 		}
 		if e := f.EndpointCondition(); e != nil {
 			all = append(all, *e)
@@ -68,9 +68,9 @@ func enterInTurn(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet
 	})
 }
 
-// declareControlPlane adds n to the declaration, which reserves its name and address. If a worker has got a certificate for one of
-// them until then, it takes n out again.
-func declareControlPlane(ctx context.Context, client kubernetes.Interface, n config.Node, j Options) error {
+// declareControlPlane adds n to the declaration, which reserves its name and address. If a worker got a certificate
+// for either in the meantime, it removes n again and returns an error.
+func declareControlPlane(ctx context.Context, client kubernetes.Interface, n config.Node, o Options) error {
 	var before config.Cluster
 	err := declaration.Change(ctx, client, func(c *config.Cluster) error {
 		grown, err := withControlPlane(c, n)
@@ -82,7 +82,7 @@ func declareControlPlane(ctx context.Context, client kubernetes.Interface, n con
 	if err != nil {
 		return err
 	}
-	if err = j.reuseGuard(&before, n).Check(ctx, client, event.Discard); err == nil {
+	if err = o.reuseGuard(&before, n).Check(ctx, client, event.Discard); err == nil {
 		return nil
 	}
 	return errors.Join(err, declaration.Change(ctx, client, func(c *config.Cluster) error {

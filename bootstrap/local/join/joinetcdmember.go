@@ -16,7 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// quorumClient connects to an etcd member that has quorum, preferably on another control plane, and lists all members. A learner does not answer.
+// quorumClient connects to an etcd member that has quorum, preferably on another control plane, and lists all members.
+// The caller must close the client.
 func quorumClient(ctx context.Context, f *fleet.Fleet, self config.Node) (*etcd.Client, []etcd.Member, error) {
 	var reasons []error
 	for _, n := range append(lock.Peers(f, self.Name), self) {
@@ -36,7 +37,7 @@ func quorumClient(ctx context.Context, f *fleet.Fleet, self config.Node) (*etcd.
 // snapshotPeers saves a snapshot of etcd on this machine before its own member is added. If no other member votes, there is nothing to save, and
 // guardMember reports the fault.
 func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	if fleet.Exists(layout.EtcdWAL) { // it is one of them already
+	if fleet.Exists(layout.EtcdWAL) { // this machine is a member already
 		return nil
 	}
 	q := &admin.Members{}
@@ -46,7 +47,7 @@ func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 			return err
 		}
 		e := &admin.Member{M: f.NewMachine(n), Conn: client}
-		_ = e.CheckVote(ctx) // whoever does not gives no snapshot
+		_ = e.CheckVote(ctx) // a member that fails is no healthy voter
 		f.OnClose(client.Close)
 		q.All = append(q.All, e)
 	}
@@ -82,8 +83,8 @@ func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	})
 }
 
-// guardMember refuses a machine whose etcd data and membership disagree. If its member has run, it returns the entries
-// that the machine has. Otherwise there are none.
+// guardMember refuses a machine whose etcd data and membership disagree. It returns the saved entries if the machine
+// has etcd data, and none otherwise.
 func guardMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (membership.Entries, error) {
 	client, members, err := quorumClient(ctx, f, m.Node)
 	if err != nil {

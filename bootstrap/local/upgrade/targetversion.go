@@ -23,8 +23,8 @@ func guardFlags(f *fleet.Fleet) error {
 	return f.Cluster.Refuse(refused...)
 }
 
-// guardHop refuses a version that the cluster cannot be upgraded to in one step.
-func guardHop(from, to string) error {
+// guardVersionSkew refuses a version that the cluster cannot be upgraded to in one step.
+func guardVersionSkew(from, to string) error {
 	known := kubeversion.Known()
 	if err := known.Check(to); err != nil {
 		return exit.New(exit.Input, strings.TrimSuffix(err.Error(), "."),
@@ -45,45 +45,45 @@ func guardHop(from, to string) error {
 		remedy)
 }
 
-// chooseTarget sets r.Change to the unfinished upgrade, or to a new one to that version, and r.Cluster to the new version. With "" and no
-// unfinished upgrade, r.Change stays nil.
-func (r *Upgrade) chooseTarget(to string) error {
-	j, err := r.journal()
+// chooseTarget sets u.change to the unfinished upgrade, or else to a new one to the version to, and gives the fleet's
+// cluster the target version. u.change stays nil if there is nothing to upgrade.
+func (u *Upgrade) chooseTarget(to string) error {
+	j, err := u.readJournal()
 	if err != nil {
 		return err
 	}
-	from := r.fleet.Cluster.Kubernetes
-	switch c := r.declared; {
+	from := u.fleet.Cluster.Kubernetes
+	switch c := u.declared; {
 	case c != nil && to != "" && to != c.To:
 		return exit.New(exit.Input, c.String(), "finish it first: slipway upgrade plan shows what is left of it")
 	case c != nil:
-		r.change = &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
+		u.change = &journal.VersionChange{From: c.From, To: c.To, Begun: c.Begun, Snapshot: c.Snapshot}
 		if j.From == c.From && j.To == c.To && j.Begun.Equal(c.Begun) {
-			r.change.Forms = j.Forms
+			u.change.Forms = j.Forms
 		}
-	case j.Unfinished() && !r.opened && (to == "" || to == j.To):
-		r.change = &j
-	case j.Unfinished() && !r.opened && from != j.From:
+	case j.Unfinished() && !u.openForJoining && (to == "" || to == j.To):
+		u.change = &j
+	case j.Unfinished() && !u.openForJoining && from != j.From:
 		return exit.New(exit.Input, fmt.Sprintf("a change from %s to %s is unfinished", j.From, j.To),
 			"finish it first: slipway upgrade apply "+j.To)
 	case to == "" || to == from:
 		return nil
 	default:
-		if err := guardHop(from, to); err != nil {
+		if err := guardVersionSkew(from, to); err != nil {
 			return err
 		}
-		r.change = &journal.VersionChange{From: from, To: to}
+		u.change = &journal.VersionChange{From: from, To: to}
 	}
-	r.useTargetVersion()
-	if r.change.Unfinished() { // a check could fail on what this command is about to repair
+	u.useTargetVersion()
+	if u.change.Unfinished() { // a check could fail on what this command is about to repair
 		return nil
 	}
-	return guardFlags(r.fleet)
+	return guardFlags(u.fleet)
 }
 
 // useTargetVersion replaces the fleet's cluster by a copy that has the upgrade's target version.
-func (r *Upgrade) useTargetVersion() {
-	c := *r.fleet.Cluster
-	c.Kubernetes = r.change.To
-	r.fleet.Cluster = &c
+func (u *Upgrade) useTargetVersion() {
+	c := *u.fleet.Cluster
+	c.Kubernetes = u.change.To
+	u.fleet.Cluster = &c
 }

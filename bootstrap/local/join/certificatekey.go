@@ -20,13 +20,14 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// handoverLifetime is how long joining control planes can fetch the certificates, as with kubeadm.
-const handoverLifetime = 2 * time.Hour
+// certificateKeyLifetime is how long joining control planes can fetch the certificates, as with kubeadm.
+const certificateKeyLifetime = 2 * time.Hour
 
 const certificateKeySize = 32
 
-// offerCertificates stores the certificates that a new control plane needs in the API, encrypted. The key is returned and saved nowhere.
-func offerCertificates(ctx context.Context, client *kube.Client, in *components.Input) (key string, err error) {
+// uploadCertificates encrypts the certificates and keys that a new control plane needs, and stores them in a Secret. It
+// returns the certificate key, which it saves nowhere.
+func uploadCertificates(ctx context.Context, client *kube.Client, in *components.Input) (key string, err error) {
 	files, err := in.ControlPlaneSecrets()
 	if err != nil {
 		return "", err
@@ -37,11 +38,12 @@ func offerCertificates(ctx context.Context, client *kube.Client, in *components.
 	if err != nil {
 		return "", err
 	}
-	return hex.EncodeToString(secret), client.WriteExpiringSecret(ctx, layout.CertificatesSecret, sealed, time.Now().Add(handoverLifetime))
+	return hex.EncodeToString(secret), client.WriteExpiringSecret(ctx, layout.CertificatesSecret, sealed, time.Now().Add(certificateKeyLifetime))
 }
 
-// takeCertificates fetches and decrypts the offered certificates. It refuses those of another cluster than the one that answered.
-func takeCertificates(ctx context.Context, client kubernetes.Interface, public *pki.Set, key string, now time.Time) (*pki.Set, error) {
+// downloadCertificates downloads the Secret of uploadCertificates and decrypts it with key. It refuses certificates whose
+// CA is not the one in public.
+func downloadCertificates(ctx context.Context, client kubernetes.Interface, public *pki.Set, key string, now time.Time) (*pki.Set, error) {
 	secret, err := hex.DecodeString(strings.TrimSpace(key))
 	if err != nil || len(secret) != certificateKeySize {
 		return nil, kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits", 2*certificateKeySize))
@@ -64,7 +66,7 @@ func takeCertificates(ctx context.Context, client kubernetes.Interface, public *
 	return certs, certs.SetClusterID(public.ClusterID())
 }
 
-// seal encrypts files for a Secret. Each is bound to its path, so that nobody can swap them.
+// seal encrypts files for a Secret. It authenticates each file's path, so that files cannot be swapped.
 func seal(files map[string][]byte, key []byte) (map[string][]byte, error) {
 	aead, err := sealer(key)
 	if err != nil {
@@ -87,7 +89,7 @@ func unseal(sealed map[string][]byte, key []byte) (map[string][]byte, error) {
 	}
 	out := map[string][]byte{}
 	for short, text := range sealed {
-		name := openedName(short)
+		name := unsealedName(short)
 		if len(text) < aead.NonceSize() {
 			return nil, fmt.Errorf("%s is cut off", name)
 		}
@@ -107,11 +109,12 @@ func sealer(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// sealedName is the key of a file in the Secret, which cannot contain slashes: etcd/ca.crt becomes etcd_ca.crt.
+// sealedName returns a file's key in the Secret, which cannot contain slashes: etcd/ca.crt becomes etcd_ca.crt.
 func sealedName(name string) string {
 	return strings.ReplaceAll(strings.TrimPrefix(name, layout.PKI+"/"), "/", "_")
 }
 
-func openedName(short string) string {
+// unsealedName is the inverse of sealedName.
+func unsealedName(short string) string {
 	return path.Join(layout.PKI, strings.ReplaceAll(short, "_", "/"))
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// joinControlPlane makes this machine a control plane. All checks come before the first change, and slow preparations before its turn: machines enter
-// the cluster one at a time.
-func joinControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, j Options, reuse keys.ReuseGuard) error {
+// joinControlPlane installs m as a control plane. It runs all checks and sends the payload first, and only then takes
+// the join lock, because control planes join one at a time.
+func joinControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, o Options, reuse keys.ReuseGuard) error {
 	n := m.Node
 	if err := guardNotWorker(n); err != nil {
 		return err
@@ -50,15 +50,16 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, cli
 	if err != nil {
 		return err
 	}
-	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error { return enterInTurn(ctx, f, peers[0], m, j) })
+	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error { return addControlPlane(ctx, f, peers[0], m, o) })
 }
 
 // reuseGuard returns the guard for the name and the address of n, which joins c as a control plane.
-func (j Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
-	return keys.NewReuseGuard(c, c.ControlPlanes(), keys.NodeNames(n), j.AllowReuse)
+func (o Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
+	return keys.NewReuseGuard(c, c.ControlPlanes(), keys.NodeNames(n), o.AllowReuse)
 }
 
-// withControlPlane returns c with n as one more control plane. If n is in c already, this is another attempt to join.
+// withControlPlane returns a completed copy of c with n as another control plane. If c has n already, from an earlier
+// attempt, n replaces that entry. It refuses a name or an address in use, and an endpoint that cannot take n.
 func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error) {
 	switch {
 	case c.LoadBalancer.Kind == config.Direct:
@@ -73,7 +74,7 @@ func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error)
 	for i, other := range c.Nodes {
 		switch {
 		case other.Name == n.Name && other.Address == n.Address && other.Role == n.Role:
-			grown.Nodes[i] = n // its second try
+			grown.Nodes[i] = n // from an earlier attempt
 			return declaration.Complete(&grown)
 		case other.Name == n.Name:
 			return nil, nameTaken(n.Name)
@@ -94,15 +95,15 @@ func guardNotWorker(n config.Node) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range own.Nodes {
-		if o.Name == here && o.Role == config.Worker {
+	for _, other := range own.Nodes {
+		if other.Name == here && other.Role == config.Worker {
 			return fleet.Unfit(n.Name, "this machine has joined as a worker", "slipway reset, then join as a control plane")
 		}
 	}
 	return nil
 }
 
-// EnsureNodeCerts issues the certificates of n that are missing. It issues none for other machines: they have theirs.
+// EnsureNodeCerts adds to f.Certs the certificates that n lacks. It issues none for other nodes, and saves nothing.
 func EnsureNodeCerts(f *fleet.Fleet, n config.Node) error {
 	alone := *f.Cluster
 	alone.Nodes = []config.Node{n}
@@ -110,9 +111,9 @@ func EnsureNodeCerts(f *fleet.Fleet, n config.Node) error {
 	return err
 }
 
-// keepState saves the certificates and the declaration on this machine, for commands that run on it later. It uses certificates that an earlier attempt
-// issued: new ones would restart what runs.
-func keepState(f *fleet.Fleet, n config.Node) error {
+// saveState saves the certificates and the declaration on this machine for later commands. It reuses the certificates
+// of an earlier attempt, because new ones would restart running components.
+func saveState(f *fleet.Fleet, n config.Node) error {
 	if err := durable.MkdirAll(declaration.Dir, 0o700); err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ func TestApplyMarksTheCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = GuardFromFile(kept)
+	err = GuardNotManagedByFile(kept)
 	if !errors.As(err, &refused) || exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "slipway apply looks after this cluster") || !strings.Contains(refused.Remedy(), "slipway plan -f FILE") {
 		t.Errorf("%v", err)
 	}
@@ -120,13 +120,13 @@ func TestOwnNode(t *testing.T) {
 		t.Skip("a cluster was made on this machine")
 	}
 	home := t.TempDir()
-	if _, _, err := ownNode(home); err == nil || !strings.Contains(err.Error(), "in no cluster that was made by hand") {
+	if _, _, err := loadLocalNode(home); err == nil || !strings.Contains(err.Error(), "in no cluster that was made by hand") {
 		t.Errorf("%v", err)
 	}
 	if err := os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := ownNode(home); err == nil || !strings.Contains(err.Error(), "slipway apply made this machine") {
+	if _, _, err := loadLocalNode(home); err == nil || !strings.Contains(err.Error(), "slipway apply made this machine") {
 		t.Errorf("%v", err)
 	}
 }

@@ -17,7 +17,8 @@ import (
 // own because the declaration beside it is copied from the API and from archives.
 const trustFile = "trusted-bundles"
 
-// TrustedBundles returns the digests and keys that operators have trusted in earlier commands on this machine.
+// TrustedBundles reads the bundle digests and key fingerprints that earlier commands on this machine were asked to
+// trust. It returns nil if there are none.
 func TrustedBundles() ([]string, error) { return readTrusted(Dir) }
 
 func readTrusted(dir string) ([]string, error) {

@@ -15,10 +15,10 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// declared is the cluster in the given file, or the one that the flags describe.
-func (b InitOptions) declared() (*config.Cluster, error) {
-	if b.File != "" {
-		c, err := config.Read(b.File, config.LoadOptions{NoSSH: true})
+// load returns the cluster from the file, or else from the flags. It refuses a file that needs slipway apply.
+func (o InitOptions) load() (*config.Cluster, error) {
+	if o.File != "" {
+		c, err := config.Read(o.File, config.LoadOptions{NoSSH: true})
 		if err != nil {
 			return nil, err
 		}
@@ -46,38 +46,39 @@ func (b InitOptions) declared() (*config.Cluster, error) {
 		}
 		return c, c.Refuse(refused...)
 	}
-	return b.cluster()
+	return o.fromFlags()
 }
 
-// cluster builds the cluster from the flags.
-func (b InitOptions) cluster() (c *config.Cluster, err error) {
+// fromFlags builds the cluster from the flags.
+func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 	c = &config.Cluster{
-		Name: cmp.Or(b.Name, "kubernetes"), Kubernetes: b.Kubernetes,
-		Network: config.Network{Pods: b.Pods, Services: b.Services, Proxy: b.Proxy}, PKI: config.PKI{ExtraSANs: b.ExtraSANs},
+		Name: cmp.Or(o.Name, "kubernetes"), Kubernetes: o.Kubernetes,
+		Network: config.Network{Pods: o.Pods, Services: o.Services, Proxy: o.Proxy}, PKI: config.PKI{ExtraSANs: o.ExtraSANs},
 	}
-	c.LoadBalancer.Kind = cmp.Or(b.LoadBalancer, config.Direct)
-	if b.Endpoint != "" {
-		c.LoadBalancer.Kind = cmp.Or(b.LoadBalancer, config.VIP)
-		if c.Endpoint, c.EndpointName, err = config.ParseEndpoint(b.Endpoint); err != nil {
+	c.LoadBalancer.Kind = cmp.Or(o.LoadBalancer, config.Direct)
+	if o.Endpoint != "" {
+		c.LoadBalancer.Kind = cmp.Or(o.LoadBalancer, config.VIP)
+		if c.Endpoint, c.EndpointName, err = config.ParseEndpoint(o.Endpoint); err != nil {
 			return nil, fleet.FlagErrorf("endpoint", "%w", err)
 		}
 	}
-	n := config.Node{Name: b.Node, Role: config.ControlPlane, Address: b.Address, Taints: []config.Taint{}}
-	if !b.Single {
+	n := config.Node{Name: o.Node, Role: config.ControlPlane, Address: o.Address, Taints: []config.Taint{}}
+	if !o.Single {
 		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 	}
-	if n, err = declaration.Suggest(n, b.Endpoint); err != nil {
+	if n, err = declaration.Suggest(n, o.Endpoint); err != nil {
 		return nil, err
 	}
 	c.Nodes = []config.Node{n}
 	if c.Kubernetes == "" {
-		c.Kubernetes, err = versionAt(b.Bundle)
+		c.Kubernetes, err = bundleVersion(o.Bundle)
 	}
 	return c, err
 }
 
-// versionAt is the Kubernetes version of the bundle at path. Without a path it is the newest version for which a bundle is found.
-func versionAt(path string) (string, error) {
+// bundleVersion returns the Kubernetes version of the bundle at path. If path is "", it returns the newest supported
+// version for which it finds a bundle.
+func bundleVersion(path string) (string, error) {
 	if path != "" {
 		return bundle.ReadVersion(path)
 	}
@@ -94,5 +95,5 @@ func versionAt(path string) (string, error) {
 		_, err := bundle.Find(".", self, kubeversion.Default())
 		return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", err)
 	}
-	return versionAt(bundles[slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)])
+	return bundleVersion(bundles[slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)])
 }

@@ -13,10 +13,10 @@ import (
 // Loopback is the one network that every machine has.
 func TestAddressBeside(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	if got, ok := addressBeside(netip.MustParseAddr("127.0.0.77")); !ok || got != loopback {
+	if got, ok := addressInSubnet(netip.MustParseAddr("127.0.0.77")); !ok || got != loopback {
 		t.Errorf("beside 127.0.0.77: %v, %t, want 127.0.0.1", got, ok)
 	}
-	if got, ok := addressBeside(loopback); ok {
+	if got, ok := addressInSubnet(loopback); ok {
 		t.Errorf("beside the machine's own address: %v, want none", got)
 	}
 	for _, a := range OtherAddresses(netip.Addr{}) {

@@ -26,25 +26,26 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// ensureClientCertificate gets the kubelet's first client certificate with the rights of the token, and writes it where the kubelet renews it. The
-// kubelet could do this itself, but then the token would be on the disk. It keeps a certificate from an earlier attempt. A token gets certificates
-// for one hour only.
+// ensureClientCertificate requests the kubelet's first client certificate with the token, and writes it where the
+// kubelet renews it. The kubelet could request it, but would need the token on disk. The certificate lasts one hour,
+// the most that a token may ask for. A valid one from an earlier attempt is kept.
 func ensureClientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string) error {
-	return clientCertificate(ctx, f, client, node, time.Minute, ptr.To(time.Hour))
+	return requestClientCertificate(ctx, f, client, node, time.Minute, ptr.To(time.Hour))
 }
 
-// renewClientCertificate replaces the first certificate by one that lasts longer, with the rights of the node: the machine may be switched off for
-// more than an hour.
+// renewClientCertificate uses the first certificate to request one that lasts longer, because the machine may be off
+// for more than an hour.
 func renewClientCertificate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	client, err := m.KubeletClient()
 	if err != nil {
 		return err
 	}
-	return clientCertificate(ctx, f, client.Typed, m.Node.Name, 2*time.Hour, nil)
+	return requestClientCertificate(ctx, f, client.Typed, m.Node.Name, 2*time.Hour, nil)
 }
 
-// clientCertificate requests the kubelet's client certificate, unless there is one that is valid for at least that long.
-func clientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string, least time.Duration, lifetime *time.Duration) error {
+// requestClientCertificate requests and stores the kubelet's client certificate, unless the current one is valid for at least
+// minValid. A nil lifetime asks for the signer's default.
+func requestClientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string, minValid time.Duration, lifetime *time.Duration) error {
 	dir := filepath.Dir(components.KubeletClientCurrent)
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -54,7 +55,7 @@ func clientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.In
 		return fmt.Errorf("keep the kubelet's certificate: %w", err)
 	}
 	user := "system:node:" + node
-	if pair, err := store.Current(); err == nil && validFor(f, pair, user, least) {
+	if pair, err := store.Current(); err == nil && validFor(f, pair, user, minValid) {
 		return nil
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -89,9 +90,9 @@ func clientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.In
 	return durable.SyncDir(dir) // the store syncs the certificate, but not the link to it
 }
 
-// validFor reports whether pair is a certificate of this cluster for user, and valid for at least that long.
-func validFor(f *fleet.Fleet, pair *tls.Certificate, user string, least time.Duration) bool {
-	if pair.Leaf == nil || pair.Leaf.Subject.CommonName != user || time.Until(pair.Leaf.NotAfter) < least {
+// validFor reports whether pair is a client certificate of this cluster for user, and is valid for at least minValid.
+func validFor(f *fleet.Fleet, pair *tls.Certificate, user string, minValid time.Duration) bool {
+	if pair.Leaf == nil || pair.Leaf.Subject.CommonName != user || time.Until(pair.Leaf.NotAfter) < minValid {
 		return false
 	}
 	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.Roots(pki.KubernetesCA), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})

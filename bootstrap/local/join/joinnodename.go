@@ -14,16 +14,16 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// self is the node that this machine becomes.
-func (j Options) self() (n config.Node, err error) {
-	n = config.Node{Name: j.Node, Role: config.Worker, Address: j.Address, Labels: j.Labels, Taints: j.Taints}
-	if j.ControlPlane {
+// localNode returns the node that this machine becomes. It refuses labels that a kubelet may not set.
+func (o Options) localNode() (n config.Node, err error) {
+	n = config.Node{Name: o.Node, Role: config.Worker, Address: o.Address, Labels: o.Labels, Taints: o.Taints}
+	if o.ControlPlane {
 		n.Role = config.ControlPlane
 		if n.Taints == nil {
 			n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 		}
 	}
-	if n, err = declaration.Suggest(n, j.Endpoint); err != nil {
+	if n, err = declaration.Suggest(n, o.Endpoint); err != nil {
 		return n, err
 	}
 	for key := range n.Labels {
@@ -35,21 +35,8 @@ func (j Options) self() (n config.Node, err error) {
 	return n, err
 }
 
-// withWorker adds n to c as its last node, and returns the completed cluster. It refuses a name or an address in use.
-func withWorker(c *config.Cluster, n config.Node) (*config.Cluster, error) {
-	for _, other := range c.Nodes {
-		if other.Address == n.Address {
-			return nil, addressTaken(n, other)
-		}
-		if other.Name == n.Name {
-			return nil, nameTaken(n.Name)
-		}
-	}
-	c.Nodes = append(c.Nodes, n)
-	return declaration.Complete(c)
-}
-
-// guardName refuses a node name that another machine has: two kubelets would fight over one Node. A machine that has a name in the cluster keeps it.
+// guardName refuses a node name that another machine has, because two kubelets would share one Node. It also refuses a
+// new name for a machine that is in the cluster already.
 func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) error {
 	switch {
 	case m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name:

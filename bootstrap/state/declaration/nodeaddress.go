@@ -9,20 +9,20 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Suggest completes the name and address of this machine's node n, if they are missing. It takes them from the cluster that the machine is in
-// already; else the host's name, and the address that leads to the endpoint. Without an endpoint it takes the address of the default route. That is
-// wrong if the other nodes are in another network, as with a virtual machine's NAT.
+// Suggest returns this machine's node n with a missing name or address filled in. It prefers the values in the local
+// cluster file. Otherwise it uses the host name, and the source address of the route to endpoint, or of the default
+// route if endpoint is "". That address is wrong if the default route goes through a virtual machine's NAT.
 func Suggest(n config.Node, endpoint string) (_ config.Node, err error) {
 	if n.Name != "" && n.Address.IsValid() {
 		return n, nil
 	}
-	if c, here, err := Own(); err == nil && (n.Name == "" || n.Name == here) {
+	if c, local, err := Own(); err == nil && (n.Name == "" || n.Name == local) {
 		for _, own := range c.Nodes {
-			if own.Name == here && !n.Address.IsValid() {
+			if own.Name == local && !n.Address.IsValid() {
 				n.Address = own.Address
 			}
 		}
-		n.Name = here
+		n.Name = local
 	}
 	if n.Name == "" {
 		if n.Name, err = HostName(); err != nil {
@@ -35,8 +35,8 @@ func Suggest(n config.Node, endpoint string) (_ config.Node, err error) {
 	return n, err
 }
 
-// addressTowards is the address from which this machine reaches the endpoint, or the default route without one. It sends no packets, except
-// to look up a name.
+// addressTowards returns the source address of the route to endpoint, or of the default route if endpoint is "". It
+// sends no packets, except to look up a name.
 func addressTowards(endpoint string) (netip.Addr, error) {
 	at, name, err := config.ParseEndpoint(endpoint)
 	switch {
@@ -44,7 +44,7 @@ func addressTowards(endpoint string) (netip.Addr, error) {
 		return addressOnRoute("192.0.2.1:9", "this machine has no default route") // a documentation address
 	case name == "":
 		// This machine may hold the endpoint's shared address itself: then the route to it would start there.
-		if a, ok := addressBeside(at.Addr()); ok {
+		if a, ok := addressInSubnet(at.Addr()); ok {
 			return a, nil
 		}
 		return addressOnRoute(at.String(), "this machine has no route to "+endpoint)
@@ -52,6 +52,7 @@ func addressTowards(endpoint string) (netip.Addr, error) {
 	return addressOnRoute(net.JoinHostPort(name, strconv.Itoa(int(at.Port()))), "this machine has no route to "+endpoint)
 }
 
+// addressOnRoute returns the source address of the route to the address to. otherwise starts the error message.
 func addressOnRoute(to, otherwise string) (netip.Addr, error) {
 	conn, err := net.Dial("udp4", to)
 	if err != nil {
@@ -61,9 +62,9 @@ func addressOnRoute(to, otherwise string) (netip.Addr, error) {
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr(), nil
 }
 
-// addressBeside is this machine's first address in the same network as other.
-func addressBeside(other netip.Addr) (netip.Addr, bool) {
-	for _, p := range ownPrefixes() {
+// addressInSubnet returns this machine's first address in the same subnet as other, except other itself.
+func addressInSubnet(other netip.Addr) (netip.Addr, bool) {
+	for _, p := range localPrefixes() {
 		if p.Contains(other) && p.Addr() != other {
 			return p.Addr(), true
 		}
@@ -71,9 +72,9 @@ func addressBeside(other netip.Addr) (netip.Addr, bool) {
 	return netip.Addr{}, false
 }
 
-// OtherAddresses lists the IPv4 addresses under which other machines may reach this one, except the given one.
+// OtherAddresses returns this machine's global unicast IPv4 addresses, except taken and those with a /32 prefix.
 func OtherAddresses(taken netip.Addr) (others []netip.Addr) {
-	for _, p := range ownPrefixes() {
+	for _, p := range localPrefixes() {
 		if a := p.Addr(); a != taken && a.Is4() && a.IsGlobalUnicast() && !p.IsSingleIP() {
 			others = append(others, a)
 		}
@@ -81,8 +82,8 @@ func OtherAddresses(taken netip.Addr) (others []netip.Addr) {
 	return others
 }
 
-// ownPrefixes lists the addresses of this machine's interfaces, with their networks.
-func ownPrefixes() (own []netip.Prefix) {
+// localPrefixes lists the addresses of this machine's interfaces, with their networks.
+func localPrefixes() (own []netip.Prefix) {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
 		return nil // then the search for a route reports what is wrong

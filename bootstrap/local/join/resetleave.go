@@ -1,0 +1,153 @@
+package join
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/slipway/slipway/bootstrap/etcd/admin"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// leaveControlPlane deletes the Node, the etcd member and the declaration's entry of the control plane m, under the
+// join lock. It works through the other control planes, because m is about to stop, and returns their API clients. It
+// does nothing on the last control plane.
+func leaveControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) (peers []*kube.Client, err error) {
+	if !m.Node.Address.IsValid() {
+		address, err := admin.MemberAddress(f.Certs, m.Node.Name)
+		if err != nil {
+			return nil, err
+		}
+		m.Node.Address = address
+	}
+	var voters []etcd.Member // the others
+	err = waitToLeave(ctx, sink, wait.Condition{Name: "the others are found", Node: m.Node.Name, Test: func(ctx context.Context) error {
+		client, members, err := quorumClient(ctx, f, m.Node)
+		if err != nil {
+			return err
+		}
+		voters = slices.DeleteFunc(members, func(o etcd.Member) bool { return o.Learner || o.Peer == components.PeerURL(m.Node) })
+		return client.Close()
+	}})
+	if err != nil || len(voters) == 0 {
+		return nil, err
+	}
+	err = waitToLeave(ctx, sink, wait.Condition{Name: "another control plane answers", Node: m.Node.Name, Test: func(ctx context.Context) error {
+		others, err := admin.MemberNodes(voters)
+		if err != nil {
+			return err
+		}
+		peers, err = lock.PeerAPIs(ctx, f, others)
+		return err
+	}})
+	if err != nil {
+		return nil, err
+	}
+	return peers, lock.InTurn(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
+		return waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			return removeControlPlane(ctx, f, m, peers[0], voters)
+		}})
+	})
+}
+
+// removeControlPlane does the deletions of leaveControlPlane. The caller must hold the join lock.
+func removeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, api *kube.Client, voters []etcd.Member) error {
+	if err := api.DeleteNode(ctx, m.Node.Name); err != nil {
+		return err
+	}
+	var reasons []error
+	for _, v := range voters {
+		client, err := f.EtcdAt(m.Node.Name, v.Client)
+		if err != nil {
+			return err
+		}
+		if err = errors.Join(removeMember(ctx, client, components.PeerURL(m.Node)), client.Close()); err == nil {
+			if err := record.Amend(ctx, f, api, "reset", record.Amendment{Removed: m.Node.Name}); err != nil {
+				return err
+			}
+			return declaration.RemoveNode(ctx, f, api, m.Node.Name)
+		}
+		reasons = append(reasons, err)
+	}
+	return errors.Join(reasons...)
+}
+
+// removeMember removes the etcd member with the given peer URL, if there is one.
+func removeMember(ctx context.Context, client *etcd.Client, peer string) error {
+	members, err := client.Members(ctx)
+	if err != nil {
+		return err
+	}
+	for _, other := range members {
+		if other.Peer == peer {
+			return client.RemoveMember(ctx, other.ID)
+		}
+	}
+	return nil
+}
+
+// removeFromBalancers removes m from the other nodes' load balancers. It runs after m is cleaned, because the others
+// must list m as long as its keepalived runs. A failure is only a warning: the next join or reset updates them.
+func removeFromBalancers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, peers []*kube.Client) {
+	err := f.Stage("balancers", func(sink event.Sink) error {
+		return lock.InTurn(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
+			if s, err := declaration.Refresh(ctx, f, peers[0]); err != nil || !s.Open {
+				return err
+			}
+			return updateBalancers(ctx, f, peers[0], m, sink)
+		})
+	})
+	if err != nil {
+		fleet.Warn(f.Sink, "balancers still count this machine among the control planes, which does no harm: "+err.Error())
+	}
+}
+
+// leaveCluster removes this machine from its cluster, if it is in one. For a control plane it returns API clients of
+// the other control planes.
+func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) ([]*kube.Client, error) {
+	switch {
+	case m.Facts.Cluster == "" || f.Certs == nil:
+		return nil, nil
+	case m.Node.Role == config.ControlPlane:
+		return leaveControlPlane(ctx, f, m, sink)
+	}
+	return nil, waitToLeave(ctx, sink, wait.Condition{Name: "the node is deleted", Node: m.Node.Name, Test: func(ctx context.Context) error {
+		client, err := m.KubeletClient()
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // it was interrupted before it had joined
+		}
+		if err != nil {
+			return err
+		}
+		err = client.DeleteNode(ctx, m.Node.Name)
+		if apierrors.IsForbidden(err) && strings.Contains(err.Error(), components.NodeDeletionPolicy) {
+			fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete one with taints or node-restriction labels: kubectl delete node "+m.Node.Name)
+			return nil
+		}
+		return err
+	}})
+}
+
+// leaveTimeout is how long [Reset] tries each request to a cluster that may be gone.
+const leaveTimeout = 20 * time.Second
+
+// waitToLeave waits for the condition for at most leaveTimeout.
+func waitToLeave(ctx context.Context, sink event.Sink, done wait.Condition) error {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	return wait.Wait(ctx, sink, done)
+}

@@ -1,0 +1,131 @@
+package upgrade
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for joining.
+func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interface) error {
+	cm, err := declaration.ConfigMap(ctx, client)
+	if apierrors.IsNotFound(err) { // the cluster is not open for joining
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := declaration.GuardNotManagedByFile(cm); err != nil {
+		return err
+	}
+	c, err := declaration.FromConfigMap(cm, u.fleet.Cluster.Bundle)
+	if err != nil {
+		return err
+	}
+	if u.declared, err = declaration.ReadUpgrade(cm); err != nil {
+		return err
+	}
+	c.StateDir, c.File = u.fleet.Cluster.StateDir, u.fleet.Cluster.File
+	u.fleet.Cluster, u.openForJoining = c, true
+	return nil
+}
+
+// declare writes the new version and the unfinished upgrade into the declaration. It is idempotent, and does nothing
+// if the cluster is not open for joining.
+func (u *Upgrade) declare(ctx context.Context, client *kube.Client) error {
+	if !u.openForJoining {
+		return nil
+	}
+	j := u.change
+	return declaration.Edit(ctx, client.Typed, func(c *config.Cluster, cm *corev1.ConfigMap) error {
+		switch other, err := declaration.ReadUpgrade(cm); {
+		case err != nil:
+			return err
+		case other != nil && other.To == j.To && other.By == u.fleet.LocalNode:
+			return nil
+		case other != nil:
+			return exit.New(exit.Input, other.String()+", since this run began",
+				"slipway upgrade plan shows what is left of it")
+		case c.Kubernetes != j.From:
+			return exit.New(exit.Input, fmt.Sprintf("the cluster is of %s by now, not %s", c.Kubernetes, j.From),
+				"slipway upgrade plan shows what is possible")
+		}
+		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: u.fleet.LocalNode, Begun: j.Begun, Snapshot: j.Snapshot})
+		if err != nil {
+			return err
+		}
+		c.Kubernetes = j.To
+		cm.Data[declaration.UpgradeKey] = string(text)
+		return nil
+	})
+}
+
+// endUpgrade removes the unfinished upgrade from the declaration and sets its version: the new one after success, the
+// old one after a rollback.
+func (u *Upgrade) endUpgrade(ctx context.Context, client *kube.Client, version string) error {
+	if !u.openForJoining {
+		return nil
+	}
+	return declaration.Edit(ctx, client.Typed, func(c *config.Cluster, cm *corev1.ConfigMap) error {
+		c.Kubernetes = version
+		delete(cm.Data, declaration.UpgradeKey)
+		return nil
+	})
+}
+
+// declareLate declares the upgrade after this machine was changed, because no API server was ready before.
+func (u *Upgrade) declareLate(ctx context.Context) error {
+	client, err := u.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := u.readDeclaration(ctx, client.Typed); err != nil {
+		return err
+	}
+	u.useTargetVersion()
+	return u.declareStage(ctx)
+}
+
+// declareStage runs declare as a stage, with the first API server that answers.
+func (u *Upgrade) declareStage(ctx context.Context) error {
+	return u.fleet.Stage("declare", func(event.Sink) error {
+		client, err := u.fleet.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		return u.declare(ctx, client)
+	})
+}
+
+// cancelUpgrade cancels the upgrade in the declaration and in the local journal, if all API servers still run the old
+// version. Otherwise it does nothing.
+func (u *Upgrade) cancelUpgrade(ctx context.Context) error {
+	at, failed := serverVersions(ctx, u.fleet)
+	for _, v := range at {
+		if v != u.change.From {
+			return nil
+		}
+	}
+	if len(failed) > 0 {
+		return nil // an API server that does not answer may have the new version
+	}
+	client, err := u.fleet.AnyAPI(ctx)
+	if err != nil {
+		return err
+	}
+	if err := u.endUpgrade(ctx, client, u.change.From); err != nil {
+		return err
+	}
+	return u.fleet.Dir.Delete(journal.VersionChangeFile)
+}

@@ -1,0 +1,28 @@
+package declaration
+
+import (
+	"fmt"
+
+	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/statedir"
+)
+
+// GuardRollbackHere returns an error if slipway init or join made this machine, because slipway rollback cannot revert
+// an upgrade by hand. It returns nil on any other machine.
+func GuardRollbackHere() error {
+	_, local, err := OwnNode()
+	if err != nil {
+		return nil //nolint:nilerr // on other machines, a cluster file says which cluster is meant
+	}
+	what := "a change of version that is made by hand is not taken back"
+	remedy := "it goes forward: slipway upgrade plan, on a control plane, shows what is left; a machine that does not come through is put back by itself"
+	var j journal.VersionChange
+	if dir, err := statedir.OpenReadOnly(StateDir); err == nil && local.Role == config.ControlPlane {
+		if found, err := dir.Get(journal.VersionChangeFile, &j); found && err == nil && j.Snapshot != "" {
+			remedy += fmt.Sprintf("; what etcd held before %s is in %s", j.To, j.Snapshot)
+		}
+	}
+	return exit.New(exit.Input, what, remedy)
+}
