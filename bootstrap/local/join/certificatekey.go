@@ -33,20 +33,24 @@ func uploadCertificates(ctx context.Context, client *kube.Client, in *components
 		return "", err
 	}
 	secret := make([]byte, certificateKeySize)
-	rand.Read(secret)
+	_, _ = rand.Read(secret) // never fails
 	sealed, err := seal(files, secret)
 	if err != nil {
 		return "", err
 	}
-	return hex.EncodeToString(secret), client.WriteExpiringSecret(ctx, layout.CertificatesSecret, sealed, time.Now().Add(certificateKeyLifetime))
+	return hex.EncodeToString(secret), client.WriteExpiringSecret(ctx, layout.CertificatesSecret, sealed,
+		time.Now().Add(certificateKeyLifetime))
 }
 
-// downloadCertificates downloads the Secret of uploadCertificates and decrypts it with key. It refuses certificates whose
-// CA is not the one in public.
-func downloadCertificates(ctx context.Context, client kubernetes.Interface, public *pki.Set, key string, now time.Time) (*pki.Set, error) {
+// downloadCertificates downloads the Secret of uploadCertificates and decrypts it with key. It refuses certificates
+// whose CA is not the one in public.
+func downloadCertificates(
+	ctx context.Context, client kubernetes.Interface, public *pki.Set, key string, now time.Time,
+) (*pki.Set, error) {
 	secret, err := hex.DecodeString(strings.TrimSpace(key))
 	if err != nil || len(secret) != certificateKeySize {
-		return nil, kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits", 2*certificateKeySize))
+		return nil, kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits",
+			2*certificateKeySize))
 	}
 	sealed, err := kube.ReadExpiringSecret(ctx, client, layout.CertificatesSecret, now)
 	if err != nil {
@@ -75,7 +79,7 @@ func seal(files map[string][]byte, key []byte) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for name, text := range files {
 		nonce := make([]byte, aead.NonceSize())
-		rand.Read(nonce)
+		_, _ = rand.Read(nonce) // never fails
 		out[sealedName(name)] = aead.Seal(nonce, nonce, text, []byte(name))
 	}
 	return out, nil

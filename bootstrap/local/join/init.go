@@ -65,21 +65,23 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 	if unreadable == nil {
 		before = config.Write(saved) // another version of the program may have left other lines empty
 	}
-	changed, begun := fleet.Exists(filepath.Join(home, "inventory.json")), fleet.Exists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
-	protections := &config.Cluster{Network: config.Network{DenyExternalIPs: true}, PodSecurity: config.PodSecurity{Enforce: "baseline"}}
-	if changed && unreadable == nil { // an existing cluster stays as it is
+	installed := fleet.Exists(filepath.Join(home, "inventory.json"))
+	hasState := fleet.Exists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
+	protections := &config.Cluster{Network: config.Network{DenyExternalIPs: true},
+		PodSecurity: config.PodSecurity{Enforce: "baseline"}}
+	if installed && unreadable == nil { // an existing cluster stays as it is
 		protections = saved
 	}
 	c.Network.DefaultDenyExternalIPs(protections.Network.DenyExternalIPs)
 	c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, protections.PodSecurity.Enforce)
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
-	case changed && begun && !same && guardNotGrown(before, c) != nil:
+	case installed && hasState && !same && guardNotGrown(before, c) != nil:
 		return nil, guardNotGrown(before, c)
-	case changed && !begun:
+	case installed && !hasState:
 		return nil, exit.New(exit.Input, "this machine is in a cluster already, which was not begun on it",
 			"take it out of that cluster first, with slipway reset, or use another machine")
-	case changed && !same:
+	case installed && !same:
 		return nil, exit.New(exit.Input, "a cluster was begun on this machine with other settings, which "+file+" holds",
 			"run init with those settings (init -f "+file+") to finish or repair it, "+
 				"slipway upgrade for another version of Kubernetes, or slipway reset to take it off first")
@@ -126,7 +128,9 @@ func guardNotGrown(saved []byte, c *config.Cluster) error {
 		}
 	}
 	first := *before
-	first.Nodes = slices.DeleteFunc(slices.Clone(before.Nodes), func(n config.Node) bool { return n.Name != c.Nodes[0].Name })
+	first.Nodes = slices.DeleteFunc(slices.Clone(before.Nodes), func(n config.Node) bool {
+		return n.Name != c.Nodes[0].Name
+	})
 	if len(others) == 0 || !bytes.Equal(config.Write(&first), config.Write(c)) {
 		return nil
 	}

@@ -31,8 +31,9 @@ func (o InitOptions) load() (*config.Cluster, error) {
 			return nil, err
 		}
 		if len(c.Manifests) > 0 {
-			refused = append(refused, config.Objection{At: c.Manifests[0].At, Summary: "Manifests of a cluster made by hand",
-				Detail: "Only slipway apply keeps a cluster's manifests, from the operator's machine. Remove manifests here, and use kubectl apply when the cluster is up."})
+			refused = append(refused,
+				config.Objection{At: c.Manifests[0].At, Summary: "Manifests of a cluster made by hand",
+					Detail: "Only slipway apply keeps a cluster's manifests, from the operator's machine. Remove manifests here, and use kubectl apply when the cluster is up."})
 		}
 		if at := c.Places.RouterPassword; !at.Empty() {
 			refused = append(refused, config.Objection{At: at, Summary: "Password in a cluster made by hand",
@@ -53,7 +54,8 @@ func (o InitOptions) load() (*config.Cluster, error) {
 func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 	c = &config.Cluster{
 		Name: cmp.Or(o.Name, "kubernetes"), Kubernetes: o.Kubernetes,
-		Network: config.Network{Pods: o.Pods, Services: o.Services, Proxy: o.Proxy}, PKI: config.PKI{ExtraSANs: o.ExtraSANs},
+		Network: config.Network{Pods: o.Pods, Services: o.Services,
+			Proxy: o.Proxy}, PKI: config.PKI{ExtraSANs: o.ExtraSANs},
 	}
 	c.LoadBalancer.Kind = cmp.Or(o.LoadBalancer, config.Direct)
 	if o.Endpoint != "" {

@@ -20,7 +20,9 @@ import (
 
 // joinControlPlane installs m as a control plane. It runs all checks and sends the payload first, and only then takes
 // the join lock, because control planes join one at a time.
-func joinControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, o Options, reuse keys.ReuseGuard) error {
+func joinControlPlane(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, o Options, reuse keys.ReuseGuard,
+) error {
 	n := m.Node
 	if err := guardNotWorker(n); err != nil {
 		return err
@@ -50,7 +52,9 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, cli
 	if err != nil {
 		return err
 	}
-	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error { return addControlPlane(ctx, f, peers[0], m, o) })
+	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error {
+		return addControlPlane(ctx, f, peers[0], m, o)
+	})
 }
 
 // reuseGuard returns the guard for the name and the address of n, which joins c as a control plane.
@@ -63,10 +67,12 @@ func (o Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
 func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error) {
 	switch {
 	case c.LoadBalancer.Kind == config.Direct:
-		return nil, fleet.Unfit(n.Name, "the cluster has no endpoint that outlives its one control plane, so it cannot have a second",
+		return nil, fleet.Unfit(n.Name,
+			"the cluster has no endpoint that outlives its one control plane, so it cannot have a second",
 			"begin it anew with slipway init --endpoint HOST:PORT; workers can join as it is")
 	case c.LoadBalancer.Kind == config.VIP && c.LoadBalancers()[0].Role == config.LoadBalancer:
-		return nil, fleet.Unfit(n.Name, "the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
+		return nil, fleet.Unfit(n.Name,
+			"the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
 			"declare the control planes in the cluster's file from the start")
 	}
 	grown := *c

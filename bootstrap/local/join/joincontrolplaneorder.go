@@ -18,9 +18,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// addControlPlane adds the control plane m to the cluster. The caller must hold the join lock. The order keeps the cluster
-// healthy after an interruption: declare the node, update the load balancers, add the etcd member as a learner, start
-// the machine, and promote the member.
+// addControlPlane adds the control plane m to the cluster. The caller must hold the join lock. The order keeps the
+// cluster healthy after an interruption: declare the node, update the load balancers, add the etcd member as a
+// learner, start the machine, and promote the member.
 func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *fleet.Machine, o Options) error {
 	// Other machines may have joined, or started an upgrade, while this one waited for the lock.
 	c, err := readDeclaration(ctx, api.Typed, o.Bundle, m.Node.Name)
@@ -28,7 +28,9 @@ func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *f
 		return err
 	}
 	if v := f.Bundle.Manifest().Kubernetes; c.Kubernetes != v {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf("the cluster was upgraded to Kubernetes %s while this machine waited, and its bundle is of %s", c.Kubernetes, v), "join again, with the bundle of "+c.Kubernetes)
+		return fleet.Unfit(m.Node.Name,
+			fmt.Sprintf("the cluster was upgraded to Kubernetes %s while this machine waited, and its bundle is of %s",
+				c.Kubernetes, v), "join again, with the bundle of "+c.Kubernetes)
 	}
 	if f.Cluster, err = withControlPlane(c, m.Node); err != nil {
 		return err
@@ -59,7 +61,10 @@ func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *f
 		defer cancel()
 		all := append(m.ReadyConditions(), install.Joined(f, m.Node.Name, f.NodesReady))
 		for _, want := range desired.Nodes(f) {
-			all = append(all, wait.Condition{Name: "labels and taints are set", Node: want.Name, Test: func(ctx context.Context) error { return api.UpdateNode(ctx, want) }})
+			all = append(all, wait.Condition{Name: "labels and taints are set", Node: want.Name,
+				Test: func(ctx context.Context) error {
+					return api.UpdateNode(ctx, want)
+				}})
 		}
 		if e := f.EndpointCondition(); e != nil {
 			all = append(all, *e)

@@ -20,7 +20,8 @@ import (
 // balancers restart, for example after an interrupted join.
 const discoverTimeout = 20 * time.Second
 
-// discover asks the endpoint for the cluster's certificate authority. It tries again while the endpoint is unreachable, but not after a refusal.
+// discover asks the endpoint for the cluster's certificate authority. It tries again while the endpoint is
+// unreachable, but not after a refusal.
 func discover(ctx context.Context, o Options, timeout time.Duration, sink event.Sink) (found *kube.Discovery, err error) {
 	within, cancel := context.WithTimeout(ctx, min(discoverTimeout, timeout))
 	defer cancel()

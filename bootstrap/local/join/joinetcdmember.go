@@ -34,8 +34,8 @@ func quorumClient(ctx context.Context, f *fleet.Fleet, self config.Node) (*etcd.
 	return nil, nil, fmt.Errorf("no etcd member answers: %w", errors.Join(reasons...))
 }
 
-// snapshotPeers saves a snapshot of etcd on this machine before its own member is added. If no other member votes, there is nothing to save, and
-// guardMember reports the fault.
+// snapshotPeers saves a snapshot of etcd on this machine before its own member is added. If no other member votes,
+// there is nothing to save, and guardMember reports the fault.
 func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	if fleet.Exists(layout.EtcdWAL) { // this machine is a member already
 		return nil
@@ -100,7 +100,8 @@ func guardMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members
 			"If it is lost for good, run slipway etcd remove "+m.Node.Name+" on another control plane. "+
 			"Then run slipway reset --force here, and join again")
 	case !known && data:
-		return nil, fleet.Unfit(m.Node.Name, layout.EtcdMember+" is of a member that was removed from etcd, and cannot be used again",
+		return nil, fleet.Unfit(m.Node.Name,
+			layout.EtcdMember+" is of a member that was removed from etcd, and cannot be used again",
 			"slipway reset, then join again")
 	case data:
 		return membership.LoadEntries(ctx, f)

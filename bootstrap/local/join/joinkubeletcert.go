@@ -43,9 +43,11 @@ func renewClientCertificate(ctx context.Context, f *fleet.Fleet, m *fleet.Machin
 	return requestClientCertificate(ctx, f, client.Typed, m.Node.Name, 2*time.Hour, nil)
 }
 
-// requestClientCertificate requests and stores the kubelet's client certificate, unless the current one is valid for at least
-// minValid. A nil lifetime asks for the signer's default.
-func requestClientCertificate(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string, minValid time.Duration, lifetime *time.Duration) error {
+// requestClientCertificate requests and stores the kubelet's client certificate, unless the current one is valid for
+// at least minValid. A nil lifetime asks for the signer's default.
+func requestClientCertificate(
+	ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, node string, minValid time.Duration, lifetime *time.Duration,
+) error {
 	dir := filepath.Dir(components.KubeletClientCurrent)
 	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -71,7 +73,8 @@ func requestClientCertificate(ctx context.Context, f *fleet.Fleet, client kubern
 		return err
 	}
 	usages := []certificatesv1.KeyUsage{certificatesv1.UsageDigitalSignature, certificatesv1.UsageClientAuth}
-	name, uid, err := csr.RequestCertificateWithContext(ctx, client, request, "", certificatesv1.KubeAPIServerClientKubeletSignerName, lifetime, usages, key)
+	name, uid, err := csr.RequestCertificateWithContext(ctx, client, request, "",
+		certificatesv1.KubeAPIServerClientKubeletSignerName, lifetime, usages, key)
 	if err != nil {
 		return fmt.Errorf("ask for the kubelet's certificate: %w", err)
 	}
@@ -95,6 +98,7 @@ func validFor(f *fleet.Fleet, pair *tls.Certificate, user string, minValid time.
 	if pair.Leaf == nil || pair.Leaf.Subject.CommonName != user || time.Until(pair.Leaf.NotAfter) < minValid {
 		return false
 	}
-	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.Roots(pki.KubernetesCA), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.Roots(pki.KubernetesCA),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	return err == nil
 }

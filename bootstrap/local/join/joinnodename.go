@@ -28,7 +28,8 @@ func (o Options) localNode() (n config.Node, err error) {
 	}
 	for key := range n.Labels {
 		if !components.KubeletMaySetLabel(key) {
-			return n, fleet.FlagErrorf("label", "a node may not give itself the label %s; once it has joined, on a control plane: kubectl label node %s %s=%s",
+			return n, fleet.FlagErrorf("label",
+				"a node may not give itself the label %s; once it has joined, on a control plane: kubectl label node %s %s=%s",
 				key, n.Name, key, n.Labels[key])
 		}
 	}

@@ -20,7 +20,9 @@ import (
 )
 
 // joinWorker installs m as a worker and waits until its Node is Ready. All checks come before the first change.
-func joinWorker(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, found *kube.Discovery) error {
+func joinWorker(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, found *kube.Discovery,
+) error {
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}

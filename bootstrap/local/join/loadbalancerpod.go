@@ -62,7 +62,8 @@ func Balancer(declared []byte, name string, seen BalancerSeen) (s node.State, ma
 	}
 	in := components.Input{
 		Cluster: c, Certs: certs, Facts: map[string]node.Facts{name: {Addresses: seen.Addresses}},
-		Payload: components.Payload{Images: map[string]node.Image{"loadbalancer": {Ref: now.Image, Manifest: node.Blob{Digest: digest}}}},
+		Payload: components.Payload{Images: map[string]node.Image{"loadbalancer": {Ref: now.Image,
+			Manifest: node.Blob{Digest: digest}}}},
 	}
 	n := config.Node{Name: name, Role: config.Worker} // one that joined is not in the declaration
 	for _, declared := range c.Nodes {

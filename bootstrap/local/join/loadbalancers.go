@@ -61,7 +61,8 @@ func balancerNodes(ctx context.Context, f *fleet.Fleet, api *kube.Client) (toUpd
 	for _, n := range nodes.Items {
 		switch local := f.Cluster.LoadBalancer.Kind == config.NodeLocal; {
 		case local && kube.NotReadyReason(&n) != "":
-			f.Sink.Emit(event.Event{Kind: event.Warning, Node: n.Name, Message: "it is not Ready, so its balancer is not told of the control planes; it is when the next joins or leaves"})
+			f.Sink.Emit(event.Event{Kind: event.Warning, Node: n.Name,
+				Message: "it is not Ready, so its balancer is not told of the control planes; it is when the next joins or leaves"})
 		case local, holders[n.Name]:
 			toUpdate = append(toUpdate, n.Name)
 		}
@@ -69,8 +70,11 @@ func balancerNodes(ctx context.Context, f *fleet.Fleet, api *kube.Client) (toUpd
 	return toUpdate, nil
 }
 
-// updateBalancer runs slipway on one node, from the image that the node has, and waits until its load balancer runs with the new settings.
-func updateBalancer(ctx context.Context, f *fleet.Fleet, api *kube.Client, name, version, program string, sink event.Sink) error {
+// updateBalancer runs slipway on one node, from the image that the node has, and waits until its load balancer runs
+// with the new settings.
+func updateBalancer(
+	ctx context.Context, f *fleet.Fleet, api *kube.Client, name, version, program string, sink event.Sink,
+) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	once := kube.OneShot{
@@ -91,9 +95,10 @@ func updateBalancer(ctx context.Context, f *fleet.Fleet, api *kube.Client, name,
 	}
 	var running []wait.Condition
 	for _, pod := range slices.Sorted(maps.Keys(wanted)) {
-		running = append(running, wait.Condition{Name: pod + " runs with all control planes", Node: name, Test: func(ctx context.Context) error {
-			return api.CheckMirrorPod(ctx, pod, name, components.InputsAnnotation, wanted[pod])
-		}})
+		running = append(running, wait.Condition{Name: pod + " runs with all control planes", Node: name,
+			Test: func(ctx context.Context) error {
+				return api.CheckMirrorPod(ctx, pod, name, components.InputsAnnotation, wanted[pod])
+			}})
 	}
 	if err := wait.Wait(ctx, sink, running...); err != nil {
 		return err

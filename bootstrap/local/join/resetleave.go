@@ -26,7 +26,9 @@ import (
 // leaveControlPlane deletes the Node, the etcd member and the declaration's entry of the control plane m, under the
 // join lock. It works through the other control planes, because m is about to stop, and returns their API clients. It
 // does nothing on the last control plane.
-func leaveControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) (peers []*kube.Client, err error) {
+func leaveControlPlane(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink,
+) (peers []*kube.Client, err error) {
 	if !m.Node.Address.IsValid() {
 		address, err := admin.MemberAddress(f.Certs, m.Node.Name)
 		if err != nil {
@@ -35,37 +37,44 @@ func leaveControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, si
 		m.Node.Address = address
 	}
 	var voters []etcd.Member // the others
-	err = waitToLeave(ctx, sink, wait.Condition{Name: "the others are found", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		client, members, err := quorumClient(ctx, f, m.Node)
-		if err != nil {
-			return err
-		}
-		voters = slices.DeleteFunc(members, func(o etcd.Member) bool { return o.Learner || o.Peer == components.PeerURL(m.Node) })
-		return client.Close()
-	}})
+	err = waitToLeave(ctx, sink,
+		wait.Condition{Name: "the others are found", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			client, members, err := quorumClient(ctx, f, m.Node)
+			if err != nil {
+				return err
+			}
+			voters = slices.DeleteFunc(members, func(o etcd.Member) bool {
+				return o.Learner || o.Peer == components.PeerURL(m.Node)
+			})
+			return client.Close()
+		}})
 	if err != nil || len(voters) == 0 {
 		return nil, err
 	}
-	err = waitToLeave(ctx, sink, wait.Condition{Name: "another control plane answers", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		others, err := admin.MemberNodes(voters)
-		if err != nil {
+	err = waitToLeave(ctx, sink,
+		wait.Condition{Name: "another control plane answers", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			others, err := admin.MemberNodes(voters)
+			if err != nil {
+				return err
+			}
+			peers, err = lock.PeerAPIs(ctx, f, others)
 			return err
-		}
-		peers, err = lock.PeerAPIs(ctx, f, others)
-		return err
-	}})
+		}})
 	if err != nil {
 		return nil, err
 	}
 	return peers, lock.InTurn(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
-		return waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name, Test: func(ctx context.Context) error {
-			return removeControlPlane(ctx, f, m, peers[0], voters)
-		}})
+		return waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				return removeControlPlane(ctx, f, m, peers[0], voters)
+			}})
 	})
 }
 
 // removeControlPlane does the deletions of leaveControlPlane. The caller must hold the join lock.
-func removeControlPlane(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, api *kube.Client, voters []etcd.Member) error {
+func removeControlPlane(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, api *kube.Client, voters []etcd.Member,
+) error {
 	if err := api.DeleteNode(ctx, m.Node.Name); err != nil {
 		return err
 	}
@@ -125,21 +134,22 @@ func leaveCluster(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink ev
 	case m.Node.Role == config.ControlPlane:
 		return leaveControlPlane(ctx, f, m, sink)
 	}
-	return nil, waitToLeave(ctx, sink, wait.Condition{Name: "the node is deleted", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		client, err := m.KubeletClient()
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil // it was interrupted before it had joined
-		}
-		if err != nil {
+	return nil, waitToLeave(ctx, sink,
+		wait.Condition{Name: "the node is deleted", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			client, err := m.KubeletClient()
+			if errors.Is(err, fs.ErrNotExist) {
+				return nil // it was interrupted before it had joined
+			}
+			if err != nil {
+				return err
+			}
+			err = client.DeleteNode(ctx, m.Node.Name)
+			if apierrors.IsForbidden(err) && strings.Contains(err.Error(), components.NodeDeletionPolicy) {
+				fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete one with taints or node-restriction labels: kubectl delete node "+m.Node.Name)
+				return nil
+			}
 			return err
-		}
-		err = client.DeleteNode(ctx, m.Node.Name)
-		if apierrors.IsForbidden(err) && strings.Contains(err.Error(), components.NodeDeletionPolicy) {
-			fleet.Warn(sink, "the Node stays in the cluster, because only an administrator may delete one with taints or node-restriction labels: kubectl delete node "+m.Node.Name)
-			return nil
-		}
-		return err
-	}})
+		}})
 }
 
 // leaveTimeout is how long [Reset] tries each request to a cluster that may be gone.

@@ -89,9 +89,10 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 	}
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	return t, wait.Wait(ctx, event.Discard, wait.Condition{Name: "the token can be used", Test: func(ctx context.Context) error {
-		return client.CheckTokenSigned(ctx, t.Token)
-	}})
+	return t, wait.Wait(ctx, event.Discard,
+		wait.Condition{Name: "the token can be used", Test: func(ctx context.Context) error {
+			return client.CheckTokenSigned(ctx, t.Token)
+		}})
 }
 
 // Opened reports whether the cluster is open for joining, that is, whether its API has a declaration. It refreshes

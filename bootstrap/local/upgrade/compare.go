@@ -28,7 +28,8 @@ func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, war
 		return nil, nil, err
 	}
 	if m.Facts.Cluster != f.Certs.ClusterID() {
-		return nil, nil, fleet.Unfit(m.Node.Name, "this machine is no longer what it was made: its inventory does not know the cluster",
+		return nil, nil, fleet.Unfit(m.Node.Name,
+			"this machine is no longer what it was made: its inventory does not know the cluster",
 			"slipway reset, then join it again")
 	}
 	if warnings, err = fleet.Preflight(f, self); err != nil {

@@ -69,8 +69,10 @@ func (u *Upgrade) Node(ctx context.Context) (progress Progress, err error) {
 		return progress, err
 	}
 	// An interrupted upgrade of this machine may continue without checks: they could fail on what it is about to repair.
-	if resumes := before.Unfinished() && before.To == u.change.To; apiReady && !resumes && len(u.fleet.Machines[0].Changes) > 0 {
-		if err := rollout.Judge(ctx, u.fleet, u.rollout().GuardMembers, u.rollout().GuardSkew, u.rollout().GuardCertificates, u.rollout().GuardDisk); err != nil {
+	resumes := before.Unfinished() && before.To == u.change.To
+	if apiReady && !resumes && len(u.fleet.Machines[0].Changes) > 0 {
+		r := u.rollout()
+		if err := rollout.Judge(ctx, u.fleet, r.GuardMembers, r.GuardSkew, r.GuardCertificates, r.GuardDisk); err != nil {
 			return progress, err
 		}
 	}
@@ -105,7 +107,9 @@ func (u *Upgrade) changeControlPlane(ctx context.Context) error {
 		return err
 	}
 	if len(here.Changes) > 0 {
-		err := u.fleet.EachStage("control-planes", []*fleet.Machine{here}, func(m *fleet.Machine, sink event.Sink) error { return u.rollout().RollControlPlane(ctx, m, sink) })
+		err := u.fleet.EachStage("control-planes", []*fleet.Machine{here}, func(m *fleet.Machine, sink event.Sink) error {
+			return u.rollout().RollControlPlane(ctx, m, sink)
+		})
 		if err != nil {
 			return err
 		}
@@ -121,7 +125,8 @@ func (u *Upgrade) changeControlPlane(ctx context.Context) error {
 	})
 }
 
-// recordChanged records that this machine has the new version, and finishes the upgrade if it was the last. It returns the progress.
+// recordChanged records that this machine has the new version, and finishes the upgrade if it was the last. It returns
+// the progress.
 func (u *Upgrade) recordChanged(ctx context.Context) (progress Progress, err error) {
 	j := *u.change
 	j.Finished = time.Now().UTC().Truncate(time.Second)

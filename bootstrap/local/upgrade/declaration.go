@@ -17,7 +17,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for joining.
+// readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
+// joining.
 func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interface) error {
 	cm, err := declaration.ConfigMap(ctx, client)
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
@@ -61,7 +62,8 @@ func (u *Upgrade) declare(ctx context.Context, client *kube.Client) error {
 			return exit.New(exit.Input, fmt.Sprintf("the cluster is of %s by now, not %s", c.Kubernetes, j.From),
 				"slipway upgrade plan shows what is possible")
 		}
-		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: u.fleet.LocalNode, Begun: j.Begun, Snapshot: j.Snapshot})
+		text, err := json.Marshal(declaration.Upgrade{From: j.From, To: j.To, By: u.fleet.LocalNode, Begun: j.Begun,
+			Snapshot: j.Snapshot})
 		if err != nil {
 			return err
 		}

@@ -54,7 +54,8 @@ func (u *Upgrade) Finish(ctx context.Context) (progress Progress, err error) {
 		return progress, err
 	}
 	if left := append(slices.Clone(progress.ControlPlanes), progress.Workers...); len(left) > 0 {
-		return progress, exit.New(exit.Input, fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.List(left), progress.Version),
+		return progress, exit.New(exit.Input,
+			fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.List(left), progress.Version),
 			"slipway upgrade node there, control planes first; a machine that is gone for good: kubectl delete node NAME")
 	}
 	progress.Finished, progress.Changed = true, true
@@ -75,9 +76,10 @@ func (u *Upgrade) finish(ctx context.Context, client *kube.Client) error {
 	err = u.fleet.Stage("objects", func(sink event.Sink) error {
 		ctx, cancel := u.fleet.WithTimeout(ctx)
 		defer cancel()
-		return wait.Wait(ctx, sink, wait.Condition{Name: "the API holds the cluster's objects", Test: func(ctx context.Context) error {
-			return install.PutObjects(ctx, client, in, objects)
-		}})
+		return wait.Wait(ctx, sink,
+			wait.Condition{Name: "the API holds the cluster's objects", Test: func(ctx context.Context) error {
+				return install.PutObjects(ctx, client, in, objects)
+			}})
 	})
 	if err != nil {
 		return err
@@ -96,7 +98,9 @@ func (u *Upgrade) finish(ctx context.Context, client *kube.Client) error {
 
 // allObjects returns the desired objects for all current nodes. If the cluster is open for joining, these include the
 // objects that joining needs.
-func (u *Upgrade) allObjects(ctx context.Context, in *components.Input, client *kube.Client) ([]*unstructured.Unstructured, error) {
+func (u *Upgrade) allObjects(
+	ctx context.Context, in *components.Input, client *kube.Client,
+) ([]*unstructured.Unstructured, error) {
 	live, err := client.ExportNodes(ctx)
 	if err != nil {
 		return nil, err

@@ -33,7 +33,8 @@ func (u *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) e
 			g.Go(func() {
 				defer exit.OnPanic()
 				if err := u.deleteImagesOn(ctx, client, name, event.On(sink, name, "settle")); err != nil {
-					sink.Emit(event.Event{Kind: event.Warning, Node: name, Message: "it keeps images of the version before until its next change, which does no harm: " + err.Error()})
+					sink.Emit(event.Event{Kind: event.Warning, Node: name,
+						Message: "it keeps images of the version before until its next change, which does no harm: " + err.Error()})
 				}
 			})
 		}

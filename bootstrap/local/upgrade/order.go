@@ -37,7 +37,8 @@ func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 
 // nodeSteps returns the steps of slipway upgrade node on a control plane. The last step sets progress.
 func (u *Upgrade) nodeSteps(progress *Progress) []plan.Step {
-	return slices.Concat(payloadSteps(u.fleet), u.selfStep("slipway upgrade node", u.changeControlPlane), u.recordStep(progress))
+	return slices.Concat(payloadSteps(u.fleet), u.selfStep("slipway upgrade node", u.changeControlPlane),
+		u.recordStep(progress))
 }
 
 // payloadSteps returns the steps that send the new version's programs and images to this machine. They restart nothing.
@@ -53,8 +54,9 @@ func (u *Upgrade) selfStep(command string, change func(context.Context) error) [
 
 // recordStep returns the step that saves the new version and sets progress.
 func (u *Upgrade) recordStep(progress *Progress) []plan.Step {
-	return step.New("record", "the new version is saved; on the last machine, the upgrade is finished", func(ctx context.Context) (err error) {
-		*progress, err = u.recordChanged(ctx)
-		return err
-	})
+	return step.New("record", "the new version is saved; on the last machine, the upgrade is finished",
+		func(ctx context.Context) (err error) {
+			*progress, err = u.recordChanged(ctx)
+			return err
+		})
 }

@@ -21,7 +21,8 @@ func (u *Upgrade) Plan(ctx context.Context, to string) (p *plan.Plan, err error)
 	if err := u.chooseTarget(to); err != nil {
 		return nil, err
 	}
-	p = &plan.Plan{Format: plan.FormatVersion, Cluster: u.fleet.Cluster.Name, ID: u.fleet.Certs.ClusterID(), Kubernetes: u.fleet.Cluster.Kubernetes}
+	p = &plan.Plan{Format: plan.FormatVersion, Cluster: u.fleet.Cluster.Name, ID: u.fleet.Certs.ClusterID(),
+		Kubernetes: u.fleet.Cluster.Kubernetes}
 	p.Spec = u.fleet.Certs.KeyedDigest(u.fleet.Cluster.Digest())
 	m := u.fleet.Machines[0]
 	p.Nodes = []plan.Node{{Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String()}}

@@ -34,14 +34,16 @@ func guardVersionSkew(from, to string) error {
 		return nil
 	}
 	if kubeversion.Older(to, from) {
-		return exit.New(exit.Input, fmt.Sprintf("the cluster runs %s, and does not go back to %s: what is stored may be in a form that the older does not know", from, to),
+		return exit.New(exit.Input,
+			fmt.Sprintf("the cluster runs %s, and does not go back to %s: what is stored may be in a form that the older does not know", from, to),
 			"slipway upgrade plan shows what is possible from here")
 	}
 	remedy := "this slipway does not know the version between: use an older one first"
 	if next, ok := known.Next(from); ok {
 		remedy = "slipway upgrade apply " + next.Newest + " first, on all machines, and then go on"
 	}
-	return exit.New(exit.Input, fmt.Sprintf("a cluster goes up one minor version at a time: it runs %s, and %s is too far", from, to),
+	return exit.New(exit.Input, fmt.Sprintf("a cluster goes up one minor version at a time: it runs %s, and %s is too far",
+		from, to),
 		remedy)
 }
 

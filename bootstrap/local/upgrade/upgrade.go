@@ -57,7 +57,8 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 		return false, err
 	}
 	if !j.Unfinished() {
-		return false, fmt.Errorf("a change of version needs a cluster that serves: no API server is ready: %w", errors.Join(reasons...))
+		return false, fmt.Errorf("a change of version needs a cluster that serves: no API server is ready: %w",
+			errors.Join(reasons...))
 	}
 	return false, setMachines(u.fleet)
 }
@@ -65,7 +66,8 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 // setMachines makes the control planes the fleet's machines, with this one first.
 func setMachines(f *fleet.Fleet) error {
 	if f.DeclareLocalControlPlanes() == nil {
-		return fleet.Unfit(f.LocalNode, "the cluster's declaration does not know this machine among its control planes", "slipway reset, then join it again")
+		return fleet.Unfit(f.LocalNode, "the cluster's declaration does not know this machine among its control planes",
+			"slipway reset, then join it again")
 	}
 	return nil
 }

@@ -29,7 +29,9 @@ import (
 // Worker implements slipway upgrade node on a worker. It drains this machine, the named node of c, upgrades it to the
 // declared version, and uncordons it, all with the kubelet's credentials. It refuses while an API server is older than
 // that version. timeout limits each wait. Running it again finishes an interrupted upgrade.
-func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink, timeout time.Duration) (progress Progress, err error) {
+func Worker(
+	ctx context.Context, c *config.Cluster, name string, sink event.Sink, timeout time.Duration,
+) (progress Progress, err error) {
 	f, err := fleet.New(c, sink, fleet.Options{LocalNode: name, Timeout: timeout})
 	if err != nil {
 		return progress, err
@@ -74,8 +76,8 @@ func Worker(ctx context.Context, c *config.Cluster, name string, sink event.Sink
 	return progress, err
 }
 
-// guardControlPlanes refuses to upgrade a worker while an API server is older than its new kubelet would be, or does not answer.
-// https://kubernetes.io/releases/version-skew-policy/#kubelet
+// guardControlPlanes refuses to upgrade a worker while an API server is older than its new kubelet would be, or does
+// not answer. https://kubernetes.io/releases/version-skew-policy/#kubelet
 func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
 	pair, err := os.ReadFile(components.KubeletClientCurrent)
 	if err != nil {
@@ -126,6 +128,7 @@ func (u *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed b
 	}
 	return true, step.Run(ctx, u.fleet, slices.Concat(
 		payloadSteps(u.fleet),
-		step.OnMachines(u.fleet, "workers", "drained, changed, Ready again, uncordoned", u.fleet.Machines, u.rollout().RollWorker),
+		step.OnMachines(u.fleet, "workers", "drained, changed, Ready again, uncordoned", u.fleet.Machines,
+			u.rollout().RollWorker),
 	))
 }

@@ -34,7 +34,8 @@ func Save(path string, c *config.Cluster, bundle string) (*config.Cluster, error
 	if saved.TrustedBundles, err = addTrusted(filepath.Dir(path), c.TrustedBundles); err != nil {
 		return nil, err
 	}
-	return config.Complete(path, &saved, config.LoadOptions{Growing: true, StateDir: filepath.Join(filepath.Dir(path), filepath.Base(StateDir)), Bundle: bundle})
+	return config.Complete(path, &saved, config.LoadOptions{Growing: true,
+		StateDir: filepath.Join(filepath.Dir(path), filepath.Base(StateDir)), Bundle: bundle})
 }
 
 // SaveHere writes f.Cluster to [File] and remembers f.TrustedBundles, for later commands on this machine.
@@ -63,7 +64,8 @@ func Own() (c *config.Cluster, local string, err error) {
 	return nil, "", fmt.Errorf("%s names no node with an address of this machine: slipway init makes the cluster anew where nothing came of it, and slipway reset takes it off", File)
 }
 
-// LoadLocalCluster is like [Own], but does not look for this machine's node, so it also works after the address has changed.
+// LoadLocalCluster is like [Own], but does not look for this machine's node, so it also works after the address has
+// changed.
 func LoadLocalCluster() (*config.Cluster, error) {
 	text, err := os.ReadFile(File)
 	if err != nil {

@@ -56,7 +56,8 @@ func addressTowards(endpoint string) (netip.Addr, error) {
 func addressOnRoute(to, otherwise string) (netip.Addr, error) {
 	conn, err := net.Dial("udp4", to)
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("%s, so its address among the nodes is unknown: name it with --address (%w)", otherwise, err)
+		return netip.Addr{}, fmt.Errorf("%s, so its address among the nodes is unknown: name it with --address (%w)",
+			otherwise, err)
 	}
 	defer conn.Close()
 	return conn.LocalAddr().(*net.UDPAddr).AddrPort().Addr(), nil

@@ -14,13 +14,15 @@ func CompleteAs(name string, c *config.Cluster, bundle string) (*config.Cluster,
 // ReadStored parses the text of a declaration, with bundle as the path of its bundle. where names the text's source in
 // errors. The text is untrusted, so it cannot call functions or name files.
 func ReadStored(where string, text []byte, bundle string) (*config.Cluster, error) {
-	return config.ReadStored("the declaration in "+where, text, config.LoadOptions{Growing: true, StateDir: StateDir, Bundle: bundle})
+	return config.ReadStored("the declaration in "+where, text,
+		config.LoadOptions{Growing: true, StateDir: StateDir, Bundle: bundle})
 }
 
 // ReadPast is like [ReadStored], but replaces the declaration's Kubernetes version, which may no longer be supported,
 // by the given one.
 func ReadPast(where string, text []byte, kubernetes string) (*config.Cluster, error) {
-	return config.ReadStored("the declaration in "+where, text, config.LoadOptions{Growing: true, StateDir: StateDir, Kubernetes: kubernetes, AllowUnsupported: true})
+	return config.ReadStored("the declaration in "+where, text,
+		config.LoadOptions{Growing: true, StateDir: StateDir, Kubernetes: kubernetes, AllowUnsupported: true})
 }
 
 // Complete validates a cluster that the program has modified, and returns a copy with defaults filled in.

@@ -50,7 +50,9 @@ func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status
 
 // withJoined returns a copy of f.Cluster plus the control planes that joined by hand: those of declared that have a
 // Node.
-func withJoined(ctx context.Context, f *fleet.Fleet, client *kube.Client, declared *config.Cluster) (*config.Cluster, error) {
+func withJoined(
+	ctx context.Context, f *fleet.Fleet, client *kube.Client, declared *config.Cluster,
+) (*config.Cluster, error) {
 	registered, err := client.NodeNames(ctx)
 	if err != nil {
 		return nil, err

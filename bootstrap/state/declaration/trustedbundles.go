@@ -13,8 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/bundle/release"
 )
 
-// trustFile lists the digests and keys that operators have trusted on this machine, one on each line. It is a file of its
-// own because the declaration beside it is copied from the API and from archives.
+// trustFile lists the digests and keys that operators have trusted on this machine, one on each line. It is a file of
+// its own because the declaration beside it is copied from the API and from archives.
 const trustFile = "trusted-bundles"
 
 // TrustedBundles reads the bundle digests and key fingerprints that earlier commands on this machine were asked to

@@ -50,8 +50,8 @@ func ReadUpgrade(cm *corev1.ConfigMap) (*Upgrade, error) {
 	return c, nil
 }
 
-// GuardNotManagedByFile returns an error if cm has [FileAnnotation]: slipway apply manages such a cluster, so it must not be
-// upgraded by hand.
+// GuardNotManagedByFile returns an error if cm has [FileAnnotation]: slipway apply manages such a cluster, so it must
+// not be upgraded by hand.
 func GuardNotManagedByFile(cm *corev1.ConfigMap) error {
 	if since, applied := cm.Annotations[FileAnnotation]; applied {
 		return exit.New(exit.Input, "slipway apply looks after this cluster from a file, since "+since,
