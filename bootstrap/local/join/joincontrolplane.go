@@ -15,36 +15,15 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/statedir"
 )
 
-// joinControlPlane makes this machine a control plane. All checks come before the first change, and slow preparations before its turn: machines enter
-// the cluster one at a time.
-func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, j Options, found *kube.Discovery) error {
-	n, err := j.self()
-	if err != nil {
-		return err
-	}
-	err = f.Stage("certificates", func(event.Sink) error {
-		return takeCertificates(ctx, f, client, j.CertificateKey, time.Now().Add(found.Skew))
-	})
-	if err != nil {
-		return err
-	}
-	c, err := declaration.Read(ctx, client, j.Bundle)
-	if err != nil {
-		return err
-	}
-	if err := declaration.GuardJoin(ctx, client, c, n.Name); err != nil {
-		return err
-	}
-	if f.Cluster, err = withControlPlane(c, n); err != nil {
-		return err
-	}
-	m := f.DeclareLocal(n)
-	m.Skew = -found.Skew
+// joinControlPlane installs m as a control plane. It runs all checks and sends the payload first, and only then takes
+// the join lock, because control planes join one at a time.
+func joinControlPlane(
+	ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface, o Options, reuse keys.ReuseGuard,
+) error {
+	n := m.Node
 	if err := guardNotWorker(n); err != nil {
 		return err
 	}
@@ -58,7 +37,7 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err != nil {
 		return err
 	}
-	if err := j.reuseGuard(c, n).Check(ctx, peers[0].Typed, f.Sink); err != nil {
+	if err := reuse.Check(ctx, peers[0].Typed, f.Sink); err != nil {
 		return err
 	}
 	if err := inspect(ctx, f, m, client); err != nil {
@@ -73,22 +52,27 @@ func joinControlPlane(ctx context.Context, f *fleet.Fleet, client kubernetes.Int
 	if err != nil {
 		return err
 	}
-	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error { return enterInTurn(ctx, f, peers[0], m, j) })
+	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error {
+		return addControlPlane(ctx, f, peers[0], m, o)
+	})
 }
 
 // reuseGuard returns the guard for the name and the address of n, which joins c as a control plane.
-func (j Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
-	return keys.NewReuseGuard(c, c.ControlPlanes(), keys.NodeNames(n), j.AllowReuse)
+func (o Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
+	return keys.NewReuseGuard(c, c.ControlPlanes(), keys.NodeNames(n), o.AllowReuse)
 }
 
-// withControlPlane returns c with n as one more control plane. If n is in c already, this is another attempt to join.
+// withControlPlane returns a completed copy of c with n as another control plane. If c has n already, from an earlier
+// attempt, n replaces that entry. It refuses a name or an address in use, and an endpoint that cannot take n.
 func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error) {
 	switch {
 	case c.LoadBalancer.Kind == config.Direct:
-		return nil, fleet.Unfit(n.Name, "the cluster has no endpoint that outlives its one control plane, so it cannot have a second",
+		return nil, fleet.Unfit(n.Name,
+			"the cluster has no endpoint that outlives its one control plane, so it cannot have a second",
 			"begin it anew with slipway init --endpoint HOST:PORT; workers can join as it is")
 	case c.LoadBalancer.Kind == config.VIP && c.LoadBalancers()[0].Role == config.LoadBalancer:
-		return nil, fleet.Unfit(n.Name, "the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
+		return nil, fleet.Unfit(n.Name,
+			"the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
 			"declare the control planes in the cluster's file from the start")
 	}
 	grown := *c
@@ -96,7 +80,7 @@ func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error)
 	for i, other := range c.Nodes {
 		switch {
 		case other.Name == n.Name && other.Address == n.Address && other.Role == n.Role:
-			grown.Nodes[i] = n // its second try
+			grown.Nodes[i] = n // from an earlier attempt
 			return declaration.Complete(&grown)
 		case other.Name == n.Name:
 			return nil, nameTaken(n.Name)
@@ -117,15 +101,15 @@ func guardNotWorker(n config.Node) error {
 	if err != nil {
 		return err
 	}
-	for _, o := range own.Nodes {
-		if o.Name == here && o.Role == config.Worker {
+	for _, other := range own.Nodes {
+		if other.Name == here && other.Role == config.Worker {
 			return fleet.Unfit(n.Name, "this machine has joined as a worker", "slipway reset, then join as a control plane")
 		}
 	}
 	return nil
 }
 
-// EnsureNodeCerts issues the certificates of n that are missing. It issues none for other machines: they have theirs.
+// EnsureNodeCerts adds to f.Certs the certificates that n lacks. It issues none for other nodes, and saves nothing.
 func EnsureNodeCerts(f *fleet.Fleet, n config.Node) error {
 	alone := *f.Cluster
 	alone.Nodes = []config.Node{n}
@@ -133,25 +117,16 @@ func EnsureNodeCerts(f *fleet.Fleet, n config.Node) error {
 	return err
 }
 
-// keepState saves the certificates and the declaration on this machine, for commands that run on it later. It uses certificates that an earlier attempt
-// issued: new ones would restart what runs.
-func keepState(f *fleet.Fleet, n config.Node) (err error) {
-	if f.Dir == nil {
-		if err := durable.MkdirAll(declaration.Dir, 0o700); err != nil {
-			return err
-		}
-		if f.Dir, err = statedir.Open(declaration.StateDir); err != nil {
-			return err
-		}
-	}
-	switch stored, err := f.StoredCerts(); {
-	case errors.Is(err, statedir.ErrEmpty):
-	case err != nil:
+// saveState saves the certificates and the declaration on this machine for later commands. It reuses the certificates
+// of an earlier attempt, because new ones would restart running components.
+func saveState(f *fleet.Fleet, n config.Node) error {
+	if err := durable.MkdirAll(declaration.Dir, 0o700); err != nil {
 		return err
-	case stored.ClusterID() != f.Certs.ClusterID():
+	}
+	if ok, err := f.AdoptStateDir(declaration.StateDir); err != nil {
+		return err
+	} else if !ok {
 		return fleet.Unfit(n.Name, declaration.StateDir+" holds another cluster", "slipway reset first")
-	default:
-		f.Certs = stored
 	}
 	if err := EnsureNodeCerts(f, n); err != nil {
 		return err

@@ -14,62 +14,63 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/pki"
 )
 
-// handoverLifetime is how long joining control planes can fetch the certificates, as with kubeadm.
-const handoverLifetime = 2 * time.Hour
+// certificateKeyLifetime is how long joining control planes can fetch the certificates, as with kubeadm.
+const certificateKeyLifetime = 2 * time.Hour
 
 const certificateKeySize = 32
 
-// offerCertificates stores the certificates that a new control plane needs in the API, encrypted. The key is returned and saved nowhere.
-func offerCertificates(ctx context.Context, client *kube.Client, in *components.Input) (key string, err error) {
+// uploadCertificates encrypts the certificates and keys that a new control plane needs, and stores them in a Secret. It
+// returns the certificate key, which it saves nowhere.
+func uploadCertificates(ctx context.Context, client *kube.Client, in *components.Input) (key string, err error) {
 	files, err := in.ControlPlaneSecrets()
 	if err != nil {
 		return "", err
 	}
 	secret := make([]byte, certificateKeySize)
-	if _, err := rand.Read(secret); err != nil {
-		return "", err
-	}
+	_, _ = rand.Read(secret) // never fails
 	sealed, err := seal(files, secret)
 	if err != nil {
 		return "", err
 	}
-	return hex.EncodeToString(secret), client.WriteExpiringSecret(ctx, layout.CertificatesSecret, sealed, time.Now().Add(handoverLifetime))
+	return hex.EncodeToString(secret), client.WriteExpiringSecret(ctx, layout.CertificatesSecret, sealed,
+		time.Now().Add(certificateKeyLifetime))
 }
 
-// takeCertificates fetches and decrypts the offered certificates. It refuses those of another cluster than the one that answered.
-func takeCertificates(ctx context.Context, f *fleet.Fleet, client kubernetes.Interface, key string, now time.Time) error {
+// downloadCertificates downloads the Secret of uploadCertificates and decrypts it with key. It refuses certificates
+// whose CA is not the one in public.
+func downloadCertificates(
+	ctx context.Context, client kubernetes.Interface, public *pki.Set, key string, now time.Time,
+) (*pki.Set, error) {
 	secret, err := hex.DecodeString(strings.TrimSpace(key))
 	if err != nil || len(secret) != certificateKeySize {
-		return kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits", 2*certificateKeySize))
+		return nil, kube.WrongKey(fmt.Sprintf("the certificate key is none: it has %d hexadecimal digits",
+			2*certificateKeySize))
 	}
 	sealed, err := kube.ReadExpiringSecret(ctx, client, layout.CertificatesSecret, now)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	files, err := unseal(sealed, secret)
 	if err != nil {
-		return kube.WrongKey("the certificate key does not open the cluster's certificates: it was mistyped, or they were offered anew since")
+		return nil, kube.WrongKey("the certificate key does not open the cluster's certificates: it was mistyped, or they were offered anew since")
 	}
 	certs, err := pki.Rebuild(map[string]map[string][]byte{"the cluster": files})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	if certs.CAHash() != f.Certs.CAHash() {
-		return errors.New("the certificates that were handed over are of another cluster than the one that answers")
+	if certs.CAHash() != public.CAHash() {
+		return nil, errors.New("the certificates that were handed over are of another cluster than the one that answers")
 	}
-	id := f.Certs.ClusterID()
-	f.Certs = certs
-	return certs.SetClusterID(id)
+	return certs, certs.SetClusterID(public.ClusterID())
 }
 
-// seal encrypts files for a Secret. Each is bound to its path, so that nobody can swap them.
+// seal encrypts files for a Secret. It authenticates each file's path, so that files cannot be swapped.
 func seal(files map[string][]byte, key []byte) (map[string][]byte, error) {
 	aead, err := sealer(key)
 	if err != nil {
@@ -78,9 +79,7 @@ func seal(files map[string][]byte, key []byte) (map[string][]byte, error) {
 	out := map[string][]byte{}
 	for name, text := range files {
 		nonce := make([]byte, aead.NonceSize())
-		if _, err := rand.Read(nonce); err != nil {
-			return nil, err
-		}
+		_, _ = rand.Read(nonce) // never fails
 		out[sealedName(name)] = aead.Seal(nonce, nonce, text, []byte(name))
 	}
 	return out, nil
@@ -94,7 +93,7 @@ func unseal(sealed map[string][]byte, key []byte) (map[string][]byte, error) {
 	}
 	out := map[string][]byte{}
 	for short, text := range sealed {
-		name := openedName(short)
+		name := unsealedName(short)
 		if len(text) < aead.NonceSize() {
 			return nil, fmt.Errorf("%s is cut off", name)
 		}
@@ -114,11 +113,12 @@ func sealer(key []byte) (cipher.AEAD, error) {
 	return cipher.NewGCM(block)
 }
 
-// sealedName is the key of a file in the Secret, which cannot contain slashes: etcd/ca.crt becomes etcd_ca.crt.
+// sealedName returns a file's key in the Secret, which cannot contain slashes: etcd/ca.crt becomes etcd_ca.crt.
 func sealedName(name string) string {
 	return strings.ReplaceAll(strings.TrimPrefix(name, layout.PKI+"/"), "/", "_")
 }
 
-func openedName(short string) string {
+// unsealedName is the inverse of sealedName.
+func unsealedName(short string) string {
 	return path.Join(layout.PKI, strings.ReplaceAll(short, "_", "/"))
 }
