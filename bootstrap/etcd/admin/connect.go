@@ -140,11 +140,7 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 
 // memberOn connects to the member at url: through its own machine, through another machine that was reached, or directly.
 func memberOn(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error) {
-	name := f.LocalNode
-	if name == "" {
-		name = f.Machines[0].Node.Name
-	}
-	a := f.EtcdAccess(url, name)
+	a := f.EtcdAccess(url, cmp.Or(f.LocalNode, f.Machines[0].Node.Name))
 	if m == nil || m.Host == nil {
 		m = relay(f)
 	}

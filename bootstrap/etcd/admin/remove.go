@@ -2,20 +2,16 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check/status"
 	"github.com/slipway/slipway/internal/client/kube"
-	"github.com/slipway/slipway/internal/config"
 )
 
 // RemoveOptions says which member is removed, and how.
@@ -39,11 +35,29 @@ func Remove(ctx context.Context, f *fleet.Fleet, how RemoveOptions) (*status.Mem
 	if err := journal.GuardRestore(f); err != nil {
 		return nil, err
 	}
-	return removeMemberOf(ctx, f, q, how)
+	return removeMemberOf(ctx, removeModeOf(f), q, how)
 }
 
-func removeMemberOf(ctx context.Context, f *fleet.Fleet, q *Members, how RemoveOptions) (*status.MembershipChange, error) {
-	e, err := findToRemove(f, q, how.Member)
+// removeMode is the part of [Remove] that depends on where the command runs: [overSSH] or [byHand].
+type removeMode interface {
+	// find returns the member with that name or ID.
+	find(q *Members, called string) (*Member, error)
+	// healthyRemedy returns what to do about the refusal to remove a healthy control plane.
+	healthyRemedy() string
+	// remove takes the snapshot and the cluster's lock, removes e, and adds the snapshot's path and notes to out.
+	remove(ctx context.Context, q *Members, e *Member, how RemoveOptions, out *status.MembershipChange) error
+}
+
+// removeModeOf returns the mode of the command that made f.
+func removeModeOf(f *fleet.Fleet) removeMode {
+	if f.LocalNode != "" {
+		return byHand{f}
+	}
+	return overSSH{f}
+}
+
+func removeMemberOf(ctx context.Context, mode removeMode, q *Members, how RemoveOptions) (*status.MembershipChange, error) {
+	e, err := mode.find(q, how.Member)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +67,7 @@ func removeMemberOf(ctx context.Context, f *fleet.Fleet, q *Members, how RemoveO
 	out := &status.MembershipChange{Member: e.name(), Before: q.majority(), After: q.majority()}
 	if e.ID != 0 {
 		out.ID, out.After = fmt.Sprintf("%x", e.ID), q.without(e)
-		if err := mayRemove(f, q, e, out.After, how.Force); err != nil {
+		if err := mayRemove(mode, e, out.After, how.Force); err != nil {
 			return nil, err
 		}
 	}
@@ -62,47 +76,15 @@ func removeMemberOf(ctx context.Context, f *fleet.Fleet, q *Members, how RemoveO
 			return nil, err
 		}
 	}
-	var peers []*kube.Client
-	if f.LocalNode != "" {
-		if peers, err = lock.PeerAPIs(ctx, f, q.otherVoters(e)); err != nil {
-			return nil, err
-		}
-	}
-	if e.ID != 0 && !how.NoSnapshot {
-		if out.Snapshot, err = SnapshotFirstFrom(ctx, f, q, beforeRemove, noSnapshotHint); err != nil {
-			return nil, err
-		}
-	}
-	remove := func(ctx context.Context) error { return removeFromCluster(ctx, f, q, e, peers, out) }
-	if f.LocalNode == "" {
-		return out, lock.WithCluster(ctx, f, "etcd remove", remove)
-	}
-	return out, lock.InTurn(ctx, f, peers, f.LocalNode, remove)
+	return out, mode.remove(ctx, q, e, how, out)
 }
 
-// otherVoters returns the nodes of the healthy voters without e.
-func (q *Members) otherVoters(e *Member) (out []config.Node) {
-	for _, w := range q.HealthyVoters() {
-		if w.M != nil && w != e {
-			out = append(out, w.M.Node)
-		}
+// snapshotBeforeRemove returns the path of a new snapshot, or "" if e is no member any more or how skips the snapshot.
+func snapshotBeforeRemove(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, how RemoveOptions) (string, error) {
+	if e.ID == 0 || how.NoSnapshot {
+		return "", nil
 	}
-	return out
-}
-
-// findToRemove returns the member with that name. On a machine of the cluster it also finds a control plane whose member was removed
-// before an interruption.
-func findToRemove(f *fleet.Fleet, q *Members, called string) (*Member, error) {
-	e, err := q.find(called)
-	if err == nil || f.LocalNode == "" || q.from == nil {
-		return e, err
-	}
-	for _, e := range q.All {
-		if e.ID == 0 && e.name() == called && called != f.LocalNode {
-			return e, nil
-		}
-	}
-	return nil, err
+	return SnapshotFirstFrom(ctx, f, q, beforeRemove, noSnapshotHint)
 }
 
 // without returns the majority that remains if e is removed.
@@ -118,7 +100,7 @@ func (q *Members) without(e *Member) status.Majority {
 	return status.NewMajority(is.Voters-1, healthy)
 }
 
-func mayRemove(f *fleet.Fleet, q *Members, e *Member, after status.Majority, force bool) error {
+func mayRemove(mode removeMode, e *Member, after status.Majority, force bool) error {
 	switch {
 	case !e.Learner && after.Voters == 0:
 		return exit.New(exit.Failed, "remove "+e.name()+": it is the only member",
@@ -127,20 +109,16 @@ func mayRemove(f *fleet.Fleet, q *Members, e *Member, after status.Majority, for
 		return exit.New(exit.Failed, "remove "+e.name()+": "+fmt.Sprintf("of the %d voters that remain %d are healthy, and %d must be", after.Voters, after.Voting, after.Quorum),
 			"bring another member back first, or remove one that is dead: slipway etcd members shows them")
 	case e.healthy() && e.M != nil && !force:
-		hint := "--force removes it all the same"
-		if f.LocalNode != "" {
-			hint = "slipway reset on that machine takes it out of the cluster in order; " + hint
-		}
 		return exit.New(exit.Failed, "remove "+e.name()+": it is healthy, and a declared control plane: "+
 			"its machine would be left with an API server that has no etcd",
-			hint)
+			mode.healthyRemedy())
 	}
 	return nil
 }
 
-// removeFromCluster removes the member from etcd. On a machine of the cluster it then removes a dead control plane from the cluster, too.
-// The declaration changes last, so that an interrupted removal can be continued.
-func removeFromCluster(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, peers []*kube.Client, out *status.MembershipChange) error {
+// removeMember removes e from etcd, unless it is no member any more. It then adds change to the cluster's record through
+// api, or through any API server if api is nil.
+func removeMember(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, api *kube.Client, change record.Amendment) error {
 	if e.ID != 0 {
 		err := f.Stage("remove", func(sink event.Sink) error {
 			if e.leads() && q.allHealthy() == nil {
@@ -152,44 +130,15 @@ func removeFromCluster(ctx context.Context, f *fleet.Fleet, q *Members, e *Membe
 			if err := by[0].Conn.RemoveMember(ctx, e.ID); err != nil {
 				return err
 			}
-			sink.Emit(event.Event{Kind: event.Changed, Node: e.name(), Subject: "etcd member " + out.ID, Message: "removed"})
+			sink.Emit(event.Event{Kind: event.Changed, Node: e.name(), Subject: fmt.Sprintf("etcd member %x", e.ID), Message: "removed"})
 			return nil
 		})
 		if err != nil {
 			return err
 		}
 	}
-	var api *kube.Client
-	var change record.Amendment // with a cluster file, the node stays declared
-	if f.LocalNode != "" {
-		api, change.Removed = peers[0], e.name()
-	}
 	if err := record.Amend(ctx, f, api, "etcd remove", change); err != nil {
 		fleet.Warn(f.Sink, err.Error()) // the member is gone, and the rest must follow
 	}
-	switch {
-	case e.M == nil:
-	case f.LocalNode == "":
-		out.Notes = append(out.Notes, fmt.Sprintf("%s still declares %s a control plane. Its etcd cannot start with the data that it has, since that is of a removed member.", f.Cluster.File, e.name()))
-	case e.healthy():
-		out.Notes = append(out.Notes, "Run slipway reset on "+e.name()+": its etcd does not start any more, and its Node and its place among the control planes go with that.")
-	default:
-		return giveUp(ctx, f, e, peers[0], out)
-	}
 	return nil
-}
-
-// giveUp deletes the Node of a dead control plane, and removes it from the declaration.
-func giveUp(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.Client, out *status.MembershipChange) error {
-	m := e.M
-	err := f.Stage("node", func(sink event.Sink) error { return fleet.Abandon(ctx, f, left, m, sink) })
-	if errors.As(err, new(*fleet.AliveError)) {
-		out.Notes = append(out.Notes, fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run slipway reset there, which takes it out of the cluster, too.", m.Node.Name))
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	out.Notes = append(out.Notes, "Should "+m.Node.Name+" ever start again it must not reach the others: it still has its kubelet, and what could hold the cluster's address. Keep it off the network until slipway reset --force has run on it, or install it anew.")
-	return f.Stage("declaration", func(event.Sink) error { return declaration.RemoveNode(ctx, f, left, m.Node.Name) })
 }

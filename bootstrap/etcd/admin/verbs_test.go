@@ -133,7 +133,7 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 		t.Fatal(err)
 	}
 	r.LocalNode = "" // as if with a file: no API has to be told
-	if out, err := removeMemberOf(ctx, r, q, RemoveOptions{Member: "cp-3"}); err != nil || out.Snapshot != keptOne(l, beforeRemove) {
+	if out, err := removeMemberOf(ctx, overSSH{r}, q, RemoveOptions{Member: "cp-3"}); err != nil || out.Snapshot != keptOne(l, beforeRemove) {
 		t.Fatalf("%+v, %v", out, err)
 	}
 	s, err := Status(ctx, l.On(), StatusOptions{})

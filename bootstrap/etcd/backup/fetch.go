@@ -27,9 +27,7 @@ func Fetch(ctx context.Context, f *fleet.Fleet, name string, dir *scratch.Dir) (
 	if err := loadKeys(ctx, f); err != nil {
 		return "", nil, err
 	}
-	certs := f.Certs
-	f = f.Fork(f.Sink)
-	f.Certs = certs
+	f = f.ForkWithCerts()
 	defer f.Disconnect()
 	list, err := List(ctx, f, false)
 	if err != nil {

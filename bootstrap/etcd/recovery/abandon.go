@@ -19,11 +19,11 @@ import (
 // PlanAbandon returns the unfinished recovery, if it can be cancelled without loss: the survivor's data is unchanged, or the other members are
 // a majority with data, or another operator has taken the cluster over, and it serves. It changes nothing in the cluster.
 func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error) {
-	p, found, err := openRecovery(ctx, f, nil)
+	p, err := openRecovery(ctx, f, modeOf(f), nil)
 	if err != nil {
 		return nil, err
 	}
-	if !found { // one that was cut off before it changed anything is known to the control planes alone, until the next operation ends
+	if p == nil { // one that was cut off before it changed anything is known to the control planes alone, until the next operation ends
 		err := lock.WithCluster(ctx, f, "etcd recover --abandon", func(context.Context) error { return nil })
 		return nil, errors.Join(err, journal.RecoveryError(exit.Failed, "no recovery is unfinished",
 			"there is nothing to call off"))

@@ -11,7 +11,6 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
-	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node"
@@ -37,25 +36,20 @@ func (how Options) patience() time.Duration {
 // Plan checks whether etcd has lost its quorum for good, and chooses the member to recover from. It changes nothing. An unfinished
 // recovery is returned with GoesOn set.
 func Plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
-	p, err := findSurvivor(ctx, f, how)
+	mode := modeOf(f)
+	kept, err := openRecovery(ctx, f, mode, how.Gone)
 	if err != nil {
 		return nil, err
 	}
-	return p, guardHere(ctx, f, p, how.Gone)
+	return mode.plan(ctx, f, kept, how)
 }
 
-func findSurvivor(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
-	kept, begun, err := openRecovery(ctx, f, how.Gone)
-	if err != nil {
-		return nil, err
-	}
-	if err := guardGivenUp(ctx, f, how.Gone); err != nil {
-		return nil, err
-	}
-	if begun {
+// findSurvivor resumes kept, or plans a new recovery if kept is nil.
+func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, how Options) (*journal.Recovery, error) {
+	if kept != nil {
 		return goOn(ctx, f, kept, how.From, slices.Concat(how.Gone, kept.GivenUp))
 	}
-	err = f.Stage("quorum", func(event.Sink) error { return admin.Guard(ctx, f, how.patience(), how.Gone...) })
+	err := f.Stage("quorum", func(event.Sink) error { return admin.Guard(ctx, f, how.patience(), how.Gone...) })
 	lost := new(admin.LostError)
 	if err == nil {
 		err = needsNone(ctx, f)
@@ -106,68 +100,26 @@ func guardLeader(ctx context.Context, f *fleet.Fleet) (answers bool, err error) 
 	return answers, nil
 }
 
-// guardGivenUp refuses names in --gone whose member runs, or that are no control plane.
-func guardGivenUp(ctx context.Context, f *fleet.Fleet, names []string) error {
-	if f.LocalNode != "" { // where guardHere looks at the others
-		return nil
-	}
-	for _, name := range names {
-		m := planeOf(f, name)
-		if m == nil {
-			return journal.RecoveryError(exit.Failed, "--gone names "+name+", which is no control plane",
-				"expected of "+fleet.List(fleet.Names(f.AllControlPlanes())))
-		}
-		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
-			continue
-		}
-		if _, _, err := admin.AskMember(ctx, f, m); err == nil {
-			return journal.RecoveryError(exit.Failed, "--gone names "+name+", whose etcd member runs",
-				"leave it out; if its data is no good all the same, stop it there first: mv /etc/kubernetes/manifests/etcd.yaml /root/")
-		}
-	}
-	return nil
-}
-
-// openRecovery connects to the control planes, and loads the unfinished recovery, if there is one.
+// openRecovery connects to the control planes, and returns the unfinished recovery, or nil if there is none.
 // It refuses a control plane of another cluster, unless gone names it.
-func openRecovery(ctx context.Context, f *fleet.Fleet, gone []string) (kept *journal.Recovery, begun bool, err error) {
-	if err := journal.GuardRestore(f); err != nil { // the data of all control planes is about to be another
-		return nil, false, err
+func openRecovery(ctx context.Context, f *fleet.Fleet, mode mode, gone []string) (*journal.Recovery, error) {
+	if err := journal.GuardRestore(f); err != nil { // a restore is replacing the data of all control planes
+		return nil, err
 	}
-	kept = new(journal.Recovery)
-	if begun, err = f.Dir.Get(journal.RecoveryFile, kept); err != nil {
-		return nil, false, err
+	kept := new(journal.Recovery)
+	begun, err := f.Dir.Get(journal.RecoveryFile, kept)
+	if err != nil {
+		return nil, err
 	}
-	if f.LocalNode == "" {
-		err = reachPlanes(ctx, f, slices.Concat(gone, kept.GivenUp))
-	} else if err = f.LoadCerts(); err == nil {
-		err = reachHere(ctx, f, kept)
-	}
+	err = mode.connect(ctx, f, kept, gone)
 	if errors.Is(err, statedir.ErrEmpty) {
 		err = journal.RecoveryError(exit.Failed, f.Cluster.StateDir+" knows no cluster, and no control plane that answers has its keys",
 			"run it where the cluster is applied from: its state directory holds the keys to etcd")
 	}
-	return kept, begun, err
-}
-
-// reachPlanes connects to all declared and former control planes. Those that do not answer are skipped.
-func reachPlanes(ctx context.Context, f *fleet.Fleet, gone []string) error {
-	return f.Stage("connect", func(event.Sink) error {
-		if err := fleet.ReachControlPlanes(ctx, f, gone...); err != nil {
-			return err
-		}
-		log, err := record.Read(ctx, f) // it may know more control planes than the file
-		if err != nil {
-			return err
-		}
-		if err := log.UpdateCache(); err != nil {
-			return err
-		}
-		if err := fleet.FindFormer(f); err != nil {
-			return err
-		}
-		return fleet.ReachSome(ctx, f, f.AllControlPlanes())
-	})
+	if !begun {
+		return nil, err
+	}
+	return kept, err
 }
 
 func planeOf(f *fleet.Fleet, name string) *fleet.Machine {

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -17,11 +15,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 )
 
 // Recover makes a cluster from the one surviving member that Plan chose. It keeps a snapshot of the survivor's data, stops the other
@@ -37,59 +33,13 @@ func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	})
 }
 
-// Steps returns the steps of the recovery p, in their order. [Plan] must have returned p for the same fleet.
-func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
-	survivor := planeOf(f, p.Survivor)
-	only := []*fleet.Machine{survivor}
-	others := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
-		return m == survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
-	})
-	return slices.Concat(
-		step.If(!p.GoesOn, slices.Concat(
-			step.New("snapshot", "its data is copied to the state directory",
-				func(ctx context.Context) error { return keepSurvivor(ctx, f, survivor, p) }, p.Survivor),
-			step.New("quorum", "the lost members are looked for once more",
-				func(ctx context.Context) error { return guardLost(ctx, f, p) }),
-			step.New("journal", "the recovery is noted; other commands are refused until it ends",
-				func(ctx context.Context) error { return keepManifests(ctx, f, survivor, p) }),
-		)),
-		step.OnMachines(f, "fence", "etcd and API server stop, and the data is moved aside", others,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return admin.MoveDataAside(ctx, f, m, sink)
-			}),
-		step.OnMachines(f, "stop", "etcd and API server stop", only,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return m.StopPods(ctx, sink, layout.APIServer, "etcd")
-			}),
-		step.OnMachines(f, "recover", "its member becomes the only one", only,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return makeOnly(ctx, f, m, p, sink)
-			}),
-		step.OnMachines(f, "start", "etcd and API server start", only,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return startAlone(ctx, f, m, p, sink)
-			}),
-		step.New("finish", "the recovery is recorded", func(ctx context.Context) error { return finishRecovery(ctx, f, p) }),
-	)
-}
-
 // guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken minutes.
-func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+func guardLost(ctx context.Context, f *fleet.Fleet, mode mode, p *journal.Recovery) error {
 	return f.Stage("quorum", func(event.Sink) error {
 		if _, err := guardLeader(ctx, f); err != nil {
 			return err
 		}
-		if f.LocalNode != "" {
-			return guardHere(ctx, f, p, p.GivenUp)
-		}
-		silent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
-		return fleet.Each(silent, func(m *fleet.Machine) error {
-			if m.Reach(ctx) != nil { // as before
-				return ctx.Err()
-			}
-			return journal.RecoveryError(exit.Failed, "it answers again",
-				"its etcd may come back with its data: run this again, which looks at it")
-		})
+		return mode.guardStillGone(ctx, f, p)
 	})
 }
 

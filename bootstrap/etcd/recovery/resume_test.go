@@ -129,11 +129,11 @@ func TestGuardLost(t *testing.T) {
 	reachable, silent := fleettest.Reachable(t)
 	cp3 := r.Machines[2]
 	cp3.Node.SSHAddress, cp3.Node.SSH = "127.0.0.1", silent
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err != nil {
+	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err != nil {
 		t.Errorf("nothing has changed: %v", err)
 	}
 	cp3.Node.SSH = reachable
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers again") {
+	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers again") {
 		t.Errorf("one is back: %v", err)
 	}
 	l := fleettest.NewEtcdLab(t, 0)
@@ -141,7 +141,7 @@ func TestGuardLost(t *testing.T) {
 	m := r.NewMachine(l.Cluster.Nodes[0])
 	m.Host = host.NewLocal()
 	r.Certs, r.Machines, m.Facts.Cluster = l.Certs, []*fleet.Machine{m}, l.Certs.ClusterID()
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
+	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
 		t.Errorf("all are back: %v", err)
 	}
 }

@@ -10,10 +10,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -27,13 +25,7 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if !j.Unfinished() {
 		return exit.New(exit.Input, "no restore is unfinished", "there is nothing to abandon")
 	}
-	if members := (&components.Input{Cluster: f.Cluster}).EtcdEntry(config.Node{}).Initial; f.LocalNode == "" && (j.Members != members || len(j.Former) > 0) {
-		return exit.New(exit.Input, j.HalfWay()+", and it exchanged machines", journal.ReadBack(f))
-	}
-	if err := f.LoadCerts(); err != nil {
-		return err
-	}
-	if err := connect(ctx, f); err != nil {
+	if err := modeOf(f).connectToAbandon(ctx, f, &j); err != nil {
 		return err
 	}
 	if err := fleet.GuardOwners(f.Machines); err != nil {
@@ -61,15 +53,6 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 		return err
 	}
 	return f.Dir.Put(journal.RestoreFile, j)
-}
-
-// connect reaches the declared machines, or only this one in a cluster made by hand.
-func connect(ctx context.Context, f *fleet.Fleet) error {
-	if f.LocalNode == "" {
-		return f.Connect(ctx)
-	}
-	_, err := fleet.ReachHere(ctx, f)
-	return err
 }
 
 // guardReplaced refuses while a control plane keeps this operator's restore, or has no data of the cluster that serves.

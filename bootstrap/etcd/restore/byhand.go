@@ -9,29 +9,32 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
 
-// A cluster made by hand is restored on one machine, which becomes its only control plane. The other machines cannot be reached
-// or stopped from here; they join again.
+// byHand is the [mode] of a restore on a machine of a cluster made by hand. That machine becomes the only control
+// plane. It cannot reach or stop the other machines; they join again afterwards.
+type byHand struct{}
 
-// judgeHere does what judgeFormer does, without SSH: it can only try the ports of m.
-func judgeHere(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, confirmed bool) error {
-	if port := fleet.Lives(ctx, f, m, confirmed); port != 0 {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
-			"it may be the cluster: where it serves, nothing need be restored, and two clusters must not run side by side. Else switch it off, or slipway reset on it")
-	}
-	if !confirmed {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here", m.Node.Address),
-			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
+// guardSettings refuses an archive that was replaced after [Here.Cluster] read it, which was before its signature
+// was checked.
+func (byHand) guardSettings(r *Restore, archived *config.Cluster, _ journal.Applied) error {
+	if archived != nil && shared(r.fleet.Cluster) != shared(archived) {
+		return exit.New(exit.Input, r.source.path+" changed while it was read",
+			"copy it to where nobody else can write, and restore it from there")
 	}
 	return nil
 }
 
-// guardFromFile refuses a running cluster that slipway apply looks after, from a file elsewhere.
-func guardFromFile(ctx context.Context, client *kube.Client) error {
+// guardReverts refuses nothing: the user supplies no cluster file that could be out of date.
+func (byHand) guardReverts(*Restore) error { return nil }
+
+// guardServing refuses a running cluster that slipway apply manages from a cluster file. It allows an unfinished
+// upgrade, which may be the reason for the restore.
+func (byHand) guardServing(ctx context.Context, _ *fleet.Fleet, client *kube.Client) error {
 	kept, err := declaration.ConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) {
 		return nil
@@ -46,13 +49,41 @@ func guardFromFile(ctx context.Context, client *kube.Client) error {
 	return nil
 }
 
-// keepHere saves the cluster's declaration on this machine, in a cluster made by hand. A machine that was in no cluster saves it before the first
-// step. One that was in the cluster waits until the journal lists the former machines: journaled says that it does.
-func keepHere(f *fleet.Fleet, journaled bool) error {
-	if f.LocalNode == "" || !journaled && fleet.Exists(declaration.File) {
+// pastNodes adds [Options.Others] and the archive's control planes: this machine may know nothing of the others.
+func (byHand) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error) {
+	archived, err := r.archivedPlanes()
+	return slices.Concat(applied, r.options.Others, archived), err
+}
+
+// judgeFormer can only probe the ports of m, so the user must always confirm that m is dead.
+func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
+	if port := fleet.Lives(ctx, r.fleet, m, confirmed); port != 0 {
+		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
+			"it may be the cluster: where it serves, nothing need be restored, and two clusters must not run side by side. Else switch it off, or slipway reset on it")
+	}
+	if !confirmed {
+		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here", m.Node.Address),
+			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
+	}
+	return nil
+}
+
+// saveDeclaration saves the cluster file on this machine. A machine that was in no cluster saves it before the first
+// step. A machine that was in the cluster keeps its old file until the journal lists the former machines.
+func (byHand) saveDeclaration(f *fleet.Fleet, journaled bool) error {
+	if !journaled && fleet.Exists(declaration.File) {
 		return nil
 	}
 	return declaration.SaveHere(f)
+}
+
+// connectToAbandon connects to this machine only.
+func (byHand) connectToAbandon(ctx context.Context, f *fleet.Fleet, _ *journal.Restore) error {
+	if err := f.LoadCerts(); err != nil {
+		return err
+	}
+	_, err := fleet.ReachHere(ctx, f)
+	return err
 }
 
 // archivedPlanes lists the control planes in the archive: its etcd members, and those that its cluster file declares.

@@ -15,17 +15,18 @@ import (
 
 // findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an identity opens it; else on
 // control planes that still have them. It issues what new machines lack, and saves nothing yet.
-func (r *Restore) findCerts(ctx context.Context) (err error) {
+func (r *Restore) findCerts(ctx context.Context) error {
 	known := true
-	r.fleet.Certs, err = r.fleet.StoredCerts()
+	certs, err := r.fleet.StoredCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
-		r.fleet.Certs, known, err = r.lostCerts(ctx)
+		certs, known, err = r.lostCerts(ctx)
 	} else if err == nil {
-		err = guardSameKeys(r.source, r.fleet.Certs, r.fleet.Dir.Path())
+		err = guardSameKeys(r.source, certs, r.fleet.Dir.Path())
 	}
 	if err != nil {
 		return err
 	}
+	r.fleet.Certs = certs
 	if err := guardCluster(r.source, r.fleet.Certs); err != nil {
 		return err
 	}

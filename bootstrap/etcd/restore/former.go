@@ -12,7 +12,6 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
 )
 
 // A former machine was part of the cluster, and the file no longer declares a node at its address: an old control plane, or a machine whose node
@@ -33,7 +32,9 @@ func (r *Restore) findFormer(ctx context.Context) error {
 		return err
 	}
 	r.fleet.DeclareFormer(candidates)
-	if err := r.fleet.EachStage("former", r.fleet.Former, func(m *fleet.Machine, _ event.Sink) error { return r.judgeFormer(ctx, m) }); err != nil {
+	if err := r.fleet.EachStage("former", r.fleet.Former, func(m *fleet.Machine, _ event.Sink) error {
+		return r.mode.judgeFormer(ctx, r, m, slices.Contains(r.options.Gone, m.Node.Name))
+	}); err != nil {
 		return err
 	}
 	r.fleet.DropFormer(func(m *fleet.Machine) bool { // it was reset, or is in another cluster by now
@@ -54,15 +55,8 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	switch {
-	case r.fleet.LocalNode != "": // a machine of a cluster made by hand may know nothing of the others
-		archived, err := r.archivedPlanes()
-		if err != nil {
-			return nil, err
-		}
-		known = slices.Concat(known, r.options.Others, archived)
-	case known == nil || !r.inPlace: // no control plane has told whether the state directory is up to date
-		known = slices.Concat(known, r.source.members)
+	if known, err = r.mode.pastNodes(r, known); err != nil {
+		return nil, err
 	}
 	var out []config.Node
 	add := func(n config.Node) {
@@ -116,43 +110,6 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 		}
 		return exit.New(exit.Input, "--gone "+name+": "+why,
 			"name control planes that there were and that are not declared any more")
-	}
-	return nil
-}
-
-// judgeFormer finds out whether m still answers, and refuses if it may run on and cannot be stopped.
-func (r *Restore) judgeFormer(ctx context.Context, m *fleet.Machine) error {
-	confirmed := slices.Contains(r.options.Gone, m.Node.Name)
-	refuse := func(what, remedy string) error {
-		return fleet.Unfit(m.Node.Name, what, remedy)
-	}
-	if r.fleet.LocalNode != "" {
-		return judgeHere(ctx, r.fleet, m, confirmed)
-	}
-	if m.Unreached = m.ReachAny(ctx); ctx.Err() != nil {
-		return ctx.Err()
-	}
-	if m.Unreached == nil {
-		if r.copyOf != "" && node.OriginalID(m.Facts.Cluster) == node.OriginalID(r.copyOf) {
-			return refuse(fmt.Sprintf("it answers at %s, and belongs to the original. The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
-				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
-					"To rehearse, use a network from which the original cannot be reached, and name its control planes with --gone")
-		}
-		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {
-			return nil
-		}
-		m.Node.Name = m.Facts.Node // an archive may know it by an earlier name
-		if confirmed {
-			return refuse(fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address), "leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
-		}
-		return nil
-	}
-	if port := fleet.Listens(ctx, r.fleet, m.Node.Address); port != 0 {
-		return refuse(fmt.Sprintf("it still answers at %s, port %d, and cannot be stopped: %v", m.Node.Address, port, m.Unreached), "two clusters must not run side by side: make it reachable by SSH, or power it off")
-	}
-	if !confirmed {
-		return refuse(fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v", m.Node.Address, m.Unreached),
-			"if it only cannot be reached, the cluster that it is part of may go on there: bring it back, and it is stopped; if it is dead for good, say so: --gone "+m.Node.Name)
 	}
 	return nil
 }

@@ -9,13 +9,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/preflight"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
@@ -60,15 +58,11 @@ func (r *Restore) guardSpec() error {
 	if err != nil {
 		return err
 	}
-	if r.fleet.LocalNode != "" && archived != nil && shared(r.fleet.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
-		return exit.New(exit.Input, s.path+" changed while it was read",
-			"copy it to where nobody else can write, and restore it from there")
-	}
 	if !found && archived != nil {
 		was = journal.AppliedFrom(archived)
 	}
-	if r.fleet.LocalNode == "" {
-		r.fleet.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+	if err := r.mode.guardSettings(r, archived, was); err != nil {
+		return err
 	}
 	objections, err := journal.GuardSkipped(r.fleet)
 	if err != nil {
@@ -154,7 +148,7 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 // looks after.
 func (r *Restore) live(ctx context.Context) (*Live, error) {
 	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces { // else the restored cluster itself may answer
-		if err := guardServing(ctx, r.fleet, client); err != nil {
+		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err
 		}
 	}
@@ -176,28 +170,6 @@ func (r *Restore) live(ctx context.Context) (*Live, error) {
 		}
 	}
 	return nil, nil
-}
-
-// guardServing refuses a running cluster if its version is being changed by hand, or, on a machine of a cluster made by hand, if a cluster
-// file elsewhere looks after it. There an unfinished upgrade is allowed: it may be the reason for the restore.
-func guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
-	if f.LocalNode == "" {
-		if err := guardVersionChange(f); err != nil {
-			return err
-		}
-		return declaration.GuardUpgrade(ctx, client)
-	}
-	return guardFromFile(ctx, client)
-}
-
-// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it back.
-func guardVersionChange(f *fleet.Fleet) error {
-	var j journal.VersionChange
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
-		return err
-	}
-	return exit.New(exit.Input, fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
-		fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To))
 }
 
 // findGoneWorkers adds workers to r.Gone that the file no longer declares.

@@ -173,8 +173,8 @@ func TestJudgeHere(t *testing.T) {
 	r := fleettest.New(t)
 	r.LocalNode, r.Machines = "cp-1", nil
 	m := &fleet.Machine{Node: config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.94")}}
-	fleettest.Says(t, judgeHere(t.Context(), r, m, false), "cannot be told from here")
-	if err := judgeHere(t.Context(), r, m, true); err != nil {
+	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "cannot be told from here")
+	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Error(err)
 	}
 	alive, err := net.Listen("tcp", "127.0.0.94:6443")
@@ -195,12 +195,12 @@ func TestJudgeHere(t *testing.T) {
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return shows.Load(), nil }}
 	server.StartTLS()
 	defer server.Close()
-	if err := judgeHere(t.Context(), r, m, true); err != nil {
+	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Errorf("by now it is somebody else's: %v", err)
 	}
-	fleettest.Says(t, judgeHere(t.Context(), r, m, false), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "it takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
-	fleettest.Says(t, judgeHere(t.Context(), r, m, true), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
 	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.29.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
 	if got := journal.RestoreRemedy(r, j); got != "slipway restore /a.slipway --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
 		t.Error(got)

@@ -3,12 +3,9 @@ package restore
 import (
 	"cmp"
 	"context"
-	"strconv"
-	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/record"
-	"github.com/slipway/slipway/internal/base/exit"
 )
 
 // history relates a restore to the cluster's record.
@@ -37,18 +34,7 @@ func (r *Restore) readRecord(ctx context.Context) error {
 	if r.journal.Unfinished() {
 		return nil
 	}
-	return cmp.Or(r.guardSpec(), r.history.guardReverts(r.options.Overrule))
-}
-
-// guardReverts refuses a file that undoes the work of other operators, unless overrule is the record's serial number.
-// A restore applies the file to the machines.
-func (h history) guardReverts(overrule string) error {
-	reverts, serial := h.log.Reverts(h.inputs, true), strconv.FormatInt(h.log.Last().Serial, 10)
-	if h.fleet.LocalNode != "" || len(reverts) == 0 || overrule == serial {
-		return nil
-	}
-	return exit.New(exit.Input, "nothing was changed: "+strings.Join(reverts, ". "),
-		"update the cluster file, for example with git pull. If you mean to undo that work, add --overrule "+serial)
+	return cmp.Or(r.guardSpec(), r.mode.guardReverts(r))
 }
 
 // addRestore adds the restore to the record. It reads the record again: on new machines, only the restored data has the

@@ -76,6 +76,7 @@ func (p *Plan) RestoredSince() bool {
 // Restore is one restore: Plan first, then Run. Its former machines are those that must be stopped.
 type Restore struct {
 	fleet    *fleet.Fleet
+	mode     mode
 	removal  *membership.Removal // of undeclared workers and load balancers
 	desired  *components.Input
 	options  Options
@@ -91,7 +92,7 @@ type Restore struct {
 
 // New prepares a restore of f's cluster. It does not open the archive yet.
 func New(f *fleet.Fleet, options Options) *Restore {
-	return &Restore{fleet: f, options: options}
+	return &Restore{fleet: f, mode: modeOf(f), options: options}
 }
 
 // Plan finds out what a restore would do, and refuses one that would fail. It stops and changes nothing; it only

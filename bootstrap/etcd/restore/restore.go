@@ -30,7 +30,7 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 		if err := r.history.log.GuardUnchanged(ctx); err != nil {
 			return err
 		}
-		if err := keepHere(r.fleet, false); err != nil {
+		if err := r.mode.saveDeclaration(r.fleet, false); err != nil {
 			return err
 		}
 		if err := r.saveIdentity(); err != nil {
@@ -68,7 +68,7 @@ func (r *Restore) beginJournal(ctx context.Context) error {
 	if err := membership.SaveEntries(r.fleet.Dir, r.desired.Members); err != nil {
 		return err
 	}
-	return keepHere(r.fleet, true)
+	return r.mode.saveDeclaration(r.fleet, true)
 }
 
 // replaceData restores the snapshot on every control plane, and notes that in the journal.

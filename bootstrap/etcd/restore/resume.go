@@ -18,7 +18,7 @@ func (r *Restore) resume() error {
 	if _, err := r.fleet.Dir.Get(journal.RestoreFile, j); err != nil {
 		return err
 	}
-	members := (&components.Input{Cluster: r.fleet.Cluster}).EtcdEntry(config.Node{}).Initial
+	members := initialCluster(r.fleet.Cluster)
 	if j.Unfinished() && !r.options.Anew {
 		var other string
 		switch {
@@ -74,4 +74,9 @@ func guardSeeded(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error 
 	}
 	return exit.New(exit.Input, j.HalfWay()+", and no control plane has its data any more: the cluster was restored or recovered otherwise since",
 		"to replace what it holds now, add --anew")
+}
+
+// initialCluster returns the control planes of c as the value of etcd's --initial-cluster flag.
+func initialCluster(c *config.Cluster) string {
+	return (&components.Input{Cluster: c}).EtcdEntry(config.Node{}).Initial
 }

@@ -14,12 +14,30 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// A cluster that is made by hand is recovered on the machine that is left. It cannot ask the others, nor stop them: whether they are
-// dead or this machine is cut off from them is for people to say, as far as it cannot be seen.
+// byHand is the [mode] of a recovery on the last control plane of a cluster made by hand. That machine can neither
+// inspect nor stop the others, so the user must confirm that they are dead.
+type byHand struct{}
 
-// reachHere connects to this machine, and finds the other control planes in its member's list or in the unfinished recovery. The
-// declaration on this machine may be older than both.
-func reachHere(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery) error {
+// plan chooses this machine as the survivor, and then checks that all other control planes are gone.
+func (byHand) plan(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, how Options) (*journal.Recovery, error) {
+	p, err := findSurvivor(ctx, f, kept, how)
+	if err != nil {
+		return nil, err
+	}
+	return p, guardHere(ctx, f, p, how.Gone)
+}
+
+// guardStillGone probes the ports of the other control planes once more.
+func (byHand) guardStillGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	return guardHere(ctx, f, p, p.GivenUp)
+}
+
+// connect connects to this machine. It finds the other control planes in kept or in etcd's list of members, because
+// the cluster file on this machine may be older than both.
+func (byHand) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, _ []string) error {
+	if err := f.LoadCerts(); err != nil {
+		return err
+	}
 	return f.Stage("connect", func(event.Sink) error {
 		self, err := fleet.ReachHere(ctx, f)
 		if err != nil {
@@ -56,9 +74,6 @@ func othersHere(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *
 
 // guardHere refuses to recover on this machine while another control plane accepts connections, or is not named with --gone.
 func guardHere(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []string) error {
-	if f.LocalNode == "" {
-		return nil // the machines were asked themselves
-	}
 	var unsaid []string
 	for _, m := range f.Former {
 		if port := fleet.Lives(ctx, f, m, slices.Contains(gone, m.Node.Name)); port != 0 {

@@ -14,9 +14,6 @@ import (
 func TestGuardHere(t *testing.T) {
 	r := threePlanes(t)
 	p := &journal.Recovery{Survivor: "cp-1"}
-	if err := guardHere(t.Context(), r, p, nil); err != nil {
-		t.Errorf("with a file: %v", err)
-	}
 	if err := guardGivenUp(t.Context(), r, []string{"cp-3", "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9, which is no control plane") {
 		t.Errorf("--gone with a file: %v", err)
 	}

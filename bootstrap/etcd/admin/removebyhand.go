@@ -1,0 +1,84 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/state/record"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/check/status"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// byHand is the [removeMode] on a control plane of a cluster made by hand. It also takes a dead control plane out of
+// the cluster.
+type byHand struct{ fleet *fleet.Fleet }
+
+// find also returns a control plane whose member an interrupted run has removed already.
+func (h byHand) find(q *Members, called string) (*Member, error) {
+	e, err := q.find(called)
+	if err == nil || q.from == nil {
+		return e, err
+	}
+	for _, e := range q.All {
+		if e.ID == 0 && e.name() == called && called != h.fleet.LocalNode {
+			return e, nil
+		}
+	}
+	return nil, err
+}
+
+func (byHand) healthyRemedy() string {
+	return "slipway reset on that machine takes it out of the cluster in order; --force removes it all the same"
+}
+
+// remove changes the declaration last, so that an interrupted removal can be resumed.
+func (h byHand) remove(ctx context.Context, q *Members, e *Member, how RemoveOptions, out *status.MembershipChange) error {
+	peers, err := lock.PeerAPIs(ctx, h.fleet, q.otherVoters(e))
+	if err != nil {
+		return err
+	}
+	if out.Snapshot, err = snapshotBeforeRemove(ctx, h.fleet, q, e, how); err != nil {
+		return err
+	}
+	return lock.InTurn(ctx, h.fleet, peers, h.fleet.LocalNode, func(ctx context.Context) error {
+		if err := removeMember(ctx, h.fleet, q, e, peers[0], record.Amendment{Removed: e.name()}); err != nil || e.M == nil {
+			return err
+		}
+		if !e.healthy() {
+			return giveUp(ctx, h.fleet, e, peers[0], out)
+		}
+		out.Notes = append(out.Notes, "Run slipway reset on "+e.name()+": its etcd does not start any more, and its Node and its place among the control planes go with that.")
+		return nil
+	})
+}
+
+// otherVoters returns the nodes of the healthy voters without e.
+func (q *Members) otherVoters(e *Member) (out []config.Node) {
+	for _, w := range q.HealthyVoters() {
+		if w.M != nil && w != e {
+			out = append(out, w.M.Node)
+		}
+	}
+	return out
+}
+
+// giveUp deletes the Node of a dead control plane, and removes it from the declaration.
+func giveUp(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.Client, out *status.MembershipChange) error {
+	m := e.M
+	err := f.Stage("node", func(sink event.Sink) error { return fleet.Abandon(ctx, f, left, m, sink) })
+	if errors.As(err, new(*fleet.AliveError)) {
+		out.Notes = append(out.Notes, fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run slipway reset there, which takes it out of the cluster, too.", m.Node.Name))
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	out.Notes = append(out.Notes, "Should "+m.Node.Name+" ever start again it must not reach the others: it still has its kubelet, and what could hold the cluster's address. Keep it off the network until slipway reset --force has run on it, or install it anew.")
+	return f.Stage("declaration", func(event.Sink) error { return declaration.RemoveNode(ctx, f, left, m.Node.Name) })
+}
