@@ -11,7 +11,9 @@ import (
 	"github.com/slipway/slipway/bootstrap/etcd/recovery"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
+	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/internal/ui"
 	"github.com/slipway/slipway/internal/ui/live"
 )
@@ -74,9 +76,14 @@ accepts connections.`,
 				return abandonRecovery(cmd, o, follow, yes)
 			}
 			var p *journal.Recovery
+			var steps []plan.Step
 			_, err = follow(true, func(r *fleet.Fleet) (err error) {
-				p, err = recovery.Plan(cmd.Context(), r, how)
-				return err
+				if p, err = recovery.Plan(cmd.Context(), r, how); err != nil {
+					return err
+				}
+				steps = recovery.Steps(r, p)
+				_ = step.Estimate(r.Dir, steps) // unreadable timings must not prevent a recovery
+				return nil
 			})
 			if err != nil {
 				return err
@@ -88,6 +95,9 @@ accepts connections.`,
 				}
 			}
 			if !yes {
+				if err := o.Steps(steps); err != nil {
+					return err
+				}
 				if err := agreed(cmd, p.Survivor, "Type the name of the survivor, %s, to go on: ", p.Survivor); err != nil {
 					return err
 				}

@@ -110,6 +110,9 @@ slipway restore and slipway etcd restore are the same command.`,
 				if err := o.Table(p, []string{"RESTORE", p.Cluster}, restoreRows(p, time.Now())); err != nil {
 					return err
 				}
+				if err := o.Steps(p.Steps); err != nil {
+					return err
+				}
 				if err := agreed(cmd, c.Name, "Restore cluster %q? Type its name to go on: ", c.Name); err != nil {
 					return err
 				}

@@ -40,7 +40,7 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 	w.objects("Cluster objects", p.Objects)
 	w.objects("Your manifests", p.Manifests)
 	w.programs(p.Programs)
-	w.course(p)
+	w.steps(p)
 	w.printf("\n%s\n", summary(p))
 	if w.hidden {
 		w.printf("%s\n", s.Dim.Render("Add --full to see every change and whole diffs."))
@@ -48,8 +48,20 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 	return w.String()
 }
 
-// course is the order of a change of version.
-func (w *planWriter) course(p *plan.Plan) {
+// Steps prints the table of steps that [Output.Plan] shows, for a command that is about to ask for confirmation. It
+// writes to stderr, like the question. It prints nothing if the format is JSON.
+func (o *Output) Steps(steps []plan.Step) error {
+	if o.format == JSON {
+		return nil
+	}
+	w := &planWriter{Look: o.err.Look}
+	w.steps(&plan.Plan{Steps: steps})
+	_, err := io.WriteString(look.NewSafeWriter(o.err.W), w.String()+"\n")
+	return err
+}
+
+// steps writes the steps of p as a table, with their estimated durations.
+func (w *planWriter) steps(p *plan.Plan) {
 	if len(p.Steps) == 0 {
 		return
 	}

@@ -180,3 +180,19 @@ func TestPlanIsShort(t *testing.T) {
 		t.Errorf("%d lines", n)
 	}
 }
+
+func TestStepsGoToStderrAsTextOnly(t *testing.T) {
+	steps := []plan.Step{{Name: "stop", Nodes: []string{"cp-1"}, Does: "etcd stops", Estimate: 7}}
+	for format, want := range map[Format]string{
+		Text: "In this order STEP NODES WHAT TAKES 1. stop cp-1 etcd stops ~7s About 7s in all, as measured on this cluster.",
+		JSON: "",
+	} {
+		var stdout, stderr strings.Builder
+		if err := New(&stdout, &stderr, format).Steps(steps); err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(strings.Fields(stderr.String()), " "); got != want || stdout.Len() > 0 {
+			t.Errorf("%v: stderr is %q, want %q; stdout is %q", format, got, want, stdout.String())
+		}
+	}
+}
