@@ -12,7 +12,7 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// MemberNodes returns the nodes of the given members, by their peer URLs.
+// MemberNodes returns a control plane node for each member, with the address from its peer URL. It fails if a URL has no IP address.
 func MemberNodes(members []etcd.Member) (out []config.Node, err error) {
 	for _, v := range members {
 		address, err := peerAddress(v.Peer)
@@ -34,7 +34,7 @@ func peerAddress(peer string) (netip.Addr, error) {
 	return at.Addr(), err
 }
 
-// MemberAddress returns the address in the named member's own certificate.
+// MemberAddress returns the IP address in the etcd peer certificate of the named node.
 func MemberAddress(certs *pki.Set, name string) (netip.Addr, error) {
 	address, err := certs.NodeLeaves(name)[pki.EtcdPeer].Address()
 	if err != nil {
@@ -43,13 +43,13 @@ func MemberAddress(certs *pki.Set, name string) (netip.Addr, error) {
 	return address, nil
 }
 
-// MemberNode returns the node of the etcd member with that name and peer URL; false if the URL has no address or the name is empty.
+// MemberNode returns a control plane node with that name and the address from the peer URL. It returns false if the name is empty or the URL has no IP address.
 func MemberNode(name, peer string) (config.Node, bool) {
 	address, err := peerAddress(peer)
 	return config.Node{Name: name, Role: config.ControlPlane, Address: address}, err == nil && name != ""
 }
 
-// FindMember returns the member at the address of n.
+// FindMember returns the member whose peer URL is that of n, and whether there is one.
 func FindMember(members []etcd.Member, n config.Node) (etcd.Member, bool) {
 	i := slices.IndexFunc(members, func(m etcd.Member) bool { return m.Peer == components.PeerURL(n) })
 	if i < 0 {

@@ -17,6 +17,7 @@ const (
 	corrupt = "CORRUPT"
 )
 
+// alarmRemedy returns what the user should do about an alarm of that kind.
 func alarmRemedy(kind string) string {
 	switch kind {
 	case nospace:
@@ -43,7 +44,7 @@ func (q *Members) alarms(ctx context.Context) ([]etcd.Alarm, error) {
 	return out, nil
 }
 
-// Alarms lists the alarms of etcd's members. It needs quorum.
+// Alarms returns the active alarms of all etcd members. It fails if etcd has no quorum.
 func Alarms(ctx context.Context, f *fleet.Fleet) ([]status.Alarm, error) {
 	q, err := openQuorum(ctx, f, "list alarms")
 	if err != nil {
@@ -52,15 +53,17 @@ func Alarms(ctx context.Context, f *fleet.Fleet) ([]status.Alarm, error) {
 	return q.listAlarms(ctx)
 }
 
+// listAlarms returns the alarms in the form in which they are printed.
 func (q *Members) listAlarms(ctx context.Context) ([]status.Alarm, error) {
 	alarms, err := q.alarms(ctx)
-	out := []status.Alarm{} // none is an empty list in JSON, too
+	out := []status.Alarm{} // not nil, so that JSON has an empty list
 	for _, a := range alarms {
 		out = append(out, status.Alarm{Kind: a.Kind, Member: q.nameOf(a.Member), ID: fmt.Sprintf("%x", a.Member)})
 	}
 	return out, err
 }
 
+// nameOf returns the name of the member with that ID, or the ID in hex if there is no such member.
 func (q *Members) nameOf(id uint64) string {
 	for _, e := range q.All {
 		if e.ID == id {
@@ -73,8 +76,7 @@ func (q *Members) nameOf(id uint64) string {
 // corruptRemedy is the remedy for a CORRUPT alarm that cannot be disarmed yet, or that forbids defragmentation.
 const corruptRemedy = "replace the member that differs from the majority first; --force takes the alarm back all the same"
 
-// Disarm clears all alarms, and returns those that there were. It keeps a CORRUPT alarm while the members' data differs or cannot be
-// compared, unless force is set.
+// Disarm clears all etcd alarms, and returns those that were active. Unless force is set, it fails and clears none if there is a CORRUPT alarm and the members' data differs or cannot be compared.
 func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, error) {
 	q, err := openQuorum(ctx, f, "disarm alarms")
 	if err != nil {
@@ -86,7 +88,7 @@ func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, er
 	}
 	for _, a := range were {
 		if a.Kind == corrupt && !force {
-			if err := mayDisarmCorrupt(ctx, q); err != nil {
+			if err := guardDisarmCorrupt(ctx, q); err != nil {
 				return nil, err
 			}
 			break
@@ -95,7 +97,8 @@ func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, er
 	return were, f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) })
 }
 
-func mayDisarmCorrupt(ctx context.Context, q *Members) error {
+// guardDisarmCorrupt returns an error unless the data of all voters was compared and is equal.
+func guardDisarmCorrupt(ctx context.Context, q *Members) error {
 	s := &status.Etcd{}
 	for _, e := range q.All {
 		s.Members = append(s.Members, e.status(q))
@@ -107,7 +110,7 @@ func mayDisarmCorrupt(ctx context.Context, q *Members) error {
 		return exit.New(exit.Failed, "alarm CORRUPT: whether members hold the same could not be found out: "+s.Compared.Why,
 			corruptRemedy)
 	case !s.Compared.Agree:
-		return exit.New(exit.Failed, fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision, differing(s)),
+		return exit.New(exit.Failed, fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision, describeHashes(s)),
 			corruptRemedy)
 	case len(left) > 0:
 		return exit.New(exit.Failed, fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, since it does not answer", s.Compared.Revision, fleet.List(left)),

@@ -18,13 +18,13 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// openQuorum is open for an action that needs a quorum.
+// openQuorum is like [open], but fails if etcd has no quorum. act names the action in that error.
 func openQuorum(ctx context.Context, f *fleet.Fleet, act string) (*Members, error) {
 	q, err := open(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	return q, q.needQuorum(act)
+	return q, q.requireQuorum(act)
 }
 
 // open connects to the control planes, finds etcd's members, and asks each for its state. It returns an error only if no member can be
@@ -42,11 +42,11 @@ func open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	if f.LocalNode == "" && relay(f) == nil {
 		return nil, fleet.Unreached(f)
 	}
-	return lookAtEtcd(ctx, f)
+	return observeMembers(ctx, f)
 }
 
-// lookAtEtcd asks anew who is a member, and each of them how it is.
-func lookAtEtcd(ctx context.Context, f *fleet.Fleet) (*Members, error) {
+// observeMembers lists the members, and asks each for its state.
+func observeMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	q, err := findMembers(ctx, f)
 	if err != nil {
 		return nil, err
@@ -55,15 +55,15 @@ func lookAtEtcd(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	for _, e := range q.All {
 		wg.Go(func() {
 			defer exit.OnPanic()
-			e.look(ctx)
+			e.observe(ctx)
 		})
 	}
 	wg.Wait()
 	return q, ctx.Err()
 }
 
-// look asks the member for its state.
-func (e *Member) look(ctx context.Context) {
+// observe asks the member for its state, and stores the answer in e.
+func (e *Member) observe(ctx context.Context) {
 	if e.Conn == nil {
 		if e.err == nil {
 			e.err = errors.New("it has not started yet")
@@ -93,7 +93,7 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	known := make([][]etcd.Member, len(f.Machines))
 	var wg sync.WaitGroup
 	for i, m := range f.Machines {
-		client, err := memberOn(f, m, fleet.ClientURL(m.Node.Address))
+		client, err := connectMember(f, m, fleet.ClientURL(m.Node.Address))
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +123,7 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 		e := &Member{Member: entry}
 		if entry.Client != "" {
 			var err error
-			if e.Conn, err = memberOn(f, nil, entry.Client); err != nil {
+			if e.Conn, err = connectMember(f, nil, entry.Client); err != nil {
 				return nil, err
 			}
 		}
@@ -138,8 +138,8 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	return q, nil
 }
 
-// memberOn connects to the member at url: through its own machine, through another machine that was reached, or directly.
-func memberOn(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error) {
+// connectMember connects to the member at url: through its own machine, through another machine that was reached, or directly.
+func connectMember(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error) {
 	a := f.EtcdAccess(url, cmp.Or(f.LocalNode, f.Machines[0].Node.Name))
 	if m == nil || m.Host == nil {
 		m = relay(f)

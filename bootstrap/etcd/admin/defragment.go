@@ -15,23 +15,23 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// Which databases are worth it, unless flags say otherwise.
+// The default limits of [DefragmentOptions]: a database with less unused space is skipped.
 const (
-	DefragmentThreshold = 0.3 // unused share of the database
+	DefragmentThreshold = 0.3 // unused fraction of the database, 0 to 1
 	DefragmentLeastMiB  = 100 // unused space
 )
 
-// DefragmentOptions says which members are defragmented.
+// DefragmentOptions selects the members that [Defragment] works on. A member must reach both limits, unless All is set.
 type DefragmentOptions struct {
-	Threshold float64 // share of its database that can be freed, 0 to 1
-	Least     int64   // bytes that can be freed
-	All       bool    // every member, however little can be freed
+	Threshold float64 // minimum unused fraction of the database, 0 to 1
+	Least     int64   // minimum unused space, in bytes
+	All       bool    // defragment every member, regardless of the limits
 
-	NoSnapshot bool // skip the snapshot before it
+	NoSnapshot bool // do not take a snapshot first
 }
 
-// worthIt reports whether a defragmentation would free enough space.
-func (d DefragmentOptions) worthIt(size, used int64) bool {
+// selects reports whether a defragmentation would free enough space.
+func (d DefragmentOptions) selects(size, used int64) bool {
 	free := size - used
 	return d.All || free >= d.Least && float64(free) >= d.Threshold*float64(size)
 }
@@ -45,7 +45,7 @@ func unhealthyError(name string, err error) error {
 // Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it has handed over its
 // leadership. It refuses unless all voters are healthy. If it is interrupted, it can be run again.
 // snapshot is the path of the snapshot that was taken first, or "".
-func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
+func Defragment(ctx context.Context, f *fleet.Fleet, opts DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "defragment")
 	if err != nil {
 		return nil, "", err
@@ -60,17 +60,18 @@ func Defragment(ctx context.Context, f *fleet.Fleet, how DefragmentOptions) (don
 				corruptRemedy)
 		}
 	}
-	return defragmentAll(ctx, f, q, how)
+	return defragmentAll(ctx, f, q, opts)
 }
 
-func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
-	if err := q.allHealthy(); err != nil {
+// defragmentAll takes a snapshot if needed, and then defragments the voters under the cluster's lock.
+func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, opts DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
+	if err := q.checkAllHealthy(); err != nil {
 		return nil, "", err
 	}
 	order := q.HealthyVoters()
 	done = []status.DefragResult{}
-	worth := func(e *Member) bool { return how.worthIt(e.seen.DBSize, e.seen.DBSizeInUse) }
-	if !how.NoSnapshot && slices.ContainsFunc(order, worth) { // it rewrites the only copy that a member has
+	worth := func(e *Member) bool { return opts.selects(e.seen.DBSize, e.seen.DBSizeInUse) }
+	if !opts.NoSnapshot && slices.ContainsFunc(order, worth) { // it rewrites the only copy that a member has
 		if snapshot, err = SnapshotFirstFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
 			return nil, "", err
 		}
@@ -78,7 +79,7 @@ func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how Defragme
 	err = lock.WithCluster(ctx, f, "etcd defrag", func(ctx context.Context) error {
 		return f.Stage("defragment", func(sink event.Sink) error {
 			for _, e := range order {
-				one, err := defragmentOne(ctx, f, q, e, how, event.On(sink, e.name(), "defragment"))
+				one, err := defragmentOne(ctx, f, q, e, opts, event.On(sink, e.name(), "defragment"))
 				if err != nil {
 					return fleet.NodeError(e.name(), err)
 				}
@@ -90,8 +91,8 @@ func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, how Defragme
 	return done, snapshot, err
 }
 
-// allHealthy returns an error for each voter that is not healthy.
-func (q *Members) allHealthy() error {
+// checkAllHealthy returns an error for each voter that is not healthy.
+func (q *Members) checkAllHealthy() error {
 	var sick []error
 	for _, e := range q.All {
 		if !e.healthy() && !e.Learner && e.ID != 0 {
@@ -101,7 +102,8 @@ func (q *Members) allHealthy() error {
 	return errors.Join(sick...)
 }
 
-func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, how DefragmentOptions, sink event.Sink) (out status.DefragResult, err error) {
+// defragmentOne defragments e if opts selects it. It waits for all voters to be healthy before and after.
+func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, opts DefragmentOptions, sink event.Sink) (out status.DefragResult, err error) {
 	if err := waitHealthy(ctx, f, q, sink); err != nil {
 		return out, err
 	}
@@ -110,7 +112,7 @@ func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, h
 		return out, err
 	}
 	out = status.DefragResult{Member: e.name(), Before: seen.DBSize, After: seen.DBSize}
-	if !how.worthIt(seen.DBSize, seen.DBSizeInUse) {
+	if !opts.selects(seen.DBSize, seen.DBSizeInUse) {
 		out.Skipped = fmt.Sprintf("%d of %d MiB could be freed, which is not worth it", (seen.DBSize-seen.DBSizeInUse)>>20, seen.DBSize>>20)
 		return out, nil
 	}
@@ -141,15 +143,15 @@ func waitHealthy(ctx context.Context, f *fleet.Fleet, q *Members, sink event.Sin
 	return wait.Wait(ctx, sink, wait.Condition{Name: "every member is healthy and up to date", Test: func(ctx context.Context) error {
 		var newest uint64
 		for _, e := range q.HealthyVoters() {
-			e.look(ctx)
+			e.observe(ctx)
 			newest = max(newest, e.seen.RaftIndex)
 		}
-		if err := q.allHealthy(); err != nil {
-			q.lookAgain(ctx)
+		if err := q.checkAllHealthy(); err != nil {
+			q.observeUnhealthy(ctx)
 			return err
 		}
 		for _, e := range q.HealthyVoters() {
-			if behind := newest - min(newest, e.seen.Applied); behind > caughtUp {
+			if behind := newest - min(newest, e.seen.Applied); behind > maxCatchUpLag {
 				return fmt.Errorf("%s is %d entries behind", e.name(), behind)
 			}
 		}
@@ -157,14 +159,14 @@ func waitHealthy(ctx context.Context, f *fleet.Fleet, q *Members, sink event.Sin
 	}})
 }
 
-// caughtUp is how many entries a member may be behind and still count as up to date: the others keep writing.
-const caughtUp = 500
+// maxCatchUpLag is how many entries a member may be behind and still count as up to date: the others keep writing.
+const maxCatchUpLag = 500
 
-// lookAgain asks the unhealthy voters for their state again.
-func (q *Members) lookAgain(ctx context.Context) {
+// observeUnhealthy asks the unhealthy voters for their state again.
+func (q *Members) observeUnhealthy(ctx context.Context) {
 	for _, e := range q.All {
 		if !e.healthy() && !e.Learner && e.ID != 0 {
-			e.look(ctx)
+			e.observe(ctx)
 		}
 	}
 }

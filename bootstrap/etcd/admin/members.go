@@ -1,4 +1,4 @@
-// Package admin inspects and maintains the members of etcd. It implements the verbs of "slipway etcd", and the snapshots that are taken before
+// Package admin inspects and maintains the members of etcd. It implements the subcommands of "slipway etcd", and the snapshots that are taken before
 // risky changes.
 package admin
 
@@ -14,11 +14,11 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// Member is one entry of etcd's membership, or a control plane that should have one, with the way to it.
+// Member is an etcd member with a client for it and its last known state. A declared control plane that is not a member has the ID 0.
 type Member struct {
 	etcd.Member
-	M    *fleet.Machine // of the declared node; nil where none is at its address
-	Conn *etcd.Client
+	M    *fleet.Machine // the declared machine at the member's address; nil if there is none
+	Conn *etcd.Client   // nil if the member is not declared and has not started yet
 	seen etcd.Status
 	err  error // why it is not healthy
 }
@@ -63,7 +63,7 @@ func (q *Members) hasQuorum() bool {
 	return m.Quorum > 0 && m.Voting >= m.Quorum
 }
 
-// leader is the member that leads; nil where none says so.
+// leader returns the healthy member that reports itself as the leader, or nil.
 func (q *Members) leader() *Member {
 	for _, e := range q.All {
 		if e.healthy() && e.leads() {
@@ -94,18 +94,19 @@ func (q *Members) HealthyVoters() (out []*Member) {
 
 // noQuorumError returns the error of an action that needs a quorum while q has none.
 func noQuorumError(action string, q *Members) error {
-	return exit.New(exit.Quorum, action+": "+q.lost(), q.lostRemedy())
+	return exit.New(exit.Quorum, action+": "+q.describeLoss(), q.lostRemedy())
 }
 
-// lost tells how far the quorum is away: those that answer would vote if there were enough of them.
-func (q *Members) lost() string {
+// describeLoss returns a message that says how many voters answer, and how many a quorum needs.
+func (q *Members) describeLoss() string {
 	is := q.majority()
-	_, answering := q.silent()
+	_, answering := q.unreachableVoters()
 	return fmt.Sprintf("etcd has lost its quorum: %d of %d members answer, and %d must", answering, is.Voters, is.Quorum)
 }
 
+// lostRemedy returns what the user should do about a lost quorum.
 func (q *Members) lostRemedy() string {
-	silent, answering := q.silent()
+	silent, answering := q.unreachableVoters()
 	missing := q.majority().Quorum - answering
 	who := strings.Join(silent, ", ")
 	switch {
@@ -117,8 +118,8 @@ func (q *Members) lostRemedy() string {
 	return "bring back " + who + ": etcd goes on by itself then, and nothing is lost. Only if that cannot be: slipway etcd snapshot keeps what a member that is left holds"
 }
 
-// silent names the voters that do not answer, and counts those that do.
-func (q *Members) silent() (names []string, answering int) {
+// unreachableVoters names the voters that do not answer, and counts those that do.
+func (q *Members) unreachableVoters() (names []string, answering int) {
 	for _, e := range q.All {
 		switch {
 		case e.Learner || e.ID == 0 && q.from != nil:
@@ -131,8 +132,8 @@ func (q *Members) silent() (names []string, answering int) {
 	return names, answering
 }
 
-// needQuorum returns an error if there is no quorum for the action.
-func (q *Members) needQuorum(act string) error {
+// requireQuorum returns an error if there is no quorum for the action.
+func (q *Members) requireQuorum(act string) error {
 	if q.hasQuorum() {
 		return nil
 	}
@@ -140,16 +141,16 @@ func (q *Members) needQuorum(act string) error {
 }
 
 // find returns the member with that name or ID. The name may be its own or that of its node.
-func (q *Members) find(called string) (*Member, error) {
+func (q *Members) find(nameOrID string) (*Member, error) {
 	var names []string
 	for _, e := range q.All {
 		if e.ID == 0 {
 			continue
 		}
-		if called == e.name() || called == e.Name || strings.EqualFold(strings.TrimPrefix(called, "0x"), fmt.Sprintf("%x", e.ID)) {
+		if nameOrID == e.name() || nameOrID == e.Name || strings.EqualFold(strings.TrimPrefix(nameOrID, "0x"), fmt.Sprintf("%x", e.ID)) {
 			return e, nil
 		}
 		names = append(names, fmt.Sprintf("%s (%x)", e.name(), e.ID))
 	}
-	return nil, exit.Errorf(exit.Input, "%s: no such member: there are %s", called, strings.Join(names, ", "))
+	return nil, exit.Errorf(exit.Input, "%s: no such member: there are %s", nameOrID, strings.Join(names, ", "))
 }

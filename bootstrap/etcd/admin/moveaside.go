@@ -8,7 +8,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 )
 
-// MountHint is the first advice when etcd data is missing.
+// MountHint begins the remedy for missing etcd data: it tells the user to mount the data disk. It ends with a space.
 const MountHint = "mount the disk that belongs at " + layout.Etcd + "; etcd then starts by itself within minutes. "
 
 // MoveDataAside stops etcd and the API server on m, and moves the data of its removed member to another directory: etcd refuses to start

@@ -13,20 +13,20 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// Promote waits until a learner has caught up, and gives it its vote. If it is interrupted, it can be run again.
-func Promote(ctx context.Context, f *fleet.Fleet, called string) (*status.MembershipChange, error) {
+// Promote waits until the learner with that name or ID has caught up, and makes it a voting member. It holds the cluster's lock, and needs a quorum. If it is interrupted, it can be run again.
+func Promote(ctx context.Context, f *fleet.Fleet, nameOrID string) (*status.MembershipChange, error) {
 	q, err := open(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	e, err := q.find(called)
+	e, err := q.find(nameOrID)
 	if err != nil {
 		return nil, err
 	}
 	if !e.Learner {
 		return nil, exit.Errorf(exit.Input, "%s: it votes already", e.name())
 	}
-	if err := q.needQuorum("promote " + e.name()); err != nil {
+	if err := q.requireQuorum("promote " + e.name()); err != nil {
 		return nil, err
 	}
 	if !e.healthy() {

@@ -14,20 +14,18 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// RemoveOptions says which member is removed, and how.
+// RemoveOptions configures [Remove].
 type RemoveOptions struct {
-	Member string // name of its node, its own, or its ID
-	Force  bool   // also one that is healthy
+	Member string // node name, member name, or member ID in hex
+	Force  bool   // remove the member even if it is healthy
 	// NoSnapshot skips the snapshot before the removal.
 	NoSnapshot bool
 	// Agree is called before anything changes, with the planned result. An error cancels the removal.
 	Agree func(status.MembershipChange) error
 }
 
-// Remove removes a member from etcd, if the others still have a quorum. On a machine of a cluster without a file, it also deletes a dead
-// control plane's Node and removes it from the declaration: joins and resets would wait for it. If it is interrupted, it can be run
-// again.
-func Remove(ctx context.Context, f *fleet.Fleet, how RemoveOptions) (*status.MembershipChange, error) {
+// Remove removes a member from etcd. It refuses if the remaining voters would have no quorum. In a cluster made by hand, it also deletes the Node of a dead control plane and removes it from the declaration, because joins and resets would wait for it. If it is interrupted, it can be run again.
+func Remove(ctx context.Context, f *fleet.Fleet, opts RemoveOptions) (*status.MembershipChange, error) {
 	q, err := open(ctx, f)
 	if err != nil {
 		return nil, err
@@ -35,17 +33,17 @@ func Remove(ctx context.Context, f *fleet.Fleet, how RemoveOptions) (*status.Mem
 	if err := journal.GuardRestore(f); err != nil {
 		return nil, err
 	}
-	return removeMemberOf(ctx, removeModeOf(f), q, how)
+	return removeMemberOf(ctx, removeModeOf(f), q, opts)
 }
 
 // removeMode is the part of [Remove] that depends on where the command runs: [overSSH] or [byHand].
 type removeMode interface {
 	// find returns the member with that name or ID.
-	find(q *Members, called string) (*Member, error)
+	find(q *Members, nameOrID string) (*Member, error)
 	// healthyRemedy returns what to do about the refusal to remove a healthy control plane.
 	healthyRemedy() string
 	// remove takes the snapshot and the cluster's lock, removes e, and adds the snapshot's path and notes to out.
-	remove(ctx context.Context, q *Members, e *Member, how RemoveOptions, out *status.MembershipChange) error
+	remove(ctx context.Context, q *Members, e *Member, opts RemoveOptions, out *status.MembershipChange) error
 }
 
 // removeModeOf returns the mode of the command that made f.
@@ -56,39 +54,40 @@ func removeModeOf(f *fleet.Fleet) removeMode {
 	return overSSH{f}
 }
 
-func removeMemberOf(ctx context.Context, mode removeMode, q *Members, how RemoveOptions) (*status.MembershipChange, error) {
-	e, err := mode.find(q, how.Member)
+// removeMemberOf checks that the member may be removed from q, asks for confirmation, and removes it.
+func removeMemberOf(ctx context.Context, mode removeMode, q *Members, opts RemoveOptions) (*status.MembershipChange, error) {
+	e, err := mode.find(q, opts.Member)
 	if err != nil {
 		return nil, err
 	}
-	if err := q.needQuorum("remove " + e.name()); err != nil {
+	if err := q.requireQuorum("remove " + e.name()); err != nil {
 		return nil, err
 	}
 	out := &status.MembershipChange{Member: e.name(), Before: q.majority(), After: q.majority()}
 	if e.ID != 0 {
-		out.ID, out.After = fmt.Sprintf("%x", e.ID), q.without(e)
-		if err := mayRemove(mode, e, out.After, how.Force); err != nil {
+		out.ID, out.After = fmt.Sprintf("%x", e.ID), q.majorityWithout(e)
+		if err := guardRemove(mode, e, out.After, opts.Force); err != nil {
 			return nil, err
 		}
 	}
-	if how.Agree != nil {
-		if err := how.Agree(*out); err != nil {
+	if opts.Agree != nil {
+		if err := opts.Agree(*out); err != nil {
 			return nil, err
 		}
 	}
-	return out, mode.remove(ctx, q, e, how, out)
+	return out, mode.remove(ctx, q, e, opts, out)
 }
 
-// snapshotBeforeRemove returns the path of a new snapshot, or "" if e is no member any more or how skips the snapshot.
-func snapshotBeforeRemove(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, how RemoveOptions) (string, error) {
-	if e.ID == 0 || how.NoSnapshot {
+// snapshotBeforeRemove returns the path of a new snapshot, or "" if e is no member any more or opts skips the snapshot.
+func snapshotBeforeRemove(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, opts RemoveOptions) (string, error) {
+	if e.ID == 0 || opts.NoSnapshot {
 		return "", nil
 	}
 	return SnapshotFirstFrom(ctx, f, q, beforeRemove, noSnapshotHint)
 }
 
-// without returns the majority that remains if e is removed.
-func (q *Members) without(e *Member) status.Majority {
+// majorityWithout returns the majority that remains if e is removed.
+func (q *Members) majorityWithout(e *Member) status.Majority {
 	is := q.majority()
 	if e.Learner {
 		return is
@@ -100,7 +99,8 @@ func (q *Members) without(e *Member) status.Majority {
 	return status.NewMajority(is.Voters-1, healthy)
 }
 
-func mayRemove(mode removeMode, e *Member, after status.Majority, force bool) error {
+// guardRemove refuses a removal that would leave no quorum. Unless force is set, it also refuses to remove a healthy, declared control plane.
+func guardRemove(mode removeMode, e *Member, after status.Majority, force bool) error {
 	switch {
 	case !e.Learner && after.Voters == 0:
 		return exit.New(exit.Failed, "remove "+e.name()+": it is the only member",
@@ -121,7 +121,7 @@ func mayRemove(mode removeMode, e *Member, after status.Majority, force bool) er
 func removeMember(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, api *kube.Client, change record.Amendment) error {
 	if e.ID != 0 {
 		err := f.Stage("remove", func(sink event.Sink) error {
-			if e.leads() && q.allHealthy() == nil {
+			if e.leads() && q.checkAllHealthy() == nil {
 				if err := e.Conn.MoveLeader(ctx); err != nil {
 					return err
 				}

@@ -20,13 +20,13 @@ import (
 type byHand struct{ fleet *fleet.Fleet }
 
 // find also returns a control plane whose member an interrupted run has removed already.
-func (h byHand) find(q *Members, called string) (*Member, error) {
-	e, err := q.find(called)
+func (h byHand) find(q *Members, nameOrID string) (*Member, error) {
+	e, err := q.find(nameOrID)
 	if err == nil || q.from == nil {
 		return e, err
 	}
 	for _, e := range q.All {
-		if e.ID == 0 && e.name() == called && called != h.fleet.LocalNode {
+		if e.ID == 0 && e.name() == nameOrID && nameOrID != h.fleet.LocalNode {
 			return e, nil
 		}
 	}
@@ -38,12 +38,12 @@ func (byHand) healthyRemedy() string {
 }
 
 // remove changes the declaration last, so that an interrupted removal can be resumed.
-func (h byHand) remove(ctx context.Context, q *Members, e *Member, how RemoveOptions, out *status.MembershipChange) error {
+func (h byHand) remove(ctx context.Context, q *Members, e *Member, opts RemoveOptions, out *status.MembershipChange) error {
 	peers, err := lock.PeerAPIs(ctx, h.fleet, q.otherVoters(e))
 	if err != nil {
 		return err
 	}
-	if out.Snapshot, err = snapshotBeforeRemove(ctx, h.fleet, q, e, how); err != nil {
+	if out.Snapshot, err = snapshotBeforeRemove(ctx, h.fleet, q, e, opts); err != nil {
 		return err
 	}
 	return lock.InTurn(ctx, h.fleet, peers, h.fleet.LocalNode, func(ctx context.Context) error {
@@ -51,7 +51,7 @@ func (h byHand) remove(ctx context.Context, q *Members, e *Member, how RemoveOpt
 			return err
 		}
 		if !e.healthy() {
-			return giveUp(ctx, h.fleet, e, peers[0], out)
+			return removeDeadNode(ctx, h.fleet, e, peers[0], out)
 		}
 		out.Notes = append(out.Notes, "Run slipway reset on "+e.name()+": its etcd does not start any more, and its Node and its place among the control planes go with that.")
 		return nil
@@ -68,8 +68,8 @@ func (q *Members) otherVoters(e *Member) (out []config.Node) {
 	return out
 }
 
-// giveUp deletes the Node of a dead control plane, and removes it from the declaration.
-func giveUp(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.Client, out *status.MembershipChange) error {
+// removeDeadNode deletes the Node of a dead control plane, and removes it from the declaration.
+func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.Client, out *status.MembershipChange) error {
 	m := e.M
 	err := f.Stage("node", func(sink event.Sink) error { return fleet.Abandon(ctx, f, left, m, sink) })
 	if errors.As(err, new(*fleet.AliveError)) {

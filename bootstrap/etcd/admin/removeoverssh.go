@@ -13,12 +13,12 @@ import (
 // overSSH is the [removeMode] with a cluster file. It changes only etcd: the node stays declared.
 type overSSH struct{ fleet *fleet.Fleet }
 
-func (overSSH) find(q *Members, called string) (*Member, error) { return q.find(called) }
+func (overSSH) find(q *Members, nameOrID string) (*Member, error) { return q.find(nameOrID) }
 
 func (overSSH) healthyRemedy() string { return "--force removes it all the same" }
 
-func (s overSSH) remove(ctx context.Context, q *Members, e *Member, how RemoveOptions, out *status.MembershipChange) (err error) {
-	if out.Snapshot, err = snapshotBeforeRemove(ctx, s.fleet, q, e, how); err != nil {
+func (s overSSH) remove(ctx context.Context, q *Members, e *Member, opts RemoveOptions, out *status.MembershipChange) (err error) {
+	if out.Snapshot, err = snapshotBeforeRemove(ctx, s.fleet, q, e, opts); err != nil {
 		return err
 	}
 	return lock.WithCluster(ctx, s.fleet, "etcd remove", func(ctx context.Context) error {

@@ -12,10 +12,10 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// SnapshotOptions says where a snapshot is written.
+// SnapshotOptions says where [Snapshot] writes its file.
 type SnapshotOptions struct {
-	Path  string // "" for one in the state directory, named by the time
-	Force bool   // replace what is there
+	Path  string // "" for a file in the state directory that is named after the time
+	Force bool   // overwrite an existing file
 }
 
 // snapshotTries is how often a snapshot is taken if the member is compacted before its data can be compared.
@@ -24,13 +24,13 @@ const snapshotTries = 3
 // Snapshot writes a snapshot of etcd to a file of mode 0600, which appears only when it is complete. It asks a healthy follower first,
 // since the leader has more to do. Without quorum it reads the files of the member with the latest data. The file's checksum is verified,
 // and its data is compared with the member's by hash.
-func Snapshot(ctx context.Context, f *fleet.Fleet, how SnapshotOptions) (*status.Snapshot, error) {
+func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*status.Snapshot, error) {
 	began := time.Now()
 	q, err := open(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	path, err := fleet.KeptPath(f, how.Path, "snapshots", timeName(began), how.Force)
+	path, err := fleet.KeptPath(f, opts.Path, "snapshots", manualSnapshotName(began), opts.Force)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func Snapshot(ctx context.Context, f *fleet.Fleet, how SnapshotOptions) (*status
 	return taken, nil
 }
 
-// TakeSnapshot writes a snapshot to path, from the first member that gives one.
+// TakeSnapshot writes a verified snapshot of etcd to path. It tries the members in their order until one succeeds, and otherwise returns the errors of all.
 func TakeSnapshot(ctx context.Context, from []*Member, path string, sink event.Sink) (*status.Snapshot, error) {
 	var reasons []error
 	for _, e := range from {
@@ -73,20 +73,20 @@ func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*s
 	out := &status.Snapshot{Path: path, Member: e.name()}
 	for try := 1; ; try++ {
 		var stale error
-		var told time.Time
-		came := func(bytes int64) {
-			if time.Since(told) > 200*time.Millisecond {
-				told = time.Now()
+		var reported time.Time
+		progress := func(bytes int64) {
+			if time.Since(reported) > 200*time.Millisecond {
+				reported = time.Now()
 				sink.Emit(event.Event{Kind: event.Progress, Node: e.name(), Subject: "snapshot", Done: bytes, Total: max(bytes, e.seen.DBSize)})
 			}
 		}
-		size, err := e.Conn.SnapshotChecked(ctx, path, came, func(draft string) error {
+		size, err := e.Conn.SnapshotChecked(ctx, path, progress, func(draft string) error {
 			found, err := etcd.HashFile(draft)
 			if err != nil {
 				return err
 			}
-			out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, sum(found)
-			out.Compared, stale, err = e.holds(ctx, found)
+			out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, formatHash(found)
+			out.Compared, stale, err = e.compareSnapshot(ctx, found)
 			if stale != nil && try < snapshotTries {
 				return stale
 			}
@@ -107,9 +107,9 @@ func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*s
 	}
 }
 
-// holds compares a snapshot's data with the member's at the same revision. stale says why that is impossible: the member was compacted
+// compareSnapshot compares a snapshot's data with the member's at the same revision. stale says why that is impossible: the member was compacted
 // since.
-func (e *Member) holds(ctx context.Context, found etcd.Hash) (compared bool, stale, err error) {
+func (e *Member) compareSnapshot(ctx context.Context, found etcd.Hash) (compared bool, stale, err error) {
 	own, err := e.Conn.HashKV(ctx, found.Revision)
 	switch {
 	case errors.Is(err, etcd.ErrCompacted):
@@ -119,10 +119,10 @@ func (e *Member) holds(ctx context.Context, found etcd.Hash) (compared bool, sta
 	case !own.Comparable(found):
 		return false, fmt.Errorf("the member is compacted at revision %d, the snapshot at %d", own.Compacted, found.Compacted), nil
 	case own.Sum != found.Sum:
-		return false, nil, fmt.Errorf("the snapshot's data is not what the member holds at revision %d: hash %s, and the member's is %s", found.Revision, sum(found), sum(own))
+		return false, nil, fmt.Errorf("the snapshot's data is not what the member holds at revision %d: hash %s, and the member's is %s", found.Revision, formatHash(found), formatHash(own))
 	}
 	return true, nil, nil
 }
 
-// timeName returns the file name of a snapshot that a user asked for.
-func timeName(at time.Time) string { return at.UTC().Format("20060102T150405Z") + ".db" }
+// manualSnapshotName returns the file name of a snapshot that a user asked for.
+func manualSnapshotName(at time.Time) string { return at.UTC().Format("20060102T150405Z") + ".db" }

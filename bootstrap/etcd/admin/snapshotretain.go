@@ -18,7 +18,7 @@ import (
 // deleted.
 const keepSnapshots = 5
 
-// SnapshotName returns the file name of a snapshot that is taken at that time before the given change.
+// SnapshotName returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before names the change.
 func SnapshotName(at time.Time, before string) string {
 	return fmt.Sprintf("%s-before-%s.db", at.UTC().Format("20060102T150405Z"), before)
 }
@@ -41,7 +41,7 @@ func deleteOlder(f *fleet.Fleet, just string, sink event.Sink) {
 		switch {
 		case path == just || neededByRestore(f, path):
 		case whole < keepSnapshots:
-			if isWhole(path) {
+			if isIntact(path) {
 				whole++
 			}
 		default:
@@ -66,7 +66,8 @@ func listSnapshots(dir string) (names []string, err error) {
 	return names, err
 }
 
-func isWhole(path string) bool {
+// isIntact reports whether the file is a snapshot with a correct checksum.
+func isIntact(path string) bool {
 	f, err := os.Open(path)
 	if err != nil {
 		return false

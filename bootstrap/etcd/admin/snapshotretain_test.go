@@ -35,7 +35,7 @@ func TestOlderSnapshotsGo(t *testing.T) {
 	}
 	at := func(day int) time.Time { return time.Date(2026, 11, day, 12, 0, 0, 0, time.UTC) }
 	stay := []string{
-		write(timeName(at(1)), false),                     // by hand
+		write(manualSnapshotName(at(1)), false),           // by hand
 		write("20261102T120000Z-before-1.30.3.db", false), // of a change of version
 		write("mine-before-members.db", false),            // whoever has called it so
 		write(SnapshotName(at(3), BeforeRestore), false),  // awaited by a restore

@@ -55,14 +55,13 @@ func snapshotLatest(ctx context.Context, f *fleet.Fleet, q *Members, path string
 	return nil, errors.Join(append([]error{noQuorumError("take a snapshot", q)}, reasons...)...)
 }
 
-// SnapshotStopped writes a snapshot of all data that m's member has on disk. The machine makes it and checks it against what etcd reads from the
-// same data.
+// SnapshotStopped writes a snapshot to path that m makes from the data files of its etcd member. It needs neither a running member nor a quorum. The machine checks the snapshot against what etcd reads from the same files.
 func SnapshotStopped(ctx context.Context, m *fleet.Machine, path string) (*status.Snapshot, error) {
 	out := &status.Snapshot{Path: path, Member: m.Node.Name, Compared: true}
 	var err error
 	out.Bytes, err = etcd.SaveSnapshot(path, func(to io.Writer) error { return m.Agent.SnapshotEtcd(ctx, to) }, func(draft string) error {
 		found, err := etcd.HashFile(draft)
-		out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, sum(found)
+		out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, formatHash(found)
 		return err
 	})
 	if err != nil {
@@ -71,7 +70,7 @@ func SnapshotStopped(ctx context.Context, m *fleet.Machine, path string) (*statu
 	return out, nil
 }
 
-// Latest returns the machine whose member has the latest data. Each must have been checked.
+// Latest returns the machine whose etcd member has the newest Raft log, by term and then index. members must not be empty, and [CheckData] must have succeeded for each.
 func Latest(members []*fleet.Machine) *fleet.Machine {
 	return slices.MaxFunc(members, func(a, b *fleet.Machine) int {
 		one, other := a.DataCheck.Last, b.DataCheck.Last

@@ -18,23 +18,23 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// StatusOptions says what Status measures beyond the members' own answers.
+// StatusOptions selects the optional, slower checks of [Status].
 type StatusOptions struct {
-	Disks bool // how fast the members' disks are
-	Data  bool // whether members hold the same; each reads its whole database for it
+	Disks bool // measure the latency of the members' disks
+	Data  bool // compare the members' data by hash; each member reads its whole database
 }
 
 const (
-	// maxLag is by how many entries a member may be behind before etcd itself holds writes back for it.
+	// maxLag is how many Raft entries a member may be behind before etcd rejects writes.
 	// https://github.com/etcd-io/etcd/blob/v3.6.0/server/etcdserver/v3_server.go (maxGapBetweenApplyAndCommitIndex)
 	maxLag = 5000
-	// fullQuota is the share of the quota from which somebody should look after it.
+	// fullQuota is the used fraction of the quota above which [Status] reports a problem.
 	fullQuota = 0.8
 )
 
 // Status reports the state of etcd's members and changes nothing. It works without quorum. It returns an error only if no member can be
 // asked; a problem of one member is part of the result.
-func Status(ctx context.Context, f *fleet.Fleet, how StatusOptions) (*status.Etcd, error) {
+func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Etcd, error) {
 	var q *Members
 	s := &status.Etcd{Cluster: f.Cluster.Name, Time: time.Now()}
 	err := f.Stage("members", func(event.Sink) (err error) {
@@ -52,10 +52,10 @@ func Status(ctx context.Context, f *fleet.Fleet, how StatusOptions) (*status.Etc
 	for _, e := range q.All {
 		s.Members = append(s.Members, e.status(q))
 	}
-	if how.Disks {
+	if opts.Disks {
 		_ = f.Stage("disks", func(event.Sink) error { measureDisks(ctx, q, s); return nil })
 	}
-	if how.Data {
+	if opts.Data {
 		_ = f.Stage("data", func(event.Sink) error { compareData(ctx, q, s); return nil })
 	}
 	if err := fillAlarms(ctx, q, s); err != nil {
@@ -142,85 +142,85 @@ func fillAlarms(ctx context.Context, q *Members, s *status.Etcd) error {
 
 // findProblems adds the problems that need a human, the gravest first.
 func findProblems(q *Members, s *status.Etcd) {
-	tell := func(node, remedy, what string, args ...any) {
+	add := func(node, remedy, what string, args ...any) {
 		s.Problems = append(s.Problems, check.Problem{Node: node, What: fmt.Sprintf(what, args...), Remedy: remedy})
 	}
 	if !q.hasQuorum() {
-		tell("", q.lostRemedy(), "%s; it takes no writes, and the API servers do not answer", q.lost())
+		add("", q.lostRemedy(), "%s; it takes no writes, and the API servers do not answer", q.describeLoss())
 	}
 	versions := map[string][]string{}
 	for i, e := range q.All {
 		m, name := s.Members[i], e.name()
 		switch {
 		case e.ID == 0 && q.from != nil:
-			tell(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too", "declared as a control plane, and no member of etcd: %v", e.err)
+			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too", "declared as a control plane, and no member of etcd: %v", e.err)
 		case e.err != nil && e.M != nil && e.M.Unreached != nil:
-			tell(name, q.unhealthyRemedy(e), "%v", e.M.Unreached)
+			add(name, q.unhealthyRemedy(e), "%v", e.M.Unreached)
 		case e.err != nil:
-			tell(name, q.unhealthyRemedy(e), "%v", e.err)
+			add(name, q.unhealthyRemedy(e), "%v", e.err)
 		case e.Learner:
-			tell(name, "slipway etcd promote "+name+" gives it its vote once it has caught up", "a learner, which has no vote: a join that has not finished")
+			add(name, "slipway etcd promote "+name+" gives it its vote once it has caught up", "a learner, which has no vote: a join that has not finished")
 		}
 		if e.ID != 0 && e.M == nil {
-			tell(name, "if nobody knows it, slipway etcd remove "+called(e), "a member at %s, where no control plane is declared", e.Peer)
+			add(name, "if nobody knows it, slipway etcd remove "+commandLineName(e), "a member at %s, where no control plane is declared", e.Peer)
 		}
 		if !e.answers() {
 			continue
 		}
 		versions[e.seen.Version] = append(versions[e.seen.Version], name)
 		if q.from != nil && e.seen.ClusterID != q.from.seen.ClusterID {
-			tell(name, "it was begun anew beside the cluster: take it away before it is taken for a member", "its etcd is another cluster's: %x", e.seen.ClusterID)
+			add(name, "it was begun anew beside the cluster: take it away before it is taken for a member", "its etcd is another cluster's: %x", e.seen.ClusterID)
 		}
 		if m.Lag > maxLag {
-			tell(name, "a slow disk, or a slow way to the others: compare the figures of its disk", "%d entries behind the leader", m.Lag)
+			add(name, "a slow disk, or a slow way to the others: compare the figures of its disk", "%d entries behind the leader", m.Lag)
 		}
 		if m.Used > fullQuota && !slices.Contains(m.Alarms, nospace) {
-			tell(name, "slipway etcd defrag gives back what is free; etcd { quota_gib = … } in the cluster's file allows more", "its database takes %.0f %% of the quota, at which etcd takes no more writes", 100*m.Used)
+			add(name, "slipway etcd defrag gives back what is free; etcd { quota_gib = … } in the cluster's file allows more", "its database takes %.0f %% of the quota, at which etcd takes no more writes", 100*m.Used)
 		}
 		for _, kind := range m.Alarms {
-			tell(name, alarmRemedy(kind), "alarm %s", kind)
+			add(name, alarmRemedy(kind), "alarm %s", kind)
 		}
 	}
 	if len(versions) > 1 {
-		var told []string
+		var parts []string
 		for v, names := range versions {
-			told = append(told, v+" on "+strings.Join(names, ", "))
+			parts = append(parts, v+" on "+strings.Join(names, ", "))
 		}
-		slices.Sort(told)
-		tell("", "slipway apply brings all to the bundle's", "members are of different versions: %s", strings.Join(told, "; "))
+		slices.Sort(parts)
+		add("", "slipway apply brings all to the bundle's", "members are of different versions: %s", strings.Join(parts, "; "))
 	}
 	if c := s.Compared; c != nil && !c.Agree && c.Why == "" {
-		tell("", "keep a snapshot of every member, and write nothing more than you must; the one that differs from the majority has to be replaced", "members hold different data at revision %d: %s", c.Revision, differing(s))
+		add("", "keep a snapshot of every member, and write nothing more than you must; the one that differs from the majority has to be replaced", "members hold different data at revision %d: %s", c.Revision, describeHashes(s))
 	}
 }
 
-// called returns the name of the member for the command line.
-func called(e *Member) string {
+// commandLineName returns the name of the member for the command line.
+func commandLineName(e *Member) string {
 	if e.M != nil || e.Name != "" {
 		return e.name()
 	}
 	return fmt.Sprintf("%x", e.ID)
 }
 
-// unhealthyRemedy is what to do about a member that is not well. Without quorum none can be removed, and those that answer wait for the others.
+// unhealthyRemedy returns what the user should do about an unhealthy member. It suggests a removal only if etcd has a quorum.
 func (q *Members) unhealthyRemedy(e *Member) string {
 	const look = "/var/log/pods/kube-system_etcd-* on the machine shows why"
 	switch {
 	case q.hasQuorum():
-		return look + "; if it is gone for good, slipway etcd remove " + called(e)
+		return look + "; if it is gone for good, slipway etcd remove " + commandLineName(e)
 	case e.answers():
 		return ""
 	}
 	return look
 }
 
-// differing lists each member with the hash of its data.
-func differing(s *status.Etcd) string {
-	var told []string
+// describeHashes lists each member with the hash of its data.
+func describeHashes(s *status.Etcd) string {
+	var parts []string
 	for _, m := range s.Members {
 		if m.Hash != "" {
-			told = append(told, m.Name+" "+m.Hash)
+			parts = append(parts, m.Name+" "+m.Hash)
 		}
 	}
-	return strings.Join(told, ", ")
+	return strings.Join(parts, ", ")
 }

@@ -23,18 +23,18 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 	if err != nil {
 		return nil, err
 	}
-	if p == nil { // one that was cut off before it changed anything is known to the control planes alone, until the next operation ends
+	if p == nil { // only the control planes know of a recovery that ended before its journal; taking the lock clears it
 		err := lock.WithCluster(ctx, f, "etcd recover --abandon", func(context.Context) error { return nil })
 		return nil, errors.Join(err, journal.RecoveryError(exit.Failed, "no recovery is unfinished",
 			"there is nothing to call off"))
 	}
-	if err := mayGoOn(ctx, f, p, ""); err != nil {
+	if err := guardResume(ctx, f, p, ""); err != nil {
 		return p, err
 	}
-	if p.Replaced, err = replaced(ctx, f, planeOf(f, p.Survivor)); err != nil || p.Replaced || !p.Forced {
+	if p.Replaced, err = isReplaced(ctx, f, controlPlaneNamed(f, p.Survivor)); err != nil || p.Replaced || !p.Forced {
 		return p, err
 	}
-	back, err := backWithData(ctx, f, p)
+	back, err := findUsableOthers(ctx, f, p)
 	if err == nil && !p.Needless(back) {
 		err = journal.RecoveryError(exit.Quorum, p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
 			"finish the recovery: "+f.CommandLine("etcd recover"))
@@ -42,9 +42,8 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 	return p, err
 }
 
-// replaced reports whether another operator has taken the recovery's place and finished: the survivor does not keep it any more, and votes beside
-// others. A state directory that is older than the cluster is refused.
-func replaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (bool, error) {
+// isReplaced reports whether another operator has replaced the recovery and finished: the survivor no longer holds the operation, and votes together with other members. It refuses a state directory that is older than the cluster.
+func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (bool, error) {
 	if survivor.Facts.Operation != nil || survivor.Voting(ctx) != nil {
 		return false, nil
 	}
@@ -67,18 +66,19 @@ func replaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (boo
 // survivor gets its manifests back. If it is a cluster of its own already, its data is moved to another directory instead, and the next apply
 // joins it again. If it is interrupted, it can be run again.
 func Abandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return lock.WithCluster(ctx, f, "etcd recover --abandon", func(ctx context.Context) error { return callOff(ctx, f, p) })
+	return lock.WithCluster(ctx, f, "etcd recover --abandon", func(ctx context.Context) error { return cancelRecovery(ctx, f, p) })
 }
 
-func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	if p.Replaced { // how members entered since, the next apply learns from them
+// cancelRecovery does the work of [Abandon]. The caller holds the cluster's lock.
+func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+	if p.Replaced { // the next apply reads the present members from the machines
 		if err := f.Dir.Delete(journal.MembersFile); err != nil {
 			return err
 		}
 		return f.Dir.Delete(journal.RecoveryFile)
 	}
-	err := f.EachStage("abandon", []*fleet.Machine{planeOf(f, p.Survivor)}, func(m *fleet.Machine, sink event.Sink) error {
-		// A copy that was not used goes first: once the member runs again, it has more than the copy.
+	err := f.EachStage("abandon", []*fleet.Machine{controlPlaneNamed(f, p.Survivor)}, func(m *fleet.Machine, sink event.Sink) error {
+		// Delete an unused copy of the data first: it is out of date once the member runs again.
 		if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{Abandon: true}, sink); err != nil {
 			return err
 		}
@@ -94,19 +94,19 @@ func callOff(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 		return err
 	}
 	if p.Forced {
-		if err := f.Stage("quorum", func(sink event.Sink) error { return waitWithout(ctx, f, p, sink) }); err != nil {
+		if err := f.Stage("quorum", func(sink event.Sink) error { return waitOthersElect(ctx, f, p, sink) }); err != nil {
 			return err
 		}
 	}
 	return f.Dir.Delete(journal.RecoveryFile)
 }
 
-// waitWithout waits until the other members have a leader again. They had stopped, because the survivor told them that they were removed.
-func waitWithout(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, sink event.Sink) error {
+// waitOthersElect waits until the members other than the survivor have a leader again. They stopped when they learned from the survivor that they were removed.
+func waitOthersElect(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "the others have a leader", Test: func(ctx context.Context) error {
-		back, err := backWithData(ctx, f, p)
+		back, err := findUsableOthers(ctx, f, p)
 		for _, m := range back {
 			_, leader, knownErr := admin.AskMember(ctx, f, m)
 			if knownErr == nil && leader {

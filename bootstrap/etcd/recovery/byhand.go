@@ -19,17 +19,17 @@ import (
 type byHand struct{}
 
 // plan chooses this machine as the survivor, and then checks that all other control planes are gone.
-func (byHand) plan(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, how Options) (*journal.Recovery, error) {
-	p, err := findSurvivor(ctx, f, kept, how)
+func (byHand) plan(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, opts Options) (*journal.Recovery, error) {
+	p, err := findSurvivor(ctx, f, kept, opts)
 	if err != nil {
 		return nil, err
 	}
-	return p, guardHere(ctx, f, p, how.Gone)
+	return p, guardOthersGone(ctx, f, p, opts.Gone)
 }
 
 // guardStillGone probes the ports of the other control planes once more.
 func (byHand) guardStillGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return guardHere(ctx, f, p, p.GivenUp)
+	return guardOthersGone(ctx, f, p, p.GivenUp)
 }
 
 // connect connects to this machine. It finds the other control planes in kept or in etcd's list of members, because
@@ -46,14 +46,14 @@ func (byHand) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recover
 		if err := self.Look(ctx); err != nil {
 			return err
 		}
-		others, err := othersHere(ctx, f, self, kept)
+		others, err := listMemberNodes(ctx, f, self, kept)
 		f.DeclareFormer(slices.DeleteFunc(others, func(n config.Node) bool { return n.Address == self.Node.Address }))
 		return err
 	})
 }
 
-// othersHere returns the nodes in the unfinished recovery, or else those of all members that this machine's member knows.
-func othersHere(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *journal.Recovery) (out []config.Node, err error) {
+// listMemberNodes returns the nodes in the unfinished recovery, or else those of all members that this machine's member knows.
+func listMemberNodes(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *journal.Recovery) (out []config.Node, err error) {
 	if len(kept.Others) == 0 {
 		members, _, err := admin.AskMember(ctx, f, self)
 		if err != nil {
@@ -72,8 +72,8 @@ func othersHere(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *
 	return out, nil
 }
 
-// guardHere refuses to recover on this machine while another control plane accepts connections, or is not named with --gone.
-func guardHere(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []string) error {
+// guardOthersGone refuses to recover on this machine while another control plane accepts connections, or is not named with --gone.
+func guardOthersGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []string) error {
 	var unsaid []string
 	for _, m := range f.Former {
 		if port := fleet.Lives(ctx, f, m, slices.Contains(gone, m.Node.Name)); port != 0 {

@@ -14,7 +14,7 @@ import (
 func TestGuardHere(t *testing.T) {
 	r := threePlanes(t)
 	p := &journal.Recovery{Survivor: "cp-1"}
-	if err := guardGivenUp(t.Context(), r, []string{"cp-3", "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9, which is no control plane") {
+	if err := guardGoneNames(t.Context(), r, []string{"cp-3", "cp-9"}); err == nil || !strings.Contains(err.Error(), "cp-9, which is no control plane") {
 		t.Errorf("--gone with a file: %v", err)
 	}
 	r.LocalNode, r.Machines = "cp-1", r.Machines[:1]
@@ -27,7 +27,7 @@ func TestGuardHere(t *testing.T) {
 		"cp-2 cp-3":      "",
 		"cp-2 cp-3 cp-9": "names cp-9, which is no other member",
 	} {
-		err := guardHere(t.Context(), r, p, strings.Fields(gone))
+		err := guardOthersGone(t.Context(), r, p, strings.Fields(gone))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("--gone %q: %v", gone, err)
 		}
@@ -37,7 +37,7 @@ func TestGuardHere(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer alive.Close()
-	if err := guardHere(t.Context(), r, p, []string{"cp-2", "cp-3"}); err == nil || !strings.Contains(err.Error(), "cp-3 takes connections at 127.0.0.93, port 2380") {
+	if err := guardOthersGone(t.Context(), r, p, []string{"cp-2", "cp-3"}); err == nil || !strings.Contains(err.Error(), "cp-3 takes connections at 127.0.0.93, port 2380") {
 		t.Errorf("one that lives: %v", err)
 	}
 }

@@ -15,7 +15,7 @@ import (
 
 // Steps returns the steps of the recovery p, in their order. [Plan] must have returned p for the same fleet.
 func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
-	survivor := planeOf(f, p.Survivor)
+	survivor := controlPlaneNamed(f, p.Survivor)
 	only := []*fleet.Machine{survivor}
 	others := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
 		return m == survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
@@ -23,11 +23,11 @@ func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
 	return slices.Concat(
 		step.If(!p.GoesOn, slices.Concat(
 			step.New("snapshot", "its data is copied to the state directory",
-				func(ctx context.Context) error { return keepSurvivor(ctx, f, survivor, p) }, p.Survivor),
+				func(ctx context.Context) error { return snapshotSurvivor(ctx, f, survivor, p) }, p.Survivor),
 			step.New("quorum", "the lost members are looked for once more",
 				func(ctx context.Context) error { return guardLost(ctx, f, modeOf(f), p) }),
 			step.New("journal", "the recovery is noted; other commands are refused until it ends",
-				func(ctx context.Context) error { return keepManifests(ctx, f, survivor, p) }),
+				func(ctx context.Context) error { return beginJournal(ctx, f, survivor, p) }),
 		)),
 		step.OnMachines(f, "fence", "etcd and API server stop, and the data is moved aside", others,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
@@ -39,11 +39,11 @@ func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
 			}),
 		step.OnMachines(f, "recover", "its member becomes the only one", only,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return makeOnly(ctx, f, m, p, sink)
+				return forceSingleMember(ctx, f, m, p, sink)
 			}),
 		step.OnMachines(f, "start", "etcd and API server start", only,
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return startAlone(ctx, f, m, p, sink)
+				return startSurvivor(ctx, f, m, p, sink)
 			}),
 		step.New("finish", "the recovery is recorded", func(ctx context.Context) error { return finishRecovery(ctx, f, p) }),
 	)

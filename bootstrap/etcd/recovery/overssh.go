@@ -36,17 +36,17 @@ func (overSSH) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recove
 }
 
 // plan checks the names in --gone before it chooses the survivor.
-func (overSSH) plan(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, how Options) (*journal.Recovery, error) {
-	if err := guardGivenUp(ctx, f, how.Gone); err != nil {
+func (overSSH) plan(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, opts Options) (*journal.Recovery, error) {
+	if err := guardGoneNames(ctx, f, opts.Gone); err != nil {
 		return nil, err
 	}
-	return findSurvivor(ctx, f, kept, how)
+	return findSurvivor(ctx, f, kept, opts)
 }
 
-// guardGivenUp refuses names in --gone whose member runs, or that are no control plane.
-func guardGivenUp(ctx context.Context, f *fleet.Fleet, names []string) error {
+// guardGoneNames refuses names in --gone whose member runs, or that are no control plane.
+func guardGoneNames(ctx context.Context, f *fleet.Fleet, names []string) error {
 	for _, name := range names {
-		m := planeOf(f, name)
+		m := controlPlaneNamed(f, name)
 		if m == nil {
 			return journal.RecoveryError(exit.Failed, "--gone names "+name+", which is no control plane",
 				"expected of "+fleet.List(fleet.Names(f.AllControlPlanes())))
@@ -66,7 +66,7 @@ func guardGivenUp(ctx context.Context, f *fleet.Fleet, names []string) error {
 func (overSSH) guardStillGone(ctx context.Context, f *fleet.Fleet, _ *journal.Recovery) error {
 	silent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
 	return fleet.Each(silent, func(m *fleet.Machine) error {
-		if m.Reach(ctx) != nil { // as before
+		if m.Reach(ctx) != nil { // still unreachable
 			return ctx.Err()
 		}
 		return journal.RecoveryError(exit.Failed, "it answers again",

@@ -1,4 +1,4 @@
-// Package recovery makes a cluster of the one etcd member that is left of a lost quorum.
+// Package recovery rebuilds etcd from one surviving member after the quorum is lost permanently.
 package recovery
 
 import (
@@ -17,61 +17,60 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Options says what the user knows about the lost members.
+// Options configures [Plan].
 type Options struct {
 	From string   // the control plane whose member survives; "" for the one with the latest data
-	Gone []string // control planes whose members are lost for good; on a machine of a cluster that is made by hand, all others
-	// Shown is when a run before found that quorum is lost, having waited for an election; zero for never. Soon after, one look will do.
+	Gone []string // control planes that are lost permanently; in a cluster made by hand, all others
+	// Shown is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does not wait for an election again.
 	Shown time.Time
 }
 
-// patience returns how long to wait for an election.
-func (how Options) patience() time.Duration {
-	if !how.Shown.IsZero() && time.Since(how.Shown) < time.Minute {
+// electionTimeout returns how long to wait for an election before the quorum counts as lost.
+func (opts Options) electionTimeout() time.Duration {
+	if !opts.Shown.IsZero() && time.Since(opts.Shown) < time.Minute {
 		return 0
 	}
 	return admin.ElectionTimeout
 }
 
-// Plan checks whether etcd has lost its quorum for good, and chooses the member to recover from. It changes nothing. An unfinished
-// recovery is returned with GoesOn set.
-func Plan(ctx context.Context, f *fleet.Fleet, how Options) (*journal.Recovery, error) {
+// Plan checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if no recovery is needed or possible. If a recovery is unfinished, Plan returns that one, with GoesOn set. It changes nothing in the cluster.
+func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery, error) {
 	mode := modeOf(f)
-	kept, err := openRecovery(ctx, f, mode, how.Gone)
+	kept, err := openRecovery(ctx, f, mode, opts.Gone)
 	if err != nil {
 		return nil, err
 	}
-	return mode.plan(ctx, f, kept, how)
+	return mode.plan(ctx, f, kept, opts)
 }
 
 // findSurvivor resumes kept, or plans a new recovery if kept is nil.
-func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, how Options) (*journal.Recovery, error) {
+func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, opts Options) (*journal.Recovery, error) {
 	if kept != nil {
-		return goOn(ctx, f, kept, how.From, slices.Concat(how.Gone, kept.GivenUp))
+		return resume(ctx, f, kept, opts.From, slices.Concat(opts.Gone, kept.GivenUp))
 	}
-	err := f.Stage("quorum", func(event.Sink) error { return admin.Guard(ctx, f, how.patience(), how.Gone...) })
+	err := f.Stage("quorum", func(event.Sink) error { return admin.Guard(ctx, f, opts.electionTimeout(), opts.Gone...) })
 	lost := new(admin.LostError)
 	if err == nil {
-		err = needsNone(ctx, f)
+		err = explainNoRecovery(ctx, f)
 	}
 	if !errors.As(err, &lost) {
 		return nil, err
 	}
-	if err := guardMounted(f, how.Gone, false); err != nil {
+	if err := guardMounted(f, opts.Gone, false); err != nil {
 		return nil, err
 	}
-	if err := f.Stage("data", func(event.Sink) error { return checkAll(ctx, f, "") }); err != nil {
+	if err := f.Stage("data", func(event.Sink) error { return checkAllData(ctx, f, "") }); err != nil {
 		return nil, err
 	}
-	p, err := choose(f, lost.Left, how.From)
+	p, err := chooseSurvivor(f, lost.Left, opts.From)
 	if err == nil {
-		p.Voters, p.GivenUp = lost.Total, how.Gone
+		p.Voters, p.GivenUp = lost.Total, opts.Gone
 	}
 	return p, err
 }
 
-// needsNone returns an error that says why a cluster is not recovered although it has no leader, or that it has one.
-func needsNone(ctx context.Context, f *fleet.Fleet) error {
+// explainNoRecovery returns why no recovery takes place although the quorum is not lost permanently: etcd has a leader, no member answers, or a majority can still start. The result is never nil.
+func explainNoRecovery(ctx context.Context, f *fleet.Fleet) error {
 	answers, err := guardLeader(ctx, f)
 	if err != nil {
 		return err
@@ -122,7 +121,8 @@ func openRecovery(ctx context.Context, f *fleet.Fleet, mode mode, gone []string)
 	return kept, err
 }
 
-func planeOf(f *fleet.Fleet, name string) *fleet.Machine {
+// controlPlaneNamed returns the declared or former control plane with that name, or nil.
+func controlPlaneNamed(f *fleet.Fleet, name string) *fleet.Machine {
 	for _, m := range f.AllControlPlanes() {
 		if m.Node.Name == name {
 			return m
@@ -131,9 +131,8 @@ func planeOf(f *fleet.Fleet, name string) *fleet.Machine {
 	return nil
 }
 
-// guardMounted refuses to count a member as lost because its data is missing, unless the user has named it with --gone: its disk may only
-// be unmounted, and may hold the latest writes. half is whether a recovery is unfinished.
-func guardMounted(f *fleet.Fleet, givenUp []string, half bool) error {
+// guardMounted refuses to count a member as lost because its data is missing, unless the user has named it with --gone. Its disk may only be unmounted, and may hold the latest writes. unfinished is whether a recovery has begun.
+func guardMounted(f *fleet.Fleet, givenUp []string, unfinished bool) error {
 	var missing []string
 	for _, m := range f.AllControlPlanes() {
 		if m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing && !slices.Contains(givenUp, m.Node.Name) {
@@ -143,6 +142,6 @@ func guardMounted(f *fleet.Fleet, givenUp []string, half bool) error {
 	if len(missing) == 0 {
 		return nil
 	}
-	return journal.RecoveryError(refusalCode(half), "the etcd data of "+fleet.List(missing)+" is missing: is the disk mounted?",
+	return journal.RecoveryError(refusalCode(unfinished), "the etcd data of "+fleet.List(missing)+" is missing: is the disk mounted?",
 		admin.MountHint+"If it is lost for good, say so with --gone "+strings.Join(missing, ","))
 }

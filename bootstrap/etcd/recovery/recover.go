@@ -20,10 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Recover makes a cluster from the one surviving member that Plan chose. It keeps a snapshot of the survivor's data, stops the other
-// control planes that answer, and replaces the data by a copy in which the survivor is the only member. Then it starts etcd and the API
-// server there. The cluster keeps its identity. Its data says that the others were removed, so an old member that starts again learns
-// this and stops. If it is interrupted, it continues when it is run again.
+// Recover runs the [Steps] of p under the cluster's lock, and so makes the surviving member the only one. It saves a snapshot of the survivor's data, stops the other control planes that answer, and starts etcd and the API server on the survivor. The cluster keeps its ID, so an old member that starts again learns that it was removed, and stops. After an interruption, a new [Plan] and Recover resume the recovery.
 func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	return lock.WithCluster(ctx, f, "etcd recover", func(ctx context.Context) error {
 		if err := lock.KeepOnMachines(ctx, f); err != nil {
@@ -43,8 +40,8 @@ func guardLost(ctx context.Context, f *fleet.Fleet, mode mode, p *journal.Recove
 	})
 }
 
-// keepManifests records the recovery together with the survivor's manifests, before they are removed.
-func keepManifests(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
+// beginJournal records the recovery together with the survivor's manifests, before they are removed.
+func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
 	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
 	if err != nil {
 		return fleet.NodeError(m.Node.Name, err)
@@ -55,25 +52,25 @@ func keepManifests(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *jou
 	return f.Dir.Put(journal.RecoveryFile, p)
 }
 
-// makeOnly changes the survivor's data so that it is the only member. Revisions continue far above any that a client can have seen:
+// forceSingleMember changes the survivor's data so that it is the only member. Revisions continue far above any that a client can have seen:
 // nobody knows how far ahead the lost members were.
-func makeOnly(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+func forceSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
 	if p.Base == 0 {
 		p.Base = journal.RevisionBeyond(max(p.Revision, p.Reached), time.Now())
 	}
-	p.Forced = true // from here on the others' cluster is not the survivor's
+	p.Forced = true // from here on, the survivor is a separate cluster
 	if err := f.Dir.Put(journal.RecoveryFile, p); err != nil {
 		return err
 	}
 	return m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{ID: p.Id(), Member: m.Node.Name, Revision: p.Base}, sink)
 }
 
-// startAlone starts the survivor's etcd with its old manifest, and then its API server.
-func startAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+// startSurvivor starts the survivor's etcd with its old manifest, and then its API server.
+func startSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
 	if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
 		return err
 	}
-	if err := waitAlone(ctx, f, m, sink); err != nil {
+	if err := waitSingleMember(ctx, f, m, sink); err != nil {
 		return err
 	}
 	if err := putManifest(ctx, f, m, layout.APIServer, p.APIServer, sink); err != nil {
@@ -87,8 +84,8 @@ func putManifest(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, pod stri
 	return m.Agent.Converge(ctx, components.StaticPodState(f.Certs.ClusterID(), m.Node.Name, pod, manifest), sink)
 }
 
-// waitAlone waits until m's member votes and is the only member.
-func waitAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+// waitSingleMember waits until m's member votes and is the only member.
+func waitSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
 	return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd member is the only one, and votes", Node: m.Node.Name, Test: func(ctx context.Context) error {

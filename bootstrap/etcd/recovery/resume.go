@@ -14,35 +14,35 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// A recovery that is unfinished is gone on with, unless the cluster has come back meanwhile: then it can be called off.
+// An unfinished recovery is resumed, unless the cluster has come back. In that case the user can abandon it.
 
-// goOn returns the unfinished recovery, with the present state of the other control planes.
-func goOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string, givenUp []string) (*journal.Recovery, error) {
+// resume checks that the unfinished recovery p may continue, and updates it with the present state of the other control planes.
+func resume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string, givenUp []string) (*journal.Recovery, error) {
 	p.GoesOn = true
-	if err := mayGoOn(ctx, f, p, from); err != nil {
+	if err := guardResume(ctx, f, p, from); err != nil {
 		return nil, err
 	}
 	if err := guardMounted(f, givenUp, true); err != nil {
 		return nil, err
 	}
-	if err := f.Stage("quorum", func(event.Sink) error { return guardLiving(ctx, f, p, givenUp) }); err != nil {
+	if err := f.Stage("quorum", func(event.Sink) error { return guardMajorityBack(ctx, f, p, givenUp) }); err != nil {
 		return nil, err
 	}
-	if err := f.Stage("data", func(event.Sink) error { return checkAll(ctx, f, p.Survivor) }); err != nil {
+	if err := f.Stage("data", func(event.Sink) error { return checkAllData(ctx, f, p.Survivor) }); err != nil {
 		return nil, err
 	}
-	p.Reached, p.Others = reached(f, p.Reached), others(f, p.Survivor)
+	p.Reached, p.Others = highestRevision(f, p.Reached), describeOthers(f, p.Survivor)
 	return p, nil
 }
 
-// mayGoOn refuses to continue from another member than the one that the recovery began with. It also corrects p.Forced: copying the data
+// guardResume refuses to continue from another member than the one that the recovery began with. It also corrects p.Forced: copying the data
 // takes minutes, and an interruption may have left the survivor's old member in place.
-func mayGoOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string) error {
+func guardResume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string) error {
 	if from != "" && from != p.Survivor {
 		return journal.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", and must be finished from there",
 			"leave --from out")
 	}
-	m := planeOf(f, p.Survivor)
+	m := controlPlaneNamed(f, p.Survivor)
 	if m == nil || m.Host == nil {
 		return journal.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", which does not answer",
 			"bring it back: what its etcd had before lies aside there")
@@ -58,10 +58,10 @@ func mayGoOn(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from stri
 	return nil
 }
 
-// guardLiving refuses to continue if enough of the others have come back with their data. A majority holds every acknowledged write, and
+// guardMajorityBack refuses to continue if enough of the others have come back with their data. A majority holds every acknowledged write, and
 // may have accepted more since.
-func guardLiving(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp []string) error {
-	back, err := backWithData(ctx, f, p, givenUp...)
+func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp []string) error {
+	back, err := findUsableOthers(ctx, f, p, givenUp...)
 	if err != nil || !p.Needless(back) {
 		return err
 	}
@@ -73,8 +73,8 @@ func guardLiving(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, given
 	return journal.RecoveryError(exit.Quorum, what, fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s", f.CommandLine("etcd recover"), names))
 }
 
-// backWithData returns the other control planes of the cluster that answer and have data from which etcd can start.
-func backWithData(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string) (back []*fleet.Machine, err error) {
+// findUsableOthers returns the other control planes of the cluster that answer and have data from which etcd can start.
+func findUsableOthers(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string) (back []*fleet.Machine, err error) {
 	var mu sync.Mutex
 	err = fleet.Each(f.AllControlPlanes(), func(m *fleet.Machine) error {
 		if m.Node.Name == p.Survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {

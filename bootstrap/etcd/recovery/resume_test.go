@@ -69,7 +69,7 @@ func TestGuardLiving(t *testing.T) {
 				r.Machines[1].DataCheck = &node.EtcdCheck{HasData: true, Broken: c.broken}
 			}
 			c.p.Survivor = "cp-1"
-			err := guardLiving(t.Context(), r, &c.p, c.p.GivenUp)
+			err := guardMajorityBack(t.Context(), r, &c.p, c.p.GivenUp)
 			switch {
 			case c.refuse == "" && err != nil:
 				t.Error(err)
@@ -93,7 +93,7 @@ func TestCutOffBeforeItsData(t *testing.T) {
 		r := threePlanes(t)
 		makeHolder(r.Machines[0], map[string]string{"etcd-origin": has})
 		makeHolder(r.Machines[1], map[string]string{"etcd-check": `{"data": true, "revision": 900}`})
-		p, err := goOn(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, "", nil)
+		p, err := resume(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, "", nil)
 		if !forced {
 			if err == nil || !strings.Contains(err.Error(), "with cp-1 that is a majority") {
 				t.Errorf("%s: %v", has, err)

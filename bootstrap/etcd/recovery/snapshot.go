@@ -11,9 +11,9 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// keepSurvivor saves a snapshot of the survivor's data in the state directory. If that fails, the recovery goes on: the data itself is
+// snapshotSurvivor saves a snapshot of the survivor's data in the state directory. If that fails, the recovery goes on: the data itself is
 // kept on the survivor, too.
-func keepSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
+func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
 	return f.Stage("snapshot", func(sink event.Sink) error {
 		path, err := fleet.KeptPath(f, "", "snapshots", admin.SnapshotName(time.Now(), admin.BeforeRecover), false)
 		if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// checkAll examines the etcd data on all control planes of the cluster that answer, except the named one.
-func checkAll(ctx context.Context, f *fleet.Fleet, but string) error {
+// checkAllData examines the etcd data on all control planes of the cluster that answer, except the named one.
+func checkAllData(ctx context.Context, f *fleet.Fleet, but string) error {
 	return fleet.Each(f.AllControlPlanes(), func(m *fleet.Machine) error {
 		if m.Node.Name == but || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
 			return nil
@@ -25,9 +25,9 @@ func checkAll(ctx context.Context, f *fleet.Fleet, but string) error {
 	})
 }
 
-// choose plans the recovery from the member with the latest data, or from the one named by from. left names the members that can start;
+// chooseSurvivor plans the recovery from the member with the latest data, or from the one named by from. left names the members that can start;
 // all must have been checked.
-func choose(f *fleet.Fleet, left []string, from string) (*journal.Recovery, error) {
+func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recovery, error) {
 	var members []*fleet.Machine
 	for _, m := range f.AllControlPlanes() {
 		if !slices.Contains(left, m.Node.Name) || from != "" && from != m.Node.Name {
@@ -54,12 +54,12 @@ func choose(f *fleet.Fleet, left []string, from string) (*journal.Recovery, erro
 		return nil, journal.RecoveryError(exit.Failed, out.Survivor+" has the data, and is not in the file",
 			"put it back into the file until another has joined")
 	}
-	out.Reached, out.Others = reached(f, 0), others(f, out.Survivor)
+	out.Reached, out.Others = highestRevision(f, 0), describeOthers(f, out.Survivor)
 	return out, nil
 }
 
-// reached returns the highest revision that any member has, at least before.
-func reached(f *fleet.Fleet, before int64) int64 {
+// highestRevision returns the highest revision that any checked member has, or before if that is higher.
+func highestRevision(f *fleet.Fleet, before int64) int64 {
 	for _, m := range f.AllControlPlanes() {
 		if m.DataCheck != nil {
 			before = max(before, m.DataCheck.Revision)
@@ -68,8 +68,8 @@ func reached(f *fleet.Fleet, before int64) int64 {
 	return before
 }
 
-// others lists the control planes except the survivor, and says what happens to each.
-func others(f *fleet.Fleet, survivor string) (out []journal.Other) {
+// describeOthers lists the control planes except the survivor, and says what happens to each.
+func describeOthers(f *fleet.Fleet, survivor string) (out []journal.Other) {
 	for _, m := range f.AllControlPlanes() {
 		if m.Node.Name == survivor {
 			continue
@@ -81,7 +81,7 @@ func others(f *fleet.Fleet, survivor string) (out []journal.Other) {
 		case m.Facts.Cluster != f.Certs.ClusterID():
 			other.Is = "is in no cluster, and stays as it is"
 		case m.DataCheck != nil && m.DataCheck.HasData:
-			other.Is = holds(m.DataCheck) + ": its etcd and API server are stopped, and the data moved aside"
+			other.Is = describeData(m.DataCheck) + ": its etcd and API server are stopped, and the data moved aside"
 		default:
 			other.Is = "its etcd and API server are stopped, and what data it has is moved aside"
 		}
@@ -90,8 +90,8 @@ func others(f *fleet.Fleet, survivor string) (out []journal.Other) {
 	return out
 }
 
-// holds describes the data of a member that does not survive.
-func holds(s *node.EtcdCheck) string {
+// describeData describes the data of a member that does not survive.
+func describeData(s *node.EtcdCheck) string {
 	said := "its data cannot be read"
 	if s.Revision > 0 {
 		said = fmt.Sprintf("its data reaches revision %d", s.Revision)

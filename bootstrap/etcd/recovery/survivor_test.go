@@ -39,7 +39,7 @@ func TestChooseSurvivor(t *testing.T) {
 	r.Machines[0].DataCheck = &node.EtcdCheck{HasData: true, Last: etcd.LogPosition{Term: 2, Index: 900}, Revision: 800, Written: at}
 	r.Machines[1].DataCheck = &node.EtcdCheck{HasData: true, Last: etcd.LogPosition{Term: 3, Index: 90}, Revision: 80, Written: at.Add(time.Minute)} // longer logs of earlier terms were never decided
 	both := []string{"cp-1", "cp-2"}
-	p, err := choose(r, both, "")
+	p, err := chooseSurvivor(r, both, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,25 +50,25 @@ func TestChooseSurvivor(t *testing.T) {
 	if diff := cmp.Diff(want, p.Others); diff != "" || p.Survivor != "cp-2" || p.Revision != 80 || p.Reached != 800 || !p.Written.Equal(at.Add(time.Minute)) {
 		t.Errorf("%+v\n%s", p, diff)
 	}
-	if p, err := choose(r, both, "cp-1"); err != nil || p.Survivor != "cp-1" {
+	if p, err := chooseSurvivor(r, both, "cp-1"); err != nil || p.Survivor != "cp-1" {
 		t.Errorf("named: %+v, %v", p, err)
 	}
-	if _, err := choose(r, both, "cp-3"); err == nil || !strings.Contains(err.Error(), "no member on cp-3 can start") {
+	if _, err := chooseSurvivor(r, both, "cp-3"); err == nil || !strings.Contains(err.Error(), "no member on cp-3 can start") {
 		t.Errorf("one that does not answer: %v", err)
 	}
 	r.Machines[0].DataCheck.Untried = "no room"
-	if _, err := choose(r, both, ""); err == nil || !strings.Contains(err.Error(), "whether cp-1 has the latest data cannot be told: no room") {
+	if _, err := chooseSurvivor(r, both, ""); err == nil || !strings.Contains(err.Error(), "whether cp-1 has the latest data cannot be told: no room") {
 		t.Errorf("one that could not be looked into: %v", err)
 	}
-	if p, err := choose(r, both, "cp-2"); err != nil || p.Survivor != "cp-2" {
+	if p, err := chooseSurvivor(r, both, "cp-2"); err != nil || p.Survivor != "cp-2" {
 		t.Errorf("another is named: %+v, %v", p, err)
 	}
 	r.Machines[0].DataCheck.Untried, r.Machines[0].DataCheck.Broken = "", "checksum error"
-	if p, err := choose(r, both, ""); err != nil || p.Survivor != "cp-2" || !strings.Contains(p.Others[0].Is, "cannot start from it (checksum error)") {
+	if p, err := chooseSurvivor(r, both, ""); err != nil || p.Survivor != "cp-2" || !strings.Contains(p.Others[0].Is, "cannot start from it (checksum error)") {
 		t.Errorf("the other is damaged: %+v, %v", p, err)
 	}
 	r.Cluster.Nodes = r.Cluster.Nodes[:1]
-	if _, err := choose(r, both, ""); err == nil || !strings.Contains(err.Error(), "not in the file") {
+	if _, err := chooseSurvivor(r, both, ""); err == nil || !strings.Contains(err.Error(), "not in the file") {
 		t.Errorf("one that left the file: %v", err)
 	}
 }
@@ -87,13 +87,13 @@ func TestHalfRecovered(t *testing.T) {
 		t.Errorf("it is unfinished: %v", err)
 	}
 	for from, want := range map[string]string{"": "", "cp-1": "", "cp-2": "was begun from cp-1"} {
-		err := mayGoOn(t.Context(), r, p, from)
+		err := guardResume(t.Context(), r, p, from)
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("from %q: %v", from, err)
 		}
 	}
 	r.Machines[0].Host = nil
-	if err := mayGoOn(t.Context(), r, p, ""); err == nil || !strings.Contains(err.Error(), "does not answer") {
+	if err := guardResume(t.Context(), r, p, ""); err == nil || !strings.Contains(err.Error(), "does not answer") {
 		t.Errorf("the survivor is away: %v", err)
 	}
 	first, second := components.EtcdEntry{Initial: "one"}, components.EtcdEntry{Initial: "two", Existing: true}

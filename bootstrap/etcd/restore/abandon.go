@@ -15,8 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Abandon forgets an unfinished restore that another operator has replaced with --break-lock. From the first stop until the end, the control
-// planes keep the operation. So if none keeps it, all have their data, and the cluster serves, nothing is left to finish. No machine changes.
+// Abandon marks an unfinished restore as finished in the state directory, after another operator has replaced it with --break-lock. It refuses unless the cluster serves, all control planes have their etcd data, and none still holds this operator's restore. It changes no machine.
 func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	var j journal.Restore
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil {
@@ -45,7 +44,7 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if old, err := journal.Outdated(ctx, f, api); err != nil || old != "" {
 		return cmp.Or(err, error(exit.New(exit.Input, j.HalfWay()+", and "+old, journal.ReadBack(f))))
 	}
-	j.Finished = time.Now().UTC().Truncate(time.Second) // it stays, for the revisions that it may have given out
+	j.Finished = time.Now().UTC().Truncate(time.Second) // keep the journal: a later restore must begin above its revisions
 	if err := f.Dir.Delete(journal.MembersFile); err != nil {
 		return err
 	}
@@ -55,7 +54,7 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	return f.Dir.Put(journal.RestoreFile, j)
 }
 
-// guardReplaced refuses while a control plane keeps this operator's restore, or has no data of the cluster that serves.
+// guardReplaced refuses while a control plane holds this operator's restore, or lacks the etcd data of the running cluster.
 func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
 	own, err := lock.Own(f)
 	if err != nil {

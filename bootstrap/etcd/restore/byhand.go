@@ -22,7 +22,7 @@ type byHand struct{}
 // guardSettings refuses an archive that was replaced after [Here.Cluster] read it, which was before its signature
 // was checked.
 func (byHand) guardSettings(r *Restore, archived *config.Cluster, _ journal.Applied) error {
-	if archived != nil && shared(r.fleet.Cluster) != shared(archived) {
+	if archived != nil && sharedSettings(r.fleet.Cluster) != sharedSettings(archived) {
 		return exit.New(exit.Input, r.source.path+" changed while it was read",
 			"copy it to where nobody else can write, and restore it from there")
 	}
@@ -95,8 +95,8 @@ func (r *Restore) archivedPlanes() ([]config.Node, error) {
 	return slices.Concat(r.source.members, archived.ControlPlanes()), nil
 }
 
-// wasHere reports whether the control plane of that name is this machine, or had its address.
-func (r *Restore) wasHere(name string) (bool, error) {
+// wasLocalMachine reports whether the control plane of that name is this machine, or had its address.
+func (r *Restore) wasLocalMachine(name string) (bool, error) {
 	if r.fleet.Declares(name) {
 		return true, nil
 	}

@@ -19,7 +19,7 @@ func (r *Restore) findCerts(ctx context.Context) error {
 	known := true
 	certs, err := r.fleet.StoredCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
-		certs, known, err = r.lostCerts(ctx)
+		certs, known, err = r.recoverCerts(ctx)
 	} else if err == nil {
 		err = guardSameKeys(r.source, certs, r.fleet.Dir.Path())
 	}
@@ -37,9 +37,9 @@ func (r *Restore) findCerts(ctx context.Context) error {
 	return err
 }
 
-// lostCerts finds the certificates and keys of a cluster whose state directory is lost. known reports whether a machine has the same
+// recoverCerts finds the certificates and keys of a cluster whose state directory is lost. known reports whether a machine has the same
 // authority: one that only the archive has may be forged.
-func (r *Restore) lostCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
+func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
 	s := r.source
 	found, err := fleet.FetchKeys(ctx, r.fleet, false)
 	switch {

@@ -43,11 +43,11 @@ func (r *Restore) guardInputs() error {
 		return exit.New(exit.Input, "the cluster is being taken over from kubeadm, which is unfinished",
 			"finish it first: slipway apply --take-over")
 	}
-	return r.guardSpec()
+	return r.guardClusterFile()
 }
 
-// guardSpec refuses a cluster file that does not fit the restored data.
-func (r *Restore) guardSpec() error {
+// guardClusterFile refuses a cluster file that does not fit the restored data.
+func (r *Restore) guardClusterFile() error {
 	var was journal.Applied
 	found, err := r.fleet.Dir.Get(journal.AppliedFile, &was)
 	if err != nil {
@@ -144,9 +144,8 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	return errors.Join(unfit...)
 }
 
-// live asks a running cluster how much data it holds; nil if no etcd answers. It refuses a cluster that something else is changing or
-// looks after.
-func (r *Restore) live(ctx context.Context) (*Live, error) {
+// observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers. It refuses a cluster that something else is changing or managing.
+func (r *Restore) observeLive(ctx context.Context) (*Live, error) {
 	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces { // else the restored cluster itself may answer
 		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err
@@ -172,7 +171,7 @@ func (r *Restore) live(ctx context.Context) (*Live, error) {
 	return nil, nil
 }
 
-// findGoneWorkers adds workers to r.Gone that the file no longer declares.
+// findGoneWorkers adds the workers and load balancers that the file no longer declares to r.removal.
 func (r *Restore) findGoneWorkers() error {
 	nodes, left, err := r.fleet.UndeclaredNodes()
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/record"
 )
 
-// history relates a restore to the cluster's record.
+// history holds the cluster's record of operations, and the inputs that the restore adds to it.
 type history struct {
 	fleet  *fleet.Fleet
 	log    *record.Log // as Plan has read it
@@ -34,7 +34,7 @@ func (r *Restore) readRecord(ctx context.Context) error {
 	if r.journal.Unfinished() {
 		return nil
 	}
-	return cmp.Or(r.guardSpec(), r.mode.guardReverts(r))
+	return cmp.Or(r.guardClusterFile(), r.mode.guardReverts(r))
 }
 
 // addRestore adds the restore to the record. It reads the record again: on new machines, only the restored data has the

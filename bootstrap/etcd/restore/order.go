@@ -17,7 +17,7 @@ func (r *Restore) steps() []plan.Step {
 		planes = nil // only former machines are stopped: those that have come back could form the old cluster again
 	}
 	return slices.Concat(
-		step.If(needsData, aheadSteps(f)),
+		step.If(needsData, preloadSteps(f)),
 		step.If(needsData, step.New("snapshot", "etcd's data goes to the state directory, if the cluster serves", r.snapshotBefore)),
 		step.New("journal", "the restore is noted; other commands are refused until it ends", r.beginJournal),
 		r.stopStep("stop", "API servers, controllers and schedulers stop", planes, clientPods, balancerPods),

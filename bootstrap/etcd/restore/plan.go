@@ -22,31 +22,31 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Options says what to restore, and what the user knows about the archive and about machines that do not answer.
+// Options names the archive to restore, and holds what the user has confirmed about it and about unreachable machines.
 type Options struct {
 	Path       string        // an archive, or a snapshot of etcd
-	Name       string        // shown and remembered in place of Path, as for an archive from a bucket; "" for Path
-	Identities []string      // files with identities that open the archive's keys
-	CAHash     string        // hash of the cluster's authority, as pki.Set.CAHash returns it; "" if the user gave none
-	Trust      bool          // the user knows where the archive comes from, although nothing proves it
-	Agreed     string        // Sum of the Plan that the user has confirmed; "" if nobody was asked
+	Name       string        // name for messages and the journal, such as an s3:// URL; "" for Path
+	Identities []string      // age or SSH key files that decrypt the cluster's keys in the archive
+	CAHash     string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
+	Trust      bool          // accept an archive whose origin cannot be verified
+	Agreed     string        // the [Plan.Sum] that the user has confirmed; "" if the user was not asked
 	Gone       []string      // former control planes whose machines are dead for good
 	Others     []config.Node // other control planes that this machine knows of, in a cluster made by hand
 	Overrule   string        // the serial number of the cluster's record, if the user agrees to undo other operators' work
 	Anew       bool          // start again although the restore of another archive is unfinished
 }
 
-// Plan is what a restore would do. Nothing in it is secret.
+// Plan describes what a restore would do, for the user to confirm. It contains no secrets.
 type Plan struct {
 	Cluster  string    `json:"cluster"`
 	ID       string    `json:"id"`
 	File     string    `json:"file"`
 	Sum      string    `json:"-"` // SHA-256 of everything in the file, for Options.Agreed
 	Taken    time.Time `json:"taken"`
-	Signed   bool      `json:"signed"` // by the cluster's authority, which is known
+	Signed   bool      `json:"signed"` // the archive is signed by the cluster's known CA
 	Version  string    `json:"kubernetes"`
-	Revision int64     `json:"revision"`       // of what is restored
-	Base     int64     `json:"base"`           // that the restored cluster begins with
+	Revision int64     `json:"revision"`       // etcd revision of the snapshot
+	Base     int64     `json:"base"`           // etcd revision that the restored cluster begins with
 	Live     *Live     `json:"live,omitempty"` // nil if no etcd answers
 	Resumes  bool      `json:"resumes,omitempty"`
 	HasData  bool      `json:"seeded,omitempty"`  // all control planes have the data already, from an interrupted restore
@@ -55,25 +55,24 @@ type Plan struct {
 	Stopped  []string  `json:"stopped,omitempty"` // former control planes that answer: they are stopped first, and cleaned at the end
 	Gone     []string  `json:"gone,omitempty"`    // former control planes that do not answer
 	Leaving  []string  `json:"leaving,omitempty"` // undeclared workers and load balancers, which are removed and cleaned
-	Copy     bool      `json:"copy,omitempty"`    // the original may run on
+	Copy     bool      `json:"copy,omitempty"`    // the original cluster may still be running
 	Warnings []string  `json:"warnings,omitempty"`
 
 	Steps []plan.Step `json:"steps"` // what Run does, in this order
 }
 
-// Live is how much data the running cluster holds.
+// Live is the current revision and number of keys of the running cluster's etcd.
 type Live struct {
 	Revision int64 `json:"revision"`
 	Keys     int64 `json:"keys"`
 }
 
-// RestoredSince reports whether the running cluster was restored after the archive was taken. Then the difference between revisions does not
-// count writes, because a restore skips revisions: no cluster makes a thousand million writes in the life of an archive.
+// RestoredSince reports whether the running cluster seems to have been restored after the archive was taken: its revision is at least a billion ahead. A restore skips revisions, so the difference then is not a number of writes.
 func (p *Plan) RestoredSince() bool {
 	return p.Live != nil && p.Live.Revision-p.Revision >= 1_000_000_000
 }
 
-// Restore is one restore: Plan first, then Run. Its former machines are those that must be stopped.
+// Restore restores one archive or snapshot to a cluster. Call [Restore.Plan], and then [Restore.Run].
 type Restore struct {
 	fleet    *fleet.Fleet
 	mode     mode
@@ -85,18 +84,17 @@ type Restore struct {
 	history  history
 	inPlace  bool   // the file declares control planes of the cluster
 	copyOf   string // ID of the original if this run makes a new copy; else ""
-	signed   bool   // by the cluster's authority, which is known
+	signed   bool   // the archive is signed by the cluster's known CA
 	misnamed string // why the archive's name does not fit its time; "" if it does
 	replaces bool   // another restore is unfinished, and this one replaces it
 }
 
-// New prepares a restore of f's cluster. It does not open the archive yet.
+// New returns a [Restore] for the cluster of f. It does no I/O.
 func New(f *fleet.Fleet, options Options) *Restore {
 	return &Restore{fleet: f, mode: modeOf(f), options: options}
 }
 
-// Plan finds out what a restore would do, and refuses one that would fail. It stops and changes nothing; it only
-// copies Slipway's own program to the machines, which inspects them.
+// Plan checks the archive and the machines, and returns what the restore would do. It refuses a restore that would fail. It changes nothing on the machines, except that it copies Slipway's agent there.
 func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 	path, err := filepath.Abs(r.options.Path)
 	if err != nil {
@@ -162,10 +160,10 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	if err := errors.Join(err, guardDiskSpace(r.fleet, s.size)); err != nil {
 		return nil, err
 	}
-	if err := errors.Join(guardSeeded(ctx, r.fleet, j), r.findFormer(ctx)); err != nil {
+	if err := errors.Join(guardRestoredData(ctx, r.fleet, j), r.findFormer(ctx)); err != nil {
 		return nil, err
 	}
-	live, err := r.live(ctx)
+	live, err := r.observeLive(ctx)
 	if err != nil {
 		return nil, err
 	}

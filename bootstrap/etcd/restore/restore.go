@@ -123,7 +123,7 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") { // the restored data knows nothing of that change
+	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") { // that change is not in the restored data
 		if err := r.fleet.Dir.Delete(journal.VersionChangeFile); err != nil {
 			return err
 		}

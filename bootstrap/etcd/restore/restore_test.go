@@ -148,7 +148,7 @@ func TestAhead(t *testing.T) {
 		{Unit: &node.Unit{Name: "containerd.service"}}, {File: &node.File{Path: "/etc/kubernetes/pki/ca.key"}}, {File: &node.File{Path: fleet.EtcdManifest}}, {Unit: &node.Unit{Name: "kubelet.service"}},
 	}}}
 	ids := func() (out []string) {
-		s := ahead(m)
+		s := preloadState(m)
 		if !s.Partial {
 			t.Error("it would take away the rest")
 		}

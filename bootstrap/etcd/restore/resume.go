@@ -12,7 +12,7 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// resume reads the journal of an unfinished restore, or starts a new one. It refuses to go on with other data or another cluster file.
+// resume loads the journal of an unfinished restore, or starts a new journal in memory. It refuses to continue with other data or another cluster file.
 func (r *Restore) resume() error {
 	j, s := &r.journal, r.source
 	if _, err := r.fleet.Dir.Get(journal.RestoreFile, j); err != nil {
@@ -41,9 +41,7 @@ func (r *Restore) resume() error {
 	return nil
 }
 
-// setRevisions chooses the revision that the restored cluster begins with. It must be later than any that a client has seen: in the snapshot,
-// in the running cluster, or after an earlier restore. If the machines and the state directory are lost, nobody knows of those; so the
-// clock counts, too. An unfinished restore keeps its revisions.
+// setRevisions chooses the revision that the restored cluster begins with. It must be higher than any that a client has seen: in the snapshot, in the running cluster, or after an earlier restore. Those are unknown if the machines and the state directory are lost, so the clock sets a minimum, too. An unfinished restore keeps its revisions.
 func setRevisions(j *journal.Restore, snapshot int64, live *Live, now time.Time) {
 	if j.Bump > 0 {
 		return
@@ -56,8 +54,8 @@ func setRevisions(j *journal.Restore, snapshot int64, live *Live, now time.Time)
 	j.Bump = j.Base - snapshot
 }
 
-// guardSeeded refuses to go on with a restore if no control plane has its data any more: the cluster was restored from something else since.
-func guardSeeded(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
+// guardRestoredData refuses to go on with a restore if no control plane has its data any more: the cluster was restored from something else since.
+func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
 	if !j.HasData {
 		return nil
 	}

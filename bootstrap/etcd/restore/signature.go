@@ -10,9 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// guardSigned refuses an archive that the cluster's own authority has not signed: anyone who can write to the backup storage could put a forged
-// one there, with an authority of his own. known reports whether the authority was read from the state directory or from a machine.
-// If only the archive has it, the user must give its hash.
+// guardSigned refuses an archive that the cluster's own CA has not signed: anyone who can write to the backup storage could put a forged one there, with another CA. known is whether the CA was read from the state directory or from a machine. If only the archive has it, the user must give its hash.
 func (r *Restore) guardSigned(known bool) error {
 	s, options, hash := r.source, r.options, r.fleet.Certs.CAHash()
 	if options.CAHash != "" && options.CAHash != hash {
@@ -24,7 +22,7 @@ func (r *Restore) guardSigned(known bool) error {
 	case s.signedBy != "" && s.signedBy != hash:
 		return exit.New(exit.Input, s.path+" is signed, and not by the authority of its cluster: somebody made it up",
 			"restore another one, and find out who can write to where it lay")
-	case r.signed, options.Trust, inside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
+	case r.signed, options.Trust, isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
 	case s.signedBy == "":
 		return exit.New(exit.Input, fmt.Sprintf("nothing proves who made %s: it bears no signature. Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
 			"restore one that is signed; or say that you know where this one comes from, such as an earlier Slipway or your own etcdctl: --trust-archive")
@@ -52,9 +50,9 @@ func (r *Restore) guardMisnamed() error {
 	return nil
 }
 
-// inside reports whether the file lies in the folder. A snapshot in the state directory's own folder needs no signature: only Slipway puts files
+// isInside reports whether the file lies in the folder. A snapshot in the state directory's own folder needs no signature: only Slipway puts files
 // there, and anyone else who can write there has the cluster's keys anyway. Archives may have been copied into the state directory from anywhere.
-func inside(folder, file string) bool {
+func isInside(folder, file string) bool {
 	folder, err := filepath.Abs(folder)
 	if err != nil {
 		return false

@@ -2,14 +2,11 @@ package restore
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/keys"
-	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -24,32 +21,13 @@ func (r *Restore) reconcileNodes(ctx context.Context) error {
 		return err
 	}
 	warnOfReuse(ctx, r.fleet, client)
-	if err := dropStale(ctx, r, client); err != nil {
+	if err := deleteStale(ctx, r, client); err != nil {
 		return err
 	}
-	return registerAnew(ctx, r.fleet, client)
+	return reregisterNodes(ctx, r.fleet, client)
 }
 
-// waitReady waits until the cluster is ready, and all components have read the restored data.
-func (r *Restore) waitReady(ctx context.Context) error {
-	if err := install.WaitRegistered(ctx, r.fleet); err != nil {
-		return err
-	}
-	if err := install.RequireNetwork(ctx, r.fleet); errors.Is(err, install.ErrNoNetwork) {
-		// The restore must end: until then, the apply that would bring a network is refused.
-		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: err.Error() + ": " + exit.Remedy(err)})
-		return nil
-	} else if err != nil {
-		return err
-	}
-	if err := install.WaitReady(ctx, r.fleet, r.desired, r.fleet.LocalNode); err != nil {
-		return err
-	}
-	return waitRelisted(ctx, r.fleet, r.journal.Base)
-}
-
-// warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It refuses nothing:
-// the record is in the restored data, so it cannot be read before they run.
+// warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It cannot refuse the restore: the list of past workers is in the restored data, which is readable only once they run.
 func warnOfReuse(ctx context.Context, f *fleet.Fleet, client *kube.Client) {
 	guard := keys.NewReuseGuard(f.Cluster, f.Cluster.ControlPlanes(), pki.APIServerNames(f.Cluster), nil)
 	if err := guard.Check(ctx, client.Typed, event.Discard); err != nil {
@@ -78,7 +56,7 @@ func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*f
 		case r.fleet.LocalNode != "": // such a restore waits for no worker
 		case r.copyOf != "": // every worker belongs to the original
 			isStale = true
-		case gone >= 0: // RemoveGone takes out those that have not left yet
+		case gone >= 0: // the remove step handles workers that have not left yet
 			isStale = r.removal.Gone[gone].FormerClusterID != ""
 		default: // the control planes' record lacks a worker that was removed after the archive was taken
 			isStale = r.inPlace && slices.ContainsFunc(applied, func(a kube.NodeSummary) bool { return a.Name == n.Name })
@@ -90,8 +68,8 @@ func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*f
 	return stale, nil
 }
 
-// dropStale deletes the Nodes that [findStale] returns, with their pods.
-func dropStale(ctx context.Context, r *Restore, client *kube.Client) error {
+// deleteStale deletes the Nodes that [findStale] returns, with their pods.
+func deleteStale(ctx context.Context, r *Restore, client *kube.Client) error {
 	stale, err := findStale(ctx, r, client)
 	if err != nil {
 		return err
@@ -106,8 +84,8 @@ func dropStale(ctx context.Context, r *Restore, client *kube.Client) error {
 	})
 }
 
-// registerAnew restarts running kubelets whose Node is not in the restored data: a kubelet registers only when it starts.
-func registerAnew(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
+// reregisterNodes restarts running kubelets whose Node is not in the restored data: a kubelet registers only when it starts.
+func reregisterNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
 	registered, err := client.NodeNames(ctx)
 	if err != nil {
 		return err

@@ -48,7 +48,7 @@ func TestDropStale(t *testing.T) {
 			}
 		}
 		client := &kube.Client{Typed: api}
-		if err := dropStale(t.Context(), r, client); err != nil {
+		if err := deleteStale(t.Context(), r, client); err != nil {
 			t.Fatal(err)
 		}
 		left, err := client.NodeNames(t.Context())

@@ -10,7 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Dataless says why the machine's etcd member has no data; "" if it has. It does not check whether etcd can start from it.
+// Dataless returns the reason "has no data" if m has no etcd data, and otherwise "". It does not check whether etcd can start from the data.
 func Dataless(ctx context.Context, m *fleet.Machine) (why string, err error) {
 	if data, err := fleet.HasEtcdData(ctx, m); err != nil || data {
 		return "", err
@@ -18,8 +18,7 @@ func Dataless(ctx context.Context, m *fleet.Machine) (why string, err error) {
 	return "has no data", nil
 }
 
-// Unusable says why m's etcd member cannot start again: it has no data, its name is in givenUp, or etcd fails to start from a copy of the
-// data. It is "" for a member that runs, and if the copy could not be tried.
+// Unusable returns why the etcd member on m cannot start again: it has no data, its name is in givenUp, or etcd fails to start from a copy of the data. It returns "" if the member runs or can start, and if the copy could not be tested.
 func Unusable(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, givenUp []string) (why string, err error) {
 	if why, err := Dataless(ctx, m); err != nil || why != "" {
 		return why, err

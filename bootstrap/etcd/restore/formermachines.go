@@ -22,7 +22,7 @@ func nameAndAddress(m *fleet.Machine) string {
 	return fmt.Sprintf("%s (%s)", m.Node.Name, m.Node.Address)
 }
 
-// findFormer looks for former machines. Those that answer will be stopped; of the others the user must confirm that they are dead.
+// findFormer finds the former machines, and adds them to the fleet and the journal. The restore stops those that answer. The user must confirm that the others are dead.
 func (r *Restore) findFormer(ctx context.Context) error {
 	candidates, err := r.formerCandidates(ctx)
 	if err != nil {
@@ -97,7 +97,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 			continue
 		}
 		if r.fleet.LocalNode != "" {
-			if here, err := r.wasHere(name); err != nil {
+			if here, err := r.wasLocalMachine(name); err != nil {
 				return err
 			} else if here {
 				return exit.New(exit.Input, "--gone "+name+": it was this machine, by its name or its address",
@@ -114,8 +114,7 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 	return nil
 }
 
-// maybeCopy reports whether the original may run on beside the restored cluster. It cannot if this restore stops all of its control planes. That others
-// are dead, only the user says, and whoever tests an archive says it too.
+// maybeCopy reports whether the original cluster may still run beside the restored one. That is ruled out only if this restore stops all of its control planes. --gone proves nothing, because a rehearsal uses it too.
 func (r *Restore) maybeCopy() bool {
 	stops := func(m *fleet.Machine) bool {
 		return m.Host != nil && m.Facts.Cluster == r.fleet.Certs.ClusterID()

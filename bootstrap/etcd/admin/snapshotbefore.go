@@ -11,25 +11,25 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// What a snapshot may be taken before; its file is named after it.
+// The changes before which a snapshot is taken automatically. The value becomes part of the file name.
 const (
-	BeforeMembers  = "members" // come or go, as the file says
-	beforeRemove   = "remove"  // of a member by hand
-	beforeSpace    = "space"   // is made by forgetting history
+	BeforeMembers  = "members" // apply adds or removes members
+	beforeRemove   = "remove"  // slipway etcd remove
+	beforeSpace    = "space"   // slipway etcd alarm recover
 	beforeDefrag   = "defrag"
-	BeforeRestore  = "restore"  // of another state, over a cluster that serves
-	BeforeRecover  = "recover"  // of a cluster from one member
-	BeforeUndelete = "undelete" // with --overwrite
+	BeforeRestore  = "restore"  // a restore replaces the data of a running cluster
+	BeforeRecover  = "recover"  // slipway etcd recover
+	BeforeUndelete = "undelete" // an undelete overwrites objects
 )
 
 // noSnapshotHint ends the remedy where a user may skip the snapshot.
 const noSnapshotHint = "; --no-snapshot goes on without"
 
-// SnapshotError is a snapshot that failed before a risky change, although etcd has a quorum. Nothing was changed.
+// SnapshotError reports that the snapshot before a risky change failed, although etcd has a quorum. Nothing was changed.
 type SnapshotError struct {
-	Dir  string
+	Dir  string // where the snapshot was to be saved
 	Err  error
-	Skip string // how it is done without, for the remedy; "" for not at all
+	Skip string // end of the remedy that says how to skip the snapshot; "" if it is required
 }
 
 func (e *SnapshotError) Error() string {
@@ -38,14 +38,12 @@ func (e *SnapshotError) Error() string {
 
 func (e *SnapshotError) Unwrap() error { return e.Err }
 
-// Remedy is the way on.
+// Remedy returns what the user should do next.
 func (e *SnapshotError) Remedy() string {
 	return "slipway etcd snapshot shows what it fails for; in " + e.Dir + " it needs twice the room of the database" + e.Skip
 }
 
-// SnapshotFirst takes a snapshot of etcd before a risky change and returns its path in the state directory. before is one of the words
-// above. If no member votes, it emits a warning and returns "". An
-// error means that there is a quorum but no snapshot; nothing was changed yet.
+// SnapshotFirst saves a snapshot of etcd in the state directory before a risky change, and returns its path. before names the change, such as [BeforeRestore]. If no member has a quorum, it emits a warning and returns "" without an error. If the snapshot fails, the error is a [*SnapshotError].
 func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
 	if err := ctx.Err(); err != nil {
@@ -58,7 +56,7 @@ func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path str
 	return SnapshotFirstFrom(ctx, f, q, before, "")
 }
 
-// RequireSnapshot is SnapshotFirst for a change that needs a quorum. If no member votes, it returns an error.
+// RequireSnapshot is like [SnapshotFirst], but returns an error if no member has a quorum.
 func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
 	if len(q.HealthyVoters()) == 0 {
@@ -67,8 +65,7 @@ func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) (path s
 	return SnapshotFirstFrom(ctx, f, q, before, "")
 }
 
-// ConnectMembers connects to the members on the given machines and checks whether they vote. The error says why some do not.
-// Fleet.Disconnect closes the connections.
+// ConnectMembers connects to the etcd members on the given machines, and calls [Member.CheckVote] for each. The result is never nil, and is usable even with an error, which says why some members are not healthy. [fleet.Fleet.Disconnect] closes the connections.
 func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (*Members, error) {
 	q, of, asked := &Members{}, map[*fleet.Machine]*Member{}, []*fleet.Machine(nil)
 	for _, m := range machines {
@@ -89,7 +86,7 @@ func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machi
 	return q, fleet.Each(asked, func(m *fleet.Machine) error { return of[m].CheckVote(ctx) })
 }
 
-// CheckVote checks whether the member votes, and records its state.
+// CheckVote asks the member for its status and stores it in e. It returns an error unless the member is a healthy voter in a cluster that has a quorum.
 func (e *Member) CheckVote(ctx context.Context) error {
 	if e.seen, e.err = e.Conn.Status(ctx); e.err == nil {
 		e.ID, e.err = e.seen.ID, e.Conn.CheckHealthy(ctx)
@@ -97,8 +94,7 @@ func (e *Member) CheckVote(ctx context.Context) error {
 	return e.err
 }
 
-// SnapshotFirstFrom is SnapshotFirst from members that are connected already. It then deletes the oldest of these snapshots. skip ends
-// the remedy of a *SnapshotError: how to go on without a snapshot.
+// SnapshotFirstFrom is like [SnapshotFirst], but uses the healthy voters of q, which are connected already. It then deletes the oldest automatic snapshots. skip becomes [SnapshotError.Skip].
 func SnapshotFirstFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, skip string) (saved string, err error) {
 	err = f.Stage("snapshot", func(sink event.Sink) error {
 		path, err := fleet.KeptPath(f, "", "snapshots", SnapshotName(time.Now(), before), false)

@@ -18,17 +18,16 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Here describes a restore on this very machine, without a cluster file and SSH. Its fields say what the machine does not know itself.
+// Here configures a restore on the local machine, without a cluster file or SSH.
 type Here struct {
-	Archive    string     // path; a machine that is in no cluster reads the cluster from it
-	Node       string     // node name; "" for the present one, or the host's
-	Address    netip.Addr // invalid for the present one, or the one that declaration.Suggest finds
+	Archive    string     // path of the archive
+	Node       string     // node name; "" for the current name, or else the host name
+	Address    netip.Addr // zero for the current address, or else that of [declaration.Suggest]
 	Kubernetes string     // version; "" for that of the machine's cluster or of the archive
-	Bundle     string     // path; "" to look beside the program
+	Bundle     string     // path of the bundle; "" to search for it
 }
 
-// Cluster returns the cluster with this machine as its only node, and the node's name. others are the other control planes that this machine
-// or the archive knows. It saves nothing.
+// Cluster returns the cluster with the local machine as its only node, and the name of that node. It reads the cluster from the machine, or from the archive if the machine is in no cluster. others are the remaining control planes of that cluster. It saves nothing.
 func (h Here) Cluster() (c *config.Cluster, here string, others []config.Node, err error) {
 	return h.cluster(layout.Home)
 }
@@ -38,18 +37,18 @@ func (h Here) cluster(home string) (*config.Cluster, string, []config.Node, erro
 	c, here, err := declaration.Own()
 	switch {
 	case err == nil:
-		return h.member(c, here)
+		return h.fromMachine(c, here)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil, err
 	case fleet.Exists(home + "/inventory.json"):
 		return nil, "", nil, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
 			"where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, which takes the machine out of its cluster, and then restore on it")
 	}
-	return h.newcomer()
+	return h.fromArchive()
 }
 
-// member is for a machine that is in the cluster already.
-func (h Here) member(c *config.Cluster, here string) (*config.Cluster, string, []config.Node, error) {
+// fromMachine implements [Here.Cluster] for a machine that is the node called here in c.
+func (h Here) fromMachine(c *config.Cluster, here string) (*config.Cluster, string, []config.Node, error) {
 	self := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == here })]
 	switch {
 	case self.Role != config.ControlPlane:
@@ -64,7 +63,7 @@ func (h Here) member(c *config.Cluster, here string) (*config.Cluster, string, [
 		return nil, "", nil, err
 	}
 	others := slices.DeleteFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Name == here })
-	c, err := h.only(c, self)
+	c, err := h.withOnlyNode(c, self)
 	return c, here, others, err
 }
 
@@ -83,15 +82,15 @@ func (h Here) guardSameCluster(own *config.Cluster) error {
 	if err != nil {
 		return err
 	}
-	if archived.Name != own.Name || shared(own) == shared(archived) {
+	if archived.Name != own.Name || sharedSettings(own) == sharedSettings(archived) {
 		return nil
 	}
 	return exit.New(exit.Input, fmt.Sprintf("%s and the declaration in %s differ in more than nodes and version: the cluster was looked after from elsewhere", declaration.File, h.Archive),
 		"restore with the file that says what the cluster is: slipway restore -f FILE ARCHIVE")
 }
 
-// shared writes the settings of c that all its machines share, for comparison.
-func shared(c *config.Cluster) string {
+// sharedSettings returns the settings of c that all its machines share, as HCL for comparison.
+func sharedSettings(c *config.Cluster) string {
 	whole := *c
 	whole.Nodes, whole.Kubernetes, whole.LoadBalancer.Interface = nil, "", "" // these belong to single machines, or may differ
 	if whole.LoadBalancer.Kind == config.Direct {
@@ -100,13 +99,13 @@ func shared(c *config.Cluster) string {
 	return string(config.Write(&whole))
 }
 
-// newcomer is for a machine that is in no cluster: it reads the cluster from the archive.
-func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
+// fromArchive implements [Here.Cluster] for a machine that is in no cluster. It reads the cluster from the archive.
+func (h Here) fromArchive() (*config.Cluster, string, []config.Node, error) {
 	if _, err := os.Stat(h.Archive); err != nil {
 		return nil, "", nil, exit.New(exit.Input, err.Error(), "name an archive")
 	}
 	a, err := archive.Open(h.Archive)
-	if err != nil && h.bare() {
+	if err != nil && h.isBareSnapshot() {
 		return nil, "", nil, exit.New(exit.Input, h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
 			"restore an archive here, or the snapshot on a control plane that has its keys still")
 	}
@@ -117,7 +116,7 @@ func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
 	if err := a.Close(); err != nil {
 		return nil, "", nil, err
 	}
-	c, err := h.declared(text)
+	c, err := h.readDeclaration(text)
 	if err != nil {
 		return nil, "", nil, err
 	}
@@ -125,7 +124,7 @@ func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
 		return nil, "", nil, exit.New(exit.Input, fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one", h.Archive, balancers[0].Name),
 			"restore with the cluster's file, over SSH: slipway restore -f FILE ARCHIVE")
 	}
-	self, err := h.self(c, from)
+	self, err := h.localNode(c, from)
 	if err != nil {
 		return nil, "", nil, err
 	}
@@ -133,13 +132,12 @@ func (h Here) newcomer() (*config.Cluster, string, []config.Node, error) {
 		c.LoadBalancer.Interface = "" // the interface of another machine; the one with the address is found later
 	}
 	others := slices.DeleteFunc(c.ControlPlanes(), func(n config.Node) bool { return n.Address == self.Address })
-	c, err = h.only(c, self)
+	c, err = h.withOnlyNode(c, self)
 	return c, self.Name, others, err
 }
 
-// self is this machine as a node of c. It takes labels and taints from the node of the same name. If there is none, it takes the taints
-// of from, the node that gave the archive.
-func (h Here) self(c *config.Cluster, from string) (config.Node, error) {
+// localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is none, it takes the taints of from, the node on which the archive was made.
+func (h Here) localNode(c *config.Cluster, from string) (config.Node, error) {
 	self, err := declaration.Suggest(config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address}, c.EndpointText())
 	if err != nil {
 		return self, err
@@ -158,16 +156,16 @@ func (h Here) self(c *config.Cluster, from string) (config.Node, error) {
 	return self, nil
 }
 
-// declared reads the cluster file in the archive. If it is of a version that is no longer supported, the user must choose another one.
-func (h Here) declared(text []byte) (*config.Cluster, error) {
+// readDeclaration reads the cluster file in the archive. If it is of a version that is no longer supported, the user must choose another one.
+func (h Here) readDeclaration(text []byte) (*config.Cluster, error) {
 	if h.Kubernetes != "" {
 		return declaration.ReadPast(h.Archive, text, h.Kubernetes)
 	}
 	return declaration.ReadStored(h.Archive, text, h.Bundle)
 }
 
-// bare reports whether the given file is a bare snapshot.
-func (h Here) bare() bool {
+// isBareSnapshot reports whether h.Archive is a plain etcd snapshot and not an archive.
+func (h Here) isBareSnapshot() bool {
 	f, err := os.Open(h.Archive)
 	if err != nil {
 		return false
@@ -176,8 +174,8 @@ func (h Here) bare() bool {
 	return isDatabase(f)
 }
 
-// only returns c with self as its only node.
-func (h Here) only(c *config.Cluster, self config.Node) (*config.Cluster, error) {
+// withOnlyNode returns c with self as its only node.
+func (h Here) withOnlyNode(c *config.Cluster, self config.Node) (*config.Cluster, error) {
 	alone := *c
 	alone.Nodes, alone.Kubernetes = []config.Node{self}, cmp.Or(h.Kubernetes, c.Kubernetes)
 	if alone.LoadBalancer.Kind == config.Direct && alone.EndpointName == "" {

@@ -27,7 +27,7 @@ func keptOne(l *fleettest.EtcdLab, what string) string {
 		l.T.Fatalf("taken before %s: %v", what, found)
 	}
 	file, err := os.Stat(found[0])
-	if err != nil || file.Mode().Perm() != 0o600 || !isWhole(found[0]) {
+	if err != nil || file.Mode().Perm() != 0o600 || !isIntact(found[0]) {
 		l.T.Errorf("%s: %v, %v", found[0], file, err)
 	}
 	if dir, err := os.Stat(filepath.Dir(found[0])); err != nil || dir.Mode().Perm() != 0o700 {

@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -22,6 +23,24 @@ import (
 
 // relistProbe is a Service that did not exist before: it answers only through a kube-proxy that has read the restored data.
 const relistProbe = "slipway-relisted"
+
+// waitReady waits until the cluster is ready, and all components have read the restored data.
+func (r *Restore) waitReady(ctx context.Context) error {
+	if err := install.WaitRegistered(ctx, r.fleet); err != nil {
+		return err
+	}
+	if err := install.RequireNetwork(ctx, r.fleet); errors.Is(err, install.ErrNoNetwork) {
+		// The restore must end: until then, the apply that would bring a network is refused.
+		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: err.Error() + ": " + exit.Remedy(err)})
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if err := install.WaitReady(ctx, r.fleet, r.desired, r.fleet.LocalNode); err != nil {
+		return err
+	}
+	return waitRelisted(ctx, r.fleet, r.journal.Base)
+}
 
 // waitRelisted waits until all components work with the restored data, which begins with revision base. Kubelets, controllers and the scheduler
 // must have renewed their leases; on every node a new Service must answer, and the cluster's DNS.
@@ -39,13 +58,13 @@ func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 		return client.CheckLeasesRenewed(ctx, names, base)
 	}}}
 	return f.Stage("relist", func(sink event.Sink) (err error) {
-		client, address, err := probe(ctx, f)
+		client, address, err := createProbe(ctx, f)
 		if err != nil {
 			return err
 		}
 		defer func() { err = errors.Join(err, client.DeleteProbeService(context.WithoutCancel(ctx), relistProbe)) }()
 		for _, m := range nodes {
-			conditions = append(conditions, wait.Condition{Name: "a new Service answers through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return serviceAnswers(ctx, f, m, address) }})
+			conditions = append(conditions, wait.Condition{Name: "a new Service answers through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return checkProbe(ctx, f, m, address) }})
 			if f.LocalNode == "" { // in a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods are evicted
 				conditions = append(conditions, wait.Condition{Name: "Services answer through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return install.ServicesAnswer(ctx, f, m) }})
 			}
@@ -56,8 +75,8 @@ func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 	})
 }
 
-// probe creates the new Service, with all API servers behind it.
-func probe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address string, err error) {
+// createProbe creates the new Service, with all API servers behind it.
+func createProbe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address string, err error) {
 	if client, err = f.AnyAPI(ctx); err != nil {
 		return nil, "", err
 	}
@@ -69,8 +88,8 @@ func probe(ctx context.Context, f *fleet.Fleet) (client *kube.Client, address st
 	return client, address, err
 }
 
-// serviceAnswers sends a request from m to the API servers, through the address of the probe Service.
-func serviceAnswers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, address string) error {
+// checkProbe sends a request from m to the API servers, through the address of the probe Service.
+func checkProbe(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, address string) error {
 	h := m.Host // a cancelled request may dial after the fleet is closed
 	transport := &http.Transport{
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -52,8 +52,8 @@ type origin struct {
 	ca       string        // PEM; the authority that the pods of a bare snapshot trust
 }
 
-// archiveMark is how an archive begins: the name of its first entry.
-const archiveMark = "manifest.json\x00"
+// archiveMagic is how an archive begins: the name of its first entry.
+const archiveMagic = "manifest.json\x00"
 
 // openSource opens an archive or a bare snapshot. It checks that the file is undamaged, and that the snapshot has at most largest bytes.
 // identities are files with keys that open the archive's secrets.
@@ -62,9 +62,9 @@ func openSource(path string, identities []string, largest int64) (*source, error
 	if err != nil {
 		return nil, exit.New(exit.Input, err.Error(), "name an archive, or a snapshot of etcd")
 	}
-	begin := make([]byte, len(archiveMark))
+	begin := make([]byte, len(archiveMagic))
 	_, err = io.ReadFull(f, begin)
-	if err == nil && string(begin) != archiveMark && isDatabase(f) {
+	if err == nil && string(begin) != archiveMagic && isDatabase(f) {
 		return openSnapshot(f, largest)
 	}
 	if err := f.Close(); err != nil {
@@ -81,6 +81,7 @@ func isDatabase(f *os.File) bool {
 	return err == nil && bytes.Equal(mark, []byte{0xED, 0xDA, 0x0C, 0xED})
 }
 
+// openArchive implements [openSource] for an archive.
 func openArchive(path string, identities []string, largest int64) (_ *source, err error) {
 	a, err := archive.Open(path)
 	if err != nil {
@@ -103,7 +104,7 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 		write:  func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
 	}
 	if s.size > largest {
-		return nil, tooLarge(path, s.size, largest)
+		return nil, tooLargeError(path, s.size, largest)
 	}
 	for _, member := range m.Etcd.Members {
 		if n, ok := admin.MemberNode(member.Name, member.Peer); ok {
@@ -118,6 +119,7 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 	return s, s.write(io.Discard) // the checksum of the file does not prove that it unpacks to the declared size
 }
 
+// openKeys decrypts the cluster's keys in a with the identity files at paths.
 func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 	var keys []archive.Identity
 	for _, path := range paths {
@@ -130,12 +132,13 @@ func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 	return a.DecryptKeys(keys...)
 }
 
-// tooLarge refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to fill disks.
-func tooLarge(path string, size, largest int64) error {
+// tooLargeError refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to fill disks.
+func tooLargeError(path string, size, largest int64) error {
 	return exit.New(exit.Input, fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most", path, size>>20, largest>>20),
 		"if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file")
 }
 
+// openSnapshot implements [openSource] for a plain etcd snapshot. It closes f if it fails.
 func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 	defer func() {
 		if err != nil {
@@ -151,7 +154,7 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 		return nil, damaged(err)
 	}
 	if size > largest {
-		return nil, tooLarge(f.Name(), size, largest)
+		return nil, tooLargeError(f.Name(), size, largest)
 	}
 	found, err := etcd.InspectSnapshot(f.Name())
 	if err != nil {

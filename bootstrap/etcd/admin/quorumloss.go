@@ -15,22 +15,22 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// LostError is an etcd that has lost so many members that the others have no quorum.
+// LostError reports that etcd has lost its quorum permanently: too few voters can start again.
 type LostError struct {
-	File  string
-	Left  []string // that can start
-	Gone  []string // with what became of each
-	Total int
+	File  string   // path of the cluster file, for the remedy
+	Left  []string // names of the voters that can start
+	Gone  []string // the lost voters, each as its name and the reason
+	Total int      // number of voters
 }
 
 func (e *LostError) Error() string {
 	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total, strings.Join(e.Gone, ", "), fleet.List(e.Left))
 }
 
-// ExitCode is for exit.Code.
+// ExitCode returns [exit.Quorum].
 func (*LostError) ExitCode() int { return exit.Quorum }
 
-// Remedy is the way on.
+// Remedy returns what the user should do next.
 func (e *LostError) Remedy() string {
 	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. If they are gone for good, slipway etcd recover -f " + e.File + " makes a cluster of what is left"
 }
@@ -38,15 +38,13 @@ func (e *LostError) Remedy() string {
 // ElectionTimeout is how long members may have no leader before quorum counts as lost. An election takes a second or two.
 const ElectionTimeout = 10 * time.Second
 
-// Guard returns a *LostError if the cluster has lost its quorum for good: too few voters have a machine that answers and data that they
-// can start from. Voters that are merely stopped do not count as lost, since apply starts them. It waits up to patience, because an
-// election may be under way. givenUp names the members that the user has declared lost.
-func Guard(ctx context.Context, f *fleet.Fleet, patience time.Duration, givenUp ...string) error {
-	without := func(ctx context.Context, m *fleet.Machine) (string, error) { return Unusable(ctx, f, m, givenUp) }
-	within, cancel := context.WithTimeout(ctx, patience)
+// Guard returns a [*LostError] if etcd has lost its quorum permanently: too few voters have a reachable machine and data that they can start from. A voter that is only stopped does not count as lost. Guard retries until timeout, because an election may be in progress. givenUp names the members that the user has declared lost.
+func Guard(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp ...string) error {
+	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) { return Unusable(ctx, f, m, givenUp) }
+	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		err := Lost(ctx, f, without)
+		err := Lost(ctx, f, unusable)
 		if lost := new(LostError); !errors.As(err, &lost) {
 			return err
 		}
@@ -58,11 +56,10 @@ func Guard(ctx context.Context, f *fleet.Fleet, patience time.Duration, givenUp 
 	}
 }
 
-// Lost returns a *LostError if quorum is lost right now. It returns nil if no member answers, since nobody knows then. For a machine that
-// answers, without says why no member can start there.
-func Lost(ctx context.Context, f *fleet.Fleet, without func(context.Context, *fleet.Machine) (why string, err error)) error {
+// Lost checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters can start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that member cannot start, or "".
+func Lost(ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error)) error {
 	machines := f.AllControlPlanes()
-	members, err := leaderless(ctx, f, machines)
+	members, err := findLeaderlessMembers(ctx, f, machines)
 	if members == nil || err != nil {
 		return err
 	}
@@ -80,7 +77,7 @@ func Lost(ctx context.Context, f *fleet.Fleet, without func(context.Context, *fl
 		case machines[at].Host == nil:
 			lost.Gone = append(lost.Gone, machines[at].Node.Name+" does not answer")
 		default:
-			why, err := without(ctx, machines[at])
+			why, err := unusable(ctx, machines[at])
 			if err != nil {
 				return fleet.NodeError(machines[at].Node.Name, err)
 			}
@@ -97,16 +94,16 @@ func Lost(ctx context.Context, f *fleet.Fleet, without func(context.Context, *fl
 	return lost
 }
 
-// leaderless returns the members of a cluster that has no leader now, as one of them knows it. There are none if a leader exists, if no
+// findLeaderlessMembers returns the members of a cluster that has no leader now, as one of them knows it. There are none if a leader exists, if no
 // member answers, or if the cluster never had a quorum: then no member has published its client URL yet.
-func leaderless(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (members []etcd.Member, err error) {
+func findLeaderlessMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (members []etcd.Member, err error) {
 	for _, m := range machines {
 		if m.Host == nil {
 			continue
 		}
 		known, leader, err := AskMember(ctx, f, m)
 		switch {
-		case err != nil: // it has none that runs
+		case err != nil: // no member runs on m
 		case leader:
 			return nil, nil
 		case slices.ContainsFunc(known, func(o etcd.Member) bool { return o.Client != "" }):
@@ -137,7 +134,7 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 	return members, false, client.Close()
 }
 
-// ExplainUnreached adds to err, which says that machines do not answer, that etcd has lost its quorum without them, if it has.
+// ExplainUnreached takes err, an error about unreachable machines, and checks whether etcd has lost its quorum. If so, it returns a [*LostError] joined with err; otherwise only err. It may wait for [ElectionTimeout].
 func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
 	if f.Certs == nil || fleet.IsForeign(err) {
 		return err
@@ -145,7 +142,7 @@ func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
 	var lost *LostError
 	found := f.Stage("quorum", func(event.Sink) error {
 		if err := fleet.ReachFormer(ctx, f); err != nil {
-			return nil // what cannot be found out is no news
+			return nil // the quorum is unknown, so there is nothing to add
 		}
 		err := Guard(ctx, f, ElectionTimeout)
 		if errors.As(err, &lost) {

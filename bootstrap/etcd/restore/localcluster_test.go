@@ -125,7 +125,7 @@ func TestRestoreHereRefused(t *testing.T) {
 		"this machine is cp-1 in its cluster":                   {Node: "cp-7"},
 		"this machine has the address 10.0.0.11 in its cluster": {Address: netip.MustParseAddr("10.0.0.99")},
 	} {
-		_, _, _, err := h.member(&c, "cp-1")
+		_, _, _, err := h.fromMachine(&c, "cp-1")
 		fleettest.Says(t, err, want)
 	}
 	path, _ := fleettest.NewArchive(t, r, nil)
@@ -135,7 +135,7 @@ func TestRestoreHereRefused(t *testing.T) {
 		of.Spec = config.Write(&c)
 	})
 	for path, want := range map[string]string{path: "", other: "differ in more than nodes and version", filepath.Join(home, "inventory.json"): ""} {
-		got, here, others, err := Here{Archive: path, Kubernetes: versiontest.Previous()}.member(&c, "cp-1")
+		got, here, others, err := Here{Archive: path, Kubernetes: versiontest.Previous()}.fromMachine(&c, "cp-1")
 		if want != "" {
 			fleettest.Says(t, err, want)
 		} else if err != nil || here != "cp-1" || len(got.Nodes) != 1 || len(others) != 0 || got.Kubernetes != versiontest.Previous() {
@@ -143,7 +143,7 @@ func TestRestoreHereRefused(t *testing.T) {
 		}
 	}
 	c.Nodes = append([]config.Node{{Name: "w-9", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.29")}}, c.Nodes...)
-	_, _, _, err = Here{}.member(&c, "w-9")
+	_, _, _, err = Here{}.fromMachine(&c, "w-9")
 	fleettest.Says(t, err, "is a worker")
 }
 
@@ -157,13 +157,13 @@ func TestRestoreHereAgain(t *testing.T) {
 	if err != nil || kept.LoadBalancer.Interface != "" {
 		t.Fatalf("%+v, %v", kept, err)
 	}
-	if _, _, _, err := h.member(kept, here); err != nil {
+	if _, _, _, err := h.fromMachine(kept, here); err != nil {
 		t.Error(err)
 	}
 	// Of another cluster it is told where that is looked at, and not how to make this machine part of that.
 	r.Cluster.Name = "staging"
 	h.Archive, _ = fleettest.NewArchive(t, r, nil)
-	if _, _, _, err := h.member(kept, here); err != nil {
+	if _, _, _, err := h.fromMachine(kept, here); err != nil {
 		t.Error(err)
 	}
 }

@@ -47,7 +47,7 @@ func compareData(ctx context.Context, q *Members, s *status.Etcd) {
 			s.Compared.Why = err.Error()
 			continue
 		}
-		judgeHashes(s, asked, hashes)
+		recordHashes(s, asked, hashes)
 		return
 	}
 }
@@ -88,16 +88,17 @@ func hashesAt(ctx context.Context, q *Members, asked []int, revision int64) ([]e
 	return hashes, nil
 }
 
-// judgeHashes puts comparable hashes into s.
-func judgeHashes(s *status.Etcd, asked []int, hashes []etcd.Hash) {
+// recordHashes writes the members' hashes into s, and whether they are equal. The hashes must be comparable.
+func recordHashes(s *status.Etcd, asked []int, hashes []etcd.Hash) {
 	s.Compared = &status.DataComparison{Revision: hashes[0].Revision, Members: len(asked), Agree: true}
 	for at, i := range asked {
-		s.Members[i].Hash = sum(hashes[at])
+		s.Members[i].Hash = formatHash(hashes[at])
 		s.Compared.Agree = s.Compared.Agree && hashes[at].Sum == hashes[0].Sum
 	}
 	if s.Compared.Agree {
-		s.Compared.Hash = sum(hashes[0])
+		s.Compared.Hash = formatHash(hashes[0])
 	}
 }
 
-func sum(h etcd.Hash) string { return fmt.Sprintf("%08x", h.Sum) }
+// formatHash formats the checksum of h in hex.
+func formatHash(h etcd.Hash) string { return fmt.Sprintf("%08x", h.Sum) }

@@ -15,20 +15,20 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// aheadSteps returns the steps that give machines what they will need while the cluster still runs. They shorten the outage.
-func aheadSteps(f *fleet.Fleet) []plan.Step {
+// preloadSteps returns the steps that copy programs and images to the machines while the cluster still runs. They shorten the outage.
+func preloadSteps(f *fleet.Fleet) []plan.Step {
 	changed := fleet.Changed(f.Machines)
 	ready := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool { return m.Node.Role == config.Worker && m.Facts.Cluster == "" })
 	return slices.Concat(
 		install.SendStep(f, changed),
 		step.If(len(ready) > 0, step.New("images", "images and etcd's tools are installed, which disturbs nothing",
-			func(ctx context.Context) error { return install.TakeImages(ctx, f, ready, ahead) }, fleet.Names(ready)...)),
+			func(ctx context.Context) error { return install.TakeImages(ctx, f, ready, preloadState) }, fleet.Names(ready)...)),
 	)
 }
 
-// ahead is the part of m's State that can be installed without disturbing anything. On a machine in use, these are images and etcd's tools,
+// preloadState is the part of m's State that can be installed without disturbing anything. On a machine in use, these are images and etcd's tools,
 // which restore the data. On a new machine it is everything but the kubelet and its static pods.
-func ahead(m *fleet.Machine) node.State {
+func preloadState(m *fleet.Machine) node.State {
 	s := install.Part(m.State)
 	fresh := slices.ContainsFunc(m.Changes, func(c node.Change) bool { return c.ID == node.KubeletUnitID && c.Action != node.Restart })
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(res node.Resource) bool {

@@ -13,16 +13,13 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// RecoverSpace makes an etcd that ran out of space accept writes again. It takes a snapshot unless noSnapshot is set, compacts the
-// history, defragments the members one by one, clears the alarms and tries a write. If it is interrupted, it can be run again. See
-// https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota
-// snapshot is the path of the snapshot that was taken first, or "".
+// RecoverSpace makes an etcd that has exceeded its quota accept writes again. It takes a snapshot unless noSnapshot is set, compacts the history, defragments the members one by one, clears the alarms and tries a write. It returns the result for each member, and the path of the snapshot or "". If it is interrupted, it can be run again. See https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota.
 func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []status.DefragResult, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "recover space")
 	if err != nil {
 		return nil, "", err
 	}
-	if err := q.allHealthy(); err != nil { // or members could not be defragmented, after history is gone
+	if err := q.checkAllHealthy(); err != nil { // check first: defragmentation needs this, and compaction cannot be undone
 		return nil, "", err
 	}
 	if !noSnapshot {
@@ -31,13 +28,14 @@ func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []
 		}
 	}
 	err = lock.WithCluster(ctx, f, "etcd alarm recover", func(ctx context.Context) (err error) {
-		done, err = makeRoom(ctx, f, q)
+		done, err = reclaimSpace(ctx, f, q)
 		return err
 	})
 	return done, snapshot, err
 }
 
-func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragResult, error) {
+// reclaimSpace compacts and defragments etcd, clears its alarms, and waits until it accepts a write.
+func reclaimSpace(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragResult, error) {
 	err := f.Stage("compact", func(sink event.Sink) error { return q.compact(ctx, sink) })
 	if err != nil {
 		return nil, err
@@ -46,7 +44,7 @@ func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragR
 	if err != nil {
 		return done, err
 	}
-	if err := q.hasRoom(ctx); err != nil {
+	if err := q.checkBelowQuota(ctx); err != nil {
 		return done, err
 	}
 	if err := f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) }); err != nil {
@@ -81,8 +79,8 @@ func fullError(name, what string) error {
 			"or delete objects through the API once alarms are disarmed: deleting takes no room").WithNode(name)
 }
 
-// hasRoom returns an error for each member that is still full: its alarm would be raised again at the next write.
-func (q *Members) hasRoom(ctx context.Context) error {
+// checkBelowQuota returns an error for each member that is still full: its alarm would be raised again at the next write.
+func (q *Members) checkBelowQuota(ctx context.Context) error {
 	var full []error
 	for _, e := range q.HealthyVoters() {
 		seen, err := e.Conn.Status(ctx)
