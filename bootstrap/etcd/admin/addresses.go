@@ -12,7 +12,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// MemberNodes returns a control plane node for each member, with the address from its peer URL. It fails if a URL has no IP address.
+// MemberNodes returns a control plane node for each member, with the address from its peer URL. It fails if a URL has
+// no IP address.
 func MemberNodes(members []etcd.Member) (out []config.Node, err error) {
 	for _, v := range members {
 		address, err := peerAddress(v.Peer)
@@ -43,7 +44,8 @@ func MemberAddress(certs *pki.Set, name string) (netip.Addr, error) {
 	return address, nil
 }
 
-// MemberNode returns a control plane node with that name and the address from the peer URL. It returns false if the name is empty or the URL has no IP address.
+// MemberNode returns a control plane node with that name and the address from the peer URL. It returns false if the
+// name is empty or the URL has no IP address.
 func MemberNode(name, peer string) (config.Node, bool) {
 	address, err := peerAddress(peer)
 	return config.Node{Name: name, Role: config.ControlPlane, Address: address}, err == nil && name != ""

@@ -23,7 +23,8 @@ func alarmRemedy(kind string) string {
 	case nospace:
 		return "slipway etcd alarm recover makes room and takes it back"
 	case corrupt:
-		return "slipway etcd status compares the members' data; one that differs has to be replaced before slipway etcd alarm disarm"
+		return "slipway etcd status compares the members' data; " +
+			"one that differs has to be replaced before slipway etcd alarm disarm"
 	}
 	return "slipway etcd alarm disarm takes it back once its cause is mended"
 }
@@ -76,7 +77,8 @@ func (q *Members) nameOf(id uint64) string {
 // corruptRemedy is the remedy for a CORRUPT alarm that cannot be disarmed yet, or that forbids defragmentation.
 const corruptRemedy = "replace the member that differs from the majority first; --force takes the alarm back all the same"
 
-// Disarm clears all etcd alarms, and returns those that were active. Unless force is set, it fails and clears none if there is a CORRUPT alarm and the members' data differs or cannot be compared.
+// Disarm clears all etcd alarms, and returns those that were active. Unless force is set, it fails and clears none if
+// there is a CORRUPT alarm and the members' data differs or cannot be compared.
 func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, error) {
 	q, err := openQuorum(ctx, f, "disarm alarms")
 	if err != nil {
@@ -110,16 +112,22 @@ func guardDisarmCorrupt(ctx context.Context, q *Members) error {
 		return exit.New(exit.Failed, "alarm CORRUPT: whether members hold the same could not be found out: "+s.Compared.Why,
 			corruptRemedy)
 	case !s.Compared.Agree:
-		return exit.New(exit.Failed, fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision, describeHashes(s)),
+		return exit.New(exit.Failed,
+			fmt.Sprintf("alarm CORRUPT: members hold different data at revision %d: %s", s.Compared.Revision,
+				describeHashes(s)),
 			corruptRemedy)
 	case len(left) > 0:
-		return exit.New(exit.Failed, fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, since it does not answer", s.Compared.Revision, fleet.List(left)),
-			"bring "+fleet.List(left)+" back, or replace it if it is gone for good; --force takes the alarm back all the same")
+		return exit.New(exit.Failed,
+			fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, "+
+				"since it does not answer", s.Compared.Revision, fleet.List(left)),
+			"bring "+fleet.List(left)+
+				" back, or replace it if it is gone for good; --force takes the alarm back all the same")
 	}
 	return nil
 }
 
-// uncompared names the voters whose data was not compared. Even if the others agree, one of these may hold different data.
+// uncompared names the voters whose data was not compared. Even if the others agree, one of these may hold different
+// data.
 func uncompared(q *Members, s *status.Etcd) (names []string) {
 	for i, e := range q.All {
 		if e.ID != 0 && !e.Learner && s.Members[i].Hash == "" {
@@ -140,10 +148,12 @@ func (q *Members) disarm(ctx context.Context, sink event.Sink) error {
 		if err := client.Disarm(ctx, a); err != nil {
 			return err
 		}
-		sink.Emit(event.Event{Kind: event.Changed, Node: q.nameOf(a.Member), Subject: "alarm " + a.Kind, Message: "taken back"})
+		sink.Emit(event.Event{Kind: event.Changed, Node: q.nameOf(a.Member), Subject: "alarm " + a.Kind,
+			Message: "taken back"})
 	}
 	if alarms, err = client.Alarms(ctx); err == nil && len(alarms) > 0 {
-		err = fmt.Errorf("alarm %s of %s is raised again at once: its cause is not mended", alarms[0].Kind, q.nameOf(alarms[0].Member))
+		err = fmt.Errorf("alarm %s of %s is raised again at once: its cause is not mended", alarms[0].Kind,
+			q.nameOf(alarms[0].Member))
 	}
 	return err
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Dataless returns the reason "has no data" if m has no etcd data, and otherwise "". It does not check whether etcd can start from the data.
+// Dataless returns the reason "has no data" if m has no etcd data, and otherwise "". It does not check whether etcd can
+// start from the data.
 func Dataless(ctx context.Context, m *fleet.Machine) (why string, err error) {
 	if data, err := fleet.HasEtcdData(ctx, m); err != nil || data {
 		return "", err
@@ -18,7 +19,8 @@ func Dataless(ctx context.Context, m *fleet.Machine) (why string, err error) {
 	return "has no data", nil
 }
 
-// Unusable returns why the etcd member on m cannot start again: it has no data, its name is in givenUp, or etcd fails to start from a copy of the data. It returns "" if the member runs or can start, and if the copy could not be tested.
+// Unusable returns why the etcd member on m cannot start again: it has no data, its name is in givenUp, or etcd fails
+// to start from a copy of the data. It returns "" if the member runs or can start, and if the copy could not be tested.
 func Unusable(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, givenUp []string) (why string, err error) {
 	if why, err := Dataless(ctx, m); err != nil || why != "" {
 		return why, err
@@ -36,7 +38,8 @@ func Unusable(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, givenUp []s
 	return "has data that etcd cannot start from (" + s.Broken + ")", nil
 }
 
-// CheckData examines the etcd data on m, without changing it. The result is kept in m.DataCheck, so a second call costs nothing.
+// CheckData examines the etcd data on m, without changing it. The result is kept in m.DataCheck, so a second call costs
+// nothing.
 func CheckData(ctx context.Context, m *fleet.Machine) (*node.EtcdCheck, error) {
 	if m.DataCheck != nil {
 		return m.DataCheck, nil

@@ -12,8 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// compareTries is how often the comparison is tried. The API servers compact etcd every five minutes, and a compaction during the
-// comparison changes the hashes.
+// compareTries is how often the comparison is tried. The API servers compact etcd every five minutes, and a compaction
+// during the comparison changes the hashes.
 const compareTries = 3
 
 // compareData compares the members' data at the newest revision that all of them have, and writes the result to s.
@@ -82,7 +82,8 @@ func hashesAt(ctx context.Context, q *Members, asked []int, revision int64) ([]e
 	}
 	for _, h := range hashes[1:] {
 		if !h.Comparable(hashes[0]) {
-			return nil, fmt.Errorf("members are compacted at different revisions, %d and %d", hashes[0].Compacted, h.Compacted)
+			return nil, fmt.Errorf("members are compacted at different revisions, %d and %d", hashes[0].Compacted,
+				h.Compacted)
 		}
 	}
 	return hashes, nil

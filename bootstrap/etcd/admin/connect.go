@@ -27,15 +27,18 @@ func openQuorum(ctx context.Context, f *fleet.Fleet, act string) (*Members, erro
 	return q, q.requireQuorum(act)
 }
 
-// open connects to the control planes, finds etcd's members, and asks each for its state. It returns an error only if no member can be
-// asked at all, or a control plane belongs to another cluster. A member that does not answer keeps its own error.
+// open connects to the control planes, finds etcd's members, and asks each for its state. It returns an error only if
+// no member can be asked at all, or a control plane belongs to another cluster. A member that does not answer keeps its
+// own error.
 func open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	if f.LocalNode != "" && f.LoadCerts() == nil { // the next step reports missing keys
 		declaration.TryRefresh(ctx, f)
 	}
 	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
-		return nil, exit.New(exit.Failed, f.Cluster.StateDir+": there is no state directory of this cluster, and no control plane that answers has its keys",
-			fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster", f.Cluster.File))
+		return nil, exit.New(exit.Failed, f.Cluster.StateDir+
+			": there is no state directory of this cluster, and no control plane that answers has its keys",
+			fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster",
+				f.Cluster.File))
 	} else if err != nil {
 		return nil, err
 	}
@@ -134,11 +137,14 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 			q.All = append(q.All, e)
 		}
 	}
-	slices.SortFunc(q.All, func(a, b *Member) int { return cmp.Or(cmp.Compare(a.name(), b.name()), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(q.All, func(a, b *Member) int {
+		return cmp.Or(cmp.Compare(a.name(), b.name()), cmp.Compare(a.ID, b.ID))
+	})
 	return q, nil
 }
 
-// connectMember connects to the member at url: through its own machine, through another machine that was reached, or directly.
+// connectMember connects to the member at url: through its own machine, through another machine that was reached, or
+// directly.
 func connectMember(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error) {
 	a := f.EtcdAccess(url, cmp.Or(f.LocalNode, f.Machines[0].Node.Name))
 	if m == nil || m.Host == nil {
@@ -154,8 +160,8 @@ func connectMember(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, 
 	return client, err
 }
 
-// relay returns a machine through which the other members can be reached. It is nil on a machine of the cluster, which reaches them
-// directly.
+// relay returns a machine through which the other members can be reached. It is nil on a machine of the cluster, which
+// reaches them directly.
 func relay(f *fleet.Fleet) *fleet.Machine {
 	i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host != nil })
 	if f.LocalNode != "" || i < 0 {
@@ -165,7 +171,9 @@ func relay(f *fleet.Fleet) *fleet.Machine {
 }
 
 // dialQuickly limits dial to five seconds: a machine that is off must not delay the others.
-func dialQuickly(dial func(ctx context.Context, network, address string) (net.Conn, error)) func(ctx context.Context, network, address string) (net.Conn, error) {
+func dialQuickly(
+	dial func(ctx context.Context, network, address string) (net.Conn, error),
+) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()

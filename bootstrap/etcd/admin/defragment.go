@@ -42,10 +42,12 @@ func unhealthyError(name string, err error) error {
 		"a member does not answer while it is defragmented, so the others must be well: slipway etcd status shows more")
 }
 
-// Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it has handed over its
-// leadership. It refuses unless all voters are healthy. If it is interrupted, it can be run again.
+// Defragment frees the unused space in the members' databases, one member at a time. The leader comes last, after it
+// has handed over its leadership. It refuses unless all voters are healthy. If it is interrupted, it can be run again.
 // snapshot is the path of the snapshot that was taken first, or "".
-func Defragment(ctx context.Context, f *fleet.Fleet, opts DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
+func Defragment(
+	ctx context.Context, f *fleet.Fleet, opts DefragmentOptions,
+) (done []status.DefragResult, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "defragment")
 	if err != nil {
 		return nil, "", err
@@ -56,7 +58,8 @@ func Defragment(ctx context.Context, f *fleet.Fleet, opts DefragmentOptions) (do
 	}
 	for _, a := range alarms {
 		if a.Kind == corrupt {
-			return nil, "", exit.New(exit.Failed, "alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is mended",
+			return nil, "", exit.New(exit.Failed,
+				"alarm CORRUPT of "+q.nameOf(a.Member)+": nothing is rewritten before that is mended",
 				corruptRemedy)
 		}
 	}
@@ -64,7 +67,9 @@ func Defragment(ctx context.Context, f *fleet.Fleet, opts DefragmentOptions) (do
 }
 
 // defragmentAll takes a snapshot if needed, and then defragments the voters under the cluster's lock.
-func defragmentAll(ctx context.Context, f *fleet.Fleet, q *Members, opts DefragmentOptions) (done []status.DefragResult, snapshot string, err error) {
+func defragmentAll(
+	ctx context.Context, f *fleet.Fleet, q *Members, opts DefragmentOptions,
+) (done []status.DefragResult, snapshot string, err error) {
 	if err := q.checkAllHealthy(); err != nil {
 		return nil, "", err
 	}
@@ -103,7 +108,9 @@ func (q *Members) checkAllHealthy() error {
 }
 
 // defragmentOne defragments e if opts selects it. It waits for all voters to be healthy before and after.
-func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, opts DefragmentOptions, sink event.Sink) (out status.DefragResult, err error) {
+func defragmentOne(
+	ctx context.Context, f *fleet.Fleet, q *Members, e *Member, opts DefragmentOptions, sink event.Sink,
+) (out status.DefragResult, err error) {
 	if err := waitHealthy(ctx, f, q, sink); err != nil {
 		return out, err
 	}
@@ -113,7 +120,8 @@ func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, o
 	}
 	out = status.DefragResult{Member: e.name(), Before: seen.DBSize, After: seen.DBSize}
 	if !opts.selects(seen.DBSize, seen.DBSizeInUse) {
-		out.Skipped = fmt.Sprintf("%d of %d MiB could be freed, which is not worth it", (seen.DBSize-seen.DBSizeInUse)>>20, seen.DBSize>>20)
+		out.Skipped = fmt.Sprintf("%d of %d MiB could be freed, which is not worth it",
+			(seen.DBSize-seen.DBSizeInUse)>>20, seen.DBSize>>20)
 		return out, nil
 	}
 	if err := e.Conn.MoveLeader(ctx); err != nil {
@@ -132,7 +140,8 @@ func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, o
 		return out, err
 	}
 	out.After, out.Freed = seen.DBSize, out.Before-seen.DBSize
-	sink.Emit(event.Event{Kind: event.Changed, Subject: "database", Message: fmt.Sprintf("from %d to %d MiB in %.1f s", out.Before>>20, out.After>>20, out.Seconds)})
+	sink.Emit(event.Event{Kind: event.Changed, Subject: "database",
+		Message: fmt.Sprintf("from %d to %d MiB in %.1f s", out.Before>>20, out.After>>20, out.Seconds)})
 	return out, nil
 }
 
@@ -140,23 +149,24 @@ func defragmentOne(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, o
 func waitHealthy(ctx context.Context, f *fleet.Fleet, q *Members, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(ctx, sink, wait.Condition{Name: "every member is healthy and up to date", Test: func(ctx context.Context) error {
-		var newest uint64
-		for _, e := range q.HealthyVoters() {
-			e.observe(ctx)
-			newest = max(newest, e.seen.RaftIndex)
-		}
-		if err := q.checkAllHealthy(); err != nil {
-			q.observeUnhealthy(ctx)
-			return err
-		}
-		for _, e := range q.HealthyVoters() {
-			if behind := newest - min(newest, e.seen.Applied); behind > maxCatchUpLag {
-				return fmt.Errorf("%s is %d entries behind", e.name(), behind)
+	return wait.Wait(ctx, sink,
+		wait.Condition{Name: "every member is healthy and up to date", Test: func(ctx context.Context) error {
+			var newest uint64
+			for _, e := range q.HealthyVoters() {
+				e.observe(ctx)
+				newest = max(newest, e.seen.RaftIndex)
 			}
-		}
-		return nil
-	}})
+			if err := q.checkAllHealthy(); err != nil {
+				q.observeUnhealthy(ctx)
+				return err
+			}
+			for _, e := range q.HealthyVoters() {
+				if behind := newest - min(newest, e.seen.Applied); behind > maxCatchUpLag {
+					return fmt.Errorf("%s is %d entries behind", e.name(), behind)
+				}
+			}
+			return nil
+		}})
 }
 
 // maxCatchUpLag is how many entries a member may be behind and still count as up to date: the others keep writing.

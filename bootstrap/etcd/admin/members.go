@@ -1,5 +1,5 @@
-// Package admin inspects and maintains the members of etcd. It implements the subcommands of "slipway etcd", and the snapshots that are taken before
-// risky changes.
+// Package admin inspects and maintains the members of etcd. It implements the subcommands of "slipway etcd", and the
+// snapshots that are taken before risky changes.
 package admin
 
 import (
@@ -14,7 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// Member is an etcd member with a client for it and its last known state. A declared control plane that is not a member has the ID 0.
+// Member is an etcd member with a client for it and its last known state. A declared control plane that is not a member
+// has the ID 0.
 type Member struct {
 	etcd.Member
 	M    *fleet.Machine // the declared machine at the member's address; nil if there is none
@@ -111,11 +112,14 @@ func (q *Members) lostRemedy() string {
 	who := strings.Join(silent, ", ")
 	switch {
 	case missing <= 0:
-		return "enough of them answer, and they find no leader: see whether they reach each other at port 2380, and ask again in a minute"
+		return "enough of them answer, and they find no leader: see whether they reach each other at port 2380, " +
+			"and ask again in a minute"
 	case missing < len(silent):
 		who = fmt.Sprintf("%d of %s", missing, who)
 	}
-	return "bring back " + who + ": etcd goes on by itself then, and nothing is lost. Only if that cannot be: slipway etcd snapshot keeps what a member that is left holds"
+	return "bring back " + who +
+		": etcd goes on by itself then, and nothing is lost. Only if that cannot be: " +
+		"slipway etcd snapshot keeps what a member that is left holds"
 }
 
 // unreachableVoters names the voters that do not answer, and counts those that do.
@@ -147,7 +151,8 @@ func (q *Members) find(nameOrID string) (*Member, error) {
 		if e.ID == 0 {
 			continue
 		}
-		if nameOrID == e.name() || nameOrID == e.Name || strings.EqualFold(strings.TrimPrefix(nameOrID, "0x"), fmt.Sprintf("%x", e.ID)) {
+		if nameOrID == e.name() || nameOrID == e.Name ||
+			strings.EqualFold(strings.TrimPrefix(nameOrID, "0x"), fmt.Sprintf("%x", e.ID)) {
 			return e, nil
 		}
 		names = append(names, fmt.Sprintf("%s (%x)", e.name(), e.ID))

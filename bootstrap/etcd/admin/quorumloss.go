@@ -24,7 +24,8 @@ type LostError struct {
 }
 
 func (e *LostError) Error() string {
-	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total, strings.Join(e.Gone, ", "), fleet.List(e.Left))
+	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total,
+		strings.Join(e.Gone, ", "), fleet.List(e.Left))
 }
 
 // ExitCode returns [exit.Quorum].
@@ -32,13 +33,17 @@ func (*LostError) ExitCode() int { return exit.Quorum }
 
 // Remedy returns what the user should do next.
 func (e *LostError) Remedy() string {
-	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. If they are gone for good, slipway etcd recover -f " + e.File + " makes a cluster of what is left"
+	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. " +
+		"If they are gone for good, slipway etcd recover -f " + e.File + " makes a cluster of what is left"
 }
 
-// ElectionTimeout is how long members may have no leader before quorum counts as lost. An election takes a second or two.
+// ElectionTimeout is how long members may have no leader before quorum counts as lost. An election takes a second or
+// two.
 const ElectionTimeout = 10 * time.Second
 
-// Guard returns a [*LostError] if etcd has lost its quorum permanently: too few voters have a reachable machine and data that they can start from. A voter that is only stopped does not count as lost. Guard retries until timeout, because an election may be in progress. givenUp names the members that the user has declared lost.
+// Guard returns a [*LostError] if etcd has lost its quorum permanently: too few voters have a reachable machine and
+// data that they can start from. A voter that is only stopped does not count as lost. Guard retries until timeout,
+// because an election may be in progress. givenUp names the members that the user has declared lost.
 func Guard(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp ...string) error {
 	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) { return Unusable(ctx, f, m, givenUp) }
 	within, cancel := context.WithTimeout(ctx, timeout)
@@ -56,8 +61,12 @@ func Guard(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp .
 	}
 }
 
-// Lost checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters can start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that member cannot start, or "".
-func Lost(ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error)) error {
+// Lost checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters can
+// start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that
+// member cannot start, or "".
+func Lost(
+	ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error),
+) error {
 	machines := f.AllControlPlanes()
 	members, err := findLeaderlessMembers(ctx, f, machines)
 	if members == nil || err != nil {
@@ -94,9 +103,12 @@ func Lost(ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *f
 	return lost
 }
 
-// findLeaderlessMembers returns the members of a cluster that has no leader now, as one of them knows it. There are none if a leader exists, if no
-// member answers, or if the cluster never had a quorum: then no member has published its client URL yet.
-func findLeaderlessMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (members []etcd.Member, err error) {
+// findLeaderlessMembers returns the members of a cluster that has no leader now, as one of them knows it. There are
+// none if a leader exists, if no member answers, or if the cluster never had a quorum: then no member has published its
+// client URL yet.
+func findLeaderlessMembers(
+	ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine,
+) (members []etcd.Member, err error) {
 	for _, m := range machines {
 		if m.Host == nil {
 			continue
@@ -113,8 +125,8 @@ func findLeaderlessMembers(ctx context.Context, f *fleet.Fleet, machines []*flee
 	return members, nil
 }
 
-// AskMember asks m's member for the members that it knows, and whether it knows a leader. A member that started without quorum answers
-// only its peers, so it is asked as a peer.
+// AskMember asks m's member for the members that it knows, and whether it knows a leader. A member that started without
+// quorum answers only its peers, so it is asked as a peer.
 func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members []etcd.Member, leader bool, err error) {
 	client, err := m.Etcd()
 	if err != nil {
@@ -134,7 +146,8 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 	return members, false, client.Close()
 }
 
-// ExplainUnreached takes err, an error about unreachable machines, and checks whether etcd has lost its quorum. If so, it returns a [*LostError] joined with err; otherwise only err. It may wait for [ElectionTimeout].
+// ExplainUnreached takes err, an error about unreachable machines, and checks whether etcd has lost its quorum. If so,
+// it returns a [*LostError] joined with err; otherwise only err. It may wait for [ElectionTimeout].
 func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
 	if f.Certs == nil || fleet.IsForeign(err) {
 		return err

@@ -13,13 +13,19 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// RecoverSpace makes an etcd that has exceeded its quota accept writes again. It takes a snapshot unless noSnapshot is set, compacts the history, defragments the members one by one, clears the alarms and tries a write. It returns the result for each member, and the path of the snapshot or "". If it is interrupted, it can be run again. See https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota.
-func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []status.DefragResult, snapshot string, err error) {
+// RecoverSpace makes an etcd that has exceeded its quota accept writes again. It takes a snapshot unless noSnapshot is
+// set, compacts the history, defragments the members one by one, clears the alarms and tries a write. It returns the
+// result for each member, and the path of the snapshot or "". If it is interrupted, it can be run again. See
+// https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota.
+func RecoverSpace(
+	ctx context.Context, f *fleet.Fleet, noSnapshot bool,
+) (done []status.DefragResult, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "recover space")
 	if err != nil {
 		return nil, "", err
 	}
-	if err := q.checkAllHealthy(); err != nil { // check first: defragmentation needs this, and compaction cannot be undone
+	// Check first: defragmentation needs this, and compaction cannot be undone.
+	if err := q.checkAllHealthy(); err != nil {
 		return nil, "", err
 	}
 	if !noSnapshot {
@@ -53,12 +59,13 @@ func reclaimSpace(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.Def
 	return done, f.Stage("write", func(sink event.Sink) error {
 		within, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		return wait.Wait(within, sink, wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.CheckWritable})
+		return wait.Wait(within, sink,
+			wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.CheckWritable})
 	})
 }
 
-// compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision start again, as
-// after every regular compaction.
+// compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision
+// start again, as after every regular compaction.
 func (q *Members) compact(ctx context.Context, sink event.Sink) error {
 	client := q.HealthyVoters()[0].Conn
 	seen, err := client.Status(ctx)
@@ -68,7 +75,8 @@ func (q *Members) compact(ctx context.Context, sink event.Sink) error {
 	if err := client.Compact(ctx, seen.Revision); err != nil {
 		return err
 	}
-	sink.Emit(event.Event{Kind: event.Changed, Subject: "history", Message: fmt.Sprintf("forgotten before revision %d", seen.Revision)})
+	sink.Emit(event.Event{Kind: event.Changed, Subject: "history",
+		Message: fmt.Sprintf("forgotten before revision %d", seen.Revision)})
 	return nil
 }
 
@@ -79,7 +87,8 @@ func fullError(name, what string) error {
 			"or delete objects through the API once alarms are disarmed: deleting takes no room").WithNode(name)
 }
 
-// checkBelowQuota returns an error for each member that is still full: its alarm would be raised again at the next write.
+// checkBelowQuota returns an error for each member that is still full: its alarm would be raised again at the next
+// write.
 func (q *Members) checkBelowQuota(ctx context.Context) error {
 	var full []error
 	for _, e := range q.HealthyVoters() {
@@ -88,7 +97,10 @@ func (q *Members) checkBelowQuota(ctx context.Context) error {
 			return err
 		}
 		if seen.Quota > 0 && seen.DBSize >= seen.Quota {
-			full = append(full, fullError(e.name(), fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20, seen.Quota>>20)))
+			full = append(full,
+				fullError(e.name(),
+					fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20,
+						seen.Quota>>20)))
 		}
 	}
 	return errors.Join(full...)

@@ -24,7 +24,9 @@ type RemoveOptions struct {
 	Agree func(status.MembershipChange) error
 }
 
-// Remove removes a member from etcd. It refuses if the remaining voters would have no quorum. In a cluster made by hand, it also deletes the Node of a dead control plane and removes it from the declaration, because joins and resets would wait for it. If it is interrupted, it can be run again.
+// Remove removes a member from etcd. It refuses if the remaining voters would have no quorum. In a cluster made by
+// hand, it also deletes the Node of a dead control plane and removes it from the declaration, because joins and resets
+// would wait for it. If it is interrupted, it can be run again.
 func Remove(ctx context.Context, f *fleet.Fleet, opts RemoveOptions) (*status.MembershipChange, error) {
 	q, err := open(ctx, f)
 	if err != nil {
@@ -99,14 +101,18 @@ func (q *Members) majorityWithout(e *Member) status.Majority {
 	return status.NewMajority(is.Voters-1, healthy)
 }
 
-// guardRemove refuses a removal that would leave no quorum. Unless force is set, it also refuses to remove a healthy, declared control plane.
+// guardRemove refuses a removal that would leave no quorum. Unless force is set, it also refuses to remove a healthy,
+// declared control plane.
 func guardRemove(mode removeMode, e *Member, after status.Majority, force bool) error {
 	switch {
 	case !e.Learner && after.Voters == 0:
 		return exit.New(exit.Failed, "remove "+e.name()+": it is the only member",
 			"slipway reset on the machine, or slipway destroy, takes a whole cluster off")
 	case !e.Learner && after.Voting < after.Quorum:
-		return exit.New(exit.Failed, "remove "+e.name()+": "+fmt.Sprintf("of the %d voters that remain %d are healthy, and %d must be", after.Voters, after.Voting, after.Quorum),
+		return exit.New(exit.Failed,
+			"remove "+e.name()+": "+
+				fmt.Sprintf("of the %d voters that remain %d are healthy, and %d must be", after.Voters, after.Voting,
+					after.Quorum),
 			"bring another member back first, or remove one that is dead: slipway etcd members shows them")
 	case e.healthy() && e.M != nil && !force:
 		return exit.New(exit.Failed, "remove "+e.name()+": it is healthy, and a declared control plane: "+
@@ -116,9 +122,11 @@ func guardRemove(mode removeMode, e *Member, after status.Majority, force bool) 
 	return nil
 }
 
-// removeMember removes e from etcd, unless it is no member any more. It then adds change to the cluster's record through
-// api, or through any API server if api is nil.
-func removeMember(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, api *kube.Client, change record.Amendment) error {
+// removeMember removes e from etcd, unless it is no member any more. It then adds change to the cluster's record
+// through api, or through any API server if api is nil.
+func removeMember(
+	ctx context.Context, f *fleet.Fleet, q *Members, e *Member, api *kube.Client, change record.Amendment,
+) error {
 	if e.ID != 0 {
 		err := f.Stage("remove", func(sink event.Sink) error {
 			if e.leads() && q.checkAllHealthy() == nil {
@@ -130,7 +138,8 @@ func removeMember(ctx context.Context, f *fleet.Fleet, q *Members, e *Member, ap
 			if err := by[0].Conn.RemoveMember(ctx, e.ID); err != nil {
 				return err
 			}
-			sink.Emit(event.Event{Kind: event.Changed, Node: e.name(), Subject: fmt.Sprintf("etcd member %x", e.ID), Message: "removed"})
+			sink.Emit(event.Event{Kind: event.Changed, Node: e.name(), Subject: fmt.Sprintf("etcd member %x", e.ID),
+				Message: "removed"})
 			return nil
 		})
 		if err != nil {

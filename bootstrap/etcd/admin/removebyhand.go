@@ -53,7 +53,8 @@ func (h byHand) remove(ctx context.Context, q *Members, e *Member, opts RemoveOp
 		if !e.healthy() {
 			return removeDeadNode(ctx, h.fleet, e, peers[0], out)
 		}
-		out.Notes = append(out.Notes, "Run slipway reset on "+e.name()+": its etcd does not start any more, and its Node and its place among the control planes go with that.")
+		out.Notes = append(out.Notes, "Run slipway reset on "+e.name()+
+			": its etcd does not start any more, and its Node and its place among the control planes go with that.")
 		return nil
 	})
 }
@@ -73,12 +74,18 @@ func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.C
 	m := e.M
 	err := f.Stage("node", func(sink event.Sink) error { return fleet.Abandon(ctx, f, left, m, sink) })
 	if errors.As(err, new(*fleet.AliveError)) {
-		out.Notes = append(out.Notes, fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run slipway reset there, which takes it out of the cluster, too.", m.Node.Name))
+		out.Notes = append(out.Notes,
+			fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run slipway reset there, "+
+				"which takes it out of the cluster, too.", m.Node.Name))
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	out.Notes = append(out.Notes, "Should "+m.Node.Name+" ever start again it must not reach the others: it still has its kubelet, and what could hold the cluster's address. Keep it off the network until slipway reset --force has run on it, or install it anew.")
+	out.Notes = append(out.Notes,
+		"Should "+m.Node.Name+
+			" ever start again it must not reach the others: it still has its kubelet, "+
+			"and what could hold the cluster's address. Keep it off the network until slipway reset --force has run "+
+			"on it, or install it anew.")
 	return f.Stage("declaration", func(event.Sink) error { return declaration.RemoveNode(ctx, f, left, m.Node.Name) })
 }

@@ -17,7 +17,9 @@ func (overSSH) find(q *Members, nameOrID string) (*Member, error) { return q.fin
 
 func (overSSH) healthyRemedy() string { return "--force removes it all the same" }
 
-func (s overSSH) remove(ctx context.Context, q *Members, e *Member, opts RemoveOptions, out *status.MembershipChange) (err error) {
+func (s overSSH) remove(
+	ctx context.Context, q *Members, e *Member, opts RemoveOptions, out *status.MembershipChange,
+) (err error) {
 	if out.Snapshot, err = snapshotBeforeRemove(ctx, s.fleet, q, e, opts); err != nil {
 		return err
 	}
@@ -25,7 +27,9 @@ func (s overSSH) remove(ctx context.Context, q *Members, e *Member, opts RemoveO
 		if err := removeMember(ctx, s.fleet, q, e, nil, record.Amendment{}); err != nil || e.M == nil {
 			return err
 		}
-		out.Notes = append(out.Notes, fmt.Sprintf("%s still declares %s a control plane. Its etcd cannot start with the data that it has, since that is of a removed member.", s.fleet.Cluster.File, e.name()))
+		out.Notes = append(out.Notes,
+			fmt.Sprintf("%s still declares %s a control plane. Its etcd cannot start with the data that it has, "+
+				"since that is of a removed member.", s.fleet.Cluster.File, e.name()))
 		return nil
 	})
 }

@@ -21,9 +21,9 @@ type SnapshotOptions struct {
 // snapshotTries is how often a snapshot is taken if the member is compacted before its data can be compared.
 const snapshotTries = 3
 
-// Snapshot writes a snapshot of etcd to a file of mode 0600, which appears only when it is complete. It asks a healthy follower first,
-// since the leader has more to do. Without quorum it reads the files of the member with the latest data. The file's checksum is verified,
-// and its data is compared with the member's by hash.
+// Snapshot writes a snapshot of etcd to a file of mode 0600, which appears only when it is complete. It asks a healthy
+// follower first, since the leader has more to do. Without quorum it reads the files of the member with the latest
+// data. The file's checksum is verified, and its data is compared with the member's by hash.
 func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*status.Snapshot, error) {
 	began := time.Now()
 	q, err := open(ctx, f)
@@ -51,7 +51,8 @@ func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*statu
 	return taken, nil
 }
 
-// TakeSnapshot writes a verified snapshot of etcd to path. It tries the members in their order until one succeeds, and otherwise returns the errors of all.
+// TakeSnapshot writes a verified snapshot of etcd to path. It tries the members in their order until one succeeds, and
+// otherwise returns the errors of all.
 func TakeSnapshot(ctx context.Context, from []*Member, path string, sink event.Sink) (*status.Snapshot, error) {
 	var reasons []error
 	for _, e := range from {
@@ -67,8 +68,8 @@ func TakeSnapshot(ctx context.Context, from []*Member, path string, sink event.S
 	return nil, errors.Join(reasons...)
 }
 
-// snapshot takes one from this member and compares its data. If the member was compacted meanwhile, they cannot be compared, and the
-// snapshot is taken again.
+// snapshot takes one from this member and compares its data. If the member was compacted meanwhile, they cannot be
+// compared, and the snapshot is taken again.
 func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*status.Snapshot, error) {
 	out := &status.Snapshot{Path: path, Member: e.name()}
 	for try := 1; ; try++ {
@@ -77,7 +78,8 @@ func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*s
 		progress := func(bytes int64) {
 			if time.Since(reported) > 200*time.Millisecond {
 				reported = time.Now()
-				sink.Emit(event.Event{Kind: event.Progress, Node: e.name(), Subject: "snapshot", Done: bytes, Total: max(bytes, e.seen.DBSize)})
+				sink.Emit(event.Event{Kind: event.Progress, Node: e.name(), Subject: "snapshot", Done: bytes,
+					Total: max(bytes, e.seen.DBSize)})
 			}
 		}
 		size, err := e.Conn.SnapshotChecked(ctx, path, progress, func(draft string) error {
@@ -93,22 +95,25 @@ func (e *Member) snapshot(ctx context.Context, path string, sink event.Sink) (*s
 			return err
 		})
 		if err != nil && stale != nil && errors.Is(err, stale) {
-			sink.Emit(event.Event{Kind: event.Waiting, Node: e.name(), Subject: "snapshot", Message: "taken again: " + stale.Error()})
+			sink.Emit(event.Event{Kind: event.Waiting, Node: e.name(), Subject: "snapshot",
+				Message: "taken again: " + stale.Error()})
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
 		if stale != nil {
-			sink.Emit(event.Event{Kind: event.Warning, Node: e.name(), Message: "the snapshot is whole by its sum; its data could not be compared with the member's: " + stale.Error()})
+			sink.Emit(event.Event{Kind: event.Warning, Node: e.name(),
+				Message: "the snapshot is whole by its sum; its data could not be compared with the member's: " +
+					stale.Error()})
 		}
 		out.Bytes = size
 		return out, nil
 	}
 }
 
-// compareSnapshot compares a snapshot's data with the member's at the same revision. stale says why that is impossible: the member was compacted
-// since.
+// compareSnapshot compares a snapshot's data with the member's at the same revision. stale says why that is impossible:
+// the member was compacted since.
 func (e *Member) compareSnapshot(ctx context.Context, found etcd.Hash) (compared bool, stale, err error) {
 	own, err := e.Conn.HashKV(ctx, found.Revision)
 	switch {
@@ -117,9 +122,11 @@ func (e *Member) compareSnapshot(ctx context.Context, found etcd.Hash) (compared
 	case err != nil:
 		return false, nil, err
 	case !own.Comparable(found):
-		return false, fmt.Errorf("the member is compacted at revision %d, the snapshot at %d", own.Compacted, found.Compacted), nil
+		return false, fmt.Errorf("the member is compacted at revision %d, the snapshot at %d", own.Compacted,
+			found.Compacted), nil
 	case own.Sum != found.Sum:
-		return false, nil, fmt.Errorf("the snapshot's data is not what the member holds at revision %d: hash %s, and the member's is %s", found.Revision, formatHash(found), formatHash(own))
+		return false, nil, fmt.Errorf("the snapshot's data is not what the member holds at revision %d: hash %s, "+
+			"and the member's is %s", found.Revision, formatHash(found), formatHash(own))
 	}
 	return true, nil, nil
 }

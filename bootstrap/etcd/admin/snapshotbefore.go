@@ -25,7 +25,8 @@ const (
 // noSnapshotHint ends the remedy where a user may skip the snapshot.
 const noSnapshotHint = "; --no-snapshot goes on without"
 
-// SnapshotError reports that the snapshot before a risky change failed, although etcd has a quorum. Nothing was changed.
+// SnapshotError reports that the snapshot before a risky change failed, although etcd has a quorum. Nothing was
+// changed.
 type SnapshotError struct {
 	Dir  string // where the snapshot was to be saved
 	Err  error
@@ -43,14 +44,17 @@ func (e *SnapshotError) Remedy() string {
 	return "slipway etcd snapshot shows what it fails for; in " + e.Dir + " it needs twice the room of the database" + e.Skip
 }
 
-// SnapshotFirst saves a snapshot of etcd in the state directory before a risky change, and returns its path. before names the change, such as [BeforeRestore]. If no member has a quorum, it emits a warning and returns "" without an error. If the snapshot fails, the error is a [*SnapshotError].
+// SnapshotFirst saves a snapshot of etcd in the state directory before a risky change, and returns its path. before
+// names the change, such as [BeforeRestore]. If no member has a quorum, it emits a warning and returns "" without an
+// error. If the snapshot fails, the error is a [*SnapshotError].
 func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
 	if err := ctx.Err(); err != nil {
 		return "", context.Cause(ctx)
 	}
 	if len(q.HealthyVoters()) == 0 {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("no snapshot of etcd is taken before the change (%s), since no member has a quorum: %v", before, why)})
+		f.Sink.Emit(event.Event{Kind: event.Warning,
+			Message: fmt.Sprintf("no snapshot of etcd is taken before the change (%s), since no member has a quorum: %v", before, why)})
 		return "", nil
 	}
 	return SnapshotFirstFrom(ctx, f, q, before, "")
@@ -65,7 +69,9 @@ func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) (path s
 	return SnapshotFirstFrom(ctx, f, q, before, "")
 }
 
-// ConnectMembers connects to the etcd members on the given machines, and calls [Member.CheckVote] for each. The result is never nil, and is usable even with an error, which says why some members are not healthy. [fleet.Fleet.Disconnect] closes the connections.
+// ConnectMembers connects to the etcd members on the given machines, and calls [Member.CheckVote] for each. The result
+// is never nil, and is usable even with an error, which says why some members are not healthy. [fleet.Fleet.Disconnect]
+// closes the connections.
 func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) (*Members, error) {
 	q, of, asked := &Members{}, map[*fleet.Machine]*Member{}, []*fleet.Machine(nil)
 	for _, m := range machines {
@@ -86,7 +92,8 @@ func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machi
 	return q, fleet.Each(asked, func(m *fleet.Machine) error { return of[m].CheckVote(ctx) })
 }
 
-// CheckVote asks the member for its status and stores it in e. It returns an error unless the member is a healthy voter in a cluster that has a quorum.
+// CheckVote asks the member for its status and stores it in e. It returns an error unless the member is a healthy voter
+// in a cluster that has a quorum.
 func (e *Member) CheckVote(ctx context.Context) error {
 	if e.seen, e.err = e.Conn.Status(ctx); e.err == nil {
 		e.ID, e.err = e.seen.ID, e.Conn.CheckHealthy(ctx)
@@ -94,7 +101,8 @@ func (e *Member) CheckVote(ctx context.Context) error {
 	return e.err
 }
 
-// SnapshotFirstFrom is like [SnapshotFirst], but uses the healthy voters of q, which are connected already. It then deletes the oldest automatic snapshots. skip becomes [SnapshotError.Skip].
+// SnapshotFirstFrom is like [SnapshotFirst], but uses the healthy voters of q, which are connected already. It then
+// deletes the oldest automatic snapshots. skip becomes [SnapshotError.Skip].
 func SnapshotFirstFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, skip string) (saved string, err error) {
 	err = f.Stage("snapshot", func(sink event.Sink) error {
 		path, err := fleet.KeptPath(f, "", "snapshots", SnapshotName(time.Now(), before), false)
@@ -105,7 +113,8 @@ func SnapshotFirstFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, 
 		if err != nil {
 			return &SnapshotError{filepath.Dir(path), err, skip}
 		}
-		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot", Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
+		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
+			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
 		saved = path
 		deleteOlder(f, path, sink)
 		return nil

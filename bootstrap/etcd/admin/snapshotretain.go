@@ -14,21 +14,23 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// keepSnapshots is how many snapshots taken before a change are kept. Those of version changes and those that a user asked for are never
-// deleted.
+// keepSnapshots is how many snapshots taken before a change are kept. Those of version changes and those that a user
+// asked for are never deleted.
 const keepSnapshots = 5
 
-// SnapshotName returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before names the change.
+// SnapshotName returns the file name of an automatic snapshot, such as "20261129T120000Z-before-restore.db". before
+// names the change.
 func SnapshotName(at time.Time, before string) string {
 	return fmt.Sprintf("%s-before-%s.db", at.UTC().Format("20060102T150405Z"), before)
 }
 
-// snapshotPattern matches the names that SnapshotName gives. Snapshots before a change of version have the version there, and do not
-// match.
+// snapshotPattern matches the names that SnapshotName gives. Snapshots before a change of version have the version
+// there, and do not match.
 var snapshotPattern = regexp.MustCompile(`^[0-9]{8}T[0-9]{6}Z-before-[a-z]+\.db$`)
 
-// deleteOlder deletes old snapshots that were taken before a change. One is deleted only if keepSnapshots newer ones are complete, each
-// read to its end. just is the snapshot taken a moment ago, which is complete. A failure is only a warning.
+// deleteOlder deletes old snapshots that were taken before a change. One is deleted only if keepSnapshots newer ones
+// are complete, each read to its end. just is the snapshot taken a moment ago, which is complete. A failure is only a
+// warning.
 func deleteOlder(f *fleet.Fleet, just string, sink event.Sink) {
 	names, err := listSnapshots(filepath.Dir(just))
 	if err != nil {
@@ -49,7 +51,8 @@ func deleteOlder(f *fleet.Fleet, just string, sink event.Sink) {
 				fleet.Warn(sink, "an older snapshot stays: "+err.Error())
 				continue
 			}
-			sink.Emit(event.Event{Kind: event.Changed, Subject: "snapshot", Message: fmt.Sprintf("%s is removed: %d newer ones are whole", path, whole)})
+			sink.Emit(event.Event{Kind: event.Changed, Subject: "snapshot",
+				Message: fmt.Sprintf("%s is removed: %d newer ones are whole", path, whole)})
 		}
 	}
 }

@@ -15,10 +15,12 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// snapshotLatest takes a snapshot of an etcd without quorum from the files of the member with the latest data. Running members are not
-// asked first: without quorum one may serve no clients, or may leave out entries that it does not know to be committed. They are asked
-// only if no machine can give its files.
-func snapshotLatest(ctx context.Context, f *fleet.Fleet, q *Members, path string, sink event.Sink) (*status.Snapshot, error) {
+// snapshotLatest takes a snapshot of an etcd without quorum from the files of the member with the latest data. Running
+// members are not asked first: without quorum one may serve no clients, or may leave out entries that it does not know
+// to be committed. They are asked only if no machine can give its files.
+func snapshotLatest(
+	ctx context.Context, f *fleet.Fleet, q *Members, path string, sink event.Sink,
+) (*status.Snapshot, error) {
 	reached := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return m.Host == nil })
 	reasons := []error{fleet.Each(reached, func(m *fleet.Machine) error {
 		if err := m.Look(ctx); err != nil || m.Facts.Cluster != f.Certs.ClusterID() {
@@ -55,11 +57,14 @@ func snapshotLatest(ctx context.Context, f *fleet.Fleet, q *Members, path string
 	return nil, errors.Join(append([]error{noQuorumError("take a snapshot", q)}, reasons...)...)
 }
 
-// SnapshotStopped writes a snapshot to path that m makes from the data files of its etcd member. It needs neither a running member nor a quorum. The machine checks the snapshot against what etcd reads from the same files.
+// SnapshotStopped writes a snapshot to path that m makes from the data files of its etcd member. It needs neither a
+// running member nor a quorum. The machine checks the snapshot against what etcd reads from the same files.
 func SnapshotStopped(ctx context.Context, m *fleet.Machine, path string) (*status.Snapshot, error) {
 	out := &status.Snapshot{Path: path, Member: m.Node.Name, Compared: true}
 	var err error
-	out.Bytes, err = etcd.SaveSnapshot(path, func(to io.Writer) error { return m.Agent.SnapshotEtcd(ctx, to) }, func(draft string) error {
+	out.Bytes, err = etcd.SaveSnapshot(path, func(to io.Writer) error {
+		return m.Agent.SnapshotEtcd(ctx, to)
+	}, func(draft string) error {
 		found, err := etcd.HashFile(draft)
 		out.Revision, out.Compacted, out.Hash = found.Revision, found.Compacted, formatHash(found)
 		return err
@@ -70,10 +75,12 @@ func SnapshotStopped(ctx context.Context, m *fleet.Machine, path string) (*statu
 	return out, nil
 }
 
-// Latest returns the machine whose etcd member has the newest Raft log, by term and then index. members must not be empty, and [CheckData] must have succeeded for each.
+// Latest returns the machine whose etcd member has the newest Raft log, by term and then index. members must not be
+// empty, and [CheckData] must have succeeded for each.
 func Latest(members []*fleet.Machine) *fleet.Machine {
 	return slices.MaxFunc(members, func(a, b *fleet.Machine) int {
 		one, other := a.DataCheck.Last, b.DataCheck.Last
-		return cmp.Or(cmp.Compare(one.Term, other.Term), cmp.Compare(one.Index, other.Index), strings.Compare(b.Node.Name, a.Node.Name))
+		return cmp.Or(cmp.Compare(one.Term, other.Term), cmp.Compare(one.Index, other.Index),
+			strings.Compare(b.Node.Name, a.Node.Name))
 	})
 }

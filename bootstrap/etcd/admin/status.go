@@ -32,8 +32,8 @@ const (
 	fullQuota = 0.8
 )
 
-// Status reports the state of etcd's members and changes nothing. It works without quorum. It returns an error only if no member can be
-// asked; a problem of one member is part of the result.
+// Status reports the state of etcd's members and changes nothing. It works without quorum. It returns an error only if
+// no member can be asked; a problem of one member is part of the result.
 func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Etcd, error) {
 	var q *Members
 	s := &status.Etcd{Cluster: f.Cluster.Name, Time: time.Now()}
@@ -75,7 +75,8 @@ func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Et
 
 // status converts the member for output.
 func (e *Member) status(q *Members) status.EtcdMember {
-	out := status.EtcdMember{Name: e.name(), Peer: e.Peer, Client: e.Client, Learner: e.Learner, Answers: e.answers(), Healthy: e.healthy()}
+	out := status.EtcdMember{Name: e.name(), Peer: e.Peer, Client: e.Client, Learner: e.Learner, Answers: e.answers(),
+		Healthy: e.healthy()}
 	if e.M != nil {
 		out.Node = e.M.Node.Name
 	}
@@ -103,8 +104,8 @@ func (e *Member) status(q *Members) status.EtcdMember {
 	return out
 }
 
-// measureDisks fills in how long the members' disk writes take. etcd tells this only on the machine's loopback address, so only reached
-// machines can be asked.
+// measureDisks fills in how long the members' disk writes take. etcd tells this only on the machine's loopback address,
+// so only reached machines can be asked.
 func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
 	var wg sync.WaitGroup
 	for i, e := range q.All {
@@ -159,20 +160,24 @@ func findProblems(q *Members, s *status.Etcd) {
 		case e.err != nil:
 			add(name, q.unhealthyRemedy(e), "%v", e.err)
 		case e.Learner:
-			add(name, "slipway etcd promote "+name+" gives it its vote once it has caught up", "a learner, which has no vote: a join that has not finished")
+			add(name, "slipway etcd promote "+name+" gives it its vote once it has caught up",
+				"a learner, which has no vote: a join that has not finished")
 		}
 		if e.ID != 0 && e.M == nil {
-			add(name, "if nobody knows it, slipway etcd remove "+commandLineName(e), "a member at %s, where no control plane is declared", e.Peer)
+			add(name, "if nobody knows it, slipway etcd remove "+commandLineName(e),
+				"a member at %s, where no control plane is declared", e.Peer)
 		}
 		if !e.answers() {
 			continue
 		}
 		versions[e.seen.Version] = append(versions[e.seen.Version], name)
 		if q.from != nil && e.seen.ClusterID != q.from.seen.ClusterID {
-			add(name, "it was begun anew beside the cluster: take it away before it is taken for a member", "its etcd is another cluster's: %x", e.seen.ClusterID)
+			add(name, "it was begun anew beside the cluster: take it away before it is taken for a member",
+				"its etcd is another cluster's: %x", e.seen.ClusterID)
 		}
 		if m.Lag > maxLag {
-			add(name, "a slow disk, or a slow way to the others: compare the figures of its disk", "%d entries behind the leader", m.Lag)
+			add(name, "a slow disk, or a slow way to the others: compare the figures of its disk",
+				"%d entries behind the leader", m.Lag)
 		}
 		if m.Used > fullQuota && !slices.Contains(m.Alarms, nospace) {
 			add(name, "slipway etcd defrag gives back what is free; etcd { quota_gib = … } in the cluster's file allows more", "its database takes %.0f %% of the quota, at which etcd takes no more writes", 100*m.Used)
@@ -187,10 +192,13 @@ func findProblems(q *Members, s *status.Etcd) {
 			parts = append(parts, v+" on "+strings.Join(names, ", "))
 		}
 		slices.Sort(parts)
-		add("", "slipway apply brings all to the bundle's", "members are of different versions: %s", strings.Join(parts, "; "))
+		add("", "slipway apply brings all to the bundle's", "members are of different versions: %s",
+			strings.Join(parts, "; "))
 	}
 	if c := s.Compared; c != nil && !c.Agree && c.Why == "" {
-		add("", "keep a snapshot of every member, and write nothing more than you must; the one that differs from the majority has to be replaced", "members hold different data at revision %d: %s", c.Revision, describeHashes(s))
+		add("", "keep a snapshot of every member, and write nothing more than you must; "+
+			"the one that differs from the majority has to be replaced", "members hold different data at revision %d: %s",
+			c.Revision, describeHashes(s))
 	}
 }
 
@@ -202,7 +210,8 @@ func commandLineName(e *Member) string {
 	return fmt.Sprintf("%x", e.ID)
 }
 
-// unhealthyRemedy returns what the user should do about an unhealthy member. It suggests a removal only if etcd has a quorum.
+// unhealthyRemedy returns what the user should do about an unhealthy member. It suggests a removal only if etcd has a
+// quorum.
 func (q *Members) unhealthyRemedy(e *Member) string {
 	const look = "/var/log/pods/kube-system_etcd-* on the machine shows why"
 	switch {

@@ -16,8 +16,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// PlanAbandon returns the unfinished recovery, if it can be cancelled without loss: the survivor's data is unchanged, or the other members are
-// a majority with data, or another operator has taken the cluster over, and it serves. It changes nothing in the cluster.
+// PlanAbandon returns the unfinished recovery, if it can be cancelled without loss: the survivor's data is unchanged,
+// or the other members are a majority with data, or another operator has taken the cluster over, and it serves. It
+// changes nothing in the cluster.
 func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error) {
 	p, err := openRecovery(ctx, f, modeOf(f), nil)
 	if err != nil {
@@ -36,13 +37,15 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 	}
 	back, err := findUsableOthers(ctx, f, p)
 	if err == nil && !p.Needless(back) {
-		err = journal.RecoveryError(exit.Quorum, p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
+		err = journal.RecoveryError(exit.Quorum,
+			p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
 			"finish the recovery: "+f.CommandLine("etcd recover"))
 	}
 	return p, err
 }
 
-// isReplaced reports whether another operator has replaced the recovery and finished: the survivor no longer holds the operation, and votes together with other members. It refuses a state directory that is older than the cluster.
+// isReplaced reports whether another operator has replaced the recovery and finished: the survivor no longer holds the
+// operation, and votes together with other members. It refuses a state directory that is older than the cluster.
 func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (bool, error) {
 	if survivor.Facts.Operation != nil || survivor.Voting(ctx) != nil {
 		return false, nil
@@ -62,11 +65,13 @@ func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (b
 	return err == nil, err
 }
 
-// Abandon cancels the recovery that PlanAbandon returned. If another operator has replaced it, only its journal is deleted. Otherwise the
-// survivor gets its manifests back. If it is a cluster of its own already, its data is moved to another directory instead, and the next apply
-// joins it again. If it is interrupted, it can be run again.
+// Abandon cancels the recovery that PlanAbandon returned. If another operator has replaced it, only its journal is
+// deleted. Otherwise the survivor gets its manifests back. If it is a cluster of its own already, its data is moved to
+// another directory instead, and the next apply joins it again. If it is interrupted, it can be run again.
 func Abandon(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
-	return lock.WithCluster(ctx, f, "etcd recover --abandon", func(ctx context.Context) error { return cancelRecovery(ctx, f, p) })
+	return lock.WithCluster(ctx, f, "etcd recover --abandon", func(ctx context.Context) error {
+		return cancelRecovery(ctx, f, p)
+	})
 }
 
 // cancelRecovery does the work of [Abandon]. The caller holds the cluster's lock.
@@ -77,19 +82,20 @@ func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) er
 		}
 		return f.Dir.Delete(journal.RecoveryFile)
 	}
-	err := f.EachStage("abandon", []*fleet.Machine{controlPlaneNamed(f, p.Survivor)}, func(m *fleet.Machine, sink event.Sink) error {
-		// Delete an unused copy of the data first: it is out of date once the member runs again.
-		if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{Abandon: true}, sink); err != nil {
-			return err
-		}
-		if p.Forced {
-			return admin.MoveDataAside(ctx, f, m, sink)
-		}
-		if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
-			return err
-		}
-		return putManifest(ctx, f, m, layout.APIServer, p.APIServer, sink)
-	})
+	err := f.EachStage("abandon", []*fleet.Machine{controlPlaneNamed(f, p.Survivor)},
+		func(m *fleet.Machine, sink event.Sink) error {
+			// Delete an unused copy of the data first: it is out of date once the member runs again.
+			if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{Abandon: true}, sink); err != nil {
+				return err
+			}
+			if p.Forced {
+				return admin.MoveDataAside(ctx, f, m, sink)
+			}
+			if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
+				return err
+			}
+			return putManifest(ctx, f, m, layout.APIServer, p.APIServer, sink)
+		})
 	if err != nil {
 		return err
 	}
@@ -101,7 +107,8 @@ func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) er
 	return f.Dir.Delete(journal.RecoveryFile)
 }
 
-// waitOthersElect waits until the members other than the survivor have a leader again. They stopped when they learned from the survivor that they were removed.
+// waitOthersElect waits until the members other than the survivor have a leader again. They stopped when they learned
+// from the survivor that they were removed.
 func waitOthersElect(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()

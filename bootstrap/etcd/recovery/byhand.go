@@ -52,8 +52,11 @@ func (byHand) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recover
 	})
 }
 
-// listMemberNodes returns the nodes in the unfinished recovery, or else those of all members that this machine's member knows.
-func listMemberNodes(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *journal.Recovery) (out []config.Node, err error) {
+// listMemberNodes returns the nodes in the unfinished recovery, or else those of all members that this machine's member
+// knows.
+func listMemberNodes(
+	ctx context.Context, f *fleet.Fleet, self *fleet.Machine, kept *journal.Recovery,
+) (out []config.Node, err error) {
 	if len(kept.Others) == 0 {
 		members, _, err := admin.AskMember(ctx, f, self)
 		if err != nil {
@@ -72,13 +75,16 @@ func listMemberNodes(ctx context.Context, f *fleet.Fleet, self *fleet.Machine, k
 	return out, nil
 }
 
-// guardOthersGone refuses to recover on this machine while another control plane accepts connections, or is not named with --gone.
+// guardOthersGone refuses to recover on this machine while another control plane accepts connections, or is not named
+// with --gone.
 func guardOthersGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []string) error {
 	var unsaid []string
 	for _, m := range f.Former {
 		if port := fleet.Lives(ctx, f, m, slices.Contains(gone, m.Node.Name)); port != 0 {
-			return journal.RecoveryError(refusalCode(p.GoesOn), fmt.Sprintf("%s takes connections at %s, port %d", m.Node.Name, m.Node.Address, port),
-				"if it can be mended, mend it: nothing else is needed. If not, switch it off, or slipway reset on it, or it would be a second cluster")
+			return journal.RecoveryError(refusalCode(p.GoesOn),
+				fmt.Sprintf("%s takes connections at %s, port %d", m.Node.Name, m.Node.Address, port),
+				"if it can be mended, mend it: nothing else is needed. If not, switch it off, "+
+					"or slipway reset on it, or it would be a second cluster")
 		}
 		if !slices.Contains(gone, m.Node.Name) {
 			unsaid = append(unsaid, m.Node.Name)
@@ -91,8 +97,11 @@ func guardOthersGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, g
 		}
 	}
 	if len(unsaid) > 0 {
-		return journal.RecoveryError(refusalCode(p.GoesOn), fmt.Sprintf("whether %s are dead or this machine is cut off from them cannot be told from here", fleet.List(unsaid)),
-			"where they go on without this machine, they are the cluster. See to it that they are off for good, and say so with --gone, for each")
+		return journal.RecoveryError(refusalCode(p.GoesOn),
+			fmt.Sprintf("whether %s are dead or this machine is cut off from them cannot be told from here",
+				fleet.List(unsaid)),
+			"where they go on without this machine, they are the cluster. See to it that they are off for good, "+
+				"and say so with --gone, for each")
 	}
 	return nil
 }

@@ -56,7 +56,8 @@ func guardGoneNames(ctx context.Context, f *fleet.Fleet, names []string) error {
 		}
 		if _, _, err := admin.AskMember(ctx, f, m); err == nil {
 			return journal.RecoveryError(exit.Failed, "--gone names "+name+", whose etcd member runs",
-				"leave it out; if its data is no good all the same, stop it there first: mv /etc/kubernetes/manifests/etcd.yaml /root/")
+				"leave it out; if its data is no good all the same, stop it there first: "+
+					"mv /etc/kubernetes/manifests/etcd.yaml /root/")
 		}
 	}
 	return nil

@@ -21,7 +21,8 @@ import (
 type Options struct {
 	From string   // the control plane whose member survives; "" for the one with the latest data
 	Gone []string // control planes that are lost permanently; in a cluster made by hand, all others
-	// Shown is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does not wait for an election again.
+	// Shown is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does
+	// not wait for an election again.
 	Shown time.Time
 }
 
@@ -33,7 +34,9 @@ func (opts Options) electionTimeout() time.Duration {
 	return admin.ElectionTimeout
 }
 
-// Plan checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if no recovery is needed or possible. If a recovery is unfinished, Plan returns that one, with GoesOn set. It changes nothing in the cluster.
+// Plan checks that etcd has lost its quorum permanently, and chooses the member to recover from. It returns an error if
+// no recovery is needed or possible. If a recovery is unfinished, Plan returns that one, with GoesOn set. It changes
+// nothing in the cluster.
 func Plan(ctx context.Context, f *fleet.Fleet, opts Options) (*journal.Recovery, error) {
 	mode := modeOf(f)
 	kept, err := openRecovery(ctx, f, mode, opts.Gone)
@@ -69,7 +72,8 @@ func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, o
 	return p, err
 }
 
-// explainNoRecovery returns why no recovery takes place although the quorum is not lost permanently: etcd has a leader, no member answers, or a majority can still start. The result is never nil.
+// explainNoRecovery returns why no recovery takes place although the quorum is not lost permanently: etcd has a leader,
+// no member answers, or a majority can still start. The result is never nil.
 func explainNoRecovery(ctx context.Context, f *fleet.Fleet) error {
 	answers, err := guardLeader(ctx, f)
 	if err != nil {
@@ -77,10 +81,14 @@ func explainNoRecovery(ctx context.Context, f *fleet.Fleet) error {
 	}
 	if !answers {
 		return journal.RecoveryError(exit.Failed, "no etcd member answers on any control plane that does",
-			"start one: systemctl start containerd kubelet on a machine that has /var/lib/etcd/member; slipway restore makes a cluster of a backup where no data is left")
+			"start one: systemctl start containerd kubelet on a machine that has /var/lib/etcd/member; "+
+				"slipway restore makes a cluster of a backup where no data is left")
 	}
-	return journal.RecoveryError(exit.Failed, "etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
-		"they come to a quorum by themselves once they run and reach each other: see to ports 2379 and 2380 between them, and slipway apply starts what does not run. A member that is lost all the same is named with --gone")
+	return journal.RecoveryError(exit.Failed,
+		"etcd has no leader, but a majority of its members have data that they can start from, on machines that answer",
+		"they come to a quorum by themselves once they run and reach each other: "+
+			"see to ports 2379 and 2380 between them, and slipway apply starts what does not run. "+
+			"A member that is lost all the same is named with --gone")
 }
 
 // guardLeader returns an error if any member knows a leader. answers reports whether any member answers.
@@ -112,7 +120,8 @@ func openRecovery(ctx context.Context, f *fleet.Fleet, mode mode, gone []string)
 	}
 	err = mode.connect(ctx, f, kept, gone)
 	if errors.Is(err, statedir.ErrEmpty) {
-		err = journal.RecoveryError(exit.Failed, f.Cluster.StateDir+" knows no cluster, and no control plane that answers has its keys",
+		err = journal.RecoveryError(exit.Failed,
+			f.Cluster.StateDir+" knows no cluster, and no control plane that answers has its keys",
 			"run it where the cluster is applied from: its state directory holds the keys to etcd")
 	}
 	if !begun {
@@ -131,17 +140,20 @@ func controlPlaneNamed(f *fleet.Fleet, name string) *fleet.Machine {
 	return nil
 }
 
-// guardMounted refuses to count a member as lost because its data is missing, unless the user has named it with --gone. Its disk may only be unmounted, and may hold the latest writes. unfinished is whether a recovery has begun.
+// guardMounted refuses to count a member as lost because its data is missing, unless the user has named it with --gone.
+// Its disk may only be unmounted, and may hold the latest writes. unfinished is whether a recovery has begun.
 func guardMounted(f *fleet.Fleet, givenUp []string, unfinished bool) error {
 	var missing []string
 	for _, m := range f.AllControlPlanes() {
-		if m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing && !slices.Contains(givenUp, m.Node.Name) {
+		if m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing &&
+			!slices.Contains(givenUp, m.Node.Name) {
 			missing = append(missing, m.Node.Name)
 		}
 	}
 	if len(missing) == 0 {
 		return nil
 	}
-	return journal.RecoveryError(refusalCode(unfinished), "the etcd data of "+fleet.List(missing)+" is missing: is the disk mounted?",
+	return journal.RecoveryError(refusalCode(unfinished),
+		"the etcd data of "+fleet.List(missing)+" is missing: is the disk mounted?",
 		admin.MountHint+"If it is lost for good, say so with --gone "+strings.Join(missing, ","))
 }

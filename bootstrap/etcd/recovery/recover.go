@@ -20,7 +20,10 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Recover runs the [Steps] of p under the cluster's lock, and so makes the surviving member the only one. It saves a snapshot of the survivor's data, stops the other control planes that answer, and starts etcd and the API server on the survivor. The cluster keeps its ID, so an old member that starts again learns that it was removed, and stops. After an interruption, a new [Plan] and Recover resume the recovery.
+// Recover runs the [Steps] of p under the cluster's lock, and so makes the surviving member the only one. It saves a
+// snapshot of the survivor's data, stops the other control planes that answer, and starts etcd and the API server on
+// the survivor. The cluster keeps its ID, so an old member that starts again learns that it was removed, and stops.
+// After an interruption, a new [Plan] and Recover resume the recovery.
 func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	return lock.WithCluster(ctx, f, "etcd recover", func(ctx context.Context) error {
 		if err := lock.KeepOnMachines(ctx, f); err != nil {
@@ -30,7 +33,8 @@ func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	})
 }
 
-// guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken minutes.
+// guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken
+// minutes.
 func guardLost(ctx context.Context, f *fleet.Fleet, mode mode, p *journal.Recovery) error {
 	return f.Stage("quorum", func(event.Sink) error {
 		if _, err := guardLeader(ctx, f); err != nil {
@@ -46,14 +50,16 @@ func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *jour
 	if err != nil {
 		return fleet.NodeError(m.Node.Name, err)
 	}
-	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 || len(p.APIServer) == 0 {
-		return fleet.Unfit(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest, "it was no whole control plane; --from names another")
+	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 ||
+		len(p.APIServer) == 0 {
+		return fleet.Unfit(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest,
+			"it was no whole control plane; --from names another")
 	}
 	return f.Dir.Put(journal.RecoveryFile, p)
 }
 
-// forceSingleMember changes the survivor's data so that it is the only member. Revisions continue far above any that a client can have seen:
-// nobody knows how far ahead the lost members were.
+// forceSingleMember changes the survivor's data so that it is the only member. Revisions continue far above any that a
+// client can have seen: nobody knows how far ahead the lost members were.
 func forceSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
 	if p.Base == 0 {
 		p.Base = journal.RevisionBeyond(max(p.Revision, p.Reached), time.Now())
@@ -88,20 +94,22 @@ func putManifest(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, pod stri
 func waitSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd member is the only one, and votes", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		client, err := m.Etcd()
-		if err != nil {
-			return err
-		}
-		err = client.CheckHealthy(ctx)
-		if err == nil {
-			members, listErr := client.Members(ctx)
-			if err = listErr; err == nil && len(members) != 1 {
-				err = fmt.Errorf("there are %d members", len(members))
-			}
-		}
-		return errors.Join(err, client.Close())
-	}})
+	return wait.Wait(ctx, sink,
+		wait.Condition{Name: "its etcd member is the only one, and votes", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				client, err := m.Etcd()
+				if err != nil {
+					return err
+				}
+				err = client.CheckHealthy(ctx)
+				if err == nil {
+					members, listErr := client.Members(ctx)
+					if err = listErr; err == nil && len(members) != 1 {
+						err = fmt.Errorf("there are %d members", len(members))
+					}
+				}
+				return errors.Join(err, client.Close())
+			}})
 }
 
 // finishRecovery deletes the entries of the other members, which will join as new ones, and the record of the recovery.

@@ -16,8 +16,11 @@ import (
 
 // An unfinished recovery is resumed, unless the cluster has come back. In that case the user can abandon it.
 
-// resume checks that the unfinished recovery p may continue, and updates it with the present state of the other control planes.
-func resume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string, givenUp []string) (*journal.Recovery, error) {
+// resume checks that the unfinished recovery p may continue, and updates it with the present state of the other control
+// planes.
+func resume(
+	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string, givenUp []string,
+) (*journal.Recovery, error) {
 	p.GoesOn = true
 	if err := guardResume(ctx, f, p, from); err != nil {
 		return nil, err
@@ -35,11 +38,12 @@ func resume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from strin
 	return p, nil
 }
 
-// guardResume refuses to continue from another member than the one that the recovery began with. It also corrects p.Forced: copying the data
-// takes minutes, and an interruption may have left the survivor's old member in place.
+// guardResume refuses to continue from another member than the one that the recovery began with. It also corrects
+// p.Forced: copying the data takes minutes, and an interruption may have left the survivor's old member in place.
 func guardResume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string) error {
 	if from != "" && from != p.Survivor {
-		return journal.RecoveryError(exit.Quorum, "the recovery was begun from "+p.Survivor+", and must be finished from there",
+		return journal.RecoveryError(exit.Quorum,
+			"the recovery was begun from "+p.Survivor+", and must be finished from there",
 			"leave --from out")
 	}
 	m := controlPlaneNamed(f, p.Survivor)
@@ -58,8 +62,8 @@ func guardResume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from 
 	return nil
 }
 
-// guardMajorityBack refuses to continue if enough of the others have come back with their data. A majority holds every acknowledged write, and
-// may have accepted more since.
+// guardMajorityBack refuses to continue if enough of the others have come back with their data. A majority holds every
+// acknowledged write, and may have accepted more since.
 func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp []string) error {
 	back, err := findUsableOthers(ctx, f, p, givenUp...)
 	if err != nil || !p.Needless(back) {
@@ -70,11 +74,15 @@ func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *journal.Recovery,
 	if p.Forced {
 		what = fmt.Sprintf("%s came back with data and are a majority of etcd's %d voters, while %s is a cluster of its own by now", names, p.Electorate(), p.Survivor)
 	}
-	return journal.RecoveryError(exit.Quorum, what, fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s", f.CommandLine("etcd recover"), names))
+	return journal.RecoveryError(exit.Quorum, what,
+		fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s",
+			f.CommandLine("etcd recover"), names))
 }
 
 // findUsableOthers returns the other control planes of the cluster that answer and have data from which etcd can start.
-func findUsableOthers(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string) (back []*fleet.Machine, err error) {
+func findUsableOthers(
+	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string,
+) (back []*fleet.Machine, err error) {
 	var mu sync.Mutex
 	err = fleet.Each(f.AllControlPlanes(), func(m *fleet.Machine) error {
 		if m.Node.Name == p.Survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {

@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// snapshotSurvivor saves a snapshot of the survivor's data in the state directory. If that fails, the recovery goes on: the data itself is
-// kept on the survivor, too.
+// snapshotSurvivor saves a snapshot of the survivor's data in the state directory. If that fails, the recovery goes on:
+// the data itself is kept on the survivor, too.
 func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
 	return f.Stage("snapshot", func(sink event.Sink) error {
 		path, err := fleet.KeptPath(f, "", "snapshots", admin.SnapshotName(time.Now(), admin.BeforeRecover), false)
@@ -28,7 +28,8 @@ func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *
 			return nil
 		}
 		p.Snapshot = path
-		sink.Emit(event.Event{Kind: event.Changed, Node: m.Node.Name, Subject: "snapshot", Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
+		sink.Emit(event.Event{Kind: event.Changed, Node: m.Node.Name, Subject: "snapshot",
+			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
 		return nil
 	})
 }

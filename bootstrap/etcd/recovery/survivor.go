@@ -25,8 +25,8 @@ func checkAllData(ctx context.Context, f *fleet.Fleet, but string) error {
 	})
 }
 
-// chooseSurvivor plans the recovery from the member with the latest data, or from the one named by from. left names the members that can start;
-// all must have been checked.
+// chooseSurvivor plans the recovery from the member with the latest data, or from the one named by from. left names the
+// members that can start; all must have been checked.
 func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recovery, error) {
 	var members []*fleet.Machine
 	for _, m := range f.AllControlPlanes() {
@@ -35,10 +35,12 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recove
 		}
 		switch s := m.DataCheck; {
 		case s.Untried != "" && (from != "" || len(left) == 1):
-			return nil, journal.RecoveryError(exit.Failed, "the etcd data of "+m.Node.Name+" could not be looked into: "+s.Untried,
+			return nil, journal.RecoveryError(exit.Failed,
+				"the etcd data of "+m.Node.Name+" could not be looked into: "+s.Untried,
 				"nothing is done without a copy of it: see to that, and run this again")
 		case s.Untried != "":
-			return nil, journal.RecoveryError(exit.Failed, "whether "+m.Node.Name+" has the latest data cannot be told: "+s.Untried,
+			return nil, journal.RecoveryError(exit.Failed,
+				"whether "+m.Node.Name+" has the latest data cannot be told: "+s.Untried,
 				"see to that, or name the survivor with --from; what the others have is moved aside, not deleted")
 		case s.HasData && s.Broken == "":
 			members = append(members, m)
@@ -46,10 +48,12 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recove
 	}
 	if len(members) == 0 {
 		return nil, journal.RecoveryError(exit.Failed, "no member on "+cmp.Or(from, "any control plane")+" can start",
-			"name one of "+fleet.List(left)+", or leave --from out; slipway restore makes a cluster of a backup where no data is left")
+			"name one of "+fleet.List(left)+
+				", or leave --from out; slipway restore makes a cluster of a backup where no data is left")
 	}
 	best := admin.Latest(members)
-	out := &journal.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision, Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
+	out := &journal.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision,
+		Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
 	if !f.Declares(out.Survivor) {
 		return nil, journal.RecoveryError(exit.Failed, out.Survivor+" has the data, and is not in the file",
 			"put it back into the file until another has joined")

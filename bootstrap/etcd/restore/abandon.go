@@ -15,7 +15,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Abandon marks an unfinished restore as finished in the state directory, after another operator has replaced it with --break-lock. It refuses unless the cluster serves, all control planes have their etcd data, and none still holds this operator's restore. It changes no machine.
+// Abandon marks an unfinished restore as finished in the state directory, after another operator has replaced it with
+// --break-lock. It refuses unless the cluster serves, all control planes have their etcd data, and none still holds
+// this operator's restore. It changes no machine.
 func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	var j journal.Restore
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil {
@@ -30,7 +32,9 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if err := fleet.GuardOwners(f.Machines); err != nil {
 		return err
 	}
-	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {
+	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
+		return m.Look(ctx)
+	}); err != nil {
 		return err
 	}
 	if err := errors.Join(guardReplaced(f, &j), lock.GuardFacts(f, false)); err != nil {
@@ -44,7 +48,8 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if old, err := journal.Outdated(ctx, f, api); err != nil || old != "" {
 		return cmp.Or(err, error(exit.New(exit.Input, j.HalfWay()+", and "+old, journal.ReadBack(f))))
 	}
-	j.Finished = time.Now().UTC().Truncate(time.Second) // keep the journal: a later restore must begin above its revisions
+	// Keep the journal: a later restore must begin above its revisions.
+	j.Finished = time.Now().UTC().Truncate(time.Second)
 	if err := f.Dir.Delete(journal.MembersFile); err != nil {
 		return err
 	}
@@ -54,13 +59,16 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	return f.Dir.Put(journal.RestoreFile, j)
 }
 
-// guardReplaced refuses while a control plane holds this operator's restore, or lacks the etcd data of the running cluster.
+// guardReplaced refuses while a control plane holds this operator's restore, or lacks the etcd data of the running
+// cluster.
 func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
 	own, err := lock.Own(f)
 	if err != nil {
 		return err
 	}
-	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.EtcdData != node.EtcdDataPresent }) {
+	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
+		return m.Facts.EtcdData != node.EtcdDataPresent
+	}) {
 		return nil
 	}
 	return exit.New(exit.Input, j.HalfWay()+", and nobody has taken its place: the cluster may be partly restored",

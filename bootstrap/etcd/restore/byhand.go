@@ -59,10 +59,12 @@ func (byHand) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error
 func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
 	if port := fleet.Lives(ctx, r.fleet, m, confirmed); port != 0 {
 		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
-			"it may be the cluster: where it serves, nothing need be restored, and two clusters must not run side by side. Else switch it off, or slipway reset on it")
+			"it may be the cluster: where it serves, nothing need be restored, "+
+				"and two clusters must not run side by side. Else switch it off, or slipway reset on it")
 	}
 	if !confirmed {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here", m.Node.Address),
+		return fleet.Unfit(m.Node.Name,
+			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here", m.Node.Address),
 			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
 	}
 	return nil

@@ -13,8 +13,9 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an identity opens it; else on
-// control planes that still have them. It issues what new machines lack, and saves nothing yet.
+// findCerts finds the cluster's certificates and keys: in the state directory; if that is empty, in the archive if an
+// identity opens it; else on control planes that still have them. It issues what new machines lack, and saves nothing
+// yet.
 func (r *Restore) findCerts(ctx context.Context) error {
 	known := true
 	certs, err := r.fleet.StoredCerts()
@@ -37,8 +38,8 @@ func (r *Restore) findCerts(ctx context.Context) error {
 	return err
 }
 
-// recoverCerts finds the certificates and keys of a cluster whose state directory is lost. known reports whether a machine has the same
-// authority: one that only the archive has may be forged.
+// recoverCerts finds the certificates and keys of a cluster whose state directory is lost. known reports whether a
+// machine has the same authority: one that only the archive has may be forged.
 func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool, err error) {
 	s := r.source
 	found, err := fleet.FetchKeys(ctx, r.fleet, false)
@@ -50,17 +51,20 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 	case err != nil:
 		return nil, false, err
 	case found == nil && s.name == "":
-		return nil, false, exit.New(exit.Input, r.fleet.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
+		return nil, false, exit.New(exit.Input,
+			r.fleet.Dir.Path()+" holds no keys, no machine does, and neither does a bare snapshot",
 			"restore an archive, or bring the state directory back")
 	case found == nil:
-		return nil, false, exit.New(exit.Input, "the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
+		return nil, false, exit.New(exit.Input,
+			"the state directory is empty, no machine holds the cluster's keys, and those in "+s.path+" are sealed",
 			"open them with --identity FILE")
 	default:
 		certs = found
 	}
 	known = found.CAHash() == certs.CAHash()
 	if found != nil && !known && node.OriginalID(found.ClusterID()) == s.id {
-		return nil, false, exit.New(exit.Input, s.path+" has the ID of the cluster on the machines, but another authority: somebody made it up",
+		return nil, false, exit.New(exit.Input,
+			s.path+" has the ID of the cluster on the machines, but another authority: somebody made it up",
 			"restore another one, and find out who can write to where it lay")
 	}
 	id := s.id
@@ -79,8 +83,11 @@ func guardSameKeys(s *source, certs *pki.Set, dir string) error {
 	if err != nil {
 		return err
 	}
-	if string(other.EncryptionKey) != string(certs.EncryptionKey) || string(other.ServiceAccount.Key) != string(certs.ServiceAccount.Key) {
-		return exit.New(exit.Input, fmt.Sprintf("%s and %s hold different keys of one cluster: Secrets and tokens of the one could not be read with the other", s.path, dir),
+	if string(other.EncryptionKey) != string(certs.EncryptionKey) ||
+		string(other.ServiceAccount.Key) != string(certs.ServiceAccount.Key) {
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s and %s hold different keys of one cluster: "+
+				"Secrets and tokens of the one could not be read with the other", s.path, dir),
 			"move the state directory aside, to have it rebuilt from the archive")
 	}
 	return nil

@@ -34,7 +34,8 @@ func (r *Restore) chooseIdentity() error {
 		r.copyOf, id = id, node.NewCopyID(id)
 	}
 	if r.fleet.Dir.KeysInMemory && !r.inPlace {
-		return fleet.FlagErrorf("keys-in-memory", "a restore on new machines must save the keys before the machines have them. Run it without this flag")
+		return fleet.FlagErrorf("keys-in-memory",
+			"a restore on new machines must save the keys before the machines have them. Run it without this flag")
 	}
 	return r.fleet.Certs.SetClusterID(id)
 }
@@ -42,7 +43,8 @@ func (r *Restore) chooseIdentity() error {
 // saveIdentity saves the keys and the ID that chooseIdentity has chosen.
 func (r *Restore) saveIdentity() error {
 	if r.copyOf != "" {
-		if err := r.fleet.Dir.Put(journal.NewCopyFile, journal.NewCopy{ID: r.fleet.Certs.ClusterID(), Of: r.copyOf}); err != nil {
+		if err := r.fleet.Dir.Put(journal.NewCopyFile,
+			journal.NewCopy{ID: r.fleet.Certs.ClusterID(), Of: r.copyOf}); err != nil {
 			return err
 		}
 	}

@@ -14,15 +14,17 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// A former machine was part of the cluster, and the file no longer declares a node at its address: an old control plane, or a machine whose node
-// name another machine has now. If one went on running, there would be a second cluster beside the restored one.
+// A former machine was part of the cluster, and the file no longer declares a node at its address: an old control
+// plane, or a machine whose node name another machine has now. If one went on running, there would be a second cluster
+// beside the restored one.
 
 // nameAndAddress names a machine by both: two machines can have had the same node name.
 func nameAndAddress(m *fleet.Machine) string {
 	return fmt.Sprintf("%s (%s)", m.Node.Name, m.Node.Address)
 }
 
-// findFormer finds the former machines, and adds them to the fleet and the journal. The restore stops those that answer. The user must confirm that the others are dead.
+// findFormer finds the former machines, and adds them to the fleet and the journal. The restore stops those that
+// answer. The user must confirm that the others are dead.
 func (r *Restore) findFormer(ctx context.Context) error {
 	candidates, err := r.formerCandidates(ctx)
 	if err != nil {
@@ -48,8 +50,8 @@ func (r *Restore) findFormer(ctx context.Context) error {
 	return nil
 }
 
-// formerCandidates lists nodes that may be former machines. It knows them from the state directory, or if that is empty from the archive; from
-// etcd members that still answer; and from etcd manifests on the machines.
+// formerCandidates lists nodes that may be former machines. It knows them from the state directory, or if that is empty
+// from the archive; from etcd members that still answer; and from etcd manifests on the machines.
 func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 	known, err := r.fleet.Dir.Nodes()
 	if err != nil {
@@ -61,7 +63,8 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 	var out []config.Node
 	add := func(n config.Node) {
 		at := func(o config.Node) bool { return o.Address == n.Address }
-		if (n.Role == config.ControlPlane || r.fleet.Declares(n.Name)) && !slices.ContainsFunc(r.fleet.Cluster.Nodes, at) && !slices.ContainsFunc(out, at) {
+		if (n.Role == config.ControlPlane || r.fleet.Declares(n.Name)) &&
+			!slices.ContainsFunc(r.fleet.Cluster.Nodes, at) && !slices.ContainsFunc(out, at) {
 			if n.SSH.User == "" {
 				n.SSH = r.fleet.Cluster.SSH
 			}
@@ -114,16 +117,20 @@ func (r *Restore) guardGone(candidates []config.Node) error {
 	return nil
 }
 
-// maybeCopy reports whether the original cluster may still run beside the restored one. That is ruled out only if this restore stops all of its control planes. --gone proves nothing, because a rehearsal uses it too.
+// maybeCopy reports whether the original cluster may still run beside the restored one. That is ruled out only if this
+// restore stops all of its control planes. --gone proves nothing, because a rehearsal uses it too.
 func (r *Restore) maybeCopy() bool {
 	stops := func(m *fleet.Machine) bool {
 		return m.Host != nil && m.Facts.Cluster == r.fleet.Certs.ClusterID()
 	}
-	return !slices.ContainsFunc(slices.Concat(r.fleet.ControlPlanes(), r.fleet.Former), stops) || slices.ContainsFunc(r.fleet.Former, func(m *fleet.Machine) bool { return m.Host == nil })
+	return !slices.ContainsFunc(slices.Concat(r.fleet.ControlPlanes(), r.fleet.Former), stops) ||
+		slices.ContainsFunc(r.fleet.Former, func(m *fleet.Machine) bool {
+			return m.Host == nil
+		})
 }
 
-// cleanFormer cleans former machines that answer. It records the others, and the next apply that reaches one cleans it. A cluster made by hand
-// has no apply: there the user runs slipway reset on them.
+// cleanFormer cleans former machines that answer. It records the others, and the next apply that reaches one cleans it.
+// A cluster made by hand has no apply: there the user runs slipway reset on them.
 func (r *Restore) cleanFormer(ctx context.Context) error {
 	var reached []*fleet.Machine
 	for _, f := range r.fleet.Former {
@@ -131,7 +138,9 @@ func (r *Restore) cleanFormer(ctx context.Context) error {
 			reached = append(reached, f)
 			continue
 		}
-		known := slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool { return m.Node.Name == f.Node.Name && m.FormerClusterID != "" })
+		known := slices.ContainsFunc(r.removal.Gone, func(m *fleet.Machine) bool {
+			return m.Node.Name == f.Node.Name && m.FormerClusterID != ""
+		})
 		if r.fleet.LocalNode == "" && !r.fleet.Declares(f.Node.Name) && !known {
 			left := r.fleet.NewMachine(f.Node)
 			left.FormerClusterID, left.Unreached = cmp.Or(r.copyOf, r.fleet.Certs.ClusterID()), f.Unreached
@@ -140,7 +149,11 @@ func (r *Restore) cleanFormer(ctx context.Context) error {
 		if r.copyOf != "" {
 			continue
 		}
-		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: f.Node.Name, Message: fmt.Sprintf("its machine at %s does not answer and could not be cleaned: it has its certificates still; keep it off the network, or install it anew", f.Node.Address)})
+		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: f.Node.Name,
+			Message: fmt.Sprintf("its machine at %s does not answer and could not be cleaned: "+
+				"it has its certificates still; keep it off the network, or install it anew", f.Node.Address)})
 	}
-	return r.fleet.EachStage("clean", reached, func(m *fleet.Machine, sink event.Sink) error { return m.Clean(ctx, false, sink) })
+	return r.fleet.EachStage("clean", reached, func(m *fleet.Machine, sink event.Sink) error {
+		return m.Clean(ctx, false, sink)
+	})
 }

@@ -20,19 +20,24 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// guardInputs checks the cluster file, the state directory and the archive against each other, before any connection is made.
+// guardInputs checks the cluster file, the state directory and the archive against each other, before any connection is
+// made.
 func (r *Restore) guardInputs() error {
 	s := r.source
 	if agreed := r.options.Agreed; agreed != "" && agreed != s.fileSum {
-		return exit.New(exit.Input, s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
+		return exit.New(exit.Input,
+			s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
 			"find out who can write to where it lies, and copy it to where nobody else can")
 	}
 	if s.name != "" && s.name != r.fleet.Cluster.Name {
-		return exit.New(exit.Input, fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.fleet.Cluster.Name),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.fleet.Cluster.Name),
 			"restore it with the file and the state directory of its own cluster")
 	}
 	if ahead := time.Until(s.taken); ahead > preflight.MaxSkew {
-		return exit.New(exit.Input, fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong", s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong",
+				s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
 			"set the clock right: certificates and leases go by it")
 	}
 	var taking journal.TakeOver
@@ -76,7 +81,10 @@ func (r *Restore) guardClusterFile() error {
 	for _, n := range r.fleet.Cluster.Nodes {
 		for _, old := range before {
 			if n.Address == old.Address && n.Role != old.Role {
-				objections = append(objections, journal.Objection(n, "Changed role", "The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.", n.Address, old.Name, old.Role, old.Role))
+				objections = append(objections,
+					journal.Objection(n, "Changed role",
+						"The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.",
+						n.Address, old.Name, old.Role, old.Role))
 			}
 		}
 	}
@@ -86,13 +94,17 @@ func (r *Restore) guardClusterFile() error {
 // guardVersions refuses data that the bundle's Kubernetes or etcd could not read, or would read differently.
 func guardVersions(f *fleet.Fleet, s *source) error {
 	if s.kubernetes == "" {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
+		f.Sink.Emit(event.Event{Kind: event.Warning,
+			Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
 	} else if !kubeversion.SameMinor(s.kubernetes, f.Cluster.Kubernetes) {
 		if f.LocalNode != "" {
-			return exit.New(exit.Input, fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+			return exit.New(exit.Input,
+				fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes,
+					f.Cluster.Kubernetes),
 				"go back to that with --kubernetes "+s.kubernetes+", and the bundle of it; upgrade afterwards")
 		}
-		return exit.New(exit.Input, fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
 			fmt.Sprintf("write kubernetes = %q into the file, restore, and upgrade afterwards", s.kubernetes))
 	}
 	ours := f.Bundle.Manifest().Versions["etcd"]
@@ -108,7 +120,8 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 		return fmt.Errorf("the bundle's version of etcd, %q: %w", ours, err)
 	}
 	if was.Major() != now.Major() || was.Minor() > now.Minor() {
-		return exit.New(exit.Input, fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours),
 			"take a bundle with a newer etcd")
 	}
 	return nil
@@ -118,7 +131,9 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 func guardCluster(s *source, certs *pki.Set) error {
 	remedy := "restore it with the file and the state directory of its own cluster"
 	if s.id != "" && s.id != node.OriginalID(certs.ClusterID()) {
-		return exit.New(exit.Input, fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id, certs.ClusterID()),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id,
+				certs.ClusterID()),
 			remedy)
 	}
 	if s.ca == "" {
@@ -131,22 +146,28 @@ func guardCluster(s *source, certs *pki.Set) error {
 	return nil
 }
 
-// guardDiskSpace refuses control planes without space for a snapshot of size bytes and the new data: the old data stays beside them.
+// guardDiskSpace refuses control planes without space for a snapshot of size bytes and the new data: the old data stays
+// beside them.
 func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	var unfit []error
 	need := node.EtcdRestoreRequest{Size: size}.SpaceNeeded()
 	for _, m := range f.ControlPlanes() {
 		if free, known := m.Facts.DiskFree[layout.Etcd]; known && free < need {
-			unfit = append(unfit, fleet.Unfit(m.Node.Name, fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there", layout.Etcd, free>>20, need>>20),
-				"free some space there"))
+			unfit = append(unfit,
+				fleet.Unfit(m.Node.Name,
+					fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there",
+						layout.Etcd, free>>20, need>>20),
+					"free some space there"))
 		}
 	}
 	return errors.Join(unfit...)
 }
 
-// observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers. It refuses a cluster that something else is changing or managing.
+// observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers. It refuses a
+// cluster that something else is changing or managing.
 func (r *Restore) observeLive(ctx context.Context) (*Live, error) {
-	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces { // else the restored cluster itself may answer
+	// Else the restored cluster itself may answer.
+	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces {
 		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err
 		}

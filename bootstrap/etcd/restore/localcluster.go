@@ -27,7 +27,9 @@ type Here struct {
 	Bundle     string     // path of the bundle; "" to search for it
 }
 
-// Cluster returns the cluster with the local machine as its only node, and the name of that node. It reads the cluster from the machine, or from the archive if the machine is in no cluster. others are the remaining control planes of that cluster. It saves nothing.
+// Cluster returns the cluster with the local machine as its only node, and the name of that node. It reads the cluster
+// from the machine, or from the archive if the machine is in no cluster. others are the remaining control planes of
+// that cluster. It saves nothing.
 func (h Here) Cluster() (c *config.Cluster, here string, others []config.Node, err error) {
 	return h.cluster(layout.Home)
 }
@@ -42,7 +44,8 @@ func (h Here) cluster(home string) (*config.Cluster, string, []config.Node, erro
 		return nil, "", nil, err
 	case fleet.Exists(home + "/inventory.json"):
 		return nil, "", nil, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
-			"where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, which takes the machine out of its cluster, and then restore on it")
+			"where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, "+
+				"which takes the machine out of its cluster, and then restore on it")
 	}
 	return h.fromArchive()
 }
@@ -67,8 +70,9 @@ func (h Here) fromMachine(c *config.Cluster, here string) (*config.Cluster, stri
 	return c, here, others, err
 }
 
-// guardSameCluster refuses an archive whose cluster file differs from this machine's in more than nodes and version: then slipway apply has
-// looked after the cluster from elsewhere. A bare snapshot has no cluster file. Plan refuses damaged archives and those of other clusters.
+// guardSameCluster refuses an archive whose cluster file differs from this machine's in more than nodes and version:
+// then slipway apply has looked after the cluster from elsewhere. A bare snapshot has no cluster file. Plan refuses
+// damaged archives and those of other clusters.
 func (h Here) guardSameCluster(own *config.Cluster) error {
 	a, err := archive.Open(h.Archive)
 	if err != nil {
@@ -85,14 +89,17 @@ func (h Here) guardSameCluster(own *config.Cluster) error {
 	if archived.Name != own.Name || sharedSettings(own) == sharedSettings(archived) {
 		return nil
 	}
-	return exit.New(exit.Input, fmt.Sprintf("%s and the declaration in %s differ in more than nodes and version: the cluster was looked after from elsewhere", declaration.File, h.Archive),
+	return exit.New(exit.Input,
+		fmt.Sprintf("%s and the declaration in %s differ in more than nodes and version: "+
+			"the cluster was looked after from elsewhere", declaration.File, h.Archive),
 		"restore with the file that says what the cluster is: slipway restore -f FILE ARCHIVE")
 }
 
 // sharedSettings returns the settings of c that all its machines share, as HCL for comparison.
 func sharedSettings(c *config.Cluster) string {
 	whole := *c
-	whole.Nodes, whole.Kubernetes, whole.LoadBalancer.Interface = nil, "", "" // these belong to single machines, or may differ
+	// These belong to single machines, or may differ.
+	whole.Nodes, whole.Kubernetes, whole.LoadBalancer.Interface = nil, "", ""
 	if whole.LoadBalancer.Kind == config.Direct {
 		whole.Endpoint = netip.AddrPort{}
 	}
@@ -106,7 +113,8 @@ func (h Here) fromArchive() (*config.Cluster, string, []config.Node, error) {
 	}
 	a, err := archive.Open(h.Archive)
 	if err != nil && h.isBareSnapshot() {
-		return nil, "", nil, exit.New(exit.Input, h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
+		return nil, "", nil, exit.New(exit.Input,
+			h.Archive+" is a bare snapshot of etcd, with neither the keys nor the declaration of its cluster",
 			"restore an archive here, or the snapshot on a control plane that has its keys still")
 	}
 	if err != nil {
@@ -120,8 +128,12 @@ func (h Here) fromArchive() (*config.Cluster, string, []config.Node, error) {
 	if err != nil {
 		return nil, "", nil, err
 	}
-	if balancers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool { return n.Role != config.LoadBalancer }); len(balancers) > 0 {
-		return nil, "", nil, exit.New(exit.Input, fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one", h.Archive, balancers[0].Name),
+	if balancers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n config.Node) bool {
+		return n.Role != config.LoadBalancer
+	}); len(balancers) > 0 {
+		return nil, "", nil, exit.New(exit.Input,
+			fmt.Sprintf("in %s machines of their own hold the endpoint (%s), which have to be told of this one",
+				h.Archive, balancers[0].Name),
 			"restore with the cluster's file, over SSH: slipway restore -f FILE ARCHIVE")
 	}
 	self, err := h.localNode(c, from)
@@ -136,9 +148,11 @@ func (h Here) fromArchive() (*config.Cluster, string, []config.Node, error) {
 	return c, self.Name, others, err
 }
 
-// localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is none, it takes the taints of from, the node on which the archive was made.
+// localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is
+// none, it takes the taints of from, the node on which the archive was made.
 func (h Here) localNode(c *config.Cluster, from string) (config.Node, error) {
-	self, err := declaration.Suggest(config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address}, c.EndpointText())
+	self, err := declaration.Suggest(config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address},
+		c.EndpointText())
 	if err != nil {
 		return self, err
 	}
@@ -156,7 +170,8 @@ func (h Here) localNode(c *config.Cluster, from string) (config.Node, error) {
 	return self, nil
 }
 
-// readDeclaration reads the cluster file in the archive. If it is of a version that is no longer supported, the user must choose another one.
+// readDeclaration reads the cluster file in the archive. If it is of a version that is no longer supported, the user
+// must choose another one.
 func (h Here) readDeclaration(text []byte) (*config.Cluster, error) {
 	if h.Kubernetes != "" {
 		return declaration.ReadPast(h.Archive, text, h.Kubernetes)

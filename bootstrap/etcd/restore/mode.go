@@ -20,7 +20,8 @@ type mode interface {
 	guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error
 	// pastNodes returns the nodes that the cluster is known to have had. applied are those in the state directory.
 	pastNodes(r *Restore, applied []config.Node) ([]config.Node, error)
-	// judgeFormer refuses a former machine that may still run and cannot be stopped. confirmed is whether --gone names m.
+	// judgeFormer refuses a former machine that may still run and cannot be stopped. confirmed is whether --gone names
+	// m.
 	judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error
 	// saveDeclaration saves the cluster file where later commands read it. journaled is whether the journal lists the
 	// former machines already.

@@ -55,8 +55,8 @@ type origin struct {
 // archiveMagic is how an archive begins: the name of its first entry.
 const archiveMagic = "manifest.json\x00"
 
-// openSource opens an archive or a bare snapshot. It checks that the file is undamaged, and that the snapshot has at most largest bytes.
-// identities are files with keys that open the archive's secrets.
+// openSource opens an archive or a bare snapshot. It checks that the file is undamaged, and that the snapshot has at
+// most largest bytes. identities are files with keys that open the archive's secrets.
 func openSource(path string, identities []string, largest int64) (*source, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -99,9 +99,10 @@ func openArchive(path string, identities []string, largest int64) (_ *source, er
 			sum: m.Snapshot.SHA256, size: m.Snapshot.Size, taken: m.Taken, revision: m.Etcd.Revision,
 			kubernetes: m.Versions.Kubernetes, etcd: m.Versions.Etcd,
 		},
-		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.ClusterFile(), signedBy: m.SignedBy()},
-		close:  a.Close,
-		write:  func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
+		origin: origin{name: m.Cluster.Name, id: m.Cluster.ID, node: m.Node, declared: a.ClusterFile(),
+			signedBy: m.SignedBy()},
+		close: a.Close,
+		write: func(w io.Writer) error { return a.WriteSnapshot(w, largest) },
 	}
 	if s.size > largest {
 		return nil, tooLargeError(path, s.size, largest)
@@ -132,9 +133,11 @@ func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 	return a.DecryptKeys(keys...)
 }
 
-// tooLargeError refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to fill disks.
+// tooLargeError refuses a snapshot above the quota: etcd would accept no more writes with it. It may also be forged, to
+// fill disks.
 func tooLargeError(path string, size, largest int64) error {
-	return exit.New(exit.Input, fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most", path, size>>20, largest>>20),
+	return exit.New(exit.Input,
+		fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most", path, size>>20, largest>>20),
 		"if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file")
 }
 
@@ -176,7 +179,8 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 		close:    f.Close,
 		write:    func(w io.Writer) error { _, err := io.Copy(w, io.NewSectionReader(f, 0, size)); return err },
 	}
-	for _, v := range found.Kubelets { // in an unfinished upgrade take the newest: older versions cannot read everything that it has written
+	// In an unfinished upgrade take the newest: older versions cannot read everything that it has written.
+	for _, v := range found.Kubelets {
 		if s.kubernetes == "" || kubeversion.Older(s.kubernetes, v) {
 			s.kubernetes = v
 		}
@@ -185,7 +189,8 @@ func openSnapshot(f *os.File, largest int64) (_ *source, err error) {
 	return s, nil
 }
 
-// cluster reads the archive's cluster file as if it declared that version of Kubernetes. It is nil for a bare snapshot, which has none.
+// cluster reads the archive's cluster file as if it declared that version of Kubernetes. It is nil for a bare snapshot,
+// which has none.
 func (s *source) cluster(kubernetes string) (*config.Cluster, error) {
 	if s.declared == nil {
 		return nil, nil

@@ -44,13 +44,15 @@ func (overSSH) guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Cl
 	return declaration.GuardUpgrade(ctx, client)
 }
 
-// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it back.
+// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it
+// back.
 func guardVersionChange(f *fleet.Fleet) error {
 	var j journal.VersionChange
 	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	return exit.New(exit.Input, fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
+	return exit.New(exit.Input,
+		fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
 		fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To))
 }
 
@@ -70,7 +72,9 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 	}
 	if m.Unreached == nil {
 		if r.copyOf != "" && node.OriginalID(m.Facts.Cluster) == node.OriginalID(r.copyOf) {
-			return fleet.Unfit(m.Node.Name, fmt.Sprintf("it answers at %s, and belongs to the original. The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
+			return fleet.Unfit(m.Node.Name,
+				fmt.Sprintf("it answers at %s, and belongs to the original. "+
+					"The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
 				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
 					"To rehearse, use a network from which the original cannot be reached, and name its control planes with --gone")
 		}
@@ -79,16 +83,22 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 		}
 		m.Node.Name = m.Facts.Node // an archive may know it by an earlier name
 		if confirmed {
-			return fleet.Unfit(m.Node.Name, fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address), "leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
+			return fleet.Unfit(m.Node.Name, fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address),
+				"leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
 		}
 		return nil
 	}
 	if port := fleet.Listens(ctx, r.fleet, m.Node.Address); port != 0 {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it still answers at %s, port %d, and cannot be stopped: %v", m.Node.Address, port, m.Unreached), "two clusters must not run side by side: make it reachable by SSH, or power it off")
+		return fleet.Unfit(m.Node.Name,
+			fmt.Sprintf("it still answers at %s, port %d, and cannot be stopped: %v", m.Node.Address, port,
+				m.Unreached), "two clusters must not run side by side: make it reachable by SSH, or power it off")
 	}
 	if !confirmed {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v", m.Node.Address, m.Unreached),
-			"if it only cannot be reached, the cluster that it is part of may go on there: bring it back, and it is stopped; if it is dead for good, say so: --gone "+m.Node.Name)
+		return fleet.Unfit(m.Node.Name,
+			fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v",
+				m.Node.Address, m.Unreached),
+			"if it only cannot be reached, the cluster that it is part of may go on there: bring it back, "+
+				"and it is stopped; if it is dead for good, say so: --gone "+m.Node.Name)
 	}
 	return nil
 }

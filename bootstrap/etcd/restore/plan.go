@@ -32,8 +32,9 @@ type Options struct {
 	Agreed     string        // the [Plan.Sum] that the user has confirmed; "" if the user was not asked
 	Gone       []string      // former control planes whose machines are dead for good
 	Others     []config.Node // other control planes that this machine knows of, in a cluster made by hand
-	Overrule   string        // the serial number of the cluster's record, if the user agrees to undo other operators' work
-	Anew       bool          // start again although the restore of another archive is unfinished
+	// The serial number of the cluster's record, if the user agrees to undo other operators' work.
+	Overrule string
+	Anew     bool // start again although the restore of another archive is unfinished
 }
 
 // Plan describes what a restore would do, for the user to confirm. It contains no secrets.
@@ -67,7 +68,8 @@ type Live struct {
 	Keys     int64 `json:"keys"`
 }
 
-// RestoredSince reports whether the running cluster seems to have been restored after the archive was taken: its revision is at least a billion ahead. A restore skips revisions, so the difference then is not a number of writes.
+// RestoredSince reports whether the running cluster seems to have been restored after the archive was taken: its
+// revision is at least a billion ahead. A restore skips revisions, so the difference then is not a number of writes.
 func (p *Plan) RestoredSince() bool {
 	return p.Live != nil && p.Live.Revision-p.Revision >= 1_000_000_000
 }
@@ -94,7 +96,8 @@ func New(f *fleet.Fleet, options Options) *Restore {
 	return &Restore{fleet: f, mode: modeOf(f), options: options}
 }
 
-// Plan checks the archive and the machines, and returns what the restore would do. It refuses a restore that would fail. It changes nothing on the machines, except that it copies Slipway's agent there.
+// Plan checks the archive and the machines, and returns what the restore would do. It refuses a restore that would
+// fail. It changes nothing on the machines, except that it copies Slipway's agent there.
 func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 	path, err := filepath.Abs(r.options.Path)
 	if err != nil {
@@ -134,8 +137,9 @@ func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 	return r.examine(ctx)
 }
 
-// maxSnapshotSize is the largest database that the cluster's etcd could have written, in bytes. On a machine that is in no cluster yet, the
-// quota comes from the archive, which may be forged: so the limit is the highest quota that a cluster file can set.
+// maxSnapshotSize is the largest database that the cluster's etcd could have written, in bytes. On a machine that is in
+// no cluster yet, the quota comes from the archive, which may be forged: so the limit is the highest quota that a
+// cluster file can set.
 func maxSnapshotSize(f *fleet.Fleet) int64 {
 	largest := etcd.MaxSnapshotSize(f.Cluster.EtcdQuota())
 	if f.LocalNode != "" && !fleet.Exists(declaration.File) {
@@ -147,7 +151,9 @@ func maxSnapshotSize(f *fleet.Fleet) int64 {
 // examine inspects the machines, and works out what changes on them.
 func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	s, j := r.source, &r.journal
-	if err := r.fleet.EachStage("facts", r.fleet.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {
+	if err := r.fleet.EachStage("facts", r.fleet.Machines, func(m *fleet.Machine, _ event.Sink) error {
+		return m.Look(ctx)
+	}); err != nil {
 		return nil, err
 	}
 	if err := errors.Join(lock.GuardFacts(r.fleet, false), journal.GuardMachines(r.fleet)); err != nil {
@@ -183,7 +189,8 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		return nil, err
 	}
 	p := &Plan{
-		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Sum: s.fileSum, Taken: s.taken, Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
+		Cluster: r.fleet.Cluster.Name, ID: r.fleet.Certs.ClusterID(), File: s.path, Sum: s.fileSum, Taken: s.taken,
+		Signed: r.signed, Version: s.kubernetes, Revision: s.revision,
 		Base: j.Base, Live: live, Resumes: !j.Begun.IsZero(), HasData: j.HasData, Copy: j.Copy, Warnings: warnings,
 	}
 	if r.misnamed != "" {
@@ -215,8 +222,8 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	return p, step.Estimate(r.fleet.Dir, p.Steps)
 }
 
-// restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also stands in the manifests,
-// for a member that loses its data later.
+// restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also
+// stands in the manifests, for a member that loses its data later.
 func restoredMembers(f *fleet.Fleet, j *journal.Restore) map[string]components.EtcdEntry {
 	out, in := map[string]components.EtcdEntry{}, components.Input{Cluster: f.Cluster}
 	for _, m := range f.ControlPlanes() {

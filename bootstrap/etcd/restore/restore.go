@@ -45,7 +45,8 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 func (r *Restore) snapshotBefore(ctx context.Context) error {
 	path, err := admin.SnapshotFirst(ctx, r.fleet, admin.BeforeRestore)
 	if failed, ok := errors.AsType[*admin.SnapshotError](err); ok {
-		fleet.Warn(r.fleet.Sink, fmt.Sprintf("no snapshot of the cluster that serves now: %v; its members' data is moved aside", failed.Err))
+		fleet.Warn(r.fleet.Sink,
+			fmt.Sprintf("no snapshot of the cluster that serves now: %v; its members' data is moved aside", failed.Err))
 		return nil
 	}
 	if path != "" && !r.journal.Begun.IsZero() {
@@ -92,7 +93,8 @@ func (r *Restore) restoreData(ctx context.Context, m *fleet.Machine, sink event.
 	}
 	membership := r.desired.Members[m.Node.Name]
 	return m.Agent.RestoreEtcd(ctx, node.EtcdRestoreRequest{
-		ID: j.ID, SHA256: s.sum, Size: s.size, Member: m.Node.Name, PeerURL: components.PeerURL(m.Node), InitialCluster: membership.Initial, Token: membership.Token, Revision: j.Bump,
+		ID: j.ID, SHA256: s.sum, Size: s.size, Member: m.Node.Name, PeerURL: components.PeerURL(m.Node),
+		InitialCluster: membership.Initial, Token: membership.Token, Revision: j.Bump,
 		Mark: components.EtcdMarkFile(membership.Token, m.Node.Name),
 	}, s.write, sink)
 }
@@ -123,12 +125,14 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") { // that change is not in the restored data
+	// That change is not in the restored data.
+	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") {
 		if err := r.fleet.Dir.Delete(journal.VersionChangeFile); err != nil {
 			return err
 		}
 	}
-	if err := r.fleet.Dir.Delete(journal.RecoveryFile); err != nil { // the restore has replaced what was being recovered
+	// The restore has replaced what was being recovered.
+	if err := r.fleet.Dir.Delete(journal.RecoveryFile); err != nil {
 		return err
 	}
 	if err := declaration.Update(ctx, r.fleet, r.desired); err != nil {

@@ -12,7 +12,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// resume loads the journal of an unfinished restore, or starts a new journal in memory. It refuses to continue with other data or another cluster file.
+// resume loads the journal of an unfinished restore, or starts a new journal in memory. It refuses to continue with
+// other data or another cluster file.
 func (r *Restore) resume() error {
 	j, s := &r.journal, r.source
 	if _, err := r.fleet.Dir.Get(journal.RestoreFile, j); err != nil {
@@ -32,16 +33,20 @@ func (r *Restore) resume() error {
 			return nil
 		}
 		return exit.New(exit.Input, j.HalfWay()+", "+other,
-			journal.RestoreRemedy(r.fleet, j)+", with what was declared as it was; to begin anew with what is given now, add --anew")
+			journal.RestoreRemedy(r.fleet, j)+
+				", with what was declared as it was; to begin anew with what is given now, add --anew")
 	}
 	r.replaces = j.Unfinished()
 	now := time.Now().UTC()
-	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken, Kubernetes: r.fleet.Cluster.Kubernetes,
-		Members: members, Former: j.Pending(r.fleet.LocalNode != ""), Base: j.Base}
+	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken,
+		Kubernetes: r.fleet.Cluster.Kubernetes,
+		Members:    members, Former: j.Pending(r.fleet.LocalNode != ""), Base: j.Base}
 	return nil
 }
 
-// setRevisions chooses the revision that the restored cluster begins with. It must be higher than any that a client has seen: in the snapshot, in the running cluster, or after an earlier restore. Those are unknown if the machines and the state directory are lost, so the clock sets a minimum, too. An unfinished restore keeps its revisions.
+// setRevisions chooses the revision that the restored cluster begins with. It must be higher than any that a client has
+// seen: in the snapshot, in the running cluster, or after an earlier restore. Those are unknown if the machines and the
+// state directory are lost, so the clock sets a minimum, too. An unfinished restore keeps its revisions.
 func setRevisions(j *journal.Restore, snapshot int64, live *Live, now time.Time) {
 	if j.Bump > 0 {
 		return
@@ -54,7 +59,8 @@ func setRevisions(j *journal.Restore, snapshot int64, live *Live, now time.Time)
 	j.Bump = j.Base - snapshot
 }
 
-// guardRestoredData refuses to go on with a restore if no control plane has its data any more: the cluster was restored from something else since.
+// guardRestoredData refuses to go on with a restore if no control plane has its data any more: the cluster was restored
+// from something else since.
 func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
 	if !j.HasData {
 		return nil
@@ -70,7 +76,8 @@ func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) 
 	if err != nil || left.Load() {
 		return err
 	}
-	return exit.New(exit.Input, j.HalfWay()+", and no control plane has its data any more: the cluster was restored or recovered otherwise since",
+	return exit.New(exit.Input, j.HalfWay()+
+		", and no control plane has its data any more: the cluster was restored or recovered otherwise since",
 		"to replace what it holds now, add --anew")
 }
 

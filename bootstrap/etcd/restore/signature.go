@@ -10,7 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// guardSigned refuses an archive that the cluster's own CA has not signed: anyone who can write to the backup storage could put a forged one there, with another CA. known is whether the CA was read from the state directory or from a machine. If only the archive has it, the user must give its hash.
+// guardSigned refuses an archive that the cluster's own CA has not signed: anyone who can write to the backup storage
+// could put a forged one there, with another CA. known is whether the CA was read from the state directory or from a
+// machine. If only the archive has it, the user must give its hash.
 func (r *Restore) guardSigned(known bool) error {
 	s, options, hash := r.source, r.options, r.fleet.Certs.CAHash()
 	if options.CAHash != "" && options.CAHash != hash {
@@ -24,34 +26,45 @@ func (r *Restore) guardSigned(known bool) error {
 			"restore another one, and find out who can write to where it lay")
 	case r.signed, options.Trust, isInside(filepath.Join(r.fleet.Dir.Path(), "snapshots"), options.Path):
 	case s.signedBy == "":
-		return exit.New(exit.Input, fmt.Sprintf("nothing proves who made %s: it bears no signature. Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
-			"restore one that is signed; or say that you know where this one comes from, such as an earlier Slipway or your own etcdctl: --trust-archive")
+		return exit.New(exit.Input,
+			fmt.Sprintf("nothing proves who made %s: it bears no signature. "+
+				"Whoever could write to where it lay can have made it up, and restoring it would install his data", s.path),
+			"restore one that is signed; or say that you know where this one comes from, "+
+				"such as an earlier Slipway or your own etcdctl: --trust-archive")
 	default:
-		return exit.New(exit.Input, fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
-			"give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway join-command print it, and the manual says how to get it from any kubeconfig; or say that you know where the archive comes from: --trust-archive")
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is signed by an authority of which nothing but the archive itself says that it is your cluster's", s.path),
+			"give the hash of your cluster's authority: --ca-hash sha256:… as slipway etcd backup and slipway "+
+				"join-command print it, and the manual says how to get it from any kubeconfig; "+
+				"or say that you know where the archive comes from: --trust-archive")
 	}
-	if called, ok := schedule.ParseArchiveTime(filepath.Base(s.path)); ok && s.taken.Sub(called).Abs() > schedule.RunTimeout {
-		r.misnamed = fmt.Sprintf("%s was taken at %s, and is called as one of another time: somebody may have put an old archive in the place of a newer",
+	if called, ok := schedule.ParseArchiveTime(filepath.Base(s.path)); ok &&
+		s.taken.Sub(called).Abs() > schedule.RunTimeout {
+		r.misnamed = fmt.Sprintf("%s was taken at %s, and is called as one of another time: "+
+			"somebody may have put an old archive in the place of a newer",
 			s.path, s.taken.Local().Format(time.DateTime))
 	}
 	return nil
 }
 
-// guardMisnamed refuses an archive that was taken at another time than its name says, unless the user has seen that in the plan.
+// guardMisnamed refuses an archive that was taken at another time than its name says, unless the user has seen that in
+// the plan.
 func (r *Restore) guardMisnamed() error {
 	misnamed, options := r.misnamed, r.options
 	if misnamed == "" || options.Agreed != "" {
 		return nil
 	}
 	if !options.Trust {
-		return exit.New(exit.Input, misnamed, "look at the plan, without --yes; or say that it is the one that you want: --trust-archive")
+		return exit.New(exit.Input, misnamed,
+			"look at the plan, without --yes; or say that it is the one that you want: --trust-archive")
 	}
 	r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: misnamed})
 	return nil
 }
 
-// isInside reports whether the file lies in the folder. A snapshot in the state directory's own folder needs no signature: only Slipway puts files
-// there, and anyone else who can write there has the cluster's keys anyway. Archives may have been copied into the state directory from anywhere.
+// isInside reports whether the file lies in the folder. A snapshot in the state directory's own folder needs no
+// signature: only Slipway puts files there, and anyone else who can write there has the cluster's keys anyway. Archives
+// may have been copied into the state directory from anywhere.
 func isInside(folder, file string) bool {
 	folder, err := filepath.Abs(folder)
 	if err != nil {

@@ -27,7 +27,8 @@ func (r *Restore) reconcileNodes(ctx context.Context) error {
 	return reregisterNodes(ctx, r.fleet, client)
 }
 
-// warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It cannot refuse the restore: the list of past workers is in the restored data, which is readable only once they run.
+// warnOfReuse warns if a worker's certificate may be valid for a name or an address of the restored control planes. It
+// cannot refuse the restore: the list of past workers is in the restored data, which is readable only once they run.
 func warnOfReuse(ctx context.Context, f *fleet.Fleet, client *kube.Client) {
 	guard := keys.NewReuseGuard(f.Cluster, f.Cluster.ControlPlanes(), pki.APIServerNames(f.Cluster), nil)
 	if err := guard.Check(ctx, client.Typed, event.Discard); err != nil {
@@ -51,7 +52,8 @@ func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*f
 		var isStale bool
 		switch {
 		case r.fleet.Declares(n.Name):
-		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 && fleet.OfOriginal(r.fleet, r.removal.Gone[gone].FormerClusterID):
+		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 &&
+			fleet.OfOriginal(r.fleet, r.removal.Gone[gone].FormerClusterID):
 			isStale = true
 		case r.fleet.LocalNode != "": // such a restore waits for no worker
 		case r.copyOf != "": // every worker belongs to the original
@@ -80,11 +82,13 @@ func deleteStale(ctx context.Context, r *Restore, client *kube.Client) error {
 		}
 		ctx, cancel := r.fleet.WithTimeout(ctx)
 		defer cancel()
-		return wait.Wait(ctx, sink, fleet.PodsDropped(client, m.Node.Name)) // DaemonSets create pods on it until the Node is gone
+		// DaemonSets create pods on it until the Node is gone.
+		return wait.Wait(ctx, sink, fleet.PodsDropped(client, m.Node.Name))
 	})
 }
 
-// reregisterNodes restarts running kubelets whose Node is not in the restored data: a kubelet registers only when it starts.
+// reregisterNodes restarts running kubelets whose Node is not in the restored data: a kubelet registers only when it
+// starts.
 func reregisterNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
 	registered, err := client.NodeNames(ctx)
 	if err != nil {

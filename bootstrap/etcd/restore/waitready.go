@@ -21,7 +21,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// relistProbe is a Service that did not exist before: it answers only through a kube-proxy that has read the restored data.
+// relistProbe is a Service that did not exist before: it answers only through a kube-proxy that has read the restored
+// data.
 const relistProbe = "slipway-relisted"
 
 // waitReady waits until the cluster is ready, and all components have read the restored data.
@@ -42,21 +43,23 @@ func (r *Restore) waitReady(ctx context.Context) error {
 	return waitRelisted(ctx, r.fleet, r.journal.Base)
 }
 
-// waitRelisted waits until all components work with the restored data, which begins with revision base. Kubelets, controllers and the scheduler
-// must have renewed their leases; on every node a new Service must answer, and the cluster's DNS.
+// waitRelisted waits until all components work with the restored data, which begins with revision base. Kubelets,
+// controllers and the scheduler must have renewed their leases; on every node a new Service must answer, and the
+// cluster's DNS.
 func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 	nodes := f.WithRole(config.ControlPlane, config.Worker)
 	var names []string
 	for _, m := range nodes {
 		names = append(names, m.Node.Name)
 	}
-	conditions := []wait.Condition{{Name: "kubelets, controllers and scheduler have written since", Test: func(ctx context.Context) error {
-		client, err := f.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		return client.CheckLeasesRenewed(ctx, names, base)
-	}}}
+	conditions := []wait.Condition{{Name: "kubelets, controllers and scheduler have written since",
+		Test: func(ctx context.Context) error {
+			client, err := f.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return client.CheckLeasesRenewed(ctx, names, base)
+		}}}
 	return f.Stage("relist", func(sink event.Sink) (err error) {
 		client, address, err := createProbe(ctx, f)
 		if err != nil {
@@ -64,9 +67,19 @@ func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 		}
 		defer func() { err = errors.Join(err, client.DeleteProbeService(context.WithoutCancel(ctx), relistProbe)) }()
 		for _, m := range nodes {
-			conditions = append(conditions, wait.Condition{Name: "a new Service answers through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return checkProbe(ctx, f, m, address) }})
-			if f.LocalNode == "" { // in a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods are evicted
-				conditions = append(conditions, wait.Condition{Name: "Services answer through it", Node: m.Node.Name, Test: func(ctx context.Context) error { return install.ServicesAnswer(ctx, f, m) }})
+			conditions = append(conditions,
+				wait.Condition{Name: "a new Service answers through it", Node: m.Node.Name,
+					Test: func(ctx context.Context) error {
+						return checkProbe(ctx, f, m, address)
+					}})
+			// In a cluster made by hand, DNS may have run on a machine that is gone, and comes back only when its pods
+			// are evicted.
+			if f.LocalNode == "" {
+				conditions = append(conditions,
+					wait.Condition{Name: "Services answer through it", Node: m.Node.Name,
+						Test: func(ctx context.Context) error {
+							return install.ServicesAnswer(ctx, f, m)
+						}})
 			}
 		}
 		ctx, cancel := f.WithTimeout(ctx)
@@ -95,7 +108,8 @@ func checkProbe(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, address s
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return h.Dial(ctx, network, address)
 		},
-		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.KubernetesCA), ServerName: "kubernetes", MinVersion: tls.VersionTLS12},
+		TLSClientConfig: &tls.Config{RootCAs: f.Roots(pki.KubernetesCA), ServerName: "kubernetes",
+			MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true,
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
