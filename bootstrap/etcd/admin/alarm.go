@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -88,12 +89,9 @@ func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, er
 	if err != nil || len(were) == 0 {
 		return were, err
 	}
-	for _, a := range were {
-		if a.Kind == corrupt && !force {
-			if err := guardDisarmCorrupt(ctx, q); err != nil {
-				return nil, err
-			}
-			break
+	if !force && slices.ContainsFunc(were, func(a status.Alarm) bool { return a.Kind == corrupt }) {
+		if err := guardDisarmCorrupt(ctx, q); err != nil {
+			return nil, err
 		}
 	}
 	return were, f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) })

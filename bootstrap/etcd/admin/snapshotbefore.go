@@ -49,12 +49,13 @@ func (e *SnapshotError) Remedy() string {
 // error. If the snapshot fails, the error is a [*SnapshotError].
 func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
-	if err := ctx.Err(); err != nil {
+	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
 	}
 	if len(q.HealthyVoters()) == 0 {
 		f.Sink.Emit(event.Event{Kind: event.Warning,
-			Message: fmt.Sprintf("no snapshot of etcd is taken before the change (%s), since no member has a quorum: %v", before, why)})
+			Message: fmt.Sprintf("no snapshot of etcd is taken before the change (%s), since no member has a quorum: %v",
+				before, why)})
 		return "", nil
 	}
 	return SnapshotFirstFrom(ctx, f, q, before, "")

@@ -154,7 +154,8 @@ func findProblems(q *Members, s *status.Etcd) {
 		m, name := s.Members[i], e.name()
 		switch {
 		case e.ID == 0 && q.from != nil:
-			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too", "declared as a control plane, and no member of etcd: %v", e.err)
+			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too",
+				"declared as a control plane, and no member of etcd: %v", e.err)
 		case e.err != nil && e.M != nil && e.M.Unreached != nil:
 			add(name, q.unhealthyRemedy(e), "%v", e.M.Unreached)
 		case e.err != nil:
@@ -180,7 +181,9 @@ func findProblems(q *Members, s *status.Etcd) {
 				"%d entries behind the leader", m.Lag)
 		}
 		if m.Used > fullQuota && !slices.Contains(m.Alarms, nospace) {
-			add(name, "slipway etcd defrag gives back what is free; etcd { quota_gib = … } in the cluster's file allows more", "its database takes %.0f %% of the quota, at which etcd takes no more writes", 100*m.Used)
+			add(name, "slipway etcd defrag gives back what is free; etcd { quota_gib = … } in the cluster's file allows more",
+				"its database takes %.0f %% of the quota, at which etcd takes no more writes",
+				100*m.Used)
 		}
 		for _, kind := range m.Alarms {
 			add(name, alarmRemedy(kind), "alarm %s", kind)

@@ -64,7 +64,8 @@ func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, con
 	}
 	if !confirmed {
 		return fleet.Unfit(m.Node.Name,
-			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here", m.Node.Address),
+			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here",
+				m.Node.Address),
 			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
 	}
 	return nil

@@ -42,10 +42,10 @@ func (r *Restore) findFormer(ctx context.Context) error {
 	r.fleet.DropFormer(func(m *fleet.Machine) bool { // it was reset, or is in another cluster by now
 		return m.Host != nil && m.Facts.Cluster != r.fleet.Certs.ClusterID()
 	})
-	j := &r.journal
-	j.Former = nil
+	r.journal.Former = nil
 	for _, f := range r.fleet.Former {
-		j.Former = append(j.Former, journal.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
+		r.journal.Former = append(r.journal.Former,
+			journal.FormerNode{Name: f.Node.Name, Role: f.Node.Role, Address: f.Node.Address})
 	}
 	return nil
 }

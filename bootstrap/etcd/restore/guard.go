@@ -95,7 +95,8 @@ func (r *Restore) guardClusterFile() error {
 func guardVersions(f *fleet.Fleet, s *source) error {
 	if s.kubernetes == "" {
 		f.Sink.Emit(event.Event{Kind: event.Warning,
-			Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
+			Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: "+
+				"that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
 	} else if !kubeversion.SameMinor(s.kubernetes, f.Cluster.Kubernetes) {
 		if f.LocalNode != "" {
 			return exit.New(exit.Input,
@@ -166,7 +167,7 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 // observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers. It refuses a
 // cluster that something else is changing or managing.
 func (r *Restore) observeLive(ctx context.Context) (*Live, error) {
-	// Else the restored cluster itself may answer.
+	// During an unfinished restore, the restored cluster itself may answer.
 	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces {
 		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err

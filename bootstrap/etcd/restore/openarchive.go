@@ -137,7 +137,8 @@ func openKeys(a *archive.Archive, paths []string) (map[string][]byte, error) {
 // fill disks.
 func tooLargeError(path string, size, largest int64) error {
 	return exit.New(exit.Input,
-		fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most", path, size>>20, largest>>20),
+		fmt.Sprintf("the snapshot in %s has %d MiB, and with the quota of the cluster's etcd it can have %d MiB at most",
+			path, size>>20, largest>>20),
 		"if it is this cluster's, raise the quota in the cluster's file (etcd { quota_gib = … }), and restore with that file")
 }
 

@@ -116,7 +116,6 @@ func (r *Restore) start(ctx context.Context) error {
 
 // finish records the restored cluster, and drops the journals of changes that it has replaced.
 func (r *Restore) finish(ctx context.Context) error {
-	j := &r.journal
 	if err := r.removal.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		return err
 	}
@@ -144,8 +143,8 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err := r.history.addRestore(ctx); err != nil {
 		return err
 	}
-	j.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := r.fleet.Dir.Put(journal.RestoreFile, j); err != nil {
+	r.journal.Finished = time.Now().UTC().Truncate(time.Second)
+	if err := r.fleet.Dir.Put(journal.RestoreFile, r.journal); err != nil {
 		return err
 	}
 	return r.fleet.Dir.Delete(journal.NewCopyFile)

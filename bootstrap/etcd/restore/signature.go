@@ -50,15 +50,14 @@ func (r *Restore) guardSigned(known bool) error {
 // guardMisnamed refuses an archive that was taken at another time than its name says, unless the user has seen that in
 // the plan.
 func (r *Restore) guardMisnamed() error {
-	misnamed, options := r.misnamed, r.options
-	if misnamed == "" || options.Agreed != "" {
+	if r.misnamed == "" || r.options.Agreed != "" {
 		return nil
 	}
-	if !options.Trust {
-		return exit.New(exit.Input, misnamed,
+	if !r.options.Trust {
+		return exit.New(exit.Input, r.misnamed,
 			"look at the plan, without --yes; or say that it is the one that you want: --trust-archive")
 	}
-	r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: misnamed})
+	r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: r.misnamed})
 	return nil
 }
 

@@ -48,17 +48,13 @@ func (r *Restore) waitReady(ctx context.Context) error {
 // cluster's DNS.
 func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 	nodes := f.WithRole(config.ControlPlane, config.Worker)
-	var names []string
-	for _, m := range nodes {
-		names = append(names, m.Node.Name)
-	}
 	conditions := []wait.Condition{{Name: "kubelets, controllers and scheduler have written since",
 		Test: func(ctx context.Context) error {
 			client, err := f.AnyAPI(ctx)
 			if err != nil {
 				return err
 			}
-			return client.CheckLeasesRenewed(ctx, names, base)
+			return client.CheckLeasesRenewed(ctx, fleet.Names(nodes), base)
 		}}}
 	return f.Stage("relist", func(sink event.Sink) (err error) {
 		client, address, err := createProbe(ctx, f)
