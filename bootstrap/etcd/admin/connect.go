@@ -18,35 +18,38 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// openQuorum is open for an action that needs a quorum.
+// openQuorum is like [open], but fails if etcd has no quorum. act names the action in that error.
 func openQuorum(ctx context.Context, f *fleet.Fleet, act string) (*Members, error) {
 	q, err := open(ctx, f)
 	if err != nil {
 		return nil, err
 	}
-	return q, q.needQuorum(act)
+	return q, q.requireQuorum(act)
 }
 
-// open connects to the control planes, finds etcd's members, and asks each for its state. It returns an error only if no member can be
-// asked at all, or a control plane belongs to another cluster. A member that does not answer keeps its own error.
+// open connects to the control planes, finds etcd's members, and asks each for its state. It returns an error only if
+// no member can be asked at all, or a control plane belongs to another cluster. A member that does not answer keeps its
+// own error.
 func open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	if f.LocalNode != "" && f.LoadCerts() == nil { // the next step reports missing keys
 		declaration.TryRefresh(ctx, f)
 	}
 	if err := fleet.ReachControlPlanes(ctx, f); errors.Is(err, statedir.ErrEmpty) {
-		return nil, exit.New(exit.Failed, f.Cluster.StateDir+": there is no state directory of this cluster, and no control plane that answers has its keys",
-			fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster", f.Cluster.File))
+		return nil, exit.New(exit.Failed, f.Cluster.StateDir+
+			": there is no state directory of this cluster, and no control plane that answers has its keys",
+			fmt.Sprintf("check the addresses in %s, and that the machines answer; slipway apply makes a new cluster",
+				f.Cluster.File))
 	} else if err != nil {
 		return nil, err
 	}
 	if f.LocalNode == "" && relay(f) == nil {
 		return nil, fleet.Unreached(f)
 	}
-	return lookAtEtcd(ctx, f)
+	return observeMembers(ctx, f)
 }
 
-// lookAtEtcd asks anew who is a member, and each of them how it is.
-func lookAtEtcd(ctx context.Context, f *fleet.Fleet) (*Members, error) {
+// observeMembers lists the members, and asks each for its state.
+func observeMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	q, err := findMembers(ctx, f)
 	if err != nil {
 		return nil, err
@@ -55,15 +58,15 @@ func lookAtEtcd(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	for _, e := range q.All {
 		wg.Go(func() {
 			defer exit.OnPanic()
-			e.look(ctx)
+			e.observe(ctx)
 		})
 	}
 	wg.Wait()
 	return q, ctx.Err()
 }
 
-// look asks the member for its state.
-func (e *Member) look(ctx context.Context) {
+// observe asks the member for its state, and stores the answer in e.
+func (e *Member) observe(ctx context.Context) {
 	if e.Conn == nil {
 		if e.err == nil {
 			e.err = errors.New("it has not started yet")
@@ -93,7 +96,7 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	known := make([][]etcd.Member, len(f.Machines))
 	var wg sync.WaitGroup
 	for i, m := range f.Machines {
-		client, err := memberOn(f, m, fleet.ClientURL(m.Node.Address))
+		client, err := connectMember(f, m, fleet.ClientURL(m.Node.Address))
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +126,7 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 		e := &Member{Member: entry}
 		if entry.Client != "" {
 			var err error
-			if e.Conn, err = memberOn(f, nil, entry.Client); err != nil {
+			if e.Conn, err = connectMember(f, nil, entry.Client); err != nil {
 				return nil, err
 			}
 		}
@@ -134,17 +137,16 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 			q.All = append(q.All, e)
 		}
 	}
-	slices.SortFunc(q.All, func(a, b *Member) int { return cmp.Or(cmp.Compare(a.name(), b.name()), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(q.All, func(a, b *Member) int {
+		return cmp.Or(cmp.Compare(a.name(), b.name()), cmp.Compare(a.ID, b.ID))
+	})
 	return q, nil
 }
 
-// memberOn connects to the member at url: through its own machine, through another machine that was reached, or directly.
-func memberOn(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error) {
-	name := f.LocalNode
-	if name == "" {
-		name = f.Machines[0].Node.Name
-	}
-	a := f.EtcdAccess(url, name)
+// connectMember connects to the member at url: through its own machine, through another machine that was reached, or
+// directly.
+func connectMember(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error) {
+	a := f.EtcdAccess(url, cmp.Or(f.LocalNode, f.Machines[0].Node.Name))
 	if m == nil || m.Host == nil {
 		m = relay(f)
 	}
@@ -158,8 +160,8 @@ func memberOn(f *fleet.Fleet, m *fleet.Machine, url string) (*etcd.Client, error
 	return client, err
 }
 
-// relay returns a machine through which the other members can be reached. It is nil on a machine of the cluster, which reaches them
-// directly.
+// relay returns a machine through which the other members can be reached. It is nil on a machine of the cluster, which
+// reaches them directly.
 func relay(f *fleet.Fleet) *fleet.Machine {
 	i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Host != nil })
 	if f.LocalNode != "" || i < 0 {
@@ -169,7 +171,9 @@ func relay(f *fleet.Fleet) *fleet.Machine {
 }
 
 // dialQuickly limits dial to five seconds: a machine that is off must not delay the others.
-func dialQuickly(dial func(ctx context.Context, network, address string) (net.Conn, error)) func(ctx context.Context, network, address string) (net.Conn, error) {
+func dialQuickly(
+	dial func(ctx context.Context, network, address string) (net.Conn, error),
+) func(ctx context.Context, network, address string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -17,17 +15,15 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 )
 
-// Recover makes a cluster from the one surviving member that Plan chose. It keeps a snapshot of the survivor's data, stops the other
-// control planes that answer, and replaces the data by a copy in which the survivor is the only member. Then it starts etcd and the API
-// server there. The cluster keeps its identity. Its data says that the others were removed, so an old member that starts again learns
-// this and stops. If it is interrupted, it continues when it is run again.
+// Recover runs the [Steps] of p under the cluster's lock, and so makes the surviving member the only one. It saves a
+// snapshot of the survivor's data, stops the other control planes that answer, and starts etcd and the API server on
+// the survivor. The cluster keeps its ID, so an old member that starts again learns that it was removed, and stops.
+// After an interruption, a new [Plan] and Recover resume the recovery.
 func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	return lock.WithCluster(ctx, f, "etcd recover", func(ctx context.Context) error {
 		if err := lock.KeepOnMachines(ctx, f); err != nil {
@@ -37,93 +33,50 @@ func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	})
 }
 
-// Steps returns the steps of the recovery p, in their order. [Plan] must have returned p for the same fleet.
-func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
-	survivor := planeOf(f, p.Survivor)
-	only := []*fleet.Machine{survivor}
-	others := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool {
-		return m == survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
-	})
-	return slices.Concat(
-		step.If(!p.GoesOn, slices.Concat(
-			step.New("snapshot", "its data is copied to the state directory",
-				func(ctx context.Context) error { return keepSurvivor(ctx, f, survivor, p) }, p.Survivor),
-			step.New("quorum", "the lost members are looked for once more",
-				func(ctx context.Context) error { return guardLost(ctx, f, p) }),
-			step.New("journal", "the recovery is noted; other commands are refused until it ends",
-				func(ctx context.Context) error { return keepManifests(ctx, f, survivor, p) }),
-		)),
-		step.OnMachines(f, "fence", "etcd and API server stop, and the data is moved aside", others,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return admin.MoveDataAside(ctx, f, m, sink)
-			}),
-		step.OnMachines(f, "stop", "etcd and API server stop", only,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return m.StopPods(ctx, sink, layout.APIServer, "etcd")
-			}),
-		step.OnMachines(f, "recover", "its member becomes the only one", only,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return makeOnly(ctx, f, m, p, sink)
-			}),
-		step.OnMachines(f, "start", "etcd and API server start", only,
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return startAlone(ctx, f, m, p, sink)
-			}),
-		step.New("finish", "the recovery is recorded", func(ctx context.Context) error { return finishRecovery(ctx, f, p) }),
-	)
-}
-
-// guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken minutes.
-func guardLost(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
+// guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken
+// minutes.
+func guardLost(ctx context.Context, f *fleet.Fleet, mode mode, p *journal.Recovery) error {
 	return f.Stage("quorum", func(event.Sink) error {
 		if _, err := guardLeader(ctx, f); err != nil {
 			return err
 		}
-		if f.LocalNode != "" {
-			return guardHere(ctx, f, p, p.GivenUp)
-		}
-		silent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
-		return fleet.Each(silent, func(m *fleet.Machine) error {
-			if m.Reach(ctx) != nil { // as before
-				return ctx.Err()
-			}
-			return journal.RecoveryError(exit.Failed, "it answers again",
-				"its etcd may come back with its data: run this again, which looks at it")
-		})
+		return mode.guardStillGone(ctx, f, p)
 	})
 }
 
-// keepManifests records the recovery together with the survivor's manifests, before they are removed.
-func keepManifests(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
+// beginJournal records the recovery together with the survivor's manifests, before they are removed.
+func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
 	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
 	if err != nil {
 		return fleet.NodeError(m.Node.Name, err)
 	}
-	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 || len(p.APIServer) == 0 {
-		return fleet.Unfit(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest, "it was no whole control plane; --from names another")
+	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 ||
+		len(p.APIServer) == 0 {
+		return fleet.Unfit(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest,
+			"it was no whole control plane; --from names another")
 	}
 	return f.Dir.Put(journal.RecoveryFile, p)
 }
 
-// makeOnly changes the survivor's data so that it is the only member. Revisions continue far above any that a client can have seen:
-// nobody knows how far ahead the lost members were.
-func makeOnly(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+// forceSingleMember changes the survivor's data so that it is the only member. Revisions continue far above any that a
+// client can have seen: nobody knows how far ahead the lost members were.
+func forceSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
 	if p.Base == 0 {
 		p.Base = journal.RevisionBeyond(max(p.Revision, p.Reached), time.Now())
 	}
-	p.Forced = true // from here on the others' cluster is not the survivor's
+	p.Forced = true // from here on, the survivor is a separate cluster
 	if err := f.Dir.Put(journal.RecoveryFile, p); err != nil {
 		return err
 	}
 	return m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{ID: p.Id(), Member: m.Node.Name, Revision: p.Base}, sink)
 }
 
-// startAlone starts the survivor's etcd with its old manifest, and then its API server.
-func startAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
+// startSurvivor starts the survivor's etcd with its old manifest, and then its API server.
+func startSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery, sink event.Sink) error {
 	if err := putManifest(ctx, f, m, "etcd", p.Etcd, sink); err != nil {
 		return err
 	}
-	if err := waitAlone(ctx, f, m, sink); err != nil {
+	if err := waitSingleMember(ctx, f, m, sink); err != nil {
 		return err
 	}
 	if err := putManifest(ctx, f, m, layout.APIServer, p.APIServer, sink); err != nil {
@@ -137,24 +90,26 @@ func putManifest(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, pod stri
 	return m.Agent.Converge(ctx, components.StaticPodState(f.Certs.ClusterID(), m.Node.Name, pod, manifest), sink)
 }
 
-// waitAlone waits until m's member votes and is the only member.
-func waitAlone(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+// waitSingleMember waits until m's member votes and is the only member.
+func waitSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd member is the only one, and votes", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		client, err := m.Etcd()
-		if err != nil {
-			return err
-		}
-		err = client.CheckHealthy(ctx)
-		if err == nil {
-			members, listErr := client.Members(ctx)
-			if err = listErr; err == nil && len(members) != 1 {
-				err = fmt.Errorf("there are %d members", len(members))
-			}
-		}
-		return errors.Join(err, client.Close())
-	}})
+	return wait.Wait(ctx, sink,
+		wait.Condition{Name: "its etcd member is the only one, and votes", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				client, err := m.Etcd()
+				if err != nil {
+					return err
+				}
+				err = client.CheckHealthy(ctx)
+				if err == nil {
+					members, listErr := client.Members(ctx)
+					if err = listErr; err == nil && len(members) != 1 {
+						err = fmt.Errorf("there are %d members", len(members))
+					}
+				}
+				return errors.Join(err, client.Close())
+			}})
 }
 
 // finishRecovery deletes the entries of the other members, which will join as new ones, and the record of the recovery.

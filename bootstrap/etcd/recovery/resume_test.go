@@ -69,7 +69,7 @@ func TestGuardLiving(t *testing.T) {
 				r.Machines[1].DataCheck = &node.EtcdCheck{HasData: true, Broken: c.broken}
 			}
 			c.p.Survivor = "cp-1"
-			err := guardLiving(t.Context(), r, &c.p, c.p.GivenUp)
+			err := guardMajorityBack(t.Context(), r, &c.p, c.p.GivenUp)
 			switch {
 			case c.refuse == "" && err != nil:
 				t.Error(err)
@@ -93,7 +93,7 @@ func TestCutOffBeforeItsData(t *testing.T) {
 		r := threePlanes(t)
 		makeHolder(r.Machines[0], map[string]string{"etcd-origin": has})
 		makeHolder(r.Machines[1], map[string]string{"etcd-check": `{"data": true, "revision": 900}`})
-		p, err := goOn(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, "", nil)
+		p, err := resume(t.Context(), r, &journal.Recovery{Survivor: "cp-1", Begun: begun, Revision: 800, Reached: 800, Voters: 3, Forced: true}, "", nil)
 		if !forced {
 			if err == nil || !strings.Contains(err.Error(), "with cp-1 that is a majority") {
 				t.Errorf("%s: %v", has, err)
@@ -129,11 +129,11 @@ func TestGuardLost(t *testing.T) {
 	reachable, silent := fleettest.Reachable(t)
 	cp3 := r.Machines[2]
 	cp3.Node.SSHAddress, cp3.Node.SSH = "127.0.0.1", silent
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err != nil {
+	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err != nil {
 		t.Errorf("nothing has changed: %v", err)
 	}
 	cp3.Node.SSH = reachable
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers again") {
+	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "cp-3: it answers again") {
 		t.Errorf("one is back: %v", err)
 	}
 	l := fleettest.NewEtcdLab(t, 0)
@@ -141,7 +141,7 @@ func TestGuardLost(t *testing.T) {
 	m := r.NewMachine(l.Cluster.Nodes[0])
 	m.Host = host.NewLocal()
 	r.Certs, r.Machines, m.Facts.Cluster = l.Certs, []*fleet.Machine{m}, l.Certs.ClusterID()
-	if err := guardLost(t.Context(), r, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
+	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err == nil || !strings.Contains(err.Error(), "etcd has its quorum") {
 		t.Errorf("all are back: %v", err)
 	}
 }

@@ -10,15 +10,14 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Abandon forgets an unfinished restore that another operator has replaced with --break-lock. From the first stop until the end, the control
-// planes keep the operation. So if none keeps it, all have their data, and the cluster serves, nothing is left to finish. No machine changes.
+// Abandon marks an unfinished restore as finished in the state directory, after another operator has replaced it with
+// --break-lock. It refuses unless the cluster serves, all control planes have their etcd data, and none still holds
+// this operator's restore. It changes no machine.
 func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	var j journal.Restore
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil {
@@ -27,19 +26,15 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if !j.Unfinished() {
 		return exit.New(exit.Input, "no restore is unfinished", "there is nothing to abandon")
 	}
-	if members := (&components.Input{Cluster: f.Cluster}).EtcdEntry(config.Node{}).Initial; f.LocalNode == "" && (j.Members != members || len(j.Former) > 0) {
-		return exit.New(exit.Input, j.HalfWay()+", and it exchanged machines", journal.ReadBack(f))
-	}
-	if err := f.LoadCerts(); err != nil {
-		return err
-	}
-	if err := connect(ctx, f); err != nil {
+	if err := modeOf(f).connectToAbandon(ctx, f, &j); err != nil {
 		return err
 	}
 	if err := fleet.GuardOwners(f.Machines); err != nil {
 		return err
 	}
-	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) }); err != nil {
+	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
+		return m.Look(ctx)
+	}); err != nil {
 		return err
 	}
 	if err := errors.Join(guardReplaced(f, &j), lock.GuardFacts(f, false)); err != nil {
@@ -53,7 +48,8 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if old, err := journal.Outdated(ctx, f, api); err != nil || old != "" {
 		return cmp.Or(err, error(exit.New(exit.Input, j.HalfWay()+", and "+old, journal.ReadBack(f))))
 	}
-	j.Finished = time.Now().UTC().Truncate(time.Second) // it stays, for the revisions that it may have given out
+	// Keep the journal: a later restore must begin above its revisions.
+	j.Finished = time.Now().UTC().Truncate(time.Second)
 	if err := f.Dir.Delete(journal.MembersFile); err != nil {
 		return err
 	}
@@ -63,22 +59,16 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	return f.Dir.Put(journal.RestoreFile, j)
 }
 
-// connect reaches the declared machines, or only this one in a cluster made by hand.
-func connect(ctx context.Context, f *fleet.Fleet) error {
-	if f.LocalNode == "" {
-		return f.Connect(ctx)
-	}
-	_, err := fleet.ReachHere(ctx, f)
-	return err
-}
-
-// guardReplaced refuses while a control plane keeps this operator's restore, or has no data of the cluster that serves.
+// guardReplaced refuses while a control plane holds this operator's restore, or lacks the etcd data of the running
+// cluster.
 func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
 	own, err := lock.Own(f)
 	if err != nil {
 		return err
 	}
-	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Facts.EtcdData != node.EtcdDataPresent }) {
+	if own == nil && !slices.ContainsFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
+		return m.Facts.EtcdData != node.EtcdDataPresent
+	}) {
 		return nil
 	}
 	return exit.New(exit.Input, j.HalfWay()+", and nobody has taken its place: the cluster may be partly restored",

@@ -9,32 +9,35 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/check/preflight"
-	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
 
-// guardInputs checks the cluster file, the state directory and the archive against each other, before any connection is made.
+// guardInputs checks the cluster file, the state directory and the archive against each other, before any connection is
+// made.
 func (r *Restore) guardInputs() error {
 	s := r.source
 	if agreed := r.options.Agreed; agreed != "" && agreed != s.fileSum {
-		return exit.New(exit.Input, s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
+		return exit.New(exit.Input,
+			s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
 			"find out who can write to where it lies, and copy it to where nobody else can")
 	}
 	if s.name != "" && s.name != r.fleet.Cluster.Name {
-		return exit.New(exit.Input, fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.fleet.Cluster.Name),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of the cluster %q, and the file of %q", s.path, s.name, r.fleet.Cluster.Name),
 			"restore it with the file and the state directory of its own cluster")
 	}
 	if ahead := time.Until(s.taken); ahead > preflight.MaxSkew {
-		return exit.New(exit.Input, fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong", s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s was taken %s from now, at %s: this machine's clock or that of whoever took it is wrong",
+				s.path, ahead.Round(time.Second), s.taken.Local().Format(time.DateTime)),
 			"set the clock right: certificates and leases go by it")
 	}
 	var taking journal.TakeOver
@@ -45,11 +48,11 @@ func (r *Restore) guardInputs() error {
 		return exit.New(exit.Input, "the cluster is being taken over from kubeadm, which is unfinished",
 			"finish it first: slipway apply --take-over")
 	}
-	return r.guardSpec()
+	return r.guardClusterFile()
 }
 
-// guardSpec refuses a cluster file that does not fit the restored data.
-func (r *Restore) guardSpec() error {
+// guardClusterFile refuses a cluster file that does not fit the restored data.
+func (r *Restore) guardClusterFile() error {
 	var was journal.Applied
 	found, err := r.fleet.Dir.Get(journal.AppliedFile, &was)
 	if err != nil {
@@ -60,15 +63,11 @@ func (r *Restore) guardSpec() error {
 	if err != nil {
 		return err
 	}
-	if r.fleet.LocalNode != "" && archived != nil && shared(r.fleet.Cluster) != shared(archived) { // the cluster was read from the archive earlier, before its signature was checked
-		return exit.New(exit.Input, s.path+" changed while it was read",
-			"copy it to where nobody else can write, and restore it from there")
-	}
 	if !found && archived != nil {
 		was = journal.AppliedFrom(archived)
 	}
-	if r.fleet.LocalNode == "" {
-		r.fleet.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+	if err := r.mode.guardSettings(r, archived, was); err != nil {
+		return err
 	}
 	objections, err := journal.GuardSkipped(r.fleet)
 	if err != nil {
@@ -82,7 +81,10 @@ func (r *Restore) guardSpec() error {
 	for _, n := range r.fleet.Cluster.Nodes {
 		for _, old := range before {
 			if n.Address == old.Address && n.Role != old.Role {
-				objections = append(objections, journal.Objection(n, "Changed role", "The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.", n.Address, old.Name, old.Role, old.Role))
+				objections = append(objections,
+					journal.Objection(n, "Changed role",
+						"The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.",
+						n.Address, old.Name, old.Role, old.Role))
 			}
 		}
 	}
@@ -92,13 +94,18 @@ func (r *Restore) guardSpec() error {
 // guardVersions refuses data that the bundle's Kubernetes or etcd could not read, or would read differently.
 func guardVersions(f *fleet.Fleet, s *source) error {
 	if s.kubernetes == "" {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
+		f.Sink.Emit(event.Event{Kind: event.Warning,
+			Message: fmt.Sprintf("%s does not say of which version of Kubernetes it is: "+
+				"that %s can read it is for you to know", s.path, f.Cluster.Kubernetes)})
 	} else if !kubeversion.SameMinor(s.kubernetes, f.Cluster.Kubernetes) {
 		if f.LocalNode != "" {
-			return exit.New(exit.Input, fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+			return exit.New(exit.Input,
+				fmt.Sprintf("%s is of Kubernetes %s, and this machine's cluster of %s", s.path, s.kubernetes,
+					f.Cluster.Kubernetes),
 				"go back to that with --kubernetes "+s.kubernetes+", and the bundle of it; upgrade afterwards")
 		}
-		return exit.New(exit.Input, fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of Kubernetes %s, and the file says %s", s.path, s.kubernetes, f.Cluster.Kubernetes),
 			fmt.Sprintf("write kubernetes = %q into the file, restore, and upgrade afterwards", s.kubernetes))
 	}
 	ours := f.Bundle.Manifest().Versions["etcd"]
@@ -114,7 +121,8 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 		return fmt.Errorf("the bundle's version of etcd, %q: %w", ours, err)
 	}
 	if was.Major() != now.Major() || was.Minor() > now.Minor() {
-		return exit.New(exit.Input, fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of etcd %s, whose form etcd %s of the bundle does not know", s.path, s.etcd, ours),
 			"take a bundle with a newer etcd")
 	}
 	return nil
@@ -124,7 +132,9 @@ func guardVersions(f *fleet.Fleet, s *source) error {
 func guardCluster(s *source, certs *pki.Set) error {
 	remedy := "restore it with the file and the state directory of its own cluster"
 	if s.id != "" && s.id != node.OriginalID(certs.ClusterID()) {
-		return exit.New(exit.Input, fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id, certs.ClusterID()),
+		return exit.New(exit.Input,
+			fmt.Sprintf("%s is of another cluster of that name: its id is %s, that of the keys here %s", s.path, s.id,
+				certs.ClusterID()),
 			remedy)
 	}
 	if s.ca == "" {
@@ -137,24 +147,29 @@ func guardCluster(s *source, certs *pki.Set) error {
 	return nil
 }
 
-// guardDiskSpace refuses control planes without space for a snapshot of size bytes and the new data: the old data stays beside them.
+// guardDiskSpace refuses control planes without space for a snapshot of size bytes and the new data: the old data stays
+// beside them.
 func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	var unfit []error
 	need := node.EtcdRestoreRequest{Size: size}.SpaceNeeded()
 	for _, m := range f.ControlPlanes() {
 		if free, known := m.Facts.DiskFree[layout.Etcd]; known && free < need {
-			unfit = append(unfit, fleet.Unfit(m.Node.Name, fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there", layout.Etcd, free>>20, need>>20),
-				"free some space there"))
+			unfit = append(unfit,
+				fleet.Unfit(m.Node.Name,
+					fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there",
+						layout.Etcd, free>>20, need>>20),
+					"free some space there"))
 		}
 	}
 	return errors.Join(unfit...)
 }
 
-// live asks a running cluster how much data it holds; nil if no etcd answers. It refuses a cluster that something else is changing or
-// looks after.
-func (r *Restore) live(ctx context.Context) (*Live, error) {
-	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces { // else the restored cluster itself may answer
-		if err := guardServing(ctx, r.fleet, client); err != nil {
+// observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers. It refuses a
+// cluster that something else is changing or managing.
+func (r *Restore) observeLive(ctx context.Context) (*Live, error) {
+	// During an unfinished restore, the restored cluster itself may answer.
+	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces {
+		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err
 		}
 	}
@@ -178,29 +193,7 @@ func (r *Restore) live(ctx context.Context) (*Live, error) {
 	return nil, nil
 }
 
-// guardServing refuses a running cluster if its version is being changed by hand, or, on a machine of a cluster made by hand, if a cluster
-// file elsewhere looks after it. There an unfinished upgrade is allowed: it may be the reason for the restore.
-func guardServing(ctx context.Context, f *fleet.Fleet, client *kube.Client) error {
-	if f.LocalNode == "" {
-		if err := guardVersionChange(f); err != nil {
-			return err
-		}
-		return declaration.GuardUpgrade(ctx, client)
-	}
-	return guardFromFile(ctx, client)
-}
-
-// guardVersionChange refuses an unfinished change of version. Only a cluster that serves can finish one or roll it back.
-func guardVersionChange(f *fleet.Fleet) error {
-	var j journal.VersionChange
-	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
-		return err
-	}
-	return exit.New(exit.Input, fmt.Sprintf("a change from Kubernetes %s to %s is unfinished: no one version describes the cluster", j.From, j.To),
-		fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back; then restore", j.To))
-}
-
-// findGoneWorkers adds workers to r.Gone that the file no longer declares.
+// findGoneWorkers adds the workers and load balancers that the file no longer declares to r.removal.
 func (r *Restore) findGoneWorkers() error {
 	nodes, left, err := r.fleet.UndeclaredNodes()
 	if err != nil {

@@ -30,7 +30,7 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 		if err := r.history.log.GuardUnchanged(ctx); err != nil {
 			return err
 		}
-		if err := keepHere(r.fleet, false); err != nil {
+		if err := r.mode.saveDeclaration(r.fleet, false); err != nil {
 			return err
 		}
 		if err := r.saveIdentity(); err != nil {
@@ -45,7 +45,8 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 func (r *Restore) snapshotBefore(ctx context.Context) error {
 	path, err := admin.SnapshotFirst(ctx, r.fleet, admin.BeforeRestore)
 	if failed, ok := errors.AsType[*admin.SnapshotError](err); ok {
-		fleet.Warn(r.fleet.Sink, fmt.Sprintf("no snapshot of the cluster that serves now: %v; its members' data is moved aside", failed.Err))
+		fleet.Warn(r.fleet.Sink,
+			fmt.Sprintf("no snapshot of the cluster that serves now: %v; its members' data is moved aside", failed.Err))
 		return nil
 	}
 	if path != "" && !r.journal.Begun.IsZero() {
@@ -68,7 +69,7 @@ func (r *Restore) beginJournal(ctx context.Context) error {
 	if err := membership.SaveEntries(r.fleet.Dir, r.desired.Members); err != nil {
 		return err
 	}
-	return keepHere(r.fleet, true)
+	return r.mode.saveDeclaration(r.fleet, true)
 }
 
 // replaceData restores the snapshot on every control plane, and notes that in the journal.
@@ -92,7 +93,8 @@ func (r *Restore) restoreData(ctx context.Context, m *fleet.Machine, sink event.
 	}
 	membership := r.desired.Members[m.Node.Name]
 	return m.Agent.RestoreEtcd(ctx, node.EtcdRestoreRequest{
-		ID: j.ID, SHA256: s.sum, Size: s.size, Member: m.Node.Name, PeerURL: components.PeerURL(m.Node), InitialCluster: membership.Initial, Token: membership.Token, Revision: j.Bump,
+		ID: j.ID, SHA256: s.sum, Size: s.size, Member: m.Node.Name, PeerURL: components.PeerURL(m.Node),
+		InitialCluster: membership.Initial, Token: membership.Token, Revision: j.Bump,
 		Mark: components.EtcdMarkFile(membership.Token, m.Node.Name),
 	}, s.write, sink)
 }
@@ -114,7 +116,6 @@ func (r *Restore) start(ctx context.Context) error {
 
 // finish records the restored cluster, and drops the journals of changes that it has replaced.
 func (r *Restore) finish(ctx context.Context) error {
-	j := &r.journal
 	if err := r.removal.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		return err
 	}
@@ -123,12 +124,14 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") { // the restored data knows nothing of that change
+	// That change is not in the restored data.
+	if found && (change.To != r.fleet.Cluster.Kubernetes || change.Unfinished() || r.fleet.LocalNode != "") {
 		if err := r.fleet.Dir.Delete(journal.VersionChangeFile); err != nil {
 			return err
 		}
 	}
-	if err := r.fleet.Dir.Delete(journal.RecoveryFile); err != nil { // the restore has replaced what was being recovered
+	// The restore has replaced what was being recovered.
+	if err := r.fleet.Dir.Delete(journal.RecoveryFile); err != nil {
 		return err
 	}
 	if err := declaration.Update(ctx, r.fleet, r.desired); err != nil {
@@ -140,8 +143,8 @@ func (r *Restore) finish(ctx context.Context) error {
 	if err := r.history.addRestore(ctx); err != nil {
 		return err
 	}
-	j.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := r.fleet.Dir.Put(journal.RestoreFile, j); err != nil {
+	r.journal.Finished = time.Now().UTC().Truncate(time.Second)
+	if err := r.fleet.Dir.Put(journal.RestoreFile, r.journal); err != nil {
 		return err
 	}
 	return r.fleet.Dir.Delete(journal.NewCopyFile)

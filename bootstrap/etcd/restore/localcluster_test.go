@@ -125,7 +125,7 @@ func TestRestoreHereRefused(t *testing.T) {
 		"this machine is cp-1 in its cluster":                   {Node: "cp-7"},
 		"this machine has the address 10.0.0.11 in its cluster": {Address: netip.MustParseAddr("10.0.0.99")},
 	} {
-		_, _, _, err := h.member(&c, "cp-1")
+		_, _, _, err := h.fromMachine(&c, "cp-1")
 		fleettest.Says(t, err, want)
 	}
 	path, _ := fleettest.NewArchive(t, r, nil)
@@ -135,7 +135,7 @@ func TestRestoreHereRefused(t *testing.T) {
 		of.Spec = config.Write(&c)
 	})
 	for path, want := range map[string]string{path: "", other: "differ in more than nodes and version", filepath.Join(home, "inventory.json"): ""} {
-		got, here, others, err := Here{Archive: path, Kubernetes: versiontest.Previous()}.member(&c, "cp-1")
+		got, here, others, err := Here{Archive: path, Kubernetes: versiontest.Previous()}.fromMachine(&c, "cp-1")
 		if want != "" {
 			fleettest.Says(t, err, want)
 		} else if err != nil || here != "cp-1" || len(got.Nodes) != 1 || len(others) != 0 || got.Kubernetes != versiontest.Previous() {
@@ -143,7 +143,7 @@ func TestRestoreHereRefused(t *testing.T) {
 		}
 	}
 	c.Nodes = append([]config.Node{{Name: "w-9", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.29")}}, c.Nodes...)
-	_, _, _, err = Here{}.member(&c, "w-9")
+	_, _, _, err = Here{}.fromMachine(&c, "w-9")
 	fleettest.Says(t, err, "is a worker")
 }
 
@@ -157,13 +157,13 @@ func TestRestoreHereAgain(t *testing.T) {
 	if err != nil || kept.LoadBalancer.Interface != "" {
 		t.Fatalf("%+v, %v", kept, err)
 	}
-	if _, _, _, err := h.member(kept, here); err != nil {
+	if _, _, _, err := h.fromMachine(kept, here); err != nil {
 		t.Error(err)
 	}
 	// Of another cluster it is told where that is looked at, and not how to make this machine part of that.
 	r.Cluster.Name = "staging"
 	h.Archive, _ = fleettest.NewArchive(t, r, nil)
-	if _, _, _, err := h.member(kept, here); err != nil {
+	if _, _, _, err := h.fromMachine(kept, here); err != nil {
 		t.Error(err)
 	}
 }
@@ -173,8 +173,8 @@ func TestJudgeHere(t *testing.T) {
 	r := fleettest.New(t)
 	r.LocalNode, r.Machines = "cp-1", nil
 	m := &fleet.Machine{Node: config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.94")}}
-	fleettest.Says(t, judgeHere(t.Context(), r, m, false), "cannot be told from here")
-	if err := judgeHere(t.Context(), r, m, true); err != nil {
+	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "cannot be told from here")
+	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Error(err)
 	}
 	alive, err := net.Listen("tcp", "127.0.0.94:6443")
@@ -195,12 +195,12 @@ func TestJudgeHere(t *testing.T) {
 	server.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return shows.Load(), nil }}
 	server.StartTLS()
 	defer server.Close()
-	if err := judgeHere(t.Context(), r, m, true); err != nil {
+	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Errorf("by now it is somebody else's: %v", err)
 	}
-	fleettest.Says(t, judgeHere(t.Context(), r, m, false), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "it takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
-	fleettest.Says(t, judgeHere(t.Context(), r, m, true), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
 	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.29.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
 	if got := journal.RestoreRemedy(r, j); got != "slipway restore /a.slipway --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
 		t.Error(got)

@@ -13,16 +13,19 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// RecoverSpace makes an etcd that ran out of space accept writes again. It takes a snapshot unless noSnapshot is set, compacts the
-// history, defragments the members one by one, clears the alarms and tries a write. If it is interrupted, it can be run again. See
-// https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota
-// snapshot is the path of the snapshot that was taken first, or "".
-func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []status.DefragResult, snapshot string, err error) {
+// RecoverSpace makes an etcd that has exceeded its quota accept writes again. It takes a snapshot unless noSnapshot is
+// set, compacts the history, defragments the members one by one, clears the alarms and tries a write. It returns the
+// result for each member, and the path of the snapshot or "". If it is interrupted, it can be run again. See
+// https://etcd.io/docs/v3.6/op-guide/maintenance/#space-quota.
+func RecoverSpace(
+	ctx context.Context, f *fleet.Fleet, noSnapshot bool,
+) (done []status.DefragResult, snapshot string, err error) {
 	q, err := openQuorum(ctx, f, "recover space")
 	if err != nil {
 		return nil, "", err
 	}
-	if err := q.allHealthy(); err != nil { // or members could not be defragmented, after history is gone
+	// Check first: defragmentation needs this, and compaction cannot be undone.
+	if err := q.checkAllHealthy(); err != nil {
 		return nil, "", err
 	}
 	if !noSnapshot {
@@ -31,13 +34,14 @@ func RecoverSpace(ctx context.Context, f *fleet.Fleet, noSnapshot bool) (done []
 		}
 	}
 	err = lock.WithCluster(ctx, f, "etcd alarm recover", func(ctx context.Context) (err error) {
-		done, err = makeRoom(ctx, f, q)
+		done, err = reclaimSpace(ctx, f, q)
 		return err
 	})
 	return done, snapshot, err
 }
 
-func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragResult, error) {
+// reclaimSpace compacts and defragments etcd, clears its alarms, and waits until it accepts a write.
+func reclaimSpace(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragResult, error) {
 	err := f.Stage("compact", func(sink event.Sink) error { return q.compact(ctx, sink) })
 	if err != nil {
 		return nil, err
@@ -46,7 +50,7 @@ func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragR
 	if err != nil {
 		return done, err
 	}
-	if err := q.hasRoom(ctx); err != nil {
+	if err := q.checkBelowQuota(ctx); err != nil {
 		return done, err
 	}
 	if err := f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) }); err != nil {
@@ -55,12 +59,13 @@ func makeRoom(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragR
 	return done, f.Stage("write", func(sink event.Sink) error {
 		within, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		return wait.Wait(within, sink, wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.CheckWritable})
+		return wait.Wait(within, sink,
+			wait.Condition{Name: "etcd takes a write", Test: q.HealthyVoters()[0].Conn.CheckWritable})
 	})
 }
 
-// compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision start again, as
-// after every regular compaction.
+// compact deletes all but the newest revision of each key. Clients of the API servers that watch from an older revision
+// start again, as after every regular compaction.
 func (q *Members) compact(ctx context.Context, sink event.Sink) error {
 	client := q.HealthyVoters()[0].Conn
 	seen, err := client.Status(ctx)
@@ -70,7 +75,8 @@ func (q *Members) compact(ctx context.Context, sink event.Sink) error {
 	if err := client.Compact(ctx, seen.Revision); err != nil {
 		return err
 	}
-	sink.Emit(event.Event{Kind: event.Changed, Subject: "history", Message: fmt.Sprintf("forgotten before revision %d", seen.Revision)})
+	sink.Emit(event.Event{Kind: event.Changed, Subject: "history",
+		Message: fmt.Sprintf("forgotten before revision %d", seen.Revision)})
 	return nil
 }
 
@@ -81,8 +87,9 @@ func fullError(name, what string) error {
 			"or delete objects through the API once alarms are disarmed: deleting takes no room").WithNode(name)
 }
 
-// hasRoom returns an error for each member that is still full: its alarm would be raised again at the next write.
-func (q *Members) hasRoom(ctx context.Context) error {
+// checkBelowQuota returns an error for each member that is still full: its alarm would be raised again at the next
+// write.
+func (q *Members) checkBelowQuota(ctx context.Context) error {
 	var full []error
 	for _, e := range q.HealthyVoters() {
 		seen, err := e.Conn.Status(ctx)
@@ -90,7 +97,10 @@ func (q *Members) hasRoom(ctx context.Context) error {
 			return err
 		}
 		if seen.Quota > 0 && seen.DBSize >= seen.Quota {
-			full = append(full, fullError(e.name(), fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20, seen.Quota>>20)))
+			full = append(full,
+				fullError(e.name(),
+					fmt.Sprintf("its database is of %d MiB, all of it in use, and its quota %d MiB", seen.DBSize>>20,
+						seen.Quota>>20)))
 		}
 	}
 	return errors.Join(full...)
