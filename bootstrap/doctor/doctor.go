@@ -35,7 +35,9 @@ type Examination struct {
 // reached is recorded in the evidence. The only error is that of ctx.
 func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Object) (*Examination, error) {
 	x := &Examination{Evidence: diagnose.Evidence{Name: f.Cluster.Name, Repair: "slipway apply"}, hosts: map[string]host.Host{}}
+	compare := x.compareObjects
 	if f.LocalNode != "" {
+		compare = func(context.Context, *fleet.Fleet) error { return nil } // there is no file to compare with
 		x.Repair = "slipway join or slipway init on the machine, as it was made"
 		x.skip("other machines", errors.New("run slipway doctor there"))
 	}
@@ -57,7 +59,7 @@ func ExamineCluster(ctx context.Context, f *fleet.Fleet, explained diagnose.Obje
 		})
 		all.Go(func() {
 			defer exit.OnPanic()
-			x.skip("Slipway's own objects", x.compareObjects(ctx, f))
+			x.skip("Slipway's own objects", compare(ctx, f))
 		})
 		x.Status = reading.Status(ctx)
 	}
@@ -119,8 +121,8 @@ func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error 
 	ctx, cancel := context.WithTimeout(ctx, timeout/3)
 	defer cancel()
 	client, err := f.AnyAPI(ctx)
-	if err != nil || f.LocalNode != "" { // the first is a finding; in the second case there is no file to compare with
-		return nil
+	if err != nil {
+		return nil // readAPI reports it
 	}
 	if err := f.OpenBundle(); err != nil {
 		return err

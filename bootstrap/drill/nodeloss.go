@@ -39,7 +39,7 @@ func chooseNode(ctx context.Context, d *drilling) error {
 	}
 	var first *fleet.Machine
 	for _, m := range d.fleet.ControlPlanes() {
-		if m.Node.Name == via || d.fleet.LocalNode == m.Node.Name {
+		if m.Node.Name == via {
 			continue
 		}
 		if m.Node.Name == d.Node {
@@ -51,7 +51,7 @@ func chooseNode(ctx context.Context, d *drilling) error {
 		}
 	}
 	for _, m := range d.fleet.ControlPlanes() {
-		if m.Node.Name != via && d.fleet.LocalNode != m.Node.Name && d.hasEndpoint(ctx, m) {
+		if m.Node.Name != via && d.hasEndpoint(ctx, m) {
 			first = m
 		}
 	}

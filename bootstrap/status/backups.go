@@ -105,7 +105,7 @@ func nextDue(ctx context.Context, f *fleet.Fleet, sched string, since time.Time)
 }
 
 func historyInEtcd(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (schedule.History, error) {
-	if m.Host == nil && !m.IsRemote() {
+	if connectionFailed(m) {
 		return schedule.History{}, errUnreached
 	}
 	client, err := m.Etcd()

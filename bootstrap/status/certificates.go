@@ -12,7 +12,7 @@ import (
 
 // statusCertificates lists every authority and the soonest to expire of each node's certificates.
 // The nodes' certificates are those that their machines have.
-func statusCertificates(f *fleet.Fleet, s *status.Status) {
+func statusCertificates(f *fleet.Fleet, mode mode, s *status.Status) {
 	all := slices.DeleteFunc(f.Certs.Expiries(), func(e pki.Expiry) bool { return !e.CA })
 	for _, m := range f.Machines {
 		all = append(all, pki.DeployedExpiries(m.Node, m.Facts.Certificates)...)
@@ -20,7 +20,7 @@ func statusCertificates(f *fleet.Fleet, s *status.Status) {
 	soonest := map[string]int{}
 	for _, e := range all {
 		if time.Now().After(e.RenewAfter) {
-			s.Problems = append(s.Problems, check.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: byApply(f, "renews it")})
+			s.Problems = append(s.Problems, check.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: mode.repairRemedy("renews it")})
 		}
 		certificate := status.Certificate{Name: e.Name, Node: e.Node, CA: e.CA, Expires: e.NotAfter}
 		i, seen := soonest[e.Node]

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -20,7 +19,7 @@ import (
 var errUnreached = errors.New("the machine cannot be reached")
 
 // statusControlPlane asks each component on each machine for its health.
-func statusControlPlane(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.Status) {
+func statusControlPlane(ctx context.Context, f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Status) {
 	balancers := f.Cluster.LoadBalancers()
 	etcd := map[string]status.Member{}
 	for _, m := range s.Etcd {
@@ -47,15 +46,15 @@ func statusControlPlane(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s
 			_, c.Keepalived.Leader = m.Facts.Addresses[f.Cluster.Endpoint.Addr().String()]
 		}
 		s.ControlPlane = append(s.ControlPlane, c)
-		if m.Host != nil || m.IsRemote() {
-			s.Problems = append(s.Problems, componentProblems(f, c)...)
+		if !connectionFailed(m) {
+			s.Problems = append(s.Problems, componentProblems(mode, c)...)
 		}
 	}
-	statusHolders(f, s)
+	s.Problems = append(s.Problems, mode.endpointProblems(s.ControlPlane)...)
 }
 
 // componentProblems reports the unhealthy components of one machine, except etcd, which [statusEtcd] reports.
-func componentProblems(f *fleet.Fleet, c status.ControlPlane) []check.Problem {
+func componentProblems(mode mode, c status.ControlPlane) []check.Problem {
 	var out []check.Problem
 	for _, part := range []struct {
 		pod string
@@ -70,30 +69,10 @@ func componentProblems(f *fleet.Fleet, c status.ControlPlane) []check.Problem {
 		out = append(out, check.Problem{
 			Topic: check.TopicComponent, Component: part.pod,
 			Node: c.Node, What: part.pod + ": " + part.is.Message,
-			Remedy: "/var/log/pods/kube-system_" + part.pod + "-* on the machine shows why; " + byApply(f, "starts it again"),
+			Remedy: "/var/log/pods/kube-system_" + part.pod + "-* on the machine shows why; " + mode.repairRemedy("starts it again"),
 		})
 	}
 	return out
-}
-
-// statusHolders checks that exactly one machine has the shared address.
-func statusHolders(f *fleet.Fleet, s *status.Status) {
-	if f.Cluster.LoadBalancer.Kind != config.VIP || f.LocalNode != "" { // which machine has it, only all of them can tell
-		return
-	}
-	var holders []string
-	for _, c := range s.ControlPlane {
-		if c.Keepalived != nil && c.Keepalived.Leader {
-			holders = append(holders, c.Node)
-		}
-	}
-	if len(holders) != 1 {
-		s.Problems = append(s.Problems, check.Problem{
-			Topic:  check.TopicEndpoint,
-			What:   strings.TrimSpace(fmt.Sprintf("%d machines hold the endpoint's address %s %s", len(holders), f.Cluster.Endpoint.Addr(), strings.Join(holders, ", "))),
-			Remedy: "logs of the keepalived pods; VRRP (IP protocol 112) must pass between the balancers",
-		})
-	}
 }
 
 func component(err error) *status.Component {

@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 
-	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -18,7 +15,7 @@ import (
 )
 
 // statusEtcd asks every member about itself.
-func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
+func statusEtcd(ctx context.Context, f *fleet.Fleet, mode mode, s *status.Status) {
 	members := f.ControlPlanes()
 	s.Etcd = make([]status.Member, len(members))
 	var wg sync.WaitGroup
@@ -35,17 +32,14 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 				mu.Lock()
 				defer mu.Unlock()
 				p := fromMessage(check.TopicEtcdMember, err.Error(),
-					"/var/log/pods/kube-system_etcd-* on the machine shows why; "+byApply(f, "starts it again"))
+					"/var/log/pods/kube-system_etcd-* on the machine shows why; "+mode.repairRemedy("starts it again"))
 				p.Node = m.Node.Name
 				s.Problems = append(s.Problems, p)
 			}
 		})
 	}
 	wg.Wait()
-	if lost := new(admin.LostError); f.LocalNode == "" && errors.As(admin.Lost(ctx, f, admin.Dataless), &lost) {
-		s.Problems = append(s.Problems, fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy()))
-	}
-	s.Problems = append(s.Problems, quorumLostHere(f, s.Etcd)...)
+	s.Problems = append(s.Problems, mode.quorumProblems(ctx, s.Etcd)...)
 	var newest uint64
 	for _, m := range s.Etcd {
 		newest = max(newest, m.Index)
@@ -59,7 +53,7 @@ func statusEtcd(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 
 func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status.Member, error) {
 	out := status.Member{Node: m.Node.Name}
-	if m.Host == nil && !m.IsRemote() {
+	if connectionFailed(m) {
 		return out, nil // told of already
 	}
 	client, err := m.Etcd()
@@ -76,24 +70,4 @@ func statusMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (status
 	err = client.CheckHealthy(ctx)
 	out.Healthy = err == nil
 	return out, err
-}
-
-// quorumLostHere returns a problem if this machine's etcd runs but has no quorum, with the members that it cannot see.
-func quorumLostHere(f *fleet.Fleet, members []status.Member) []check.Problem {
-	own := slices.ContainsFunc(members, func(m status.Member) bool { return m.Node == f.LocalNode && m.ID != "" && !m.Healthy })
-	var away []string
-	for _, m := range members {
-		if m.Node != f.LocalNode && !m.Healthy {
-			away = append(away, m.Node)
-		}
-	}
-	if !own || 2*len(away) < len(members) {
-		return nil
-	}
-	return []check.Problem{{
-		Topic: check.TopicQuorum, What: "etcd has no quorum, as far as this machine sees",
-		Evidence: []string{fleet.List(away) + " do not vote"},
-		Remedy: "bring them back, or this machine to them: nothing else is needed. If they are gone for good, " +
-			"slipway etcd recover --gone " + strings.Join(away, ",") + " makes a cluster of what this machine has",
-	}}
 }

@@ -28,7 +28,7 @@ const mostTested = 12
 // testFunction tests API writes, admission, DNS, Services and the traffic between pods. Healthy components do not
 // prove that these work.
 func testFunction(
-	ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview,
+	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview,
 ) (*status.FunctionalTests, []check.Problem) {
 	var writes, webhooks error
 	var api sync.WaitGroup
@@ -46,7 +46,7 @@ func testFunction(
 	if f.Cluster.Network.HasProxy() && !slices.ContainsFunc(o.DaemonSets.Items, isProxy) {
 		problems = append(problems, check.Problem{
 			Topic: check.TopicServices, What: "new Services may not answer",
-			Evidence: []string{`daemonsets.apps "kube-proxy" not found`}, Remedy: byApply(f, "installs kube-proxy"),
+			Evidence: []string{`daemonsets.apps "kube-proxy" not found`}, Remedy: mode.repairRemedy("installs kube-proxy"),
 		})
 	}
 	api.Wait()

@@ -21,11 +21,11 @@ import (
 const cloudLogs = "kubectl -n kube-system logs -l k8s-app=" + components.CloudController
 
 // statusMachineLoss reports what keeps pods from leaving a dead machine, now or when one dies.
-func statusMachineLoss(ctx context.Context, f *fleet.Fleet, client *kube.Client, o *kube.Overview, s *status.Status) error {
+func statusMachineLoss(ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview, s *status.Status) error {
 	down := map[string]bool{}
 	for _, n := range o.Nodes.Items {
-		for _, judge := range []func(*fleet.Fleet, *corev1.Node) check.Problem{uninitialized, uselessBMC, outOfService} {
-			if p := judge(f, &n); p.What != "" {
+		for _, p := range []check.Problem{uninitialized(f, &n), uselessBMC(f, mode, &n), outOfService(f, &n)} {
+			if p.What != "" {
 				p.Topic, p.Node, p.Evidence = check.TopicNode, n.Name, sanitize.Lines(p.Evidence, 1)
 				s.Problems = append(s.Problems, p)
 			}
@@ -62,19 +62,19 @@ func uninitialized(f *fleet.Fleet, n *corev1.Node) check.Problem {
 }
 
 // uselessBMC reports what the cloud controller sees. That this computer reaches a BMC would prove nothing.
-func uselessBMC(f *fleet.Fleet, n *corev1.Node) check.Problem {
+func uselessBMC(f *fleet.Fleet, mode mode, n *corev1.Node) check.Problem {
 	const unknown = "the cluster cannot tell whether its machine is off"
 	switch c := kube.NodeCondition(n, bmc.Condition); {
 	case f.Cluster.Cloud != config.OwnCloud || fleet.IsCopy(f):
 	case c.Status == corev1.ConditionTrue:
 		return check.Problem{
 			What: unknown, Evidence: []string{c.Message},
-			Remedy: bmc.Reason(c.Reason).Remedy() + "; " + byApply(f, "brings changes to the cluster"),
+			Remedy: bmc.Reason(c.Reason).Remedy() + "; " + mode.repairRemedy("brings changes to the cluster"),
 		}
 	case c.Type == "" && slices.ContainsFunc(f.Cluster.Nodes, func(d config.Node) bool { return d.Name == n.Name && d.BMC != nil }):
 		return check.Problem{
 			What: unknown, Evidence: []string{"it has not asked the BMC yet"},
-			Remedy: byApply(f, "brings the bmc block to the cluster") + "; " + cloudLogs,
+			Remedy: mode.repairRemedy("brings the bmc block to the cluster") + "; " + cloudLogs,
 		}
 	}
 	return check.Problem{}

@@ -16,7 +16,7 @@ import (
 )
 
 // statusMTU lets each node send a packet of the pods' MTU to the next one, in a ring.
-func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.Status) {
+func statusMTU(ctx context.Context, f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Status) {
 	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool { return n.MTU < config.MinMTU })
 	if len(nodes) == 0 {
 		return
@@ -52,21 +52,18 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, o *kube.Overview, s *status.
 				What: "the MTU could not be verified", Evidence: []string{failures[i].Error()},
 			})
 		case p.Largest > 0 && p.Largest < p.Size:
-			s.Problems = append(s.Problems, tooLarge(f, p))
+			s.Problems = append(s.Problems, tooLarge(mode, p))
 		}
 		s.Network.Paths = append(s.Network.Paths, p)
 	}
 }
 
-func tooLarge(f *fleet.Fleet, p status.MTUTest) check.Problem {
+func tooLarge(mode mode, p status.MTUTest) check.Problem {
 	remedy := "let the network between them carry larger packets"
-	switch {
-	case p.Largest < config.MinMTU:
+	if p.Largest < config.MinMTU {
 		remedy += "; a firewall may limit the size of pings"
-	case f.LocalNode != "":
-		remedy += fmt.Sprintf(", or set MTU %d on this machine's interface: pods follow by themselves", p.Largest+f.Cluster.Network.Overhead())
-	default:
-		remedy += fmt.Sprintf(", or write mtu = %d in the network block and apply", p.Largest)
+	} else {
+		remedy += ", or " + mode.mtuRemedy(p.Largest)
 	}
 	return check.Problem{
 		Topic: check.TopicMTU, Nodes: []string{p.From, p.To}, Node: p.From, Remedy: remedy,

@@ -11,7 +11,7 @@ import (
 )
 
 // statusPolicies names the nodes that are Ready although their enforcer of NetworkPolicies is not.
-func statusPolicies(f *fleet.Fleet, o *kube.Overview, s *status.Status) {
+func statusPolicies(f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Status) {
 	if !f.Cluster.Network.EnforcesPolicies() {
 		return
 	}
@@ -27,7 +27,7 @@ func statusPolicies(f *fleet.Fleet, o *kube.Overview, s *status.Status) {
 			Topic: check.TopicPolicies, Nodes: down,
 			What:     "the enforcer of NetworkPolicies is not ready on " + fleet.List(down),
 			Evidence: []string{"the rules there do not follow changes, and new pods may wait"},
-			Remedy:   "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " + byApply(f, "installs it if it is missing"),
+			Remedy:   "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " + mode.repairRemedy("installs it if it is missing"),
 		})
 	}
 }

@@ -19,7 +19,7 @@ import (
 const apiTimeout = time.Minute
 
 // statusNodes fills in s.Nodes, and runs all checks that need the API.
-func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Overview, error), s *status.Status) {
+func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func() (*kube.Overview, error), s *status.Status) {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))
 	defer cancel()
 	for _, m := range f.Machines {
@@ -30,7 +30,7 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Ove
 	}
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
-		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + byApply(f, "mends what differs")})
+		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + mode.repairRemedy("mends what differs")})
 		return
 	}
 	o, err := overview()
@@ -42,14 +42,14 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Ove
 	var failed []check.Problem
 	tests.Go(func() {
 		defer exit.OnPanic()
-		s.Function, failed = testFunction(ctx, f, client, o)
+		s.Function, failed = testFunction(ctx, f, mode, client, o)
 	})
 	noNetwork := statusNoNetwork(ctx, f, s)
 	for _, n := range o.NodeInfo() {
 		i := slices.IndexFunc(s.Nodes, func(declared status.Node) bool { return declared.Name == n.Name })
 		if i < 0 {
 			i = len(s.Nodes)
-			s.Nodes = append(s.Nodes, undeclared(f, n))
+			s.Nodes = append(s.Nodes, mode.undeclaredNode(n))
 		}
 		fill(&s.Nodes[i], n)
 		if explained := noNetwork && kube.IsNetworkNotReady(n.NotReady); n.NotReady != "" && !explained {
@@ -58,18 +58,18 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, overview func() (*kube.Ove
 	}
 	for _, n := range s.Nodes {
 		if !n.Joined && n.Role != string(config.LoadBalancer) {
-			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: joining(f)})
+			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: mode.joinRemedy()})
 		}
 	}
-	if err := statusMachineLoss(ctx, f, client, o, s); err != nil {
+	if err := statusMachineLoss(ctx, f, mode, client, o, s); err != nil {
 		s.Problems = append(s.Problems, fromError(err))
 	}
 	statusSubnetLeases(o, s)
-	statusMTU(ctx, f, o, s)
+	statusMTU(ctx, f, mode, o, s)
 	if err := o.CheckSystemReady(nil); err != nil {
 		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
 	}
-	statusPolicies(f, o, s)
+	statusPolicies(f, mode, o, s)
 	statusAddresses(ctx, f, client, s)
 	tests.Wait()
 	s.Problems = append(s.Problems, failed...)
@@ -81,13 +81,4 @@ func fill(n *status.Node, info kube.NodeInfo) {
 	if n.OS == "" {
 		n.OS, n.Kernel = info.OS, info.Kernel
 	}
-}
-
-// undeclared returns a node that is in the API and not in the file. On a machine of a cluster without a file, that is a worker.
-func undeclared(f *fleet.Fleet, n kube.NodeInfo) status.Node {
-	out := status.Node{Name: n.Name, Address: n.Address, Undeclared: f.LocalNode == ""}
-	if f.LocalNode != "" {
-		out.Role, out.Reachable = string(config.Worker), true
-	}
-	return out
 }

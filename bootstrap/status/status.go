@@ -47,9 +47,9 @@ func newStatus(f *fleet.Fleet) *status.Status {
 // Reading is one examination of a cluster. Status and doctor share it, so that each machine is reached once and each
 // list of the API is read once.
 type Reading struct {
-	fleet   *fleet.Fleet
-	found   *status.Status       // so far: the machines that cannot be reached
-	upgrade *declaration.Upgrade // an unfinished upgrade by hand; nil if there is none
+	fleet *fleet.Fleet
+	found *status.Status // so far: the machines that cannot be reached
+	mode  mode
 
 	// Overview returns the cluster's nodes, pods and workloads. The first call reads them from the API, and later calls
 	// return the same result. It needs the cluster's keys, and is safe for concurrent use.
@@ -59,9 +59,13 @@ type Reading struct {
 // Begin connects to the machines of f and gathers their facts. A machine that does not answer becomes a problem of
 // [Reading.Status]. ctx must last as long as the Reading is used.
 func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
-	r := &Reading{fleet: f, found: newStatus(f)}
-	if f.Certs != nil {
-		r.upgrade = declaration.TryRefresh(ctx, f)
+	r := &Reading{fleet: f, found: newStatus(f), mode: overSSH{f}}
+	if f.LocalNode != "" {
+		local := byHand{fleet: f, node: f.LocalNode}
+		if f.Certs != nil {
+			local.upgrade = declaration.TryRefresh(ctx, f)
+		}
+		r.mode = local
 	}
 	reachAll(ctx, f, r.found)
 	fleet.PinAPI(ctx, f)
@@ -80,27 +84,28 @@ func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
 // Status runs all checks and returns the report. Call it once. It needs the cluster's keys. It does not change the
 // fleet, so other goroutines may use the machines at the same time.
 func (r *Reading) Status(ctx context.Context) *status.Status {
-	f, s := r.fleet, r.found
+	f, mode, s := r.fleet, r.mode, r.found
 	var parts, kept status.Status
 	var all sync.WaitGroup
 	all.Go(func() {
 		defer exit.OnPanic()
-		statusEtcd(ctx, f, &parts)
+		statusEtcd(ctx, f, mode, &parts)
 		o, _ := r.Overview() // statusNodes reports the error
-		statusControlPlane(ctx, f, cmp.Or(o, new(kube.Overview)), &parts)
+		statusControlPlane(ctx, f, mode, cmp.Or(o, new(kube.Overview)), &parts)
 	})
 	all.Go(func() {
 		defer exit.OnPanic()
 		statusBackups(ctx, f, &kept)
 	})
-	statusNodes(ctx, f, r.Overview, s)
+	statusNodes(ctx, f, mode, r.Overview, s)
 	statusVolumes(f, s)
 	all.Wait()
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
 	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems)
-	statusCertificates(f, s)
-	err := errors.Join(
-		statusRollout(ctx, f, s, r.upgrade), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s))
+	statusCertificates(f, mode, s)
+	unfinished, err := mode.upgradeProblems(ctx)
+	s.Problems = append(s.Problems, unfinished...)
+	err = errors.Join(err, statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s))
 	if err != nil {
 		s.Problems = append(s.Problems, check.Problem{
 			What: "it is not known whether an operation is unfinished", Evidence: []string{err.Error()},
@@ -141,6 +146,9 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		}
 	}
 }
+
+// connectionFailed reports whether [reachAll] tried to connect to m and could not. That problem is reported only once.
+func connectionFailed(m *fleet.Machine) bool { return m.Host == nil && !m.IsRemote() }
 
 // health sums up the status: down without an API server or quorum, degraded with any problem.
 func health(s *status.Status) status.Health {

@@ -53,7 +53,7 @@ func TestHealth(t *testing.T) {
 func TestStatusCertificates(t *testing.T) {
 	r, s := fleettest.New(t), &status.Status{}
 	fleettest.Deploy(r, r.Certs)
-	statusCertificates(r, s)
+	statusCertificates(r, overSSH{r}, s)
 	authorities, nodes := 0, map[string]int{}
 	for _, c := range s.Certificates {
 		if c.CA {
@@ -77,7 +77,7 @@ func TestStatusCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	s = &status.Status{}
-	statusCertificates(short, s)
+	statusCertificates(short, overSSH{short}, s)
 	if len(s.Problems) < 10 || s.Problems[0].Remedy == "" {
 		t.Errorf("%d problems with certificates that end soon", len(s.Problems))
 	}
@@ -92,11 +92,9 @@ func TestHolders(t *testing.T) {
 		"0 machines hold the endpoint's address 10.0.0.100":      {holds("a", false), holds("b", false)},
 		"2 machines hold the endpoint's address 10.0.0.100 a, b": {holds("a", true), holds("b", true)},
 	} {
-		r, s := fleettest.New(t), &status.Status{ControlPlane: holders}
-		statusHolders(r, s)
 		got := ""
-		if len(s.Problems) == 1 {
-			got = s.Problems[0].Message()
+		if problems := (overSSH{fleettest.New(t)}).endpointProblems(holders); len(problems) == 1 {
+			got = problems[0].Message()
 		}
 		if got != want {
 			t.Errorf("%q, want %q", got, want)
@@ -127,7 +125,7 @@ func TestAlive(t *testing.T) {
 func TestComponentProblems(t *testing.T) {
 	bad := &status.Component{Message: "dial tcp 127.0.0.1:8405: connect: connection refused"}
 	good := &status.Component{Healthy: true}
-	got := componentProblems(new(fleet.Fleet), status.ControlPlane{Node: "cp-1", Etcd: bad, APIServer: good, Scheduler: good, HAProxy: bad})
+	got := componentProblems(overSSH{}, status.ControlPlane{Node: "cp-1", Etcd: bad, APIServer: good, Scheduler: good, HAProxy: bad})
 	if len(got) != 1 || got[0].Node != "cp-1" || got[0].Message() != "haproxy: "+bad.Message || got[0].Remedy == "" {
 		t.Errorf("%+v", got)
 	}

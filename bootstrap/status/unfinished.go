@@ -3,14 +3,10 @@ package status
 import (
 	"context"
 	"errors"
-	"fmt"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/lock"
-	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/check/status"
@@ -45,32 +41,4 @@ func statusRecovery(f *fleet.Fleet, s *status.Status) error {
 		return nil
 	}
 	return err
-}
-
-// statusRollout reports an unfinished change of version.
-func statusRollout(ctx context.Context, f *fleet.Fleet, s *status.Status, byHand *declaration.Upgrade) error {
-	if byHand != nil {
-		s.Problems = append(s.Problems, fromMessage(check.TopicOperation, byHand.String(), "slipway upgrade plan shows what is left of it"))
-	}
-	if f.LocalNode != "" {
-		return nil
-	}
-	log, err := record.Read(ctx, f)
-	if err != nil {
-		return err
-	}
-	j := log.Upgrade()
-	if !log.HasState() {
-		_, err = f.Dir.Get(journal.VersionChangeFile, &j)
-	}
-	if err != nil || !j.Unfinished() {
-		return err
-	}
-	p := check.Problem{Topic: check.TopicOperation, What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished", j.From, j.To, j.Begun.Format(time.DateTime)),
-		Remedy: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back", j.To)}
-	if j.Back {
-		p.What, p.Remedy = fmt.Sprintf("a change from Kubernetes %s to %s is being taken back, and that is unfinished", j.From, j.To), "slipway rollback finishes that"
-	}
-	s.Problems = append(s.Problems, p)
-	return nil
 }

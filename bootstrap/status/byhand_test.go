@@ -4,13 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/slipway/slipway/bootstrap/fleet/fleettest"
 	"github.com/slipway/slipway/internal/check/status"
 )
 
 func TestQuorumLostHere(t *testing.T) {
-	r := fleettest.New(t)
-	r.LocalNode = "cp-1"
 	away := func(node string) status.Member { return status.Member{Node: node} }
 	leaderless, votes := status.Member{Node: "cp-1", ID: "1"}, status.Member{Node: "cp-1", ID: "1", Healthy: true}
 	for name, c := range map[string]struct {
@@ -24,7 +21,7 @@ func TestQuorumLostHere(t *testing.T) {
 		"its own does not answer":     {[]status.Member{away("cp-1"), away("cp-2"), away("cp-3")}, ""},
 		"it is the only one, and ill": {[]status.Member{leaderless}, ""},
 	} {
-		got := quorumLostHere(r, c.members)
+		got := byHand{node: "cp-1"}.quorumProblems(t.Context(), c.members)
 		if (len(got) == 0) != (c.want == "") || len(got) == 1 && !strings.Contains(got[0].Remedy, c.want) {
 			t.Errorf("%s: %+v", name, got)
 		}
