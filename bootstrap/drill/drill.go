@@ -31,6 +31,9 @@ type Options struct {
 
 	Node     string        // the machine to break, if the drill offers a choice; "" lets the drill choose
 	Duration time.Duration // how long the fault lasts; for EtcdRestore, how long clients write after the snapshot
+
+	// Events must be the [fleet.Options.Observer] of the drill's fleet. The report gets its stages from it.
+	Events *event.Relay
 }
 
 // Upgrade upgrades the cluster to the declared Kubernetes version while test traffic runs, and reports what clients

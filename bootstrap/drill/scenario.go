@@ -57,13 +57,11 @@ func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Repo
 	if err := d.prepare(ctx, &about); err != nil {
 		return nil, errors.Join(err, d.cleanUp(context.WithoutCancel(ctx)))
 	}
-	shown := f.Sink
-	defer func() { f.Sink = shown }()
-	f.Sink = event.SinkFunc(func(e event.Event) {
+	o.Events.Attach(event.SinkFunc(func(e event.Event) {
 		d.rec.Emit(e)
 		d.updateCanary(ctx, e)
-		shown.Emit(e)
-	})
+	}))
+	defer o.Events.Detach()
 
 	running, stop := context.WithCancel(context.WithoutCancel(ctx))
 	defer stop()

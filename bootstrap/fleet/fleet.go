@@ -35,6 +35,8 @@ type Options struct {
 
 	// Connector opens connections. nil means SSH and TLS.
 	Connector Connector
+	// Observer receives each event before the sink that [New] was given. It may be nil.
+	Observer event.Sink
 }
 
 // Fleet is the machines of one cluster and the connections to them, during one command. It is not safe for
@@ -72,6 +74,9 @@ func New(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	binary, err := agent.Self()
 	if err != nil {
 		return nil, err
+	}
+	if o.Observer != nil {
+		sink = event.Tee(o.Observer, sink)
 	}
 	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Options: o, Binary: binary}, nil
 }

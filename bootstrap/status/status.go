@@ -28,7 +28,7 @@ func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	err := f.LoadCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
 		err = fleet.ReachControlPlanes(ctx, f)
-		f.Machines = nil
+		f.Declare(nil) // Begin connects again, and checks the owners with the keys
 	}
 	if errors.Is(err, statedir.ErrEmpty) || errors.Is(err, fleet.ErrTakeOver) {
 		s := newStatus(f)
@@ -117,9 +117,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 
 // reachAll connects to all machines and gathers their facts. It adds a problem to s for each that fails.
 func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
-	for _, n := range f.Cluster.Nodes {
-		f.Machines = append(f.Machines, f.NewMachine(n))
-	}
+	f.Declare(f.Cluster.Nodes)
 	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told as problems
 		if m.IsRemote() {
 			return nil

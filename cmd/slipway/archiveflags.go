@@ -28,7 +28,8 @@ type archiveFlags struct {
 	reader     backup.Reader
 	identities []string
 	bundle     string
-	exclusive  bool // the command needs the state directory for itself
+	exclusive  bool        // the command needs the state directory for itself
+	events     event.Relay // the fleet's sink: the progress display while there is one, or else the log
 }
 
 func (f *archiveFlags) add(cmd *cobra.Command) {
@@ -58,7 +59,8 @@ func (f *archiveFlags) with(cmd *cobra.Command, needsCluster bool, work func(*ui
 	if !needsCluster && len(f.identities) > 0 {
 		return coded(work(o))
 	}
-	return onClusterWith(cmd, &f.clusterFlags, !f.exclusive, func(r *fleet.Fleet) error {
+	f.events.Default = logOf(cmd).orDiscard()
+	return onClusterWith(cmd, &f.clusterFlags, !f.exclusive, &f.events, func(r *fleet.Fleet) error {
 		f.reader.Fleet = r
 		return work(o)
 	})
@@ -81,8 +83,9 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 	if r.Fleet == nil {
 		return r.Read(ctx, file)
 	}
-	defer func(was event.Sink) { r.Fleet.Sink = was }(r.Fleet.Sink)
-	if r.Fleet.Sink = feed; f.bundle == "" {
+	f.events.Attach(feed)
+	defer f.events.Detach()
+	if f.bundle == "" {
 		r.FindBundle = func(written string) (*bundle.Bundle, error) {
 			if c := r.Fleet.Cluster; verify.CanRead(c.Kubernetes, written) {
 				return bundleOf(c.Bundle, trusted, feed)(c.Kubernetes)

@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/drill"
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/config"
@@ -106,6 +107,8 @@ func (f *drillFlags) run(cmd *cobra.Command, c *config.Cluster, name string, ope
 		return nil, &exitError{exit.Input, err}
 	}
 	klog.SetLogger(klog.Logger{}) // client-go writes to stderr otherwise, about connections whose end is what is looked for
+	f.how.Events = new(event.Relay)
+	open.Observer = f.how.Events
 	var report *report.Report
 	_, err = followOn(o, c, f.timeout, "drill "+name, true, open, func(r *fleet.Fleet) (err error) {
 		report, err = do(r)

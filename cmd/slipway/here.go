@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -36,16 +37,19 @@ func viewHere(here string) fleet.Options { return fleet.Options{LocalNode: here,
 
 // onCluster runs a short query on the cluster that -f names, or else on the one that this machine keeps.
 func onCluster(cmd *cobra.Command, flags *clusterFlags, work func(*fleet.Fleet) error) error {
-	return onClusterWith(cmd, flags, true, work)
+	return onClusterWith(cmd, flags, true, logOf(cmd).orDiscard(), work)
 }
 
-// onClusterWith is onCluster for a command that locks the state directory, unless readOnly is set.
-func onClusterWith(cmd *cobra.Command, flags *clusterFlags, readOnly bool, work func(*fleet.Fleet) error) error {
+// onClusterWith is onCluster for a command that locks the state directory, unless readOnly is set. The fleet sends its
+// events to sink.
+func onClusterWith(
+	cmd *cobra.Command, flags *clusterFlags, readOnly bool, sink event.Sink, work func(*fleet.Fleet) error,
+) error {
 	c, here, err := flags.which(cmd)
 	if err != nil {
 		return err
 	}
-	r, err := fleet.Open(c, logOf(cmd).orDiscard(), fleet.Options{LocalNode: here, ReadOnly: readOnly, Timeout: flags.timeout})
+	r, err := fleet.Open(c, sink, fleet.Options{LocalNode: here, ReadOnly: readOnly, Timeout: flags.timeout})
 	if err != nil {
 		return err
 	}

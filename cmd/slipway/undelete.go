@@ -132,8 +132,8 @@ func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kub
 		return "", write(ctx)
 	}
 	r := f.reader.Fleet
-	defer func(was event.Sink) { r.Sink = was }(r.Sink)
-	r.Sink = sink
+	f.events.Attach(sink)
+	defer f.events.Detach()
 	if err := fleet.Each(r.Machines, func(m *fleet.Machine) error { return m.Ask(ctx, node.FactsRequest{}) }); err != nil {
 		return "", err
 	}
