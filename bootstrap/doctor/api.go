@@ -69,8 +69,8 @@ func (x *Examination) readUsage(ctx context.Context) error {
 	return err
 }
 
-// borrowAdmin uses a control plane's admin.conf, for clusters without a state directory. It takes only keys from it: a kubeconfig can name
-// programs to run.
+// borrowAdmin uses a control plane's admin.conf, for clusters without a state directory. It takes only keys from it: a
+// kubeconfig can name programs to run.
 func borrowAdmin(ctx context.Context, f *fleet.Fleet) (*kube.Client, error) {
 	return fleet.QuickestAPI(ctx, f, func(m *fleet.Machine) (*kube.Client, error) {
 		found, err := fleet.Fetch(ctx, m, []string{layout.AdminConf})
@@ -102,7 +102,9 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 			nodes = append(nodes, n.Name)
 		}
 	}
-	dials := slices.DeleteFunc(diagnose.DialsToTry(&x.Evidence, explained), func(d diagnose.Dial) bool { return x.hosts[d.From] == nil })
+	dials := slices.DeleteFunc(diagnose.DialsToTry(&x.Evidence, explained), func(d diagnose.Dial) bool {
+		return x.hosts[d.From] == nil
+	})
 	failing := diagnose.FailingContainers(&x.Evidence, explained)
 	var all sync.WaitGroup
 	all.Go(func() {
@@ -130,7 +132,9 @@ func (x *Examination) followUp(whole context.Context, explained diagnose.Object)
 }
 
 // askAll asks in parallel. An error's text is the answer.
-func askAll[Q comparable](ctx context.Context, x *Examination, what string, questions []Q, ask func(context.Context, Q) (string, error)) map[Q]string {
+func askAll[Q comparable](
+	ctx context.Context, x *Examination, what string, questions []Q, ask func(context.Context, Q) (string, error),
+) map[Q]string {
 	if len(questions) > mostAsked {
 		x.skip(what, fmt.Errorf("only %d of %d were tried", mostAsked, len(questions)))
 		questions = questions[:mostAsked]
@@ -155,7 +159,8 @@ func askAll[Q comparable](ctx context.Context, x *Examination, what string, ques
 	return answers
 }
 
-// tryHostPath finds out whether the cluster has a default Pod Security level. It tries several namespaces, since some may be exempt.
+// tryHostPath finds out whether the cluster has a default Pod Security level. It tries several namespaces, since some
+// may be exempt.
 func (x *Examination) tryHostPath(ctx context.Context) (err error) {
 	names := diagnose.UnlabelledNamespaces(&x.Evidence)
 	for _, name := range names[:min(len(names), 5)] {
@@ -167,7 +172,8 @@ func (x *Examination) tryHostPath(ctx context.Context) (err error) {
 }
 
 func (x *Examination) askKubelet(ctx context.Context, name string) (string, error) {
-	answer, err := x.api.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(name).SubResource("proxy", "healthz").Stream(ctx)
+	answer, err := x.api.Typed.CoreV1().RESTClient().Get().Resource("nodes").Name(name).
+		SubResource("proxy", "healthz").Stream(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -183,7 +189,8 @@ func (x *Examination) dial(ctx context.Context, d diagnose.Dial) (string, error)
 }
 
 func (x *Examination) lastError(ctx context.Context, c diagnose.Container) (string, error) {
-	stream, err := x.api.Typed.CoreV1().Pods(c.Namespace).GetLogs(c.Pod, &corev1.PodLogOptions{Container: c.Name, TailLines: new(int64(30))}).Stream(ctx)
+	stream, err := x.api.Typed.CoreV1().Pods(c.Namespace).GetLogs(c.Pod,
+		&corev1.PodLogOptions{Container: c.Name, TailLines: new(int64(30))}).Stream(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -97,7 +97,9 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 	var all sync.WaitGroup
 	for i, m := range machines {
 		seen := &x.Machines[i]
-		*seen = diagnose.Machine{Name: m.Node.Name, Role: m.Node.Role, Skew: m.Skew, SlowDiskAllowed: f.Cluster.Etcd.AllowSlowDisk}
+		*seen = diagnose.Machine{
+			Name: m.Node.Name, Role: m.Node.Role, Skew: m.Skew, SlowDiskAllowed: f.Cluster.Etcd.AllowSlowDisk,
+		}
 		seen.MTU = m.Facts.MTU[m.Facts.Addresses[m.Node.Address.String()]]
 		if m.Host == nil || fleet.Silent(m.Unreached) {
 			seen.Unreached = m.Unreached.Error()

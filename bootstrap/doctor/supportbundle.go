@@ -61,7 +61,8 @@ func (x *Examination) BuildSupportBundle(ctx context.Context, version string) ([
 	packed := gzip.NewWriter(&out)
 	w := tar.NewWriter(packed)
 	for _, name := range slices.Sorted(maps.Keys(contents)) {
-		if err := w.WriteHeader(&tar.Header{Name: "doctor/" + name, Mode: 0o600, Size: int64(len(contents[name])), ModTime: e.Now}); err != nil {
+		header := &tar.Header{Name: "doctor/" + name, Mode: 0o600, Size: int64(len(contents[name])), ModTime: e.Now}
+		if err := w.WriteHeader(header); err != nil {
 			return nil, err
 		}
 		if _, err := io.WriteString(w, contents[name]); err != nil {

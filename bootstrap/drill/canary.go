@@ -33,8 +33,8 @@ func canaryImage(ctx context.Context, client *kube.Client) (string, error) {
 	return dns.Spec.Template.Spec.Containers[0].Image, nil
 }
 
-// updateCanary is called for every event. As soon as all nodes have the new bundle's images, it gives the canary the new one: upgraded nodes
-// delete the old one.
+// updateCanary is called for every event. As soon as all nodes have the new bundle's images, it gives the canary the
+// new one: upgraded nodes delete the old one.
 func (d *drilling) updateCanary(ctx context.Context, e event.Event) {
 	if e.Stage != "images" || e.Node != "" || e.Subject != "" || e.Kind != event.Done || d.fleet.Bundle == nil {
 		return
@@ -50,7 +50,10 @@ func (d *drilling) updateCanary(ctx context.Context, e event.Event) {
 			err = traffic.SetCanaryImage(ctx, client.Typed, image)
 		}
 		if err != nil {
-			d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Message: "the canary keeps its old image, and may not start again on upgraded nodes: " + err.Error()})
+			d.fleet.Sink.Emit(event.Event{
+				Kind:    event.Warning,
+				Message: "the canary keeps its old image, and may not start again on upgraded nodes: " + err.Error(),
+			})
 		}
 	})
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// connection is the drill's own connection to a machine, apart from the one that the scenario uses. If it breaks, the next use connects again.
-// It is safe for concurrent use.
+// connection is the drill's own connection to a machine, apart from the one that the scenario uses. If it breaks, the
+// next use connects again. It is safe for concurrent use.
 type connection struct {
 	m       *fleet.Machine // where it leads; m.Host is not used
 	connect func(context.Context, config.Node) (host.Host, error)

@@ -19,14 +19,15 @@ const (
 	DefaultDiskFullDuration = 20 * time.Second
 	// maxFill is the most that a drill writes, in bytes. A larger disk is seldom etcd's alone, and takes long to fill.
 	maxFill = 64 << 30
-	// writeWeight makes each write larger, in bytes: etcd allocates space ahead, and with small writes it would need more only after minutes.
+	// writeWeight makes each write larger, in bytes: etcd allocates space ahead, and with small writes it would need
+	// more only after minutes.
 	writeWeight = 32 << 10
 	// fullWithin is how long etcd may take to stop on a full disk.
 	fullWithin = 3 * time.Minute
 )
 
-// DiskFull fills the disk of one etcd follower and waits until its etcd has stopped. After o.For it frees the space, and the member must
-// recover by itself.
+// DiskFull fills the disk of one etcd follower and waits until its etcd has stopped. After o.Duration it frees the space,
+// and the member must recover by itself.
 func DiskFull(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	return drillEtcd(ctx, f, "disk-full", 3, o, scenario{weight: writeWeight, choose: chooseDisk, run: fillDisk})
 }
@@ -52,7 +53,8 @@ func chooseDisk(ctx context.Context, d *drilling) error {
 		d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its disk is not filled: " + err.Error()})
 	}
 	return fleet.Unfit("", "no control plane but etcd's leader has a file system of its own for "+layout.Etcd,
-		"mount one there that is only etcd's, up to 64 GiB: what else is on a shared one would suffer, and the kubelet would evict pods")
+		"mount one there that is only etcd's, up to 64 GiB: what else is on a shared one would suffer, "+
+			"and the kubelet would evict pods")
 }
 
 // guardDisk refuses a disk that is not only etcd's, or too large to fill.
@@ -94,11 +96,12 @@ func (d *drilling) waitUntilFull(ctx context.Context) error {
 	return d.fleet.EachStage("felt", d.victims, func(m *fleet.Machine, sink event.Sink) error {
 		ctx, cancel := context.WithTimeout(ctx, fullWithin)
 		defer cancel()
-		return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd stops for want of space", Node: m.Node.Name, Test: func(ctx context.Context) error {
-			if m.Voting(ctx) == nil {
-				return errors.New("it has all that it needs: a higher --rate fills what it has allocated ahead sooner")
-			}
-			return nil
-		}})
+		return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd stops for want of space", Node: m.Node.Name,
+			Test: func(ctx context.Context) error {
+				if m.Voting(ctx) == nil {
+					return errors.New("it has all that it needs: a higher --rate fills what it has allocated ahead sooner")
+				}
+				return nil
+			}})
 	})
 }

@@ -67,7 +67,9 @@ func Watch(ctx context.Context, f *fleet.Fleet, o Options, long time.Duration) (
 	if err := connect(ctx, f); err != nil {
 		return nil, err
 	}
-	return underLoad(ctx, f, o, report.Report{Drill: "watch"}, scenario{run: func(ctx context.Context, _ *drilling) error { return passTime(ctx, f, "watch", long) }})
+	return underLoad(ctx, f, o, report.Report{Drill: "watch"}, scenario{
+		run: func(ctx context.Context, _ *drilling) error { return passTime(ctx, f, "watch", long) },
+	})
 }
 
 // connect connects to the machines. It refuses a cluster that was never made, and machines of another one.
@@ -80,13 +82,15 @@ func connect(ctx context.Context, f *fleet.Fleet) error {
 	if err := f.Connect(ctx); err != nil {
 		return err
 	}
-	if err := fleet.Each(f.WithRole(config.Worker, config.LoadBalancer), func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
+	if err := fleet.Each(f.WithRole(config.Worker, config.LoadBalancer),
+		func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
 		return err
 	}
 	return fleet.GuardOwners(f.Machines)
 }
 
-// guardTarget refuses a version that the cluster cannot be upgraded to. The error names the flag --to, since the version comes from there.
+// guardTarget refuses a version that the cluster cannot be upgraded to. The error names the flag --to, since the
+// version comes from there.
 func guardTarget(f *fleet.Fleet) error {
 	var was journal.Applied
 	if _, err := f.Dir.Get(journal.AppliedFile, &was); err != nil {
@@ -99,7 +103,8 @@ func guardTarget(f *fleet.Fleet) error {
 	to := f.Cluster.Kubernetes
 	switch {
 	case last.Unfinished() && last.Back:
-		return fleet.FlagErrorf("to", "the change from %s to %s is being taken back, and that is unfinished: slipway rollback finishes it",
+		return fleet.FlagErrorf("to", "the change from %s to %s is being taken back, and that is unfinished: "+
+			"slipway rollback finishes it",
 			last.From, last.To)
 	case last.Unfinished() && last.To != to:
 		return fleet.FlagErrorf("to", "a change from %s to %s is unfinished: --to %s finishes it", last.From, last.To,
@@ -107,14 +112,16 @@ func guardTarget(f *fleet.Fleet) error {
 	case !last.Unfinished() && was.Kubernetes == to:
 		return nothingToUpgrade(to)
 	case !last.Unfinished() && was.Kubernetes != "" && preflight.UpgradeObstacle(was.Kubernetes, to) != "":
-		return fleet.FlagErrorf("to", "the cluster runs %s, and goes up one minor version at a time and never back: from there it cannot go to %s",
+		return fleet.FlagErrorf("to", "the cluster runs %s, and goes up one minor version at a time and never "+
+			"back: from there it cannot go to %s",
 			was.Kubernetes, to)
 	}
 	return nil
 }
 
 func nothingToUpgrade(to string) error {
-	return fleet.FlagErrorf("to", "the cluster runs %s already, so there is nothing to upgrade; slipway drill watch shows what clients see while you do something else",
+	return fleet.FlagErrorf("to", "the cluster runs %s already, so there is nothing to upgrade; "+
+		"slipway drill watch shows what clients see while you do something else",
 		to)
 }
 
@@ -131,7 +138,10 @@ func passTime(ctx context.Context, f *fleet.Fleet, name string, long time.Durati
 			case <-timer.C:
 				return nil
 			case <-tick.C:
-				sink.Emit(event.Event{Kind: event.Progress, Subject: "seconds under load", Done: gone + 1, Total: int64(long / time.Second)})
+				sink.Emit(event.Event{
+					Kind: event.Progress, Subject: "seconds under load", Done: gone + 1,
+					Total: int64(long / time.Second),
+				})
 			}
 		}
 	})

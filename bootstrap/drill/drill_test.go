@@ -31,27 +31,41 @@ func TestDrillTarget(t *testing.T) {
 		last    journal.VersionChange
 		want    string
 	}{
-		"the next minor":        {"1.29.4", journal.VersionChange{}, ""},
-		"never applied":         {"", journal.VersionChange{}, ""},
-		"there already":         {"1.30.3", journal.VersionChange{}, "runs 1.30.3 already"},
-		"two minors at once":    {"1.28.4", journal.VersionChange{}, "one minor version at a time"},
-		"half way there":        {"1.29.4", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began}, ""},
-		"half way to another":   {"1.28.4", journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began}, "--to 1.29.4 finishes it"},
-		"half way back":         {"1.30.3", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true}, "slipway rollback finishes it"},
-		"after a finished one":  {"1.29.4", journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began, Finished: began.Add(time.Hour)}, ""},
-		"back from it, and now": {"1.29.4", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true, Finished: began.Add(time.Hour)}, ""},
+		"the next minor":     {"1.29.4", journal.VersionChange{}, ""},
+		"never applied":      {"", journal.VersionChange{}, ""},
+		"there already":      {"1.30.3", journal.VersionChange{}, "runs 1.30.3 already"},
+		"two minors at once": {"1.28.4", journal.VersionChange{}, "one minor version at a time"},
+		"half way there":     {"1.29.4", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began}, ""},
+		"half way to another": {
+			"1.28.4", journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began}, "--to 1.29.4 finishes it",
+		},
+		"half way back": {
+			"1.30.3", journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true},
+			"slipway rollback finishes it",
+		},
+		"after a finished one": {
+			"1.29.4",
+			journal.VersionChange{From: "1.28.4", To: "1.29.4", Begun: began, Finished: began.Add(time.Hour)}, "",
+		},
+		"back from it, and now": {
+			"1.29.4",
+			journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: began, Back: true, Finished: began.Add(time.Hour)},
+			"",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := fleettest.New(t)
 			r.Cluster.Kubernetes = "1.30.3"
-			if err := errors.Join(r.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: test.applied}), r.Dir.Put(journal.VersionChangeFile, test.last)); err != nil {
+			if err := errors.Join(r.Dir.Put(journal.AppliedFile, journal.Applied{Kubernetes: test.applied}),
+				r.Dir.Put(journal.VersionChangeFile, test.last)); err != nil {
 				t.Fatal(err)
 			}
 			err := guardTarget(r)
 			switch {
 			case test.want == "" && err != nil:
 				t.Error(err)
-			case test.want != "" && (exit.Code(err) != exit.Input || !strings.HasPrefix(err.Error(), "--to: ") || !strings.Contains(err.Error(), test.want)):
+			case test.want != "" && (exit.Code(err) != exit.Input || !strings.HasPrefix(err.Error(), "--to: ") ||
+				!strings.Contains(err.Error(), test.want)):
 				t.Errorf("%v, want %q", err, test.want)
 			}
 		})
@@ -107,11 +121,13 @@ func TestConnectionIsMadeAnew(t *testing.T) {
 // TestAddressScript asks the table of a machine that has 10.0.0.100.
 func TestAddressScript(t *testing.T) {
 	table := filepath.Join(t.TempDir(), "fib_trie")
-	const trie = "Local:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 10.0.0.11\n        /32 host LOCAL\n     |-- 10.0.0.100\n        /32 host LOCAL\n"
+	const trie = "Local:\n  +-- 0.0.0.0/0 3 0 5\n     |-- 10.0.0.11\n        /32 host LOCAL\n     |-- " +
+		"10.0.0.100\n        /32 host LOCAL\n"
 	if err := os.WriteFile(table, []byte(trie), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for address, want := range map[string]string{"10.0.0.100": "1", "10.0.0.11": "1", "10.0.0.10": "0", "10.0.0.1": "0", "10.0.1.100": "0"} {
+	for address, want := range map[string]string{"10.0.0.100": "1", "10.0.0.11": "1", "10.0.0.10": "0", "10.0.0.1": "0",
+		"10.0.1.100": "0"} {
 		cmd := exec.CommandContext(t.Context(), "sh", "-c", addressScript, address, table)
 		out, err := cmd.StdoutPipe()
 		if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// findEndpoint finds the endpoint that the cluster's clients use, and from where to reach it: from this machine if possible, else from a worker.
+// findEndpoint finds the endpoint that the cluster's clients use, and from where to reach it: from this machine if
+// possible, else from a worker.
 func (d *drilling) findEndpoint(ctx context.Context, about *report.Report) error {
 	server := (&components.Input{Cluster: d.fleet.Cluster, Certs: d.fleet.Certs}).AdminServerURL()
 	inside := false
@@ -26,8 +27,12 @@ func (d *drilling) findEndpoint(ctx context.Context, about *report.Report) error
 		return err
 	}
 	admin := d.fleet.Certs.SharedLeaf(pki.Admin)
-	d.access = traffic.Access{Server: server, CA: d.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: admin.Cert, Key: admin.Key, Dial: traffic.Dialer()}
-	about.Endpoint, about.Via, about.Rate, about.PollRate, about.Cluster = at.Host, "this machine", d.Rate, d.PollRate, d.fleet.Cluster.Name
+	d.access = traffic.Access{
+		Server: server, CA: d.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: admin.Cert, Key: admin.Key,
+		Dial: traffic.Dialer(),
+	}
+	about.Cluster, about.Endpoint, about.Via = d.fleet.Cluster.Name, at.Host, "this machine"
+	about.Rate, about.PollRate = d.Rate, d.PollRate
 	if !inside && connects(ctx, d.access, at.Host) == nil {
 		return nil
 	}

@@ -20,7 +20,8 @@ import (
 func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Options, s scenario) (*report.Report, error) {
 	if n := len(f.Cluster.ControlPlanes()); n < least {
 		return nil, f.Cluster.Refuse(config.Objection{At: f.Cluster.Places.Cluster, Summary: "Too few control planes",
-			Detail: fmt.Sprintf("The drill %s takes %d control planes, and the file declares %d: with fewer, etcd does not survive it.", name, least, n)})
+			Detail: fmt.Sprintf("The drill %s takes %d control planes, and the file declares %d: with fewer, "+
+				"etcd does not survive it.", name, least, n)})
 	}
 	if o.Node != "" && !slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == o.Node }) {
 		return nil, fleet.FlagErrorf("node", "%q is none of the control planes: %s", o.Node,
@@ -29,8 +30,8 @@ func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Op
 	return breakCluster(ctx, f, name, o, s)
 }
 
-// breakCluster runs a drill that breaks something. All control planes must be healthy. Before and after the drill it mends what drills do
-// to them, also when this one fails or is interrupted.
+// breakCluster runs a drill that breaks something. All control planes must be healthy. Before and after the drill it
+// mends what drills do to them, also when this one fails or is interrupted.
 func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s scenario) (rep *report.Report, err error) {
 	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f), guardVersionChange(f)); err != nil {
 		return nil, err
@@ -78,8 +79,8 @@ func etcdLeader(ctx context.Context, f *fleet.Fleet) (*fleet.Machine, error) {
 	return nil, errors.Join(append([]error{errors.New("no etcd member leads")}, reasons...)...)
 }
 
-// mendVictims undoes what was done to the victims, also after an interruption, and waits until they are healthy. fault is the error of the
-// scenario so far: it is returned after mending.
+// mendVictims undoes what was done to the victims, also after an interruption, and waits until they are healthy. fault
+// is the error of the scenario so far: it is returned after mending.
 func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) error {
 	after := context.WithoutCancel(ctx)
 	mended := d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(after) })

@@ -49,8 +49,15 @@ func TestEtcdDrillRefuses(t *testing.T) {
 		set  func(*fleet.Fleet, *Options) error
 		want string
 	}{
-		"one control plane": {func(f *fleet.Fleet, _ *Options) error { f.Cluster.Nodes = f.Cluster.Nodes[:1]; return nil }, "takes 3 control planes, and the file declares"},
-		"a stranger":        {func(f *fleet.Fleet, o *Options) error { three(f); o.Node = "cp-9"; return nil }, `--node: "cp-9" is none of the control planes: cp-1, cp-2, cp-3`},
+		"one control plane": {func(f *fleet.Fleet, _ *Options) error {
+			f.Cluster.Nodes = f.Cluster.Nodes[:1]
+			return nil
+		}, "takes 3 control planes, and the file declares"},
+		"a stranger": {func(f *fleet.Fleet, o *Options) error {
+			three(f)
+			o.Node = "cp-9"
+			return nil
+		}, `--node: "cp-9" is none of the control planes: cp-1, cp-2, cp-3`},
 		"a restore half way": {func(f *fleet.Fleet, _ *Options) error {
 			three(f)
 			return f.Dir.Put(journal.RestoreFile, journal.Restore{File: "a.slipway", Begun: began})
@@ -77,7 +84,8 @@ func TestEtcdDrillRefuses(t *testing.T) {
 			}
 		})
 	}
-	if !errors.Is(errors.Join(fleet.Unfit("cp-1", "what", "remedy")), fleet.ErrUnfit) || errors.Is(errors.New("other"), fleet.ErrUnfit) {
+	if !errors.Is(errors.Join(fleet.Unfit("cp-1", "what", "remedy")), fleet.ErrUnfit) ||
+		errors.Is(errors.New("other"), fleet.ErrUnfit) {
 		t.Error("a disk that is refused is not told from one that cannot be asked about")
 	}
 }

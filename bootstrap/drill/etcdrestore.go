@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/drill/report"
 )
 
-// EtcdRestore takes a snapshot under load, lets clients write for o.For, and restores it. The snapshot stays in the state directory:
-// if the drill is killed while it restores, slipway restore finishes with it.
+// EtcdRestore takes a snapshot under load, lets clients write for o.Duration, and restores it. The snapshot stays in the
+// state directory: if the drill is killed while it restores, slipway restore finishes with it.
 func EtcdRestore(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	return drillEtcd(ctx, f, "etcd-restore", 1, o, scenario{run: restoreSnapshot})
 }

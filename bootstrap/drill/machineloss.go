@@ -37,7 +37,8 @@ func MachineLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report
 	return breakCluster(ctx, f, "machine-loss", o, scenario{choose: chooseWorker, run: cutPower, away: true})
 }
 
-// chooseWorker refuses unless both this machine and the cloud controller can use the worker's BMC. That of a restored copy cannot.
+// chooseWorker refuses unless both this machine and the cloud controller can use the worker's BMC. That of a restored
+// copy cannot.
 func chooseWorker(ctx context.Context, d *drilling) error {
 	if d.Node == d.loadNode(ctx) {
 		return fleet.FlagErrorf("node", "the load goes through %s, since this machine does not reach the endpoint: name another",
@@ -57,8 +58,10 @@ func chooseWorker(ctx context.Context, d *drilling) error {
 			return err
 		}
 	}
-	if kube.NodeCondition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable || fleet.IsCopy(d.fleet) {
-		return fleet.Unfit(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC", "a drill breaks only what is whole: slipway status tells what is wrong")
+	if kube.NodeCondition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable ||
+		fleet.IsCopy(d.fleet) {
+		return fleet.Unfit(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC",
+			"a drill breaks only what is whole: slipway status tells what is wrong")
 	}
 	_, err = power.ReadStates(ctx, d.victims[0].Node)
 	return err
@@ -99,7 +102,8 @@ func cutPower(ctx context.Context, d *drilling) error {
 	if err = errors.Join(err, d.switchVictim(context.WithoutCancel(ctx), "power on", bmc.On)); err != nil {
 		return err
 	}
-	if err = d.await(ctx, "come back", "the node is in service", func(ctx context.Context) error { return d.victimServes(ctx, client) }); err == nil {
+	if err = d.await(ctx, "come back", "the node is in service",
+		func(ctx context.Context) error { return d.victimServes(ctx, client) }); err == nil {
 		d.rec.RecordRecovered()
 	}
 	return err
@@ -118,7 +122,9 @@ func (d *drilling) victimServes(ctx context.Context, client *kube.Client) error 
 }
 
 func (d *drilling) switchVictim(ctx context.Context, stage string, to bmc.Power) error {
-	return d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error { return power.Switch(ctx, d.fleet, m.Node, to, sink) })
+	return d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
+		return power.Switch(ctx, d.fleet, m.Node, to, sink)
+	})
 }
 
 // await waits for one condition, in a stage of its own.

@@ -20,17 +20,18 @@ import (
 // DefaultNodeLossDuration is the default for how long [NodeLoss] keeps the node off the network.
 const DefaultNodeLossDuration = time.Minute
 
-// NodeLoss cuts a control plane off the network for o.For. Only the SSH connection that does this is kept.
+// NodeLoss cuts a control plane off the network for o.Duration. Only the SSH connection that does this is kept.
 func NodeLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	return drillEtcd(ctx, f, "node-loss", 3, o, scenario{choose: chooseNode, run: cutOff, away: true})
 }
 
-// chooseNode chooses the control plane whose loss hurts most: the one with the endpoint's address, else the one with etcd's leader. It never
-// chooses the node that the load goes through.
+// chooseNode chooses the control plane whose loss hurts most: the one with the endpoint's address, else the one with
+// etcd's leader. It never chooses the node that the load goes through.
 func chooseNode(ctx context.Context, d *drilling) error {
 	via := d.loadNode(ctx)
 	if d.Node != "" && d.Node == via {
-		return fleet.FlagErrorf("node", "%s is what the load goes through, since this machine does not reach the endpoint: name another",
+		return fleet.FlagErrorf("node", "%s is what the load goes through, "+
+			"since this machine does not reach the endpoint: name another",
 			via)
 	}
 	leader, err := etcdLeader(ctx, d.fleet)
@@ -76,7 +77,9 @@ func (d *drilling) hasEndpoint(ctx context.Context, m *fleet.Machine) bool {
 	if d.fleet.Cluster.LoadBalancer.Kind != config.VIP || !d.fleet.Cluster.Endpoint.Addr().Is4() {
 		return false
 	}
-	return m.Host.Run(ctx, host.Command{Args: []string{"grep", "-qwF", d.fleet.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"}}) == nil
+	return m.Host.Run(ctx, host.Command{
+		Args: []string{"grep", "-qwF", d.fleet.Cluster.Endpoint.Addr().String(), "/proc/net/fib_trie"},
+	}) == nil
 }
 
 // peer is the address that the SSH connection to m comes from, as m sees it, and the port on m.
@@ -92,7 +95,8 @@ func peer(ctx context.Context, m *fleet.Machine) (from netip.Addr, port uint16, 
 func parsePeer(text string) (from netip.Addr, port uint16, err error) {
 	words := strings.Fields(text)
 	if len(words) != 4 {
-		return from, 0, fmt.Errorf("SSH_CONNECTION is %q, and four words were expected: without it nobody could get back to the machine", text)
+		return from, 0, fmt.Errorf("SSH_CONNECTION is %q, and four words were expected: "+
+			"without it nobody could get back to the machine", text)
 	}
 	if from, err = netip.ParseAddr(words[0]); err != nil {
 		return from, 0, fmt.Errorf("SSH_CONNECTION: %w", err)

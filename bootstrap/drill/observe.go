@@ -81,7 +81,9 @@ func (d *drilling) followLeader(ctx context.Context) {
 }
 
 // askLeader returns the node of etcd's leader; "" while there is none. asked keeps clients, names the nodes of members.
-func (d *drilling) askLeader(ctx context.Context, c *connection, asked map[*connection]*etcd.Client, names map[uint64]string) (string, error) {
+func (d *drilling) askLeader(
+	ctx context.Context, c *connection, asked map[*connection]*etcd.Client, names map[uint64]string,
+) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	client := asked[c]
@@ -131,8 +133,8 @@ func (h *holders) report(node string, has bool) {
 	h.rec.RecordChange(report.VIPHolder, "", strings.Join(now, ", "))
 }
 
-// addressScript prints every second whether the machine has the address $0. It reads the kernel's table $1, because bare machines may lack
-// the ip command. It ends when nobody reads its output any more.
+// addressScript prints every second whether the machine has the address $0. It reads the kernel's table $1, because
+// bare machines may lack the ip command. It ends when nobody reads its output any more.
 const addressScript = `while :; do if grep -qwF "$0" "$1"; then echo 1; else echo 0; fi; sleep 1; done`
 
 // followAddress records whether one machine has the endpoint's address, until ctx ends.

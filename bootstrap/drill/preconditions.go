@@ -18,10 +18,12 @@ func guardVersionChange(f *fleet.Fleet) error {
 	if _, err := f.Dir.Get(journal.VersionChangeFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	return fmt.Errorf("a change from %s to %s is unfinished, and a drill breaks only what is whole: slipway apply finishes it", j.From, j.To)
+	return fmt.Errorf("a change from %s to %s is unfinished, and a drill breaks only what is whole: "+
+		"slipway apply finishes it", j.From, j.To)
 }
 
-// guardHealthy refuses an unhealthy cluster: it might not survive the drill, and the report would blame the drill for earlier faults.
+// guardHealthy refuses an unhealthy cluster: it might not survive the drill, and the report would blame the drill for
+// earlier faults.
 func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
 	if err := admin.Guard(ctx, f, admin.ElectionTimeout); err != nil {
 		return err

@@ -19,14 +19,14 @@ import (
 // survivorLag is how far the surviving member may be behind the lost ones: newer writes are lost with them.
 const survivorLag = time.Second
 
-// QuorumLoss removes etcd from a majority of the control planes: their manifests and data are moved aside, so that the cluster cannot get
-// them back. Then it recovers etcd from a surviving member, and the others join again.
+// QuorumLoss removes etcd from a majority of the control planes: their manifests and data are moved aside, so that the
+// cluster cannot get them back. Then it recovers etcd from a surviving member, and the others join again.
 func QuorumLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report, error) {
 	return drillEtcd(ctx, f, "quorum-loss", 3, o, scenario{choose: chooseMajority, run: loseQuorum})
 }
 
-// chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its file: the lost members
-// join again by an apply, which would make those changes, too.
+// chooseMajority chooses the leader and as many others as make a majority. It refuses if the cluster differs from its
+// file: the lost members join again by an apply, which would make those changes, too.
 func chooseMajority(ctx context.Context, d *drilling) error {
 	planner := d.fleet.Fork(d.fleet.Sink)
 	defer planner.Disconnect()
@@ -35,7 +35,8 @@ func chooseMajority(ctx context.Context, d *drilling) error {
 		return err
 	}
 	if !p.Empty() {
-		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: slipway plan shows how they differ, slipway apply makes them agree")
+		return errors.New("the cluster is not what its file says, and a drill changes nothing but what it breaks: " +
+			"slipway plan shows how they differ, slipway apply makes them agree")
 	}
 	leader, err := etcdLeader(ctx, d.fleet)
 	if err != nil {
@@ -61,7 +62,8 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 		if err := m.Agent.KillPrograms(after, "etcd"); err != nil {
 			return err
 		}
-		if err := m.Agent.StopStaticPods(after, node.StopRequest{Pods: []string{"etcd", layout.APIServer}, AsideDir: aside, Grace: fleet.StopGrace}, sink); err != nil {
+		stop := node.StopRequest{Pods: []string{"etcd", layout.APIServer}, AsideDir: aside, Grace: fleet.StopGrace}
+		if err := m.Agent.StopStaticPods(after, stop, sink); err != nil {
 			return err
 		}
 		return admin.MoveDataAside(after, d.fleet, m, sink)

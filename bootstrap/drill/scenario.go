@@ -42,8 +42,8 @@ type drilling struct {
 // cleanUpTimeout limits how long a drill checks its writes and removes what it made, also after an interruption.
 const cleanUpTimeout = 3 * time.Minute
 
-// underLoad runs a scenario while clients send load, and reports what they saw. Once load has begun there is a report, also beside an error.
-// It removes its own objects from the cluster, also when it is interrupted.
+// underLoad runs a scenario while clients send load, and reports what they saw. Once load has begun there is a report,
+// also beside an error. It removes its own objects from the cluster, also when it is interrupted.
 func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Report, s scenario) (*report.Report, error) {
 	d := &drilling{fleet: f, Options: o, scenario: s}
 	for _, m := range f.Machines {
@@ -121,13 +121,21 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 		if d.canary.image, err = canaryImage(ctx, client); err != nil {
 			return err
 		}
-		d.canary.url, err = traffic.DeployCanary(ctx, client.Typed, traffic.Canary{Image: d.canary.image, Replicas: traffic.CanaryReplicas, OnControlPlanes: len(d.fleet.Cluster.Workers()) < 2, AvoidNodes: d.avoidedNodes()})
+		d.canary.url, err = traffic.DeployCanary(ctx, client.Typed, traffic.Canary{
+			Image: d.canary.image, Replicas: traffic.CanaryReplicas,
+			OnControlPlanes: len(d.fleet.Cluster.Workers()) < 2, AvoidNodes: d.avoidedNodes(),
+		})
 		if err != nil {
 			return err
 		}
-		conditions := []wait.Condition{{Name: "the canary runs", Test: func(ctx context.Context) error { return traffic.CheckCanary(ctx, client.Typed) }}}
+		conditions := []wait.Condition{{Name: "the canary runs", Test: func(ctx context.Context) error {
+			return traffic.CheckCanary(ctx, client.Typed)
+		}}}
 		for _, w := range d.ways() {
-			conditions = append(conditions, wait.Condition{Name: "its Service answers", Node: w.Node, Test: func(ctx context.Context) error { return w.Probe(ctx, d.canary.url) }})
+			conditions = append(conditions, wait.Condition{
+				Name: "its Service answers", Node: w.Node,
+				Test: func(ctx context.Context) error { return w.Probe(ctx, d.canary.url) },
+			})
 		}
 		if err := wait.Wait(ctx, sink, conditions...); err != nil {
 			return err
@@ -150,17 +158,18 @@ func (d *drilling) cleanUp(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
 		defer cancel()
 		foreign := false
-		err := wait.Wait(ctx, sink, wait.Condition{Name: "nothing of a drill is in the cluster", Test: func(ctx context.Context) error {
-			client, err := d.fleet.AnyAPI(ctx)
-			if err != nil {
+		err := wait.Wait(ctx, sink, wait.Condition{Name: "nothing of a drill is in the cluster",
+			Test: func(ctx context.Context) error {
+				client, err := d.fleet.AnyAPI(ctx)
+				if err != nil {
+					return err
+				}
+				if err = traffic.DeleteNamespace(ctx, client.Typed); errors.Is(err, traffic.ErrForeignNamespace) {
+					foreign = true
+					return nil // waiting would not help
+				}
 				return err
-			}
-			if err = traffic.DeleteNamespace(ctx, client.Typed); errors.Is(err, traffic.ErrForeignNamespace) {
-				foreign = true
-				return nil // waiting would not help
-			}
-			return err
-		}})
+			}})
 		if foreign {
 			return traffic.ErrForeignNamespace
 		}
@@ -168,7 +177,7 @@ func (d *drilling) cleanUp(ctx context.Context) error {
 	})
 }
 
-// calm lets d.Calm pass under load, for comparison: the scenario has not begun, or has ended.
+// calm lets d.Baseline pass under load, for comparison: the scenario has not begun, or has ended.
 func (d *drilling) calm(ctx context.Context, name string) error {
 	if d.Baseline == 0 {
 		return nil

@@ -52,7 +52,9 @@ func Open(arch string, names []string) (files []*imagefile.File, closeAll func()
 // reach connects to the named nodes, or to all that run pods if none is named.
 func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 	for _, name := range names {
-		if !slices.ContainsFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == name && n.Role != config.LoadBalancer }) {
+		if !slices.ContainsFunc(f.Cluster.Nodes, func(n config.Node) bool {
+			return n.Name == name && n.Role != config.LoadBalancer
+		}) {
 			return inputError{fmt.Errorf("%s declares no control plane or worker %q", f.Cluster.File, name)}
 		}
 	}

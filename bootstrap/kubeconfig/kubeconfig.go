@@ -40,7 +40,8 @@ func Issue(f *fleet.Fleet, p pki.User, lifetime time.Duration) (*Issued, error) 
 		return nil, err
 	}
 	text, err := pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, p.Name, pair)
-	return &Issued{Kubeconfig: text, Expires: ends, Shortened: ends.Before(now.Add(lifetime).Truncate(time.Second))}, err // certificates know whole seconds
+	// Certificates know whole seconds.
+	return &Issued{Kubeconfig: text, Expires: ends, Shortened: ends.Before(now.Add(lifetime).Truncate(time.Second))}, err
 }
 
 // way is to the cluster's API: its certificates and its URL.

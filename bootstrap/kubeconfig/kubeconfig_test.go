@@ -42,7 +42,8 @@ func TestViewOfNothing(t *testing.T) {
 	}
 }
 
-// TestIssue: a person's kubeconfig is usable by itself, and says when it ends, also where the authority ends sooner than was asked for.
+// TestIssue: a person's kubeconfig is usable by itself, and says when it ends, also where the authority ends sooner
+// than was asked for.
 func TestIssue(t *testing.T) {
 	r := applied(t)
 	alice := pki.User{Name: "alice", Groups: []string{"developers"}}

@@ -32,8 +32,8 @@ func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	// It names the administrator's key in the state directory. So no second copy of the key is written, and none is left when kubectl ends, however
-	// it ends.
+	// It names the administrator's key in the state directory. So no second copy of the key is written, and none is
+	// left when kubectl ends, however it ends.
 	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, f.Dir.Path())
 	if err != nil {
 		return nil, err
@@ -93,7 +93,8 @@ func findKubectl(f *fleet.Fleet, dir string) (string, error) {
 	return path, nil
 }
 
-// openBundle opens the cluster's bundle. The error is fs.ErrNotExist if there is none whose programs run on this machine, and says why.
+// openBundle opens the cluster's bundle. The error is fs.ErrNotExist if there is none whose programs run on this
+// machine, and says why.
 func openBundle(f *fleet.Fleet) error {
 	if runtime.GOOS != "linux" {
 		return bundle.AbsentError("the programs in a bundle run on Linux only")
@@ -102,7 +103,8 @@ func openBundle(f *fleet.Fleet) error {
 		return err
 	}
 	if arch := f.Bundle.Manifest().Arch; arch != runtime.GOARCH {
-		return bundle.AbsentError(fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s", f.Bundle.Path(), arch, runtime.GOARCH))
+		return bundle.AbsentError(fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s",
+			f.Bundle.Path(), arch, runtime.GOARCH))
 	}
 	return nil
 }

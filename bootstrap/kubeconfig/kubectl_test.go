@@ -23,7 +23,8 @@ func needBundle(t *testing.T) {
 	}
 }
 
-// TestKubectlOfTheBundle is unpacked once, where nobody else can change it, and logs in with the key that is in the state directory.
+// TestKubectlOfTheBundle is unpacked once, where nobody else can change it, and logs in with the key that is in the
+// state directory.
 func TestKubectlOfTheBundle(t *testing.T) {
 	needBundle(t)
 	caches := t.TempDir()
@@ -115,7 +116,8 @@ func TestKubectlInPath(t *testing.T) {
 	r, dir := applied(t), t.TempDir()
 	r.Cluster.Bundle = filepath.Join(dir, "gone.bundle")
 	t.Setenv("PATH", dir)
-	if _, err := Kubectl(r); err == nil || !strings.Contains(err.Error(), "install kubectl") || !strings.Contains(err.Error(), "gone.bundle") {
+	if _, err := Kubectl(r); err == nil || !strings.Contains(err.Error(), "install kubectl") ||
+		!strings.Contains(err.Error(), "gone.bundle") {
 		t.Error(err)
 	}
 	write(t, filepath.Join(dir, "kubectl"), program, 0o700)

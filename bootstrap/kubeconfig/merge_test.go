@@ -72,12 +72,15 @@ func TestMergeIntoNothing(t *testing.T) {
 		t.Errorf("%v, %v", info.Mode(), err)
 	}
 	config := read(t, path)
-	if c := config.Contexts["prod"]; config.CurrentContext != "prod" || config.Clusters[c.Cluster].Server != "https://a" || string(config.AuthInfos[c.AuthInfo].ClientCertificateData) != "1" {
+	if c := config.Contexts["prod"]; config.CurrentContext != "prod" ||
+		config.Clusters[c.Cluster].Server != "https://a" ||
+		string(config.AuthInfos[c.AuthInfo].ClientCertificateData) != "1" {
 		t.Errorf("%+v", config)
 	}
 }
 
-// TestMergeKeepsTheRest: other clusters, what the user has changed in an earlier entry, the current context, and a link to the file.
+// TestMergeKeepsTheRest: other clusters, what the user has changed in an earlier entry, the current context, and a link
+// to the file.
 func TestMergeKeepsTheRest(t *testing.T) {
 	dir := t.TempDir()
 	path, target := filepath.Join(dir, "config"), filepath.Join(dir, "dotfiles")
@@ -103,7 +106,8 @@ func TestMergeKeepsTheRest(t *testing.T) {
 	merge("https://b", "admin", "3", "prod")
 
 	config = read(t, path)
-	if c := config.Clusters["prod"]; c.Server != "https://b" || c.ProxyURL != "socks5://bastion" || config.Contexts["prod"].Namespace != "shop" {
+	if c := config.Clusters["prod"]; c.Server != "https://b" || c.ProxyURL != "socks5://bastion" ||
+		config.Contexts["prod"].Namespace != "shop" {
 		t.Errorf("%+v, %+v", c, config.Contexts["prod"])
 	}
 	for context, cert := range map[string]string{"prod": "3", "admin@prod": "2"} {
@@ -156,8 +160,11 @@ func TestMergeRefuses(t *testing.T) {
 		prepare func(path string) error
 		want    string
 	}{
-		"no kubeconfig":   {"a: [", nil, "read "},
-		"another cluster": {taken("{name: prod, cluster: {server: https://x, certificate-authority-data: eA==}}", ""), nil, `another cluster of the name "prod"`},
+		"no kubeconfig": {"a: [", nil, "read "},
+		"another cluster": {
+			taken("{name: prod, cluster: {server: https://x, certificate-authority-data: eA==}}", ""), nil,
+			`another cluster of the name "prod"`,
+		},
 		"another context": {taken("", "{name: prod, context: {cluster: x, user: z}}"), nil, `another context of the name "prod"`},
 		"locked":          {work, func(path string) error { return os.WriteFile(path+".lock", nil, 0o600) }, "delete "},
 		"a broken link": {work, func(path string) error {
@@ -211,7 +218,8 @@ func TestMergeSparesUsersOfOthers(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "config")
 	before := strings.ReplaceAll(work, " me", " prod")
 	write(t, path, before, 0o600)
-	if _, err := Merge([]string{path}, kubeconfig(t, "ca", "https://prod:6443", "admin", "cert"), "prod"); err == nil || !strings.Contains(err.Error(), `another user of the name "prod"`) {
+	if _, err := Merge([]string{path}, kubeconfig(t, "ca", "https://prod:6443", "admin", "cert"), "prod"); err == nil ||
+		!strings.Contains(err.Error(), `another user of the name "prod"`) {
 		t.Errorf("%v", err)
 	}
 	if text, err := os.ReadFile(path); err != nil || string(text) != before {

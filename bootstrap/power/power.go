@@ -97,13 +97,14 @@ func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, si
 	}
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(ctx, sink, wait.Condition{Name: "the BMC reports " + string(to), Node: n.Name, Test: func(ctx context.Context) error {
-		m, err := b.Read(ctx)
-		if err == nil && m.Power != to {
-			err = fmt.Errorf("it reports %s", m.Power)
-		}
-		return err
-	}})
+	return wait.Wait(ctx, sink, wait.Condition{Name: "the BMC reports " + string(to), Node: n.Name,
+		Test: func(ctx context.Context) error {
+			m, err := b.Read(ctx)
+			if err == nil && m.Power != to {
+				err = fmt.Errorf("it reports %s", m.Power)
+			}
+			return err
+		}})
 }
 
 // ownerTimeout is how long a machine may take to say who it belongs to. One that hangs must still be switched off.
@@ -130,7 +131,11 @@ func Cycle(ctx context.Context, f *fleet.Fleet, n config.Node, sink event.Sink) 
 	}
 	if n.BMC.Fence { // a machine that starts is on and silent: it would be fenced, unless its pods have moved already
 		if err := awaitLost(ctx, f, n.Name, sink); err != nil {
-			sink.Emit(event.Event{Kind: event.Warning, Node: n.Name, Message: "the cluster has not seen that the machine is off, and may fence it while it starts: " + err.Error()})
+			sink.Emit(event.Event{
+				Kind: event.Warning, Node: n.Name,
+				Message: "the cluster has not seen that the machine is off, and may fence it while it starts: " +
+					err.Error(),
+			})
 		}
 	}
 	return Switch(context.WithoutCancel(ctx), f, n, bmc.On, sink) // also after Ctrl-C
@@ -143,11 +148,12 @@ func awaitLost(ctx context.Context, f *fleet.Fleet, name string, sink event.Sink
 	if err != nil {
 		return err
 	}
-	return wait.Wait(ctx, sink, wait.Condition{Name: "the node is out of service", Node: name, Test: func(ctx context.Context) error {
-		n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-		if err == nil && !lost.Is(n) {
-			err = errors.New("the cloud controller has not tainted it yet")
-		}
-		return err
-	}})
+	return wait.Wait(ctx, sink, wait.Condition{Name: "the node is out of service", Node: name,
+		Test: func(ctx context.Context) error {
+			n, err := client.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+			if err == nil && !lost.Is(n) {
+				err = errors.New("the cloud controller has not tainted it yet")
+			}
+			return err
+		}})
 }

@@ -20,8 +20,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// TestTheBucketReadsNoKeys puts an archive into the bucket whose declaration asks for a file of the machine that proves it. What the cluster
-// remembers of the proof goes into the next archive, where the attacker would read it. One that the cluster's authority has not signed is not even looked at.
+// TestTheBucketReadsNoKeys puts an archive into the bucket whose declaration asks for a file of the machine that proves
+// it. What the cluster remembers of the proof goes into the next archive, where the attacker would read it. One that
+// the cluster's authority has not signed is not even looked at.
 func TestTheBucketReadsNoKeys(t *testing.T) {
 	l, server := fleettest.NewEtcdLab(t, 256<<20), storetest.Serve(t)
 	m := maker(l, l.Cluster.Nodes[0], server)
@@ -38,7 +39,8 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 	r.Certs = l.Certs
 	evil, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Manifest.Taken, c.Manifest.Etcd.Cluster = time.Now(), made.Writer
-		c.Spec = bytes.Replace(config.Write(l.Cluster), []byte(`"`+l.Cluster.EndpointText()+`"`), fmt.Appendf(nil, "file(%q)", secret), 1)
+		c.Spec = bytes.Replace(config.Write(l.Cluster), []byte(`"`+l.Cluster.EndpointText()+`"`),
+			fmt.Appendf(nil, "file(%q)", secret), 1)
 	})
 	objects, err := store.S3(server.Bucket, server.Credentials)
 	if err != nil {
@@ -53,7 +55,8 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 		return schedule.Verification{}, err
 	}
 	unsigned := archivetest.Unsigned(t, evil, func(m map[string]any) { m["taken"] = time.Now().Add(time.Minute).UTC() })
-	if err := objects.Put(t.Context(), schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Minute), ""), unsigned); err != nil {
+	if err := objects.Put(t.Context(), schedule.ArchiveName(l.Cluster.Name, time.Now().Add(time.Minute), ""),
+		unsigned); err != nil {
 		t.Fatal(err)
 	}
 	turn, err := m.Verify(t.Context())
@@ -62,7 +65,8 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 	}
 	remembered, recallErr := m.Member.Get(t.Context(), "/slipway/backup/last", false)
 	noted, noteErr := os.ReadFile(m.History)
-	for where, text := range map[string]string{"the error": fmt.Sprintf("%+v", err), "etcd": string(remembered), "the machine's history": string(noted)} {
+	for where, text := range map[string]string{"the error": fmt.Sprintf("%+v", err), "etcd": string(remembered),
+		"the machine's history": string(noted)} {
 		if strings.Contains(text, "hunter2") || where != "the error" && !strings.Contains(text, "Not a literal") {
 			t.Errorf("%s says: %s (%v, %v)", where, text, recallErr, noteErr)
 		}

@@ -40,7 +40,10 @@ type turnUnit struct {
 func turnUnits(b config.Backup) []turnUnit {
 	out := []turnUnit{{unit: layout.BackupUnit, schedule: b.Schedule, what: "backup", without: "it makes no backups"}}
 	if b.Verify != "" {
-		out = append(out, turnUnit{unit: layout.VerifyUnit, schedule: b.Verify, what: "proof of an archive", without: "it proves no archives", proofs: true})
+		out = append(out, turnUnit{
+			unit: layout.VerifyUnit, schedule: b.Verify, what: "proof of an archive",
+			without: "it proves no archives", proofs: true,
+		})
 	}
 	return out
 }
@@ -50,7 +53,8 @@ func (s *backupsSeen) status() *status.Backups {
 	h := s.history
 	return &status.Backups{
 		Schedule: s.block.Schedule, Verify: s.block.Verify,
-		Made: s.turn(h.Backup), MakeFailed: s.turn(h.FailedBackup), Proven: s.turn(h.Verification), ProofFailed: s.turn(h.FailedVerification),
+		Made: s.turn(h.Backup), MakeFailed: s.turn(h.FailedBackup), Proven: s.turn(h.Verification),
+		ProofFailed: s.turn(h.FailedVerification),
 	}
 }
 
@@ -59,7 +63,8 @@ func (s *backupsSeen) turn(t *schedule.Run) *status.BackupRun {
 		return nil
 	}
 	return &status.BackupRun{
-		Node: t.Node, Began: t.Began, Ahead: t.InFuture(s.now), Seconds: t.Seconds, Archive: t.Archive, Places: t.Places, Bytes: t.Bytes, Revision: t.Revision,
+		Node: t.Node, Began: t.Began, Ahead: t.InFuture(s.now), Seconds: t.Seconds, Archive: t.Archive, Places: t.Places,
+		Bytes: t.Bytes, Revision: t.Revision,
 		Kept: t.NotPruned, Found: t.Verified, Open: t.Unverified, Error: t.Error,
 	}
 }
@@ -100,7 +105,8 @@ func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
 	p := check.Problem{
 		Node: t.Node, What: fmt.Sprintf("the last %s failed, at %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{t.Error},
-		Remedy:   "when it is mended, the next turn makes up for it; systemctl start " + u.unit + ".service on a control plane takes it at once",
+		Remedy: "when it is mended, the next turn makes up for it; systemctl start " + u.unit +
+			".service on a control plane takes it at once",
 	}
 	if u.proofs && s.history.FailedVerification.BadArchive {
 		p.Remedy += "; until one is proven no older archive is deleted"
@@ -108,8 +114,8 @@ func (s *backupsSeen) failed(u turnUnit, t *status.BackupRun) check.Problem {
 	return p
 }
 
-// stopped reports machines whose timer does not run, or whose service failed last time. told is the machine whose failure is reported
-// already. A successful backup on another machine does not hide these.
+// stopped reports machines whose timer does not run, or whose service failed last time. told is the machine whose
+// failure is reported already. A successful backup on another machine does not hide these.
 func (s *backupsSeen) stopped(u turnUnit, told string) (out []check.Problem) {
 	units := slices.SortedFunc(slices.Values(s.units), func(a, b nodeUnits) int { return strings.Compare(a.node, b.node) })
 	for _, n := range units {
@@ -133,12 +139,13 @@ func wrongClock(u turnUnit, t *status.BackupRun) check.Problem {
 	return check.Problem{
 		Node: t.Node, What: fmt.Sprintf("the last %s is dated in the future, %s", u.what, t.Began.Local().Format(time.DateTime)),
 		Evidence: []string{"its clock is or was wrong, or that of this machine"},
-		Remedy:   "timedatectl on each shows its clock; the next turn is taken whatever that date says, and no retention deletes archives that are dated in the future",
+		Remedy: "timedatectl on each shows its clock; the next turn is taken whatever that date says, " +
+			"and no retention deletes archives that are dated in the future",
 	}
 }
 
-// overdue reports a backup or verification that was due and has no result, good or bad. It allows time for it to run, and expects no
-// verification before there is an archive.
+// overdue reports a backup or verification that was due and has no result, good or bad. It allows time for it to run,
+// and expects no verification before there is an archive.
 func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check.Problem {
 	if u.proofs && s.history.Backup == nil {
 		return nil
@@ -157,12 +164,14 @@ func (s *backupsSeen) overdue(u turnUnit, good, failed *status.BackupRun) *check
 		return nil
 	}
 	next, err := s.next(u.schedule, since)
-	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.RunTimeout)) { // machines that cannot be asked are told of already
+	// Machines that cannot be asked are told of already.
+	if err != nil || next.IsZero() || s.now.Before(next.Add(schedule.RunTimeout)) {
 		return nil
 	}
 	return &check.Problem{
-		What:   fmt.Sprintf("%s, and it was time for one at %s", last, next.Local().Format(time.DateTime)),
-		Remedy: fmt.Sprintf("systemctl start %[1]s.service on a control plane makes one at once; journalctl -u %[1]s on each says what became of its turn", u.unit),
+		What: fmt.Sprintf("%s, and it was time for one at %s", last, next.Local().Format(time.DateTime)),
+		Remedy: fmt.Sprintf("systemctl start %[1]s.service on a control plane makes one at once; "+
+			"journalctl -u %[1]s on each says what became of its turn", u.unit),
 	}
 }
 

@@ -22,7 +22,10 @@ func TestStatusOfBackups(t *testing.T) {
 	}
 	kept := ago(10)
 	kept.NotPruned = []string{"s3://archives/: no archive is deleted: because"}
-	well := map[string]string{"slipway-backup.timer": "active", "slipway-verify.timer": "active", "slipway-backup.service": "inactive", "slipway-verify.service": "inactive"}
+	well := map[string]string{
+		"slipway-backup.timer": "active", "slipway-verify.timer": "active", "slipway-backup.service": "inactive",
+		"slipway-verify.service": "inactive",
+	}
 	but := func(unit, state string) map[string]string {
 		out := map[string]string{unit: state}
 		for k, v := range well {
@@ -39,31 +42,85 @@ func TestStatusOfBackups(t *testing.T) {
 		since    int      // hours ago
 		want     []string // what the problems say
 	}{
-		"all is well":                    {history: schedule.History{Backup: ago(10), Verification: ago(20)}, units: well},
-		"the block is new":               {units: well, since: 1},
-		"the first is overdue":           {units: well, since: 40, want: []string{"there is no backup yet, and it was time for one at"}},
-		"the schedule is new":            {history: schedule.History{Backup: ago(900), Verification: ago(901)}, units: well, since: 1},
-		"backups have stopped":           {history: schedule.History{Backup: ago(60), Verification: ago(20)}, units: well, since: 1000, want: []string{"the last backup is of"}},
-		"proofs have stopped":            {history: schedule.History{Backup: ago(10), Verification: ago(60)}, units: well, since: 1000, want: []string{"the last proof of an archive is of"}},
-		"a turn may take a while":        {history: schedule.History{Backup: ago(25), Verification: ago(20)}, units: well},
-		"a timer is off":                 {history: schedule.History{Backup: ago(10), Verification: ago(20)}, units: but("slipway-backup.timer", "inactive"), want: []string{"its timer slipway-backup.timer does not run"}},
-		"the other timer is off":         {history: schedule.History{Backup: ago(10), Verification: ago(20)}, units: but("slipway-verify.timer", "inactive"), want: []string{"its timer slipway-verify.timer does not run"}},
-		"nothing is to be proven":        {history: schedule.History{Backup: ago(10)}, units: but("slipway-verify.timer", "inactive"), unproven: true, since: 1000},
-		"a service failed":               {history: schedule.History{Backup: ago(10), Verification: ago(20)}, units: but("slipway-backup.service", "failed"), want: []string{"its service slipway-backup.service failed"}},
-		"a proof's failed":               {history: schedule.History{Backup: ago(10), Verification: ago(20)}, units: but("slipway-verify.service", "failed"), want: []string{"its service slipway-verify.service failed"}},
-		"systemd says nothing":           {history: schedule.History{Backup: ago(10), Verification: ago(20)}, want: []string{"its timer slipway-backup.timer", "its timer slipway-verify.timer"}},
-		"a turn failed there":            {history: schedule.History{Backup: ago(10), Verification: ago(20), FailedBackup: failed(9, false)}, units: but("slipway-backup.service", "failed"), want: []string{"the last backup failed"}},
-		"it failed, and then none came":  {history: schedule.History{Backup: ago(80), Verification: ago(20), FailedBackup: failed(60, false)}, units: well, want: []string{"the last backup failed", "the last backup is of"}},
-		"a proof failed":                 {history: schedule.History{Backup: ago(10), Verification: ago(20), FailedVerification: failed(9, true)}, units: well, want: []string{"the last proof of an archive failed"}},
-		"a clock was ahead":              {history: schedule.History{Backup: ago(-500), Verification: ago(20)}, units: well, want: []string{"the last backup is dated in the future"}},
-		"it failed after the clock was":  {history: schedule.History{Backup: ago(-500), Verification: ago(20), FailedBackup: failed(9, false)}, units: well, want: []string{"the last backup failed", "the last backup is dated in the future"}},
-		"older archives were kept":       {history: schedule.History{Backup: kept, Verification: ago(20)}, units: well, want: []string{"left more archives than are to be kept: s3://archives/"}},
-		"it failed before one went well": {history: schedule.History{Backup: ago(10), Verification: ago(20), FailedBackup: failed(11, false)}, units: well},
+		"all is well":      {history: schedule.History{Backup: ago(10), Verification: ago(20)}, units: well},
+		"the block is new": {units: well, since: 1},
+		"the first is overdue": {
+			units: well, since: 40, want: []string{"there is no backup yet, and it was time for one at"},
+		},
+		"the schedule is new": {
+			history: schedule.History{Backup: ago(900), Verification: ago(901)}, units: well, since: 1,
+		},
+		"backups have stopped": {
+			history: schedule.History{Backup: ago(60), Verification: ago(20)}, units: well, since: 1000,
+			want: []string{"the last backup is of"},
+		},
+		"proofs have stopped": {
+			history: schedule.History{Backup: ago(10), Verification: ago(60)}, units: well, since: 1000,
+			want: []string{"the last proof of an archive is of"},
+		},
+		"a turn may take a while": {history: schedule.History{Backup: ago(25), Verification: ago(20)}, units: well},
+		"a timer is off": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20)},
+			units:   but("slipway-backup.timer", "inactive"),
+			want:    []string{"its timer slipway-backup.timer does not run"},
+		},
+		"the other timer is off": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20)},
+			units:   but("slipway-verify.timer", "inactive"),
+			want:    []string{"its timer slipway-verify.timer does not run"},
+		},
+		"nothing is to be proven": {
+			history: schedule.History{Backup: ago(10)}, units: but("slipway-verify.timer", "inactive"),
+			unproven: true, since: 1000,
+		},
+		"a service failed": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20)},
+			units:   but("slipway-backup.service", "failed"),
+			want:    []string{"its service slipway-backup.service failed"},
+		},
+		"a proof's failed": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20)},
+			units:   but("slipway-verify.service", "failed"),
+			want:    []string{"its service slipway-verify.service failed"},
+		},
+		"systemd says nothing": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20)},
+			want:    []string{"its timer slipway-backup.timer", "its timer slipway-verify.timer"},
+		},
+		"a turn failed there": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedBackup: failed(9, false)},
+			units:   but("slipway-backup.service", "failed"), want: []string{"the last backup failed"},
+		},
+		"it failed, and then none came": {
+			history: schedule.History{Backup: ago(80), Verification: ago(20), FailedBackup: failed(60, false)},
+			units:   well, want: []string{"the last backup failed", "the last backup is of"},
+		},
+		"a proof failed": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedVerification: failed(9, true)},
+			units:   well, want: []string{"the last proof of an archive failed"},
+		},
+		"a clock was ahead": {
+			history: schedule.History{Backup: ago(-500), Verification: ago(20)}, units: well,
+			want: []string{"the last backup is dated in the future"},
+		},
+		"it failed after the clock was": {
+			history: schedule.History{Backup: ago(-500), Verification: ago(20), FailedBackup: failed(9, false)},
+			units:   well, want: []string{"the last backup failed", "the last backup is dated in the future"},
+		},
+		"older archives were kept": {
+			history: schedule.History{Backup: kept, Verification: ago(20)}, units: well,
+			want: []string{"left more archives than are to be kept: s3://archives/"},
+		},
+		"it failed before one went well": {
+			history: schedule.History{Backup: ago(10), Verification: ago(20), FailedBackup: failed(11, false)},
+			units:   well,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := backupsSeen{
-				block: config.Backup{Schedule: "daily", Verify: "daily"}, history: c.history, now: now, units: []nodeUnits{{"cp-2", c.units}},
-				next: func(_ string, since time.Time) (time.Time, error) { return since.Add(24 * time.Hour), nil },
+				block: config.Backup{Schedule: "daily", Verify: "daily"}, history: c.history, now: now,
+				units: []nodeUnits{{"cp-2", c.units}},
+				next:  func(_ string, since time.Time) (time.Time, error) { return since.Add(24 * time.Hour), nil },
 			}
 			if c.unproven {
 				s.block.Verify = ""

@@ -15,15 +15,16 @@ import (
 	"github.com/slipway/slipway/internal/client/host"
 )
 
-// statusBackups reports the scheduled backups. Their history is in etcd, and each machine also keeps its own, for when etcd did not
-// answer.
+// statusBackups reports the scheduled backups. Their history is in etcd, and each machine also keeps its own, for when
+// etcd did not answer.
 func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	if f.Cluster.Backup == nil {
 		return
 	}
 	seen := backupsSeen{block: *f.Cluster.Backup, now: time.Now()}
 	var mu sync.Mutex
-	_ = fleet.Each(f.ControlPlanes(), func(m *fleet.Machine) error { // machines and members that do not answer are told of already
+	// Machines and members that do not answer are told of already.
+	_ = fleet.Each(f.ControlPlanes(), func(m *fleet.Machine) error {
 		units, asked := backupUnits(ctx, f, m)
 		since := settingsWritten(ctx, m)
 		inEtcd, etcdErr := historyInEtcd(ctx, f, m)
@@ -47,8 +48,8 @@ func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	s.Problems = append(s.Problems, seen.problems()...)
 }
 
-// backupUnits returns the states of the machine's backup units, as systemd names them, by unit. It returns false if the machine cannot be
-// asked.
+// backupUnits returns the states of the machine's backup units, as systemd names them, by unit. It returns false if the
+// machine cannot be asked.
 func backupUnits(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (map[string]string, bool) {
 	if m.Host == nil {
 		return nil, false
@@ -72,14 +73,15 @@ func backupUnits(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (map[str
 	return states, true
 }
 
-// settingsWritten returns when the machine's backup settings were last written; zero if that is unknown. An earlier schedule may not have
-// applied.
+// settingsWritten returns when the machine's backup settings were last written; zero if that is unknown. An earlier
+// schedule may not have applied.
 func settingsWritten(ctx context.Context, m *fleet.Machine) time.Time {
 	if m.Host == nil {
 		return time.Time{}
 	}
 	var said bytes.Buffer
-	if err := m.Host.Run(ctx, host.Command{Args: []string{"stat", "-c", "%Y", schedule.SettingsPath}, Stdout: &said}); err != nil {
+	stat := host.Command{Args: []string{"stat", "-c", "%Y", schedule.SettingsPath}, Stdout: &said}
+	if err := m.Host.Run(ctx, stat); err != nil {
 		return time.Time{}
 	}
 	seconds, err := strconv.ParseInt(strings.TrimSpace(said.String()), 10, 64)

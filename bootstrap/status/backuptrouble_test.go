@@ -14,7 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/base/scratch"
 )
 
-// replacesArchives: what a cluster has written is its own, and what another of its authority has is so once somebody says that this one has replaced it.
+// replacesArchives: what a cluster has written is its own, and what another of its authority has is so once somebody
+// says that this one has replaced it.
 func replacesArchives(l *fleettest.EtcdLab, m *schedule.Runner, written *archive.Manifest) {
 	t := l.T
 	other := *written
@@ -67,8 +68,8 @@ func starves(l *fleettest.EtcdLab, m *schedule.Runner) {
 	}
 }
 
-// forgets: where what the cluster remembers cannot be read, an archive is made all the same, and none deleted that may be the one that was
-// proven; from then on it is remembered again.
+// forgets: where what the cluster remembers cannot be read, an archive is made all the same, and none deleted that may
+// be the one that was proven; from then on it is remembered again.
 func forgets(l *fleettest.EtcdLab, m *schedule.Runner) {
 	t := l.T
 	if _, err := l.Api().Put(context.Background(), "/slipway/backup/last", "{"); err != nil {
@@ -77,7 +78,8 @@ func forgets(l *fleettest.EtcdLab, m *schedule.Runner) {
 	for _, kept := range []int{2, 0} {
 		m.Due = sinceNow()
 		turn, err := m.Backup(context.Background())
-		if err != nil || turn == nil || len(turn.Places) != 2 || len(turn.NotPruned) != kept || (len(turn.Deleted) == 0) != (kept > 0) {
+		if err != nil || turn == nil || len(turn.Places) != 2 || len(turn.NotPruned) != kept ||
+			(len(turn.Deleted) == 0) != (kept > 0) {
 			t.Fatalf("%+v, %v", turn, err)
 		}
 		if s := toldOfBackups(l); s.Backups.Made == nil || s.Backups.Made.Archive != turn.Archive {
@@ -95,7 +97,8 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Se
 		m.Due, m.Settings.Bucket = due, &away
 	}
 	turns, err := round(t, makers, makeOne)
-	if err == nil || len(turns) != 3 || !strings.Contains(err.Error(), "127.0.0.1:1") || strings.Contains(err.Error(), server.Secret) {
+	if err == nil || len(turns) != 3 || !strings.Contains(err.Error(), "127.0.0.1:1") ||
+		strings.Contains(err.Error(), server.Secret) {
 		t.Fatalf("%+v, %v", turns, err)
 	}
 	for _, turn := range turns {
@@ -104,7 +107,8 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Se
 		}
 	}
 	s := toldOfBackups(l)
-	if s.Backups.MakeFailed == nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "the last backup failed") {
+	if s.Backups.MakeFailed == nil || len(s.Problems) != 1 ||
+		!strings.Contains(s.Problems[0].Message(), "the last backup failed") {
 		t.Errorf("%+v, %+v", s.Backups, s.Problems)
 	}
 	// The machine itself keeps it, too: etcd may be what is wrong.
@@ -112,7 +116,8 @@ func fails(l *fleettest.EtcdLab, makers []*schedule.Runner, server *storetest.Se
 	if err != nil {
 		t.Fatal(err)
 	}
-	if h, err := schedule.DecodeHistory(text); err != nil || h.FailedBackup == nil || h.FailedBackup.Node != makers[0].Settings.Node {
+	if h, err := schedule.DecodeHistory(text); err != nil || h.FailedBackup == nil ||
+		h.FailedBackup.Node != makers[0].Settings.Node {
 		t.Errorf("%+v, %v", h, err)
 	}
 	for _, m := range makers {

@@ -29,17 +29,22 @@ import (
 func maker(l *fleettest.EtcdLab, n config.Node, server *storetest.Server) *schedule.Runner {
 	l.T.Helper()
 	pair, dir := l.Certs.NodeLeaves(n.Name)[pki.EtcdHealthcheckClient], l.T.TempDir()
-	member, err := etcd.Connect(etcd.Access{Endpoint: fleet.ClientURL(n.Address), CA: l.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key})
+	member, err := etcd.Connect(etcd.Access{
+		Endpoint: fleet.ClientURL(n.Address), CA: l.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key,
+	})
 	if err != nil {
 		l.T.Fatal(err)
 	}
 	l.T.Cleanup(func() { _ = member.Close() })
 	return &schedule.Runner{
 		Settings: schedule.Settings{
-			Node: n.Name, Cluster: archive.Cluster{Name: l.Cluster.Name, ID: l.Certs.ClusterID()}, Schedule: "hourly", Verify: "hourly", Retain: 2,
-			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket, Spec: string(config.Write(l.Cluster)),
+			Node: n.Name, Cluster: archive.Cluster{Name: l.Cluster.Name, ID: l.Certs.ClusterID()}, Schedule: "hourly",
+			Verify: "hourly", Retain: 2,
+			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket,
+			Spec: string(config.Write(l.Cluster)),
 		},
-		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test", Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
+		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test",
+		Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
 		Due: schedule.IsDue, Free: scratch.FreeBytes, LeaderDelay: 100 * time.Millisecond,
 	}
 }
@@ -51,7 +56,9 @@ func sinceNow() func(context.Context, string, time.Time) (bool, error) {
 }
 
 // round lets the timers of all machines go off at once, and returns the turns that were taken.
-func round(t *testing.T, makers []*schedule.Runner, take func(*schedule.Runner) (*schedule.Run, error)) (turns []*schedule.Run, errs error) {
+func round(
+	t *testing.T, makers []*schedule.Runner, take func(*schedule.Runner) (*schedule.Run, error),
+) (turns []*schedule.Run, errs error) {
 	t.Helper()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -140,7 +147,9 @@ func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
 	for _, n := range l.Cluster.Nodes {
 		r.Machines = append(r.Machines, r.NewMachine(n))
 	}
-	r.Machines[0].Host = withoutTimers{fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()}}
+	r.Machines[0].Host = withoutTimers{
+		fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()},
+	}
 	statusBackups(context.Background(), r, s)
 	stopped := func(p check.Problem) bool { return strings.HasPrefix(p.Message(), "its timer slipway-") }
 	if told := slices.DeleteFunc(slices.Clone(s.Problems), func(p check.Problem) bool { return !stopped(p) }); len(told) != 2 {
@@ -155,7 +164,8 @@ func proves(l *fleettest.EtcdLab, makers []*schedule.Runner, newest string) {
 	t, due := l.T, sinceNow()
 	for _, m := range makers {
 		m.Due = due
-		m.VerifyArchive = func(_ context.Context, path string, keys map[string][]byte, quota int64) (schedule.Verification, error) {
+		m.VerifyArchive = func(_ context.Context, path string, keys map[string][]byte,
+			quota int64) (schedule.Verification, error) {
 			a, err := archive.Open(path)
 			if err != nil {
 				return schedule.Verification{}, err
@@ -173,7 +183,8 @@ func proves(l *fleettest.EtcdLab, makers []*schedule.Runner, newest string) {
 	if err != nil || len(turns) != 1 || turns[0].Archive != newest || len(turns[0].Unverified) != 1 {
 		t.Fatalf("%+v, %v", turns, err)
 	}
-	if s := toldOfBackups(l); s.Backups.Proven == nil || s.Backups.Proven.Archive != newest || s.Backups.Proven.Found != "its data" {
+	if s := toldOfBackups(l); s.Backups.Proven == nil || s.Backups.Proven.Archive != newest ||
+		s.Backups.Proven.Found != "its data" {
 		t.Errorf("%+v", s.Backups)
 	}
 }

@@ -14,7 +14,9 @@ func TestQuorumLostHere(t *testing.T) {
 		members []status.Member
 		want    string
 	}{
-		"two of three are away":       {[]status.Member{leaderless, away("cp-2"), away("cp-3")}, "etcd recover --gone cp-2,cp-3 makes"},
+		"two of three are away": {
+			[]status.Member{leaderless, away("cp-2"), away("cp-3")}, "etcd recover --gone cp-2,cp-3 makes",
+		},
 		"one of two is away":          {[]status.Member{leaderless, away("cp-2")}, "etcd recover --gone cp-2 makes"},
 		"an election":                 {[]status.Member{leaderless, away("cp-2"), {Node: "cp-3", ID: "3", Healthy: true}}, ""},
 		"one is away":                 {[]status.Member{votes, away("cp-2"), {Node: "cp-3", ID: "3", Healthy: true}}, ""},

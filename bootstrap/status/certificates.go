@@ -20,7 +20,10 @@ func statusCertificates(f *fleet.Fleet, mode mode, s *status.Status) {
 	soonest := map[string]int{}
 	for _, e := range all {
 		if time.Now().After(e.RenewAfter) {
-			s.Problems = append(s.Problems, check.Problem{Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly), Remedy: mode.repairRemedy("renews it")})
+			s.Problems = append(s.Problems, check.Problem{
+				Node: e.Node, What: "certificate " + e.Name + " expires " + e.NotAfter.Format(time.DateOnly),
+				Remedy: mode.repairRemedy("renews it"),
+			})
 		}
 		certificate := status.Certificate{Name: e.Name, Node: e.Node, CA: e.CA, Expires: e.NotAfter}
 		i, seen := soonest[e.Node]

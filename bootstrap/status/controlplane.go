@@ -69,7 +69,8 @@ func componentProblems(mode mode, c status.ControlPlane) []check.Problem {
 		out = append(out, check.Problem{
 			Topic: check.TopicComponent, Component: part.pod,
 			Node: c.Node, What: part.pod + ": " + part.is.Message,
-			Remedy: "/var/log/pods/kube-system_" + part.pod + "-* on the machine shows why; " + mode.repairRemedy("starts it again"),
+			Remedy: "/var/log/pods/kube-system_" + part.pod + "-* on the machine shows why; " +
+				mode.repairRemedy("starts it again"),
 		})
 	}
 	return out

@@ -21,5 +21,6 @@ func endOfLife(known kubeversion.List, s *status.Status) string {
 	if !minor.EndOfLife || !ok {
 		return ""
 	}
-	return fmt.Sprintf("Kubernetes %s has reached its end of life and gets no more security fixes. Upgrade to %s.", minor.Name(), next.Newest)
+	return fmt.Sprintf("Kubernetes %s has reached its end of life and gets no more security fixes. Upgrade to %s.",
+		minor.Name(), next.Newest)
 }

@@ -62,7 +62,8 @@ func testFunction(
 		problems = append(problems, check.Problem{
 			Topic: check.TopicAdmission, Webhook: kube.FailedWebhook(webhooks),
 			What: "a new pod is not admitted", Evidence: []string{sanitize.Line(webhooks.Error())},
-			Remedy: "start the webhook's pods, or delete it: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
+			Remedy: "start the webhook's pods, or delete it: " +
+				"kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
 		})
 	}
 	return function, problems
@@ -95,7 +96,9 @@ func sample(nodes []kube.NodeNetwork, here string) []kube.NodeNetwork {
 	if i := slices.IndexFunc(nodes, func(n kube.NodeNetwork) bool { return n.Name == here }); i > 0 {
 		nodes[0], nodes[i] = nodes[i], nodes[0]
 	}
-	return slices.SortedFunc(slices.Values(nodes[:min(len(nodes), mostTested)]), func(a, b kube.NodeNetwork) int { return strings.Compare(a.Name, b.Name) })
+	return slices.SortedFunc(slices.Values(nodes[:min(len(nodes), mostTested)]), func(a, b kube.NodeNetwork) int {
+		return strings.Compare(a.Name, b.Name)
+	})
 }
 
 // probe is what one node tried, and what it found.
@@ -118,7 +121,10 @@ func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes [
 			continue
 		}
 		p := &probe{vantage: v}
-		ask := node.ProbeRequest{Pod: v.pod, Service: netip.AddrPortFrom(f.Cluster.Network.Services.Addr().Next(), 443), Name: "kubernetes.default.svc." + f.Cluster.Network.DNS + "."}
+		ask := node.ProbeRequest{
+			Pod: v.pod, Service: netip.AddrPortFrom(f.Cluster.Network.Services.Addr().Next(), 443),
+			Name: "kubernetes.default.svc." + f.Cluster.Network.DNS + ".",
+		}
 		if !v.noDNS {
 			ask.DNS = netip.AddrPortFrom((&components.Input{Cluster: f.Cluster}).DNSAddress(), 53)
 		}

@@ -27,10 +27,13 @@ func TestOnlyOrdinaryPodsStandForTheirNode(t *testing.T) {
 		},
 	} {
 		p := corev1.Pod{Spec: corev1.PodSpec{NodeName: "w"}, Status: corev1.PodStatus{
-			PodIP: "10.244.1.7", ContainerStatuses: []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}},
+			PodIP: "10.244.1.7", ContainerStatuses: []corev1.ContainerStatus{{
+				State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
+			}},
 		}}
 		change(&p)
-		if v := chooseVantages(nodes, []corev1.Pod{p}, policies)[0]; v.pod.IsValid() != (name == "ordinary") || !v.address.IsValid() {
+		if v := chooseVantages(nodes, []corev1.Pod{p}, policies)[0]; v.pod.IsValid() != (name == "ordinary") ||
+			!v.address.IsValid() {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}
@@ -41,7 +44,8 @@ func TestALargeClusterIsSampled(t *testing.T) {
 	for i := range 500 {
 		nodes = append(nodes, kube.NodeNetwork{Name: fmt.Sprint("n", i)})
 	}
-	if a, b := sample(nodes, "n499"), sample(nodes, "n499"); len(a) != mostTested || !slices.Contains(a, nodes[499]) || slices.Equal(a, b) {
+	if a, b := sample(nodes, "n499"), sample(nodes, "n499"); len(a) != mostTested || !slices.Contains(a, nodes[499]) ||
+		slices.Equal(a, b) {
 		t.Errorf("%v\n%v", a, b)
 	}
 }

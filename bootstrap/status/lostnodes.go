@@ -21,7 +21,9 @@ import (
 const cloudLogs = "kubectl -n kube-system logs -l k8s-app=" + components.CloudController
 
 // statusMachineLoss reports what keeps pods from leaving a dead machine, now or when one dies.
-func statusMachineLoss(ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview, s *status.Status) error {
+func statusMachineLoss(
+	ctx context.Context, f *fleet.Fleet, mode mode, client *kube.Client, o *kube.Overview, s *status.Status,
+) error {
 	down := map[string]bool{}
 	for _, n := range o.Nodes.Items {
 		for _, p := range []check.Problem{uninitialized(f, &n), uselessBMC(f, mode, &n), outOfService(f, &n)} {
@@ -71,7 +73,9 @@ func uselessBMC(f *fleet.Fleet, mode mode, n *corev1.Node) check.Problem {
 			What: unknown, Evidence: []string{c.Message},
 			Remedy: bmc.Reason(c.Reason).Remedy() + "; " + mode.repairRemedy("brings changes to the cluster"),
 		}
-	case c.Type == "" && slices.ContainsFunc(f.Cluster.Nodes, func(d config.Node) bool { return d.Name == n.Name && d.BMC != nil }):
+	case c.Type == "" && slices.ContainsFunc(f.Cluster.Nodes, func(d config.Node) bool {
+		return d.Name == n.Name && d.BMC != nil
+	}):
 		return check.Problem{
 			What: unknown, Evidence: []string{"it has not asked the BMC yet"},
 			Remedy: mode.repairRemedy("brings the bmc block to the cluster") + "; " + cloudLogs,
@@ -90,8 +94,9 @@ func outOfService(f *fleet.Fleet, n *corev1.Node) check.Problem {
 		}
 	case lost.Is(n) && f.Cluster.Cloud != config.OwnCloud:
 		return check.Problem{
-			What:   "is out of service",
-			Remedy: fmt.Sprintf("when the machine has started again: kubectl taint node %s %s- %s-", n.Name, corev1.TaintNodeOutOfService, lost.Taint),
+			What: "is out of service",
+			Remedy: fmt.Sprintf("when the machine has started again: kubectl taint node %s %s- %s-", n.Name,
+				corev1.TaintNodeOutOfService, lost.Taint),
 		}
 	case lost.Rebooted(n):
 		return check.Problem{

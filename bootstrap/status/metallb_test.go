@@ -22,8 +22,14 @@ func TestStatusAddresses(t *testing.T) {
 	speakers := at
 	speakers.Name = "metallb-speaker"
 	client := &kube.Client{Typed: fake.NewClientset(
-		&appsv1.Deployment{ObjectMeta: at, Spec: appsv1.DeploymentSpec{Selector: metav1.SetAsLabelSelector(map[string]string{"app": "any"})}, Status: appsv1.DeploymentStatus{Replicas: 1, UpdatedReplicas: 1, AvailableReplicas: 1}},
-		&appsv1.DaemonSet{ObjectMeta: speakers, Spec: appsv1.DaemonSetSpec{Selector: metav1.SetAsLabelSelector(map[string]string{"app": "any"})},
+		&appsv1.Deployment{
+			ObjectMeta: at,
+			Spec:       appsv1.DeploymentSpec{Selector: metav1.SetAsLabelSelector(map[string]string{"app": "any"})},
+			Status:     appsv1.DeploymentStatus{Replicas: 1, UpdatedReplicas: 1, AvailableReplicas: 1},
+		},
+		&appsv1.DaemonSet{ObjectMeta: speakers, Spec: appsv1.DaemonSetSpec{
+			Selector: metav1.SetAsLabelSelector(map[string]string{"app": "any"}),
+		},
 			Status: appsv1.DaemonSetStatus{DesiredNumberScheduled: 3, UpdatedNumberScheduled: 3, NumberAvailable: 2}},
 	)}
 	told := func() string {
@@ -43,7 +49,9 @@ func TestStatusAddresses(t *testing.T) {
 		t.Errorf("a speaker is missing: %q", got)
 	}
 	speaking := netip.MustParseAddr("10.0.0.1")
-	f.Cluster.AddressPools[0].Peers = []config.Peer{{Router: speaking}, {Router: netip.MustParseAddr("10.0.0.2"), Nodes: map[string]string{"rack": "none"}}}
+	f.Cluster.AddressPools[0].Peers = []config.Peer{{Router: speaking}, {
+		Router: netip.MustParseAddr("10.0.0.2"), Nodes: map[string]string{"rack": "none"},
+	}}
 	for _, m := range f.Machines {
 		m.Facts.Connected = []netip.AddrPort{netip.AddrPortFrom(speaking, 179)}
 	}
@@ -51,7 +59,8 @@ func TestStatusAddresses(t *testing.T) {
 		t.Errorf("every node speaks with its router: %q", got)
 	}
 	f.Machines[0].Facts.Connected = nil
-	if got := told(); !strings.Contains(got, "no BGP session between the router 10.0.0.1 and cp-1") || strings.Contains(got, "w-1") {
+	if got := told(); !strings.Contains(got, "no BGP session between the router 10.0.0.1 and cp-1") ||
+		strings.Contains(got, "w-1") {
 		t.Errorf("one does not: %q", got)
 	}
 	f.Machines[0].Facts.Copy = true

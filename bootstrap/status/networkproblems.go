@@ -57,11 +57,13 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 		problems = append(problems, check.Problem{
 			Topic: check.TopicServices, Nodes: services.nodes,
 			What: "Services do not answer on " + fleet.List(services.nodes), Evidence: []string{services.why},
-			Remedy: "look at the firewall there (nft list ruleset), and at kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix",
+			Remedy: "look at the firewall there (nft list ruleset), " +
+				"and at kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix",
 		})
 	}
 	if len(names.nodes) > 0 {
-		remedy := "kubectl -n kube-system get pods,endpointslices -l k8s-app=kube-dns; slipway plan shows whether CoreDNS was changed"
+		remedy := "kubectl -n kube-system get pods,endpointslices -l k8s-app=kube-dns; " +
+			"slipway plan shows whether CoreDNS was changed"
 		if len(broken)+len(services.nodes) > 0 {
 			remedy = "repair the network first: DNS needs it"
 		}
@@ -75,9 +77,10 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 
 // refusesPings reports whether a machine answers nobody, as its own firewall may want. Its own pings then test the same paths.
 func refusesPings(probes []*probe, peer vantage) bool {
-	return slices.ContainsFunc(probes, func(p *probe) bool { return p.vantage == peer }) && !slices.ContainsFunc(probes, func(p *probe) bool {
-		return p.vantage != peer && p.err == nil && !slices.Contains(p.found.Silent, peer.address)
-	})
+	return slices.ContainsFunc(probes, func(p *probe) bool { return p.vantage == peer }) &&
+		!slices.ContainsFunc(probes, func(p *probe) bool {
+			return p.vantage != peer && p.err == nil && !slices.Contains(p.found.Silent, peer.address)
+		})
 }
 
 // brokenPaths names the node that is at one end of all of them, if there is exactly one.

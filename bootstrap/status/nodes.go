@@ -30,7 +30,11 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func()
 	}
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
-		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicAPI, What: err.Error(), Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " + mode.repairRemedy("mends what differs")})
+		s.Problems = append(s.Problems, check.Problem{
+			Topic: check.TopicAPI, What: err.Error(),
+			Remedy: "journalctl -u kubelet and /var/log/pods on a control plane show why; " +
+				mode.repairRemedy("mends what differs"),
+		})
 		return
 	}
 	o, err := overview()
@@ -53,12 +57,17 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func()
 		}
 		fill(&s.Nodes[i], n)
 		if explained := noNetwork && kube.IsNetworkNotReady(n.NotReady); n.NotReady != "" && !explained {
-			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "not Ready: " + n.NotReady, Remedy: notReadyRemedy(f, n)})
+			s.Problems = append(s.Problems, check.Problem{
+				Topic: check.TopicNode, Node: n.Name, What: "not Ready: " + n.NotReady,
+				Remedy: notReadyRemedy(f, n),
+			})
 		}
 	}
 	for _, n := range s.Nodes {
 		if !n.Joined && n.Role != string(config.LoadBalancer) {
-			s.Problems = append(s.Problems, check.Problem{Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: mode.joinRemedy()})
+			s.Problems = append(s.Problems, check.Problem{
+				Topic: check.TopicNode, Node: n.Name, What: "has not joined the cluster", Remedy: mode.joinRemedy(),
+			})
 		}
 	}
 	if err := statusMachineLoss(ctx, f, mode, client, o, s); err != nil {
@@ -67,7 +76,9 @@ func statusNodes(ctx context.Context, f *fleet.Fleet, mode mode, overview func()
 	statusSubnetLeases(o, s)
 	statusMTU(ctx, f, mode, o, s)
 	if err := o.CheckSystemReady(nil); err != nil {
-		s.Problems = append(s.Problems, check.Problem{Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod"})
+		s.Problems = append(s.Problems, check.Problem{
+			Topic: check.TopicPods, What: err.Error(), Remedy: "kubectl -n kube-system describe pod",
+		})
 	}
 	statusPolicies(f, mode, o, s)
 	statusAddresses(ctx, f, client, s)

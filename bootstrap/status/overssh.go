@@ -72,10 +72,16 @@ func (o overSSH) upgradeProblems(ctx context.Context) ([]check.Problem, error) {
 	if err != nil || !j.Unfinished() {
 		return nil, err
 	}
-	p := check.Problem{Topic: check.TopicOperation, What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished", j.From, j.To, j.Begun.Format(time.DateTime)),
-		Remedy: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back", j.To)}
+	p := check.Problem{
+		Topic: check.TopicOperation,
+		What: fmt.Sprintf("a change from Kubernetes %s to %s, begun %s, is unfinished",
+			j.From, j.To, j.Begun.Format(time.DateTime)),
+		Remedy: fmt.Sprintf("slipway apply with kubernetes = %q finishes it, slipway rollback takes it back", j.To),
+	}
 	if j.Back {
-		p.What, p.Remedy = fmt.Sprintf("a change from Kubernetes %s to %s is being taken back, and that is unfinished", j.From, j.To), "slipway rollback finishes that"
+		p.What = fmt.Sprintf("a change from Kubernetes %s to %s is being taken back, and that is unfinished",
+			j.From, j.To)
+		p.Remedy = "slipway rollback finishes that"
 	}
 	return []check.Problem{p}, nil
 }

@@ -32,7 +32,10 @@ func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	}
 	if errors.Is(err, statedir.ErrEmpty) || errors.Is(err, fleet.ErrTakeOver) {
 		s := newStatus(f)
-		s.Problems = append(s.Problems, check.Problem{What: "there is no state directory for this cluster, and no control plane that answers has its keys", Remedy: "slipway apply -f " + f.Cluster.File})
+		s.Problems = append(s.Problems, check.Problem{
+			What:   "there is no state directory for this cluster, and no control plane that answers has its keys",
+			Remedy: "slipway apply -f " + f.Cluster.File,
+		})
 		return s, nil
 	} else if err != nil {
 		return nil, err
@@ -41,7 +44,10 @@ func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 }
 
 func newStatus(f *fleet.Fleet) *status.Status {
-	return &status.Status{Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent, Endpoint: f.Cluster.Endpoint.String()}
+	return &status.Status{
+		Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent,
+		Endpoint: f.Cluster.Endpoint.String(),
+	}
 }
 
 // Reading is one examination of a cluster. Status and doctor share it, so that each machine is reached once and each
@@ -139,7 +145,8 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 				remedy = "check the node's address in the cluster file"
 			}
 			s.Problems = append(s.Problems, check.Problem{
-				Topic: check.TopicMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.Unreached).Error(), Remedy: remedy,
+				Topic: check.TopicMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.Unreached).Error(),
+				Remedy: remedy,
 			})
 		}
 	}
@@ -151,7 +158,9 @@ func connectionFailed(m *fleet.Machine) bool { return m.Host == nil && !m.IsRemo
 // health sums up the status: down without an API server or quorum, degraded with any problem.
 func health(s *status.Status) status.Health {
 	voting := slices.ContainsFunc(s.Etcd, func(m status.Member) bool { return m.Healthy && !m.Learner })
-	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool { return c.APIServer != nil && c.APIServer.Healthy })
+	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool {
+		return c.APIServer != nil && c.APIServer.Healthy
+	})
 	switch {
 	// One that reads through its leader is enough of a proof: there may be fewer members than the file has control planes.
 	case !serving || !voting:

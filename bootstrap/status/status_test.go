@@ -41,7 +41,11 @@ func TestHealth(t *testing.T) {
 		"nothing was looked": {nil, nil, nil, status.Down},
 	} {
 		r := fleettest.New(t)
-		r.Cluster.Nodes = []config.Node{fleettest.Declare("a", config.ControlPlane, "10.0.0.1"), fleettest.Declare("b", config.ControlPlane, "10.0.0.2"), fleettest.Declare("c", config.ControlPlane, "10.0.0.3")}
+		r.Cluster.Nodes = []config.Node{
+			fleettest.Declare("a", config.ControlPlane, "10.0.0.1"),
+			fleettest.Declare("b", config.ControlPlane, "10.0.0.2"),
+			fleettest.Declare("c", config.ControlPlane, "10.0.0.3"),
+		}
 		s := &status.Status{Etcd: test.etcd, ControlPlane: test.serving, Problems: test.problems}
 		if got := health(s); got != test.want {
 			t.Errorf("%s: %s, want %s", name, got, test.want)
@@ -125,7 +129,9 @@ func TestAlive(t *testing.T) {
 func TestComponentProblems(t *testing.T) {
 	bad := &status.Component{Message: "dial tcp 127.0.0.1:8405: connect: connection refused"}
 	good := &status.Component{Healthy: true}
-	got := componentProblems(overSSH{}, status.ControlPlane{Node: "cp-1", Etcd: bad, APIServer: good, Scheduler: good, HAProxy: bad})
+	got := componentProblems(overSSH{}, status.ControlPlane{
+		Node: "cp-1", Etcd: bad, APIServer: good, Scheduler: good, HAProxy: bad,
+	})
 	if len(got) != 1 || got[0].Node != "cp-1" || got[0].Message() != "haproxy: "+bad.Message || got[0].Remedy == "" {
 		t.Errorf("%+v", got)
 	}
@@ -158,7 +164,8 @@ func TestTellsHalfRecovered(t *testing.T) {
 	if err := r.Dir.Put(journal.RecoveryFile, &journal.Recovery{Survivor: "cp-1", Begun: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
-	if err := statusRecovery(r, s); err != nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "the recovery of etcd from cp-1 is unfinished") {
+	if err := statusRecovery(r, s); err != nil || len(s.Problems) != 1 ||
+		!strings.Contains(s.Problems[0].Message(), "the recovery of etcd from cp-1 is unfinished") {
 		t.Errorf("%v, %+v", err, s.Problems)
 	}
 }
@@ -167,7 +174,8 @@ func TestTellsHalfRecovered(t *testing.T) {
 func TestTellsOthersOperation(t *testing.T) {
 	r, s := fleettest.New(t), &status.Status{}
 	r.Machines[0].Facts.Operation = &node.Operation{Command: "restore", Operator: "ann@ops:/srv/a (1)", Claimed: true}
-	if err := statusOperation(t.Context(), r, s); err != nil || len(s.Problems) != 1 || !strings.Contains(s.Problems[0].Message(), "is unfinished") {
+	if err := statusOperation(t.Context(), r, s); err != nil || len(s.Problems) != 1 ||
+		!strings.Contains(s.Problems[0].Message(), "is unfinished") {
 		t.Errorf("%+v, %v", s, err)
 	}
 }

@@ -26,10 +26,11 @@ func TestStatusNamesIgnoredLeases(t *testing.T) {
 		"a wrong configuration": {"flannel", "10.9.0.0/16", 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			client := &kube.Client{Typed: fake.NewClientset(node("cp-1", "10.244.0.0/24"), node("w-1", "10.0.0.11/32"), &corev1.ConfigMap{
-				ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: c.configMap},
-				Data:       map[string]string{"net-conf.json": `{"Network": "` + c.network + `"}`},
-			})}
+			client := &kube.Client{Typed: fake.NewClientset(node("cp-1", "10.244.0.0/24"), node("w-1", "10.0.0.11/32"),
+				&corev1.ConfigMap{
+					ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: c.configMap},
+					Data:       map[string]string{"net-conf.json": `{"Network": "` + c.network + `"}`},
+				})}
 			o, err := client.ReadOverview(t.Context())
 			if err != nil {
 				t.Fatal(err)
@@ -39,7 +40,8 @@ func TestStatusNamesIgnoredLeases(t *testing.T) {
 				t.Fatalf("got %+v, want %d problems", s.Problems, c.ignored)
 			}
 			for _, p := range s.Problems {
-				if p.Node != "w-1" || !strings.Contains(p.Message(), "10.0.0.11/32") || !strings.Contains(p.Remedy, "ends the controller managers at their next start") {
+				if p.Node != "w-1" || !strings.Contains(p.Message(), "10.0.0.11/32") ||
+					!strings.Contains(p.Remedy, "ends the controller managers at their next start") {
 					t.Errorf("got %+v", p)
 				}
 			}

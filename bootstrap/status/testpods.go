@@ -74,7 +74,8 @@ func chooseVantages(nodes []kube.NodeNetwork, pods []corev1.Pod, policies []netw
 func ordinary(p *corev1.Pod) bool {
 	ownRules := slices.ContainsFunc(slices.Concat(p.Spec.InitContainers, p.Spec.Containers), func(c corev1.Container) bool {
 		s := c.SecurityContext
-		return s != nil && (s.Privileged != nil && *s.Privileged || s.Capabilities != nil && slices.Contains(s.Capabilities.Add, "NET_ADMIN"))
+		return s != nil && (s.Privileged != nil && *s.Privileged ||
+			s.Capabilities != nil && slices.Contains(s.Capabilities.Add, "NET_ADMIN"))
 	})
 	runs := slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.State.Running != nil })
 	return runs && p.DeletionTimestamp == nil && !p.Spec.HostNetwork && p.Spec.RuntimeClassName == nil && !ownRules

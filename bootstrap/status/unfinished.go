@@ -29,7 +29,9 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 	if _, err := f.Dir.Get(journal.RestoreFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, j.HalfWay(), journal.RestoreRemedy(f, &j))}, s.Problems...)
+	s.Problems = append([]check.Problem{
+		fromMessage(check.TopicOperation, j.HalfWay(), journal.RestoreRemedy(f, &j)),
+	}, s.Problems...)
 	return nil
 }
 

@@ -33,7 +33,8 @@ func statusVolumes(f *fleet.Fleet, s *status.Status) {
 			continue
 		}
 		s.Problems = append(s.Problems, check.Problem{
-			Node: m.Node.Name, What: fmt.Sprintf("the disk with its volumes, %s, has only %.1f GiB free", dir, float64(free)/(1<<30)),
+			Node: m.Node.Name, What: fmt.Sprintf("the disk with its volumes, %s, has only %.1f GiB free", dir,
+				float64(free)/(1<<30)),
 			Remedy: "delete data or claims that are no longer needed, or give the directory a larger disk",
 		})
 	}
