@@ -80,8 +80,11 @@ func (c *Client) TakeOwnership(ctx context.Context, objects []*unstructured.Unst
 	}
 	for _, o := range live {
 		patch, err := csaupgrade.UpgradeManagedFieldsPatch(o, owners(o), FieldManager)
-		if err != nil || len(patch) == 0 {
+		if err != nil {
 			return err
+		}
+		if len(patch) == 0 {
+			continue
 		}
 		if _, err := c.resource(o).Patch(ctx, o.GetName(), types.JSONPatchType, patch, metav1.PatchOptions{FieldManager: FieldManager}); err != nil {
 			return fmt.Errorf("take over %s: %w", ID(o), err)

@@ -6,7 +6,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/dynamic/fake"
 )
 
 func managed(by ...metav1.ManagedFieldsEntry) *unstructured.Unstructured {
@@ -51,5 +53,24 @@ func TestReplacement(t *testing.T) {
 	}
 	if ours.GetResourceVersion() != "" {
 		t.Error("the object itself has changed")
+	}
+}
+
+// TestTakeOwnershipContinues checks that an object with no fields to transfer does not end the transfer for the others.
+func TestTakeOwnershipContinues(t *testing.T) {
+	first, second := managed(), managed(metav1.ManagedFieldsEntry{
+		Manager: "kubeadm", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: "apps/v1",
+		FieldsType: "FieldsV1", FieldsV1: &metav1.FieldsV1{Raw: []byte(`{"f:spec":{"f:paused":{}}}`)},
+	})
+	first.SetName("a")
+	second.SetName("b")
+	objects := []*unstructured.Unstructured{first, second}
+	c := &Client{dynamic: fake.NewSimpleDynamicClient(runtime.NewScheme(), first, second)}
+	if err := c.TakeOwnership(t.Context(), objects); err != nil {
+		t.Fatal(err)
+	}
+	left, err := c.ListForeign(t.Context(), objects[1:])
+	if err != nil || len(left) != 0 {
+		t.Errorf("%d objects still belong to kubeadm, error %v", len(left), err)
 	}
 }
