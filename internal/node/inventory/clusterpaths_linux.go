@@ -10,10 +10,13 @@ import (
 
 // The results of [PathState]. The inventory stores them.
 const (
-	Absent = "Absent" // nothing is at the path
+	Absent = "absent" // nothing is at the path
 	Empty  = "empty"  // an empty directory
 	Used   = "used"   // a directory with content, or a file
 )
+
+// misspelledAbsent is what some versions stored for [Absent]. [Read] corrects it.
+const misspelledAbsent = "Absent"
 
 // clusterPaths backs [ClusterPaths].
 var clusterPaths = [...]string{

@@ -68,6 +68,13 @@ func Read(m machine.Machine) (*Inventory, error) {
 		return nil, fmt.Errorf("%s has version %d, this slipway knows %d: use the newer slipway that wrote it", path,
 			inv.Version, inventoryVersion)
 	}
+	if inv.Found != nil {
+		for path, state := range inv.Found.Places {
+			if state == misspelledAbsent {
+				inv.Found.Places[path] = Absent
+			}
+		}
+	}
 	return inv, nil
 }
 

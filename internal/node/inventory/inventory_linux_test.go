@@ -27,3 +27,18 @@ func TestSparedStays(t *testing.T) {
 		t.Errorf("orphans when nothing is spared: %q", got)
 	}
 }
+
+// TestReadPathStates checks the spellings that machines have stored. They are literals, so that no rename changes them.
+func TestReadPathStates(t *testing.T) {
+	for stored, want := range map[string]string{"absent": Absent, "Absent": Absent, "empty": Empty, "used": Used} {
+		m := nodetest.New(t)
+		nodetest.Write(t, m, node.InventoryFile, `{"version": 3, "found": {"places": {"/etc/cni": "`+stored+`"}}}`)
+		inv, err := Read(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := inv.Found.Places["/etc/cni"]; got != want {
+			t.Errorf("%q is read as %q, want %q", stored, got, want)
+		}
+	}
+}
