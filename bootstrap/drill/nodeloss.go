@@ -56,9 +56,6 @@ func chooseNode(ctx context.Context, d *drilling) error {
 			first = m
 		}
 	}
-	if d.Node != "" || first == nil {
-		return fleet.FlagErrorf("node", "it is this very machine, which cannot be cut off from itself")
-	}
 	d.victims = []*fleet.Machine{first}
 	return nil
 }
