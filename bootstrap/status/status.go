@@ -28,11 +28,14 @@ func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 	err := f.LoadCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
 		err = fleet.ReachControlPlanes(ctx, f)
-		f.Machines = nil
+		f.Declare(nil) // Begin connects again, and checks the owners with the keys
 	}
 	if errors.Is(err, statedir.ErrEmpty) || errors.Is(err, fleet.ErrTakeOver) {
 		s := newStatus(f)
-		s.Problems = append(s.Problems, check.Problem{What: "there is no state directory for this cluster, and no control plane that answers has its keys", Remedy: "slipway apply -f " + f.Cluster.File})
+		s.Problems = append(s.Problems, check.Problem{
+			What:   "there is no state directory for this cluster, and no control plane that answers has its keys",
+			Remedy: "slipway apply -f " + f.Cluster.File,
+		})
 		return s, nil
 	} else if err != nil {
 		return nil, err
@@ -41,15 +44,18 @@ func Check(ctx context.Context, f *fleet.Fleet) (*status.Status, error) {
 }
 
 func newStatus(f *fleet.Fleet) *status.Status {
-	return &status.Status{Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent, Endpoint: f.Cluster.Endpoint.String()}
+	return &status.Status{
+		Cluster: f.Cluster.Name, Kubernetes: f.Cluster.Kubernetes, Time: time.Now(), Health: status.Absent,
+		Endpoint: f.Cluster.Endpoint.String(),
+	}
 }
 
 // Reading is one examination of a cluster. Status and doctor share it, so that each machine is reached once and each
 // list of the API is read once.
 type Reading struct {
-	fleet   *fleet.Fleet
-	found   *status.Status       // so far: the machines that cannot be reached
-	upgrade *declaration.Upgrade // an unfinished upgrade by hand; nil if there is none
+	fleet *fleet.Fleet
+	found *status.Status // so far: the machines that cannot be reached
+	mode  mode
 
 	// Overview returns the cluster's nodes, pods and workloads. The first call reads them from the API, and later calls
 	// return the same result. It needs the cluster's keys, and is safe for concurrent use.
@@ -59,9 +65,13 @@ type Reading struct {
 // Begin connects to the machines of f and gathers their facts. A machine that does not answer becomes a problem of
 // [Reading.Status]. ctx must last as long as the Reading is used.
 func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
-	r := &Reading{fleet: f, found: newStatus(f)}
-	if f.Certs != nil {
-		r.upgrade = declaration.TryRefresh(ctx, f)
+	r := &Reading{fleet: f, found: newStatus(f), mode: overSSH{f}}
+	if f.LocalNode != "" {
+		local := byHand{fleet: f, node: f.LocalNode}
+		if f.Certs != nil {
+			local.upgrade = declaration.TryRefresh(ctx, f)
+		}
+		r.mode = local
 	}
 	reachAll(ctx, f, r.found)
 	fleet.PinAPI(ctx, f)
@@ -80,27 +90,28 @@ func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
 // Status runs all checks and returns the report. Call it once. It needs the cluster's keys. It does not change the
 // fleet, so other goroutines may use the machines at the same time.
 func (r *Reading) Status(ctx context.Context) *status.Status {
-	f, s := r.fleet, r.found
+	f, mode, s := r.fleet, r.mode, r.found
 	var parts, kept status.Status
 	var all sync.WaitGroup
 	all.Go(func() {
 		defer exit.OnPanic()
-		statusEtcd(ctx, f, &parts)
+		statusEtcd(ctx, f, mode, &parts)
 		o, _ := r.Overview() // statusNodes reports the error
-		statusControlPlane(ctx, f, cmp.Or(o, new(kube.Overview)), &parts)
+		statusControlPlane(ctx, f, mode, cmp.Or(o, new(kube.Overview)), &parts)
 	})
 	all.Go(func() {
 		defer exit.OnPanic()
 		statusBackups(ctx, f, &kept)
 	})
-	statusNodes(ctx, f, r.Overview, s)
+	statusNodes(ctx, f, mode, r.Overview, s)
 	statusVolumes(f, s)
 	all.Wait()
 	s.Etcd, s.ControlPlane, s.Backups = parts.Etcd, parts.ControlPlane, kept.Backups
 	s.Problems = slices.Concat(s.Problems, parts.Problems, kept.Problems)
-	statusCertificates(f, s)
-	err := errors.Join(
-		statusRollout(ctx, f, s, r.upgrade), statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s))
+	statusCertificates(f, mode, s)
+	unfinished, err := mode.upgradeProblems(ctx)
+	s.Problems = append(s.Problems, unfinished...)
+	err = errors.Join(err, statusRestore(f, s), statusRecovery(f, s), statusOperation(ctx, f, s))
 	if err != nil {
 		s.Problems = append(s.Problems, check.Problem{
 			What: "it is not known whether an operation is unfinished", Evidence: []string{err.Error()},
@@ -112,9 +123,7 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 
 // reachAll connects to all machines and gathers their facts. It adds a problem to s for each that fails.
 func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
-	for _, n := range f.Cluster.Nodes {
-		f.Machines = append(f.Machines, f.NewMachine(n))
-	}
+	f.Declare(f.Cluster.Nodes)
 	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told as problems
 		if m.IsRemote() {
 			return nil
@@ -136,16 +145,22 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 				remedy = "check the node's address in the cluster file"
 			}
 			s.Problems = append(s.Problems, check.Problem{
-				Topic: check.TopicMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.Unreached).Error(), Remedy: remedy,
+				Topic: check.TopicMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.Unreached).Error(),
+				Remedy: remedy,
 			})
 		}
 	}
 }
 
+// connectionFailed reports whether [reachAll] tried to connect to m and could not. That problem is reported only once.
+func connectionFailed(m *fleet.Machine) bool { return m.Host == nil && !m.IsRemote() }
+
 // health sums up the status: down without an API server or quorum, degraded with any problem.
 func health(s *status.Status) status.Health {
 	voting := slices.ContainsFunc(s.Etcd, func(m status.Member) bool { return m.Healthy && !m.Learner })
-	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool { return c.APIServer != nil && c.APIServer.Healthy })
+	serving := slices.ContainsFunc(s.ControlPlane, func(c status.ControlPlane) bool {
+		return c.APIServer != nil && c.APIServer.Healthy
+	})
 	switch {
 	// One that reads through its leader is enough of a proof: there may be fewer members than the file has control planes.
 	case !serving || !voting:
