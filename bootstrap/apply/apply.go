@@ -5,10 +5,8 @@ package apply
 import (
 	"cmp"
 	"context"
-	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
@@ -25,6 +23,9 @@ import (
 
 // Options are what people say of an apply, beside the file.
 type Options struct {
+	// Init is set by slipway init, which runs on the first machine and has no cluster file. See [byHand].
+	Init bool
+
 	TakeOver bool     // a cluster of kubeadm's that runs on the machines is to become Slipway's
 	Rollback bool     // the last change of version is to be undone, whatever version the file says
 	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
@@ -45,6 +46,7 @@ type Options struct {
 type Apply struct {
 	fleet   *fleet.Fleet
 	options Options
+	mode    mode
 
 	// Plan sets the other fields. The steps get what they need from them when they are made.
 	change      *journal.VersionChange // nil if the Kubernetes version stays
@@ -62,7 +64,11 @@ type Apply struct {
 
 // New returns an apply on f's cluster. It does no I/O.
 func New(f *fleet.Fleet, o Options) *Apply {
-	return &Apply{fleet: f, options: o, history: history{log: new(record.Log)}}
+	r := &Apply{fleet: f, options: o, mode: overSSH{}, history: history{log: new(record.Log)}}
+	if o.Init {
+		r.mode = byHand{}
+	}
+	return r
 }
 
 // Run runs the steps of p, which [Apply.Plan] has returned. It holds the cluster's lock if they change anything. The
@@ -111,7 +117,7 @@ func (r *Apply) confirm(ctx context.Context) error {
 	if err := r.history.log.Acknowledge(); err != nil {
 		return err
 	}
-	return r.markApplied(ctx)
+	return r.mode.markApplied(ctx, r.fleet, r.desired)
 }
 
 // remember saves in the state directory what is being applied, so that the next run knows of an interrupted one.
@@ -123,18 +129,6 @@ func (r *Apply) remember() error {
 		return err
 	}
 	return r.rollout().BeginTakeBack()
-}
-
-// markApplied notes in the state directory that the cluster runs. If machines may join by themselves, it also updates
-// the declaration that they read.
-func (r *Apply) markApplied(ctx context.Context) error {
-	if r.fleet.LocalNode != "" {
-		return nil
-	}
-	if err := r.fleet.Dir.Put(journal.ServedFile, time.Now().UTC().Truncate(time.Second)); err != nil {
-		return err
-	}
-	return declaration.Update(ctx, r.fleet, r.desired)
 }
 
 func (r *Apply) rollout() *rollout.Rollout {

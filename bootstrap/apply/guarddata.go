@@ -17,7 +17,7 @@ import (
 // guardEmpty refuses to make an empty cluster in the place of one that has run. It would have the same identity, and take the archives of the
 // one before for its own, which it deletes in time.
 func guardEmpty(f *fleet.Fleet, takingOver bool) error {
-	if f.LocalNode != "" || takingOver || !f.Bare() {
+	if takingOver || !f.Bare() {
 		return nil
 	}
 	var served time.Time

@@ -38,7 +38,7 @@ func (r *Apply) readRecord(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	return recallVersion(ctx, r.fleet, r.history.log.HasState())
+	return r.mode.recallVersion(ctx, r.fleet, r.history.log.HasState())
 }
 
 // compareRecord adds to p who has applied since this state directory last did, and what p undoes of their work.
@@ -54,9 +54,12 @@ func (r *Apply) compareRecord(p *plan.Plan) (err error) {
 		return err
 	}
 	p.Serial = h.log.Last().Serial
-	if r.fleet.LocalNode != "" { // init has no cluster file that could be old
-		return nil
-	}
+	return r.mode.compareOperators(r, p)
+}
+
+// compareOperators adds to p who has applied since this state directory last did, and what p undoes of their work.
+func (r *Apply) compareOperators(p *plan.Plan) error {
+	h := &r.history
 	if since := h.log.Since(); len(since) > 0 {
 		text := "the cluster was changed from another state directory: " + since[len(since)-1].String()
 		if len(since) > 1 {
@@ -145,13 +148,10 @@ func (r *Apply) beginRecord(ctx context.Context) error {
 
 // command returns the name under which the run is recorded.
 func (r *Apply) command() string {
-	switch {
-	case r.options.Rollback:
+	if r.options.Rollback {
 		return "rollback"
-	case r.fleet.LocalNode != "":
-		return "init"
 	}
-	return "apply"
+	return r.mode.command()
 }
 
 // endRecord records how the run has ended, and returns its error. After an interruption it writes nothing: the lock may be lost.

@@ -135,5 +135,5 @@ func (r *Apply) finish(ctx context.Context) error {
 	if err := r.rollout().Finish(ctx); err != nil {
 		return err
 	}
-	return r.markApplied(ctx)
+	return r.mode.markApplied(ctx, r.fleet, r.desired)
 }

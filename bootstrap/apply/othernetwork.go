@@ -20,7 +20,7 @@ func (r *Apply) bringNetwork(ctx context.Context) error {
 		err = install.RequireNetwork(ctx, r.fleet)
 	}
 	if errors.Is(err, install.ErrNoNetwork) { // the cluster serves, and people will put data into it
-		return errors.Join(err, r.markApplied(ctx))
+		return errors.Join(err, r.mode.markApplied(ctx, r.fleet, r.desired))
 	}
 	return err
 }

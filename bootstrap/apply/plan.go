@@ -112,16 +112,16 @@ func (r *Apply) observe(ctx context.Context) (err error) {
 		return err
 	}
 	down := r.down != nil
-	if err := errors.Join(guardEmpty(f, r.takingOver), guardData(f, r.options.DataLost, down), guardRecovered(ctx, f, down)); err != nil {
+	if err := errors.Join(r.mode.guardEmpty(f, r.takingOver), guardData(f, r.options.DataLost, down), guardRecovered(ctx, f, down)); err != nil {
 		return err
 	}
 	if err := r.guardVersion(); err != nil {
 		return err
 	}
-	if r.members = membership.NoChanges(f, entries); f.LocalNode == "" && !r.takingOver {
-		if r.members, err = membership.Compare(ctx, f, entries); err != nil {
-			return err
-		}
+	if r.takingOver {
+		r.members = membership.NoChanges(f, entries)
+	} else if r.members, err = r.mode.compareMembers(ctx, f, entries); err != nil {
+		return err
 	}
 	r.removal = membership.NewRemoval(r.members, r.options.Forget)
 	r.removal.AppliedUnknown = nodesUnknown

@@ -20,7 +20,7 @@ import (
 func (r *Apply) recall(ctx context.Context) (unknown bool, err error) {
 	f := r.fleet
 	known, err := f.Dir.Nodes()
-	if err != nil || f.Bare() || known != nil && (f.LocalNode != "" || r.history.log.HasState()) {
+	if err != nil || f.Bare() || known != nil && r.mode.trustsSavedNodes(r.history.log) {
 		return false, err
 	}
 	if err := recallApplied(ctx, f); err != nil {

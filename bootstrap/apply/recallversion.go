@@ -60,7 +60,7 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 
 // controlPlaneVersions returns the versions in the API servers' manifests on the connected machines of this cluster.
 func controlPlaneVersions(ctx context.Context, f *fleet.Fleet) ([]string, error) {
-	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return f.LocalNode != "" || m.Host == nil || m.Facts.Cluster == "" })
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil || m.Facts.Cluster == "" })
 	found := make([]string, len(planes))
 	err := fleet.Each(planes, func(m *fleet.Machine) error {
 		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest})

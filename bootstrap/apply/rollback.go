@@ -3,14 +3,10 @@ package apply
 import (
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/bundle"
 )
 
 // ErrNothingToRollBack matches the error of a rollback that finds no change of version to undo.
@@ -36,25 +32,6 @@ func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
 	}
 	j.Back, j.Finished = true, time.Time{}
 	r.change = j
-	c := *r.fleet.Cluster
-	c.Kubernetes, c.Bundle = j.From, bundleOf(c.Bundle, j.To, j.From)
-	r.fleet.Cluster = &c
+	r.fleet.SwitchVersion(j.To, j.From)
 	return nil
-}
-
-// bundleOf returns the bundle for a rollback, given the one at path. If that is of the version was, the result is the bundle beside it
-// that is named after the version wanted, or "" for the usual places.
-func bundleOf(path, was, wanted string) string {
-	if !strings.Contains(filepath.Base(path), was) {
-		// The run reports a file that cannot be opened when it needs it.
-		if version, err := bundle.ReadVersion(path); err == nil && version == was {
-			return ""
-		}
-		return path
-	}
-	beside := filepath.Join(filepath.Dir(path), strings.ReplaceAll(filepath.Base(path), was, wanted))
-	if _, err := os.Stat(beside); err != nil {
-		return ""
-	}
-	return beside
 }

@@ -79,7 +79,7 @@ run slipway reset.`,
 			}
 			unchanged := false
 			feed, err := followOn(o, c, timeout, "init", false, fleet.Options{LocalNode: c.Nodes[0].Name}, func(r *fleet.Fleet) (err error) {
-				unchanged, err = applied(cmd.Context(), apply.New(r, apply.Options{}), nil, anyRisk)
+				unchanged, err = applied(cmd.Context(), apply.New(r, apply.Options{Init: true}), nil, anyRisk)
 				return err
 			})
 			if err != nil {

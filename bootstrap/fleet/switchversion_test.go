@@ -1,4 +1,4 @@
-package apply
+package fleet
 
 import (
 	"path/filepath"
