@@ -21,13 +21,13 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Options are what people say of an apply, beside the file.
+// Options are the settings of an apply that come from the command line.
 type Options struct {
 	// Init is set by slipway init, which runs on the first machine and has no cluster file. See [byHand].
 	Init bool
 
-	TakeOver bool     // a cluster of kubeadm's that runs on the machines is to become Slipway's
-	Rollback bool     // the last change of version is to be undone, whatever version the file says
+	TakeOver bool     // take over the kubeadm cluster that runs on the machines
+	Rollback bool     // undo the last change of version, whatever version the file says
 	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
 	DataLost []string // control planes whose etcd data is missing and will not come back
 	// AllowReuse are names and addresses that control planes may get although a worker's certificate for them may be valid.
@@ -36,10 +36,10 @@ type Options struct {
 	Overrule string
 	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
 	Leaves []byte
-	// Manifests lets the user's own objects follow the file, too. Whoever sets it must have people agree to Risks.
+	// Manifests also applies the user's manifests. The caller must ask the operator to confirm [plan.Plan.Risks].
 	Manifests  bool
-	SkipSilent bool // it may go on without machines that do not answer. Whoever sets it must ask for Incomplete
-	DryRun     bool // only a plan is wanted: another operator at work is told of, and no reason to refuse
+	SkipSilent bool // continue without unreachable machines; the caller must check [Apply.Incomplete]
+	DryRun     bool // only plan: another operator's lock causes a warning, not an error
 }
 
 // Apply is one plan for a cluster, and its run. Call [Apply.Plan] once, and then [Apply.Run] if it is wanted.
@@ -64,73 +64,73 @@ type Apply struct {
 
 // New returns an apply on f's cluster. It does no I/O.
 func New(f *fleet.Fleet, o Options) *Apply {
-	r := &Apply{fleet: f, options: o, mode: overSSH{}, history: history{log: new(record.Log)}}
+	a := &Apply{fleet: f, options: o, mode: overSSH{}, history: history{log: new(record.Log)}}
 	if o.Init {
-		r.mode = byHand{}
+		a.mode = byHand{}
 	}
-	return r
+	return a
 }
 
 // Run runs the steps of p, which [Apply.Plan] has returned. It holds the cluster's lock if they change anything. The
 // caller must first ask the operator to confirm p.Risks. After an interruption, a new plan and run finish the work.
 //
 // The error is [record.ErrChanged] if p is out of date by the time Run has the lock. Plan again with a new Apply then.
-func (r *Apply) Run(ctx context.Context, p *plan.Plan) error {
-	if err := cmp.Or(r.GuardReverts(p), r.guardUnsavedKeys()); err != nil {
+func (a *Apply) Run(ctx context.Context, p *plan.Plan) error {
+	if err := cmp.Or(a.GuardReverts(p), a.guardUnsavedKeys()); err != nil {
 		return err
 	}
 	for _, text := range p.Warnings {
-		fleet.Warn(r.fleet.Sink, text)
+		fleet.Warn(a.fleet.Sink, text)
 	}
 	switch {
 	case len(p.Steps) == 0:
-		return r.confirm(ctx)
-	case r.onlyWaits(p):
-		return step.Run(ctx, r.fleet, p.Steps)
+		return a.finishUnchanged(ctx)
+	case a.onlyWaits(p):
+		return step.Run(ctx, a.fleet, p.Steps)
 	}
-	return lock.WithCluster(ctx, r.fleet, node.ApplyCommand, func(ctx context.Context) error {
-		if err := r.begin(ctx); err != nil {
+	return lock.WithCluster(ctx, a.fleet, node.ApplyCommand, func(ctx context.Context) error {
+		if err := a.begin(ctx); err != nil {
 			return err
 		}
-		return r.endRecord(ctx, step.Run(ctx, r.fleet, p.Steps))
+		return a.endRecord(ctx, step.Run(ctx, a.fleet, p.Steps))
 	})
 }
 
 // begin runs after the lock was taken, and before the first step.
-func (r *Apply) begin(ctx context.Context) error {
-	if err := r.history.log.GuardUnchanged(ctx); err != nil {
+func (a *Apply) begin(ctx context.Context) error {
+	if err := a.history.log.GuardUnchanged(ctx); err != nil {
 		return err
 	}
-	if !r.fleet.Bare() && !r.fleet.Operation().Leased.Load() { // no API server holds the lock, so the control planes must
-		if err := lock.KeepOnMachines(ctx, r.fleet); err != nil {
+	if !a.fleet.Bare() && !a.fleet.Operation().Leased.Load() { // no API server holds the lock, so the control planes must
+		if err := lock.KeepOnMachines(ctx, a.fleet); err != nil {
 			return err
 		}
 	}
-	return r.remember()
+	return a.saveApplied()
 }
 
-// confirm ends an apply that has no steps. It takes no lock, and waits for nothing.
-func (r *Apply) confirm(ctx context.Context) error {
-	if err := r.remember(); err != nil {
+// finishUnchanged ends an apply that has no steps. It takes no lock, and waits for nothing.
+func (a *Apply) finishUnchanged(ctx context.Context) error {
+	if err := a.saveApplied(); err != nil {
 		return err
 	}
-	if err := r.history.log.Acknowledge(); err != nil {
+	if err := a.history.log.Acknowledge(); err != nil {
 		return err
 	}
-	return r.mode.markApplied(ctx, r.fleet, r.desired)
+	return a.mode.markApplied(ctx, a.fleet, a.desired)
 }
 
-// remember saves in the state directory what is being applied, so that the next run knows of an interrupted one.
-func (r *Apply) remember() error {
-	if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
+// saveApplied saves in the state directory what is being applied, so that the next run knows of an interrupted one.
+func (a *Apply) saveApplied() error {
+	if err := a.fleet.Dir.Save(a.fleet.Certs); err != nil {
 		return err
 	}
-	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
+	if err := a.removal.Remember(a.rollout().Applied()); err != nil {
 		return err
 	}
-	return r.rollout().BeginTakeBack()
+	return a.rollout().BeginRollback()
 }
 
-func (r *Apply) rollout() *rollout.Rollout {
-	return &rollout.Rollout{Fleet: r.fleet, Change: r.change, Joining: r.members.Joining()}
+func (a *Apply) rollout() *rollout.Rollout {
+	return &rollout.Rollout{Fleet: a.fleet, Change: a.change, Joining: a.members.Joining()}
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Destruction says how Destroy goes about it.
+// Destruction holds the options of [Destroy].
 type Destruction struct {
 	Purge           bool // delete etcd's data on the machines, which is otherwise moved aside there
-	SkipUnreachable bool // leave machines that do not answer as they are, and do the others
+	SkipUnreachable bool // skip machines that do not answer, and clean the others
 	// Owner is the ID or the name of another cluster whose machines are cleaned, too; "" for none.
 	Owner string
 }
@@ -31,15 +31,15 @@ func skippedError(names []string) error {
 			"destroy again when they answer, or keep them off the network and install them anew")
 }
 
-// skippable adds --skip-unreachable as the remedy of err, which is about a machine that does not answer.
-func skippable(err error) error {
+// withSkipRemedy adds --skip-unreachable as the remedy of err, which is about a machine that does not answer.
+func withSkipRemedy(err error) error {
 	return exit.Wrap(err).WithRemedy("nothing was changed anywhere; bring the machine back, " +
 		"or add --skip-unreachable to leave it as it is and take the cluster off the others")
 }
 
-// Destroy takes the cluster off every machine, also those no longer declared, leaving them as they were found. The
-// state directory is moved aside at the end. Machines that were skipped are named in an error, beside moved, and
-// are remembered in a new state directory, so that destroying again finds them.
+// Destroy removes the cluster from every machine, also from those that are no longer declared. It then moves the state
+// directory aside, and returns the new path. If it has skipped machines, it also returns an error that names them, and
+// saves them in a new state directory for the next Destroy.
 func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string, err error) {
 	reached, skipped, err := FindTargets(ctx, f, how)
 	if err != nil {
@@ -65,20 +65,20 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 	if !f.Cluster.Network.HasFlannel() {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "interfaces, routes and rules of your own pod network may be left: reboot the machines before you use them again"})
 	}
-	if moved, err = retire(f, time.Now()); err != nil || len(skipped) == 0 {
+	if moved, err = moveStateDirAside(f, time.Now()); err != nil || len(skipped) == 0 {
 		return moved, err
 	}
-	return moved, leave(f, skipped)
+	return moved, saveSkipped(f, skipped)
 }
 
-// retire moves the state directory aside under a name that says when: it holds the keys to every backup.
-func retire(f *fleet.Fleet, now time.Time) (string, error) {
+// moveStateDirAside renames the state directory, with the time as a suffix. It is kept because it has the backups' keys.
+func moveStateDirAside(f *fleet.Fleet, now time.Time) (string, error) {
 	aside := f.Dir.Path() + ".destroyed-" + now.UTC().Format("20060102T150405Z")
 	return aside, f.Dir.MoveAside(aside)
 }
 
-// leave remembers skipped machines in a new state directory, and returns the error about them.
-func leave(f *fleet.Fleet, skipped []*fleet.Machine) error {
+// saveSkipped saves the skipped machines in a new state directory, and returns the error about them.
+func saveSkipped(f *fleet.Fleet, skipped []*fleet.Machine) error {
 	var names []string
 	var left []statedir.RemovedNode
 	for _, m := range skipped {

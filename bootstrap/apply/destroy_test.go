@@ -37,16 +37,16 @@ func answering(t *testing.T, r *fleet.Fleet, names ...string) {
 func TestReachMost(t *testing.T) {
 	r := fleettest.New(t)
 	answering(t, r, "cp-1")
-	all, err := everyMachine(r)
+	all, err := allMachines(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = reachMost(t.Context(), r, all, false)
+	_, err = connectAll(t.Context(), r, all, false)
 	var remedied interface{ Remedy() string }
 	if err == nil || !strings.Contains(err.Error(), "w-1 (127.0.0.1:1)") || !errors.As(err, &remedied) || !strings.Contains(remedied.Remedy(), "--skip-unreachable") || !errors.As(err, new(*host.UnreachableError)) {
 		t.Errorf("without skipping: %v", err)
 	}
-	skipped, err := reachMost(t.Context(), r, all, true)
+	skipped, err := connectAll(t.Context(), r, all, true)
 	if err != nil || len(skipped) != 2 || skipped[0].Node.Name != "w-1" || skipped[1].Node.Name != "lb-1" || r.Machines[0].Host == nil {
 		t.Errorf("%d skipped, %v", len(skipped), err)
 	}
@@ -73,11 +73,11 @@ func TestRefusingIsNotSilent(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Cluster.Nodes[1].SSH.KnownHosts = empty
-	all, err := everyMachine(r)
+	all, err := allMachines(r)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := reachMost(t.Context(), r, all, true); !errors.As(err, new(*host.HostKeyError)) {
+	if _, err := connectAll(t.Context(), r, all, true); !errors.As(err, new(*host.HostKeyError)) {
 		t.Errorf("%v", err)
 	}
 }
@@ -95,7 +95,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.fleet.Machines = nil
-	all, err := everyMachine(r.fleet)
+	all, err := allMachines(r.fleet)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -104,7 +104,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 	if err := r.fleet.Dir.MoveAside(aside); err != nil {
 		t.Fatal(err)
 	}
-	err = leave(r.fleet, skipped)
+	err = saveSkipped(r.fleet, skipped)
 	var told *exit.Error
 	if !errors.As(err, &told) || exit.Code(err) != exit.Machine || err.Error() != "left as they are, since they do not answer: cp-1 (10.0.0.11), w-9 (10.0.0.29)" || !strings.Contains(told.Remedy(), "destroy again") {
 		t.Errorf("%v", err)
@@ -117,7 +117,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 	if _, err := r.fleet.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		t.Errorf("the new state directory: %v", err)
 	}
-	if all, err = everyMachine(r.fleet); err != nil {
+	if all, err = allMachines(r.fleet); err != nil {
 		t.Fatal(err)
 	}
 	if len(r.fleet.Machines) != 3 || r.fleet.Machines[0].FormerClusterID != id || r.fleet.Machines[1].FormerClusterID != "" || len(all) != 4 || all[3].FormerClusterID != id {
@@ -131,7 +131,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 
 func TestRetire(t *testing.T) {
 	r := fleettest.New(t)
-	aside, err := retire(r, time.Date(2026, 3, 1, 12, 30, 0, 0, time.UTC))
+	aside, err := moveStateDirAside(r, time.Date(2026, 3, 1, 12, 30, 0, 0, time.UTC))
 	if err != nil || aside != r.Cluster.StateDir+".destroyed-20260301T123000Z" {
 		t.Errorf("%s, %v", aside, err)
 	}

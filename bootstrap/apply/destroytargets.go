@@ -25,20 +25,20 @@ func FindTargets(ctx context.Context, f *fleet.Fleet, how Destruction) (reached,
 	if _, err := record.Sync(ctx, f); err != nil && f.Certs != nil && !fleet.IsForeign(err) {
 		return nil, nil, err
 	}
-	all, err := everyMachine(f)
+	all, err := allMachines(f)
 	if err != nil {
 		return nil, nil, err
 	}
-	if skipped, err = reachMost(ctx, f, all, how.SkipUnreachable); err != nil {
+	if skipped, err = connectAll(ctx, f, all, how.SkipUnreachable); err != nil {
 		return nil, nil, err
 	}
 	reached, err = claimOwners(f, slices.DeleteFunc(all, func(m *fleet.Machine) bool { return m.Host == nil }), how.Owner)
 	return reached, skipped, err
 }
 
-// everyMachine lists the machines that are declared, were applied, or left before without being cleaned.
+// allMachines lists the machines that are declared, were applied, or left before without being cleaned.
 // A copy leaves out the machines of its original.
-func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
+func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 	nodes, left, err := f.UndeclaredNodes()
 	if err != nil {
 		return nil, err
@@ -64,9 +64,9 @@ func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 	return all, nil
 }
 
-// reachMost connects to all machines. With skip those that do not answer are given back instead of failing, but
-// not all: then nothing would be done. A machine that answers and refuses is no unreachable one.
-func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
+// connectAll connects to all machines. If skip is set, it returns those that do not answer instead of failing, unless
+// none answers. A machine that refuses the connection is never skipped.
+func connectAll(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
 	err = f.Stage("connect", func(event.Sink) error {
 		return fleet.Each(all, func(m *fleet.Machine) error {
 			err := m.Unreached
@@ -75,7 +75,7 @@ func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip b
 			}
 			if silent := new(host.UnreachableError); errors.As(err, &silent) && ctx.Err() == nil {
 				m.Unreached = err
-				err = skippable(err)
+				err = withSkipRemedy(err)
 			}
 			if skip && m.Unreached != nil {
 				return nil

@@ -66,7 +66,7 @@ func TestCopyDoesNotDestroyItsOriginal(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if all, err := everyMachine(f); err != nil || slices.Contains(fleet.Names(all), "cp-9") {
+		if all, err := allMachines(f); err != nil || slices.Contains(fleet.Names(all), "cp-9") {
 			t.Errorf("with an ID of its own %t: %v, %v", ownID, fleet.Names(all), err)
 		}
 	}

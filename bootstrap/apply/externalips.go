@@ -28,18 +28,18 @@ func defaultExternalIPs(f *fleet.Fleet) error {
 
 // compareExternalIPs adds to p the Services with externalIPs that the cluster would refuse if they were new. The apply
 // that brings the admission policy asks about them first.
-func (r *Apply) compareExternalIPs(ctx context.Context, p *plan.Plan) error {
-	client, err := r.fleet.AnyAPI(ctx)
+func (a *Apply) compareExternalIPs(ctx context.Context, p *plan.Plan) error {
+	client, err := a.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
 	used, err := client.ExternalIPs(ctx)
-	warnings := externalIPWarnings(r.fleet.Cluster, used)
+	warnings := externalIPWarnings(a.fleet.Cluster, used)
 	p.Warnings = append(p.Warnings, warnings...)
 	if slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
 		return o.ID == "ValidatingAdmissionPolicy "+components.ExternalIPsPolicy && o.Action == node.Create
 	}) {
-		r.policyRisks = append(r.policyRisks, warnings...)
+		a.policyRisks = append(a.policyRisks, warnings...)
 	}
 	return err
 }

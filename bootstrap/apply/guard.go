@@ -9,22 +9,22 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// guardFile refuses what would break the cluster as it was applied, or could never work. It looks at the file and
-// the state directory only. It also finds out which change of version this is.
-func (r *Apply) guardFile() error {
+// guardFile refuses a cluster file that would break the cluster as it was applied, or could never work. It reads only
+// the file and the state directory. It also finds the change of version.
+func (a *Apply) guardFile() error {
 	var was journal.Applied
-	if _, err := r.fleet.Dir.Get(journal.AppliedFile, &was); err != nil {
+	if _, err := a.fleet.Dir.Get(journal.AppliedFile, &was); err != nil {
 		return err
 	}
-	version, err := r.aim(was.Kubernetes)
+	version, err := a.findVersionChange(was.Kubernetes)
 	if err != nil {
 		return err
 	}
-	return guard(r.fleet, was, version)
+	return refuseInvalid(a.fleet, was, version)
 }
 
-// guard refuses all that is wrong with the file at once, with the objections that there are already.
-func guard(f *fleet.Fleet, was journal.Applied, objections []config.Objection) error {
+// refuseInvalid returns one error with the given objections and all others to the cluster file, or nil if there are none.
+func refuseInvalid(f *fleet.Fleet, was journal.Applied, objections []config.Objection) error {
 	before, err := f.Dir.Nodes()
 	if err != nil {
 		return err

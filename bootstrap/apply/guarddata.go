@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// guardEmpty refuses to make an empty cluster in the place of one that has run. It would have the same identity, and take the archives of the
-// one before for its own, which it deletes in time.
+// guardEmpty refuses to create an empty cluster in place of one that has run. The new cluster would have the same
+// identity, and its retention would delete the archives of the old one.
 func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	if takingOver || !f.Bare() {
 		return nil
@@ -29,9 +29,9 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: it keeps the old keys aside")
 }
 
-// guardRecovered refuses to take the place of another operator's recovery while other control planes serve. The data of the one where it was cut
-// off may say that they were removed: they would learn that from its etcd, and stop.
-func guardRecovered(ctx context.Context, f *fleet.Fleet, down bool) error {
+// guardInterruptedRecovery refuses to break the lock of another operator's recovery while other control planes serve. The data on
+// the recovering machine may say that they were removed. They would learn that from its etcd, and stop.
+func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) error {
 	for _, m := range f.ControlPlanes() {
 		o := m.Facts.Operation
 		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.Serves(ctx) || down && !f.AnyServes(ctx) {
@@ -43,10 +43,10 @@ func guardRecovered(ctx context.Context, f *fleet.Fleet, down bool) error {
 	return nil
 }
 
-// guardData refuses to go on while the etcd data of a control plane is missing. Its disk may only be unmounted: a new member's data would
-// land on the system disk, and the old data would come back some day. People say which data is lost for good.
-// down says that no API server is ready. If one is, etcd has a quorum, however many control planes lack their data: a recovery has
-// removed their members.
+// guardData refuses to continue while the etcd data of a control plane is missing, unless lost names it. Its disk may
+// only be unmounted: a new member would write to the system disk, and the old data could return later. down says that
+// no API server is ready. If one is ready, etcd has a quorum however many control planes lack their data, because a
+// recovery has removed their members.
 func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	var missing, other, here []string
 	for _, m := range f.ControlPlanes() {

@@ -29,37 +29,38 @@ type history struct {
 }
 
 // readRecord brings the state directory up to date with the cluster.
-func (r *Apply) readRecord(ctx context.Context) (err error) {
-	if r.history.log, err = record.Sync(ctx, r.fleet); err != nil {
+func (a *Apply) readRecord(ctx context.Context) (err error) {
+	if a.history.log, err = record.Sync(ctx, a.fleet); err != nil {
 		return err
 	}
-	if !r.options.Rollback {
-		if err := r.history.log.GuardRelease(release.CurrentBuild().Version); err != nil {
+	if !a.options.Rollback {
+		if err := a.history.log.GuardRelease(release.CurrentBuild().Version); err != nil {
 			return err
 		}
 	}
-	return r.mode.recallVersion(ctx, r.fleet, r.history.log.HasState())
+	return a.mode.recallVersion(ctx, a.fleet, a.history.log.HasState())
 }
 
-// compareRecord adds to p who has applied since this state directory last did, and what p undoes of their work.
-func (r *Apply) compareRecord(p *plan.Plan) (err error) {
-	h := &r.history
+// compareRecord computes the inputs that this run records. It adds to p the record's serial number, and the comparison
+// with the work of other operators.
+func (a *Apply) compareRecord(p *plan.Plan) (err error) {
+	h := &a.history
 	var objects map[string][]byte
-	if r.manifests != nil {
-		if objects, err = r.manifests.Texts(); err != nil {
+	if a.manifests != nil {
+		if objects, err = a.manifests.Texts(); err != nil {
 			return err
 		}
 	}
-	if h.inputs, err = record.NewInputs(r.fleet, p.Spec, objects); err != nil {
+	if h.inputs, err = record.NewInputs(a.fleet, p.Spec, objects); err != nil {
 		return err
 	}
 	p.Serial = h.log.Last().Serial
-	return r.mode.compareOperators(r, p)
+	return a.mode.compareOperators(a, p)
 }
 
 // compareOperators adds to p who has applied since this state directory last did, and what p undoes of their work.
-func (r *Apply) compareOperators(p *plan.Plan) error {
-	h := &r.history
+func (a *Apply) compareOperators(p *plan.Plan) error {
+	h := &a.history
 	if since := h.log.Since(); len(since) > 0 {
 		text := "the cluster was changed from another state directory: " + since[len(since)-1].String()
 		if len(since) > 1 {
@@ -70,16 +71,16 @@ func (r *Apply) compareOperators(p *plan.Plan) error {
 	if h.log.Unfinished() {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
 	}
-	unknown, err := r.unknownRemovals(p)
+	unknown, err := a.unknownRemovals(p)
 	if err != nil {
 		return err
 	}
-	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, r.options.Rollback), unknown); !p.Empty() || r.change != nil || len(r.options.Forget) > 0 || h.log.Unfinished() {
+	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, a.options.Rollback), unknown); !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
 	}
-	if !r.options.Rollback && len(fleet.Changed(r.fleet.Machines)) > 0 {
-		if h.olderBundle = h.log.OlderBundle(r.fleet.Bundle.Manifest()); h.olderBundle != "" {
+	if !a.options.Rollback && len(fleet.Changed(a.fleet.Machines)) > 0 {
+		if h.olderBundle = h.log.OlderBundle(a.fleet.Bundle.Manifest()); h.olderBundle != "" {
 			p.Warnings = append(p.Warnings, h.olderBundle)
 		}
 	}
@@ -88,9 +89,9 @@ func (r *Apply) compareOperators(p *plan.Plan) error {
 
 // unknownRemovals returns a sentence if p removes what may be another operator's work from a cluster without a record:
 // nodes that were not applied from here, objects of manifests, or address pools.
-func (r *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
+func (a *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
 	var recalled, removed []string
-	if _, err := r.fleet.Dir.Get(journal.RecalledFile, &recalled); err != nil || r.history.log.HasState() {
+	if _, err := a.fleet.Dir.Get(journal.RecalledFile, &recalled); err != nil || a.history.log.HasState() {
 		return nil, err
 	}
 	for _, n := range p.Nodes {
@@ -107,14 +108,14 @@ func (r *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
 	return risk("The cluster has no record yet of who added these, and this file removes them", removed), nil
 }
 
-// RevertError is a plan that undoes the work of other operators, without consent.
+// RevertError is the error about a plan that would undo the work of other operators without consent.
 type RevertError struct{ Plan *plan.Plan }
 
 func (e *RevertError) Error() string {
 	return "nothing was changed: " + strings.Join(e.Plan.Reverts, ". ")
 }
 
-// ExitCode is for exit.Code.
+// ExitCode returns [exit.Input].
 func (*RevertError) ExitCode() int { return exit.Input }
 
 // Remedy returns what the user should do next.
@@ -123,8 +124,8 @@ func (e *RevertError) Remedy() string {
 }
 
 // GuardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial number.
-func (r *Apply) GuardReverts(p *plan.Plan) error {
-	if len(p.Reverts) == 0 || r.options.Overrule == strconv.FormatInt(p.Serial, 10) {
+func (a *Apply) GuardReverts(p *plan.Plan) error {
+	if len(p.Reverts) == 0 || a.options.Overrule == strconv.FormatInt(p.Serial, 10) {
 		return nil
 	}
 	return &RevertError{p}
@@ -132,32 +133,32 @@ func (r *Apply) GuardReverts(p *plan.Plan) error {
 
 // beginRecord records the run before it changes a machine. It then reserves the names and addresses of the file, and
 // checks that no worker has got a certificate for one of them since the plan was made.
-func (r *Apply) beginRecord(ctx context.Context) error {
+func (a *Apply) beginRecord(ctx context.Context) error {
 	// The first record ends the check of unknownRemovals, which has not seen the objects during an outage.
-	if r.down == nil || r.history.log.HasState() {
-		if err := r.history.log.Begin(ctx, r.command(), r.history.inputs); err != nil {
+	if a.down == nil || a.history.log.HasState() {
+		if err := a.history.log.Begin(ctx, a.command(), a.history.inputs); err != nil {
 			return err
 		}
-		r.history.begun = true
+		a.history.begun = true
 	}
-	if err := declaration.AnnounceNodes(ctx, r.fleet); err != nil {
+	if err := declaration.AnnounceNodes(ctx, a.fleet); err != nil {
 		return err
 	}
-	return r.reuse.Recheck(ctx, r.fleet)
+	return a.reuse.Recheck(ctx, a.fleet)
 }
 
 // command returns the name under which the run is recorded.
-func (r *Apply) command() string {
-	if r.options.Rollback {
+func (a *Apply) command() string {
+	if a.options.Rollback {
 		return "rollback"
 	}
-	return r.mode.command()
+	return a.mode.command()
 }
 
 // endRecord records how the run has ended, and returns its error. After an interruption it writes nothing: the lock may be lost.
-func (r *Apply) endRecord(ctx context.Context, failed error) error {
-	if !r.history.begun || ctx.Err() != nil {
+func (a *Apply) endRecord(ctx context.Context, failed error) error {
+	if !a.history.begun || ctx.Err() != nil {
 		return failed
 	}
-	return errors.Join(failed, r.history.log.End(ctx, failed == nil))
+	return errors.Join(failed, a.history.log.End(ctx, failed == nil))
 }

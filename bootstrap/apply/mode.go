@@ -23,7 +23,7 @@ type mode interface {
 	// compareMembers returns the changes of etcd's members.
 	compareMembers(ctx context.Context, f *fleet.Fleet, entries membership.Entries) (*membership.Changes, error)
 	// compareOperators adds to p what other operators have applied, and what p undoes of it.
-	compareOperators(r *Apply, p *plan.Plan) error
+	compareOperators(a *Apply, p *plan.Plan) error
 	// markApplied notes that the cluster runs.
 	markApplied(ctx context.Context, f *fleet.Fleet, in *components.Input) error
 }

@@ -15,62 +15,62 @@ import (
 )
 
 // steps returns the steps of p, in their order. There are none if the cluster is as declared and healthy.
-func (r *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
-	f := r.fleet
+func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
+	f := a.fleet
 	ready := step.New("ready", "every node, kube-system and the endpoint are waited for",
-		func(ctx context.Context) error { return install.WaitReady(ctx, f, r.desired, "") })
-	if r.onlyWaits(p) {
+		func(ctx context.Context) error { return install.WaitReady(ctx, f, a.desired, "") })
+	if a.onlyWaits(p) {
 		return ready, nil
 	}
-	if r.isIdle(p) && r.history.log.Matches(r.history.inputs) && install.Settled(ctx, f, r.desired) == nil {
+	if a.isIdle(p) && a.history.log.Matches(a.history.inputs) && install.Settled(ctx, f, a.desired) == nil {
 		return nil, nil
 	}
 
 	// The load balancers must know a control plane that leaves for as long as its keepalived runs. So the machines
 	// first get an interim state that includes it.
-	interim, leaving := r.desired, r.members.StillRunning()
+	interim, leaving := a.desired, a.members.StillRunning()
 	var forget []plan.Step
 	var err error
 	if len(leaving) > 0 {
-		interim = desired.WithNodes(r.desired, leaving)
-		if forget, err = r.compareInterim(ctx, interim, leaving); err != nil {
+		interim = desired.WithNodes(a.desired, leaving)
+		if forget, err = a.compareInterim(ctx, interim, leaving); err != nil {
 			return nil, err
 		}
 	}
-	registered := r.registered(ctx)
-	machines, err := r.machineSteps(ctx, interim, registered)
+	registered := a.nodeNames(ctx)
+	machines, err := a.machineSteps(ctx, interim, registered)
 	if err != nil {
 		return nil, err
 	}
 	return slices.Concat(
-		step.If(r.takingOver, takeover.BeginStep(f, interim)),
-		step.If(!r.snapshotWaits(), r.rollout().SnapshotStep(r.members.ChangesMembers())),
-		step.New("record", "the apply is recorded in the cluster, for other operators", r.beginRecord),
-		r.members.RemoveDeadSteps(),
+		step.If(a.takingOver, takeover.BeginStep(f, interim)),
+		step.If(!a.snapshotWaits(), a.rollout().SnapshotStep(a.members.ChangesMembers())),
+		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
+		a.members.RemoveDeadSteps(),
 		machines,
-		step.If(r.removal.AppliedUnknown, step.New("recall", "the nodes that were applied are read from the cluster", r.recallLate)),
+		step.If(a.removal.AppliedUnknown, step.New("recall", "the nodes that were applied are read from the cluster", a.recallLate)),
 		rejoinStep(f, registered),
-		r.removal.Steps(r.guardRemoval),
+		a.removal.Steps(a.guardRemoval),
 		forget,
-		step.If(!f.Cluster.Network.HasFlannel(), step.New("pod-network", "your manifests bring the pod network", r.bringNetwork)),
+		step.If(!f.Cluster.Network.HasFlannel(), step.New("pod-network", "your manifests bring the pod network", a.installUserNetwork)),
 		ready,
-		step.If(r.takingOver, takeover.FinishSteps(f, r.desired)),
-		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", r.finish),
-		r.manifestsStep(p), // last, because they may fail without harm to the cluster
+		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
+		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish),
+		a.manifestsStep(p), // last, because they may fail without harm to the cluster
 	), nil
 }
 
 // machineSteps returns the steps that give the machines their state, and apply the cluster's objects. Only a cluster
 // that has never served is installed all at once. registered has the names of the Nodes, or is nil if those are unknown.
-func (r *Apply) machineSteps(ctx context.Context, in *components.Input, registered map[string]bool) ([]plan.Step, error) {
-	f, roll, changed := r.fleet, r.rollout(), fleet.Changed(r.fleet.Machines)
-	if r.takingOver {
+func (a *Apply) machineSteps(ctx context.Context, in *components.Input, registered map[string]bool) ([]plan.Step, error) {
+	f, roll, changed := a.fleet, a.rollout(), fleet.Changed(a.fleet.Machines)
+	if a.takingOver {
 		return takeover.MachineSteps(ctx, f, in, changed), nil
 	}
 	if !fleet.HasServed(f) {
 		return install.Steps(f, in, changed), nil
 	}
-	idle, err := roll.FindIdle(ctx, changed, r.down != nil)
+	idle, err := roll.FindIdle(ctx, changed, a.down != nil)
 	if err != nil {
 		return nil, err
 	}
@@ -79,14 +79,14 @@ func (r *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || registered == nil && m.Facts.Cluster != "")
 	})
 	var outage []plan.Step
-	if r.down != nil { // the control planes start before anything else
-		later := func(m *fleet.Machine) bool { return m.Node.Role == config.Worker || r.members.Joins(m) }
+	if a.down != nil { // the control planes start before anything else
+		later := func(m *fleet.Machine) bool { return m.Node.Role == config.Worker || a.members.Joins(m) }
 		first := slices.DeleteFunc(slices.Clone(changed), later)
 		outage = slices.Concat(
 			install.SendStep(f, first),
 			planes,
-			step.New("control-plane", "waited for, since no API server answers; then the cluster's objects are compared", r.endOutage),
-			step.If(r.snapshotWaits(), roll.SnapshotStep(false)),
+			step.New("control-plane", "waited for, since no API server answers; then the cluster's objects are compared", a.endOutage),
+			step.If(a.snapshotWaits(), roll.SnapshotStep(false)),
 		)
 		planes, changed = nil, slices.DeleteFunc(changed, func(m *fleet.Machine) bool { return !later(m) })
 	}
@@ -94,36 +94,36 @@ func (r *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		outage,
 		install.SendStep(f, changed),
 		install.ImagesStep(f, changed),
-		step.If(roll.Back(), workers), // no kubelet may be newer than an API server
+		step.If(roll.IsRollback(), workers), // no kubelet may be newer than an API server
 		planes,
-		r.members.JoinSteps(in),
-		r.network.Step(f, in),
+		a.members.JoinSteps(in),
+		a.network.Step(f, in),
 		install.ObjectsStep(f, in),
-		step.If(r.change != nil, step.New("addons", "the pods of kube-system are waited for",
+		step.If(a.change != nil, step.New("addons", "the pods of kube-system are waited for",
 			func(ctx context.Context) error { return install.WaitSystem(ctx, f, in) })),
-		step.If(!roll.Back(), workers),
+		step.If(!roll.IsRollback(), workers),
 	), nil
 }
 
 // snapshotWaits reports whether the snapshot of a change of version can be taken only after an outage has ended.
 // Members never change without one.
-func (r *Apply) snapshotWaits() bool { return r.down != nil && !r.members.ChangesMembers() }
+func (a *Apply) snapshotWaits() bool { return a.down != nil && !a.members.ChangesMembers() }
 
 // isIdle reports whether p changes nothing, and no earlier operation is unfinished.
-func (r *Apply) isIdle(p *plan.Plan) bool {
-	locked := slices.ContainsFunc(r.fleet.Machines, func(m *fleet.Machine) bool { return m.Facts.Operation != nil })
-	return p.Empty() && !r.takingOver && r.change == nil && !locked && len(r.options.Forget) == 0
+func (a *Apply) isIdle(p *plan.Plan) bool {
+	locked := slices.ContainsFunc(a.fleet.Machines, func(m *fleet.Machine) bool { return m.Facts.Operation != nil })
+	return p.Empty() && !a.takingOver && a.change == nil && !locked && len(a.options.Forget) == 0
 }
 
 // onlyWaits reports whether p comes from an old file that makes no difference. That file must not be recorded.
-func (r *Apply) onlyWaits(p *plan.Plan) bool { return r.isIdle(p) && len(r.history.reverts) > 0 }
+func (a *Apply) onlyWaits(p *plan.Plan) bool { return a.isIdle(p) && len(a.history.reverts) > 0 }
 
-// registered returns the names of the Nodes, or nil if no API server answers.
-func (r *Apply) registered(ctx context.Context) map[string]bool {
-	if r.down != nil || !fleet.HasServed(r.fleet) {
+// nodeNames returns the names of the Nodes, or nil if no API server answers.
+func (a *Apply) nodeNames(ctx context.Context) map[string]bool {
+	if a.down != nil || !fleet.HasServed(a.fleet) {
 		return nil
 	}
-	names, err := fleet.Registered(ctx, r.fleet)
+	names, err := fleet.Registered(ctx, a.fleet)
 	if err != nil {
 		return nil // the steps then assume the worst, and ask again
 	}
@@ -131,9 +131,9 @@ func (r *Apply) registered(ctx context.Context) map[string]bool {
 }
 
 // finish ends a change of version, and notes that the cluster runs.
-func (r *Apply) finish(ctx context.Context) error {
-	if err := r.rollout().Finish(ctx); err != nil {
+func (a *Apply) finish(ctx context.Context) error {
+	if err := a.rollout().Finish(ctx); err != nil {
 		return err
 	}
-	return r.mode.markApplied(ctx, r.fleet, r.desired)
+	return a.mode.markApplied(ctx, a.fleet, a.desired)
 }

@@ -31,7 +31,7 @@ func (overSSH) compareMembers(ctx context.Context, f *fleet.Fleet, e membership.
 	return membership.Compare(ctx, f, e)
 }
 
-func (overSSH) compareOperators(r *Apply, p *plan.Plan) error { return r.compareOperators(p) }
+func (overSSH) compareOperators(a *Apply, p *plan.Plan) error { return a.compareOperators(p) }
 
 // markApplied notes in the state directory that the cluster runs. If machines may join by themselves, it also updates
 // the declaration that they read.

@@ -21,66 +21,66 @@ import (
 
 // Plan observes the cluster, compares it with the cluster file, and returns the changes and the steps that make them.
 // It changes nothing on a machine, except that it leaves the slipway binary in /var/lib/slipway.
-func (r *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
-	f := r.fleet
+func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
+	f := a.fleet
 	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f)); err != nil {
 		return nil, err
 	}
-	digest, err := r.readManifests()
+	digest, err := a.readManifests()
 	if err != nil {
 		return nil, err
 	}
-	if err := r.readRecord(ctx); err != nil {
+	if err := a.readRecord(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.guardFile(); err != nil {
+	if err := a.guardFile(); err != nil {
 		return nil, err
 	}
 	if err := f.OpenBundle(); err != nil {
 		return nil, err
 	}
-	if err := r.connect(ctx); err != nil {
+	if err := a.connect(ctx); err != nil {
 		return nil, err
 	}
-	if err := keys.Load(ctx, f, r.options.TakeOver); err != nil {
+	if err := keys.Load(ctx, f, a.options.TakeOver); err != nil {
 		return nil, err
 	}
-	if err := r.observe(ctx); err != nil {
+	if err := a.observe(ctx); err != nil {
 		return nil, err
 	}
 	p := &plan.Plan{
 		Format: plan.FormatVersion, Cluster: f.Cluster.Name, ID: f.Certs.ClusterID(),
 		Kubernetes: f.Cluster.Kubernetes, Spec: f.Certs.KeyedDigest(digest),
 	}
-	if err := r.compareMachines(ctx, p); err != nil {
+	if err := a.compareMachines(ctx, p); err != nil {
 		return nil, err
 	}
-	if err := r.compareCluster(ctx, p); err != nil {
+	if err := a.compareCluster(ctx, p); err != nil {
 		return nil, err
 	}
-	if r.options.DryRun {
+	if a.options.DryRun {
 		if text := lock.AtWork(ctx, f); text != "" {
 			fleet.Warn(f.Sink, text+": what it changes may be in this plan")
 		}
 	}
-	if r.change != nil {
-		if p.From = r.change.From; r.change.Back {
-			p.From = r.change.To
+	if a.change != nil {
+		if p.From = a.change.From; a.change.Back {
+			p.From = a.change.To
 		}
 	}
-	if fleet.HasServed(f) && !r.takingOver {
+	if fleet.HasServed(f) && !a.takingOver {
 		plan.SumUpPrograms(p)
 	}
-	p.Risks = r.risks(p)
-	if p.Steps, err = r.steps(ctx, p); err != nil {
+	p.Risks = a.risks(p)
+	if p.Steps, err = a.steps(ctx, p); err != nil {
 		return nil, err
 	}
 	return p, step.Estimate(f.Dir, p.Steps)
 }
 
 // observe reads the facts of the machines and the members of etcd. It refuses a cluster that must not be changed.
-func (r *Apply) observe(ctx context.Context) (err error) {
-	f := r.fleet
+func (a *Apply) observe(ctx context.Context) (err error) {
+	f := a.fleet
 	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Observe(ctx) }); err != nil {
 		return err
 	}
@@ -88,16 +88,16 @@ func (r *Apply) observe(ctx context.Context) (err error) {
 	if err := journal.GuardMachines(f); err != nil {
 		return err
 	}
-	if r.takingOver, err = takeover.Find(ctx, f, r.options.TakeOver); err != nil {
+	if a.takingOver, err = takeover.Find(ctx, f, a.options.TakeOver); err != nil {
 		return err
 	}
-	if err := r.ensureCerts(ctx); err != nil {
+	if err := a.ensureCerts(ctx); err != nil {
 		return err
 	}
-	if r.down = rollout.FindOutage(ctx, f); ctx.Err() != nil {
+	if a.down = rollout.FindOutage(ctx, f); ctx.Err() != nil {
 		return ctx.Err()
 	}
-	nodesUnknown, err := r.recall(ctx)
+	nodesUnknown, err := a.recall(ctx)
 	if err != nil {
 		return err
 	}
@@ -108,30 +108,30 @@ func (r *Apply) observe(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := lock.GuardFacts(f, r.options.DryRun); err != nil {
+	if err := lock.GuardFacts(f, a.options.DryRun); err != nil {
 		return err
 	}
-	down := r.down != nil
-	if err := errors.Join(r.mode.guardEmpty(f, r.takingOver), guardData(f, r.options.DataLost, down), guardRecovered(ctx, f, down)); err != nil {
+	down := a.down != nil
+	if err := errors.Join(a.mode.guardEmpty(f, a.takingOver), guardData(f, a.options.DataLost, down), guardInterruptedRecovery(ctx, f, down)); err != nil {
 		return err
 	}
-	if err := r.guardVersion(); err != nil {
+	if err := a.guardVersion(); err != nil {
 		return err
 	}
-	if r.takingOver {
-		r.members = membership.NoChanges(f, entries)
-	} else if r.members, err = r.mode.compareMembers(ctx, f, entries); err != nil {
+	if a.takingOver {
+		a.members = membership.NoChanges(f, entries)
+	} else if a.members, err = a.mode.compareMembers(ctx, f, entries); err != nil {
 		return err
 	}
-	r.removal = membership.NewRemoval(r.members, r.options.Forget)
-	r.removal.AppliedUnknown = nodesUnknown
-	r.reuse, err = keys.GuardReuse(ctx, f, r.options.AllowReuse)
+	a.removal = membership.NewRemoval(a.members, a.options.Forget)
+	a.removal.AppliedUnknown = nodesUnknown
+	a.reuse, err = keys.GuardReuse(ctx, f, a.options.AllowReuse)
 	return err
 }
 
 // compareMachines computes the desired state, and adds to p how each declared machine differs from it.
-func (r *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
-	f := r.fleet
+func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
+	f := a.fleet
 	if p.Warnings, err = fleet.Preflight(f, f.Machines); err != nil {
 		return err
 	}
@@ -139,11 +139,11 @@ func (r *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 		p.Warnings = slices.Insert(p.Warnings, 0, "the bundle is older than some protections against workers and tenants: "+
 			"use a bundle of this release, or make one with slipway bundle build")
 	}
-	if r.desired, err = desired.Read(f, r.members.Entries); err != nil {
+	if a.desired, err = desired.Read(f, a.members.Entries); err != nil {
 		return err
 	}
-	r.desired.TakingOver = r.takingOver
-	if err := desired.CompareAll(ctx, f, r.desired); err != nil {
+	a.desired.TakingOver = a.takingOver
+	if err := desired.CompareAll(ctx, f, a.desired); err != nil {
 		return err
 	}
 	f.Drop((*fleet.Machine).Skipped)
@@ -152,30 +152,30 @@ func (r *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 			Name: m.Node.Name, Role: string(m.Node.Role), Address: m.Node.Address.String(), Changes: m.Changes,
 		})
 	}
-	if r.takingOver {
+	if a.takingOver {
 		return takeover.Guard(ctx, f, p)
 	}
-	return r.rollout().MayRollOut(ctx, r.down)
+	return a.rollout().Preflight(ctx, a.down)
 }
 
 // compareCluster adds to p the nodes that leave, and the changes of objects, of etcd's members and of the record.
-func (r *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
-	if err := r.removal.FindGone(ctx, p); err != nil {
+func (a *Apply) compareCluster(ctx context.Context, p *plan.Plan) error {
+	if err := a.removal.FindGone(ctx, p); err != nil {
 		return err
 	}
-	if r.down != nil {
-		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+r.down.Error())
-	} else if err := r.compareAPI(ctx, p); err != nil {
+	if a.down != nil {
+		p.Warnings = append(p.Warnings, "the cluster's objects could not be compared: "+a.down.Error())
+	} else if err := a.compareAPI(ctx, p); err != nil {
 		return err
 	}
-	if r.takingOver {
-		if err := takeover.ReplacedObjects(ctx, r.fleet, p); err != nil {
+	if a.takingOver {
+		if err := takeover.PlanDeletions(ctx, a.fleet, p); err != nil {
 			return err
 		}
 	}
-	r.members.PlanMembers(p)
-	if err := errors.Join(r.guardSkipped(p), r.compareManifests(ctx, p)); err != nil {
+	a.members.PlanMembers(p)
+	if err := errors.Join(a.guardSkipped(p), a.compareManifests(ctx, p)); err != nil {
 		return err
 	}
-	return r.compareRecord(p)
+	return a.compareRecord(p)
 }

@@ -17,10 +17,10 @@ import (
 // recall reads the nodes and settings from a cluster that has no record, such as one that an earlier release made.
 // Otherwise nodes that the file does not declare would go unnoticed. unknown reports that nothing tells which nodes
 // were applied, because no API server answers.
-func (r *Apply) recall(ctx context.Context) (unknown bool, err error) {
-	f := r.fleet
+func (a *Apply) recall(ctx context.Context) (unknown bool, err error) {
+	f := a.fleet
 	known, err := f.Dir.Nodes()
-	if err != nil || f.Bare() || known != nil && r.mode.trustsSavedNodes(r.history.log) {
+	if err != nil || f.Bare() || known != nil && a.mode.trustsSavedNodes(a.history.log) {
 		return false, err
 	}
 	if err := recallApplied(ctx, f); err != nil {
@@ -34,18 +34,18 @@ func (r *Apply) recall(ctx context.Context) (unknown bool, err error) {
 		}
 		return known == nil, nil
 	}
-	nodes, err := recallNodes(ctx, f, client, r.takingOver)
+	nodes, err := recallNodes(ctx, f, client, a.takingOver)
 	if err != nil {
 		return false, err
 	}
-	if err := rememberRecalled(f, known, nodes); err != nil {
+	if err := saveRecalled(f, known, nodes); err != nil {
 		return false, err
 	}
-	return false, r.guardFile()
+	return false, a.guardFile()
 }
 
-// rememberRecalled adds those of found to the state directory that it does not know yet.
-func rememberRecalled(f *fleet.Fleet, known, found []config.Node) error {
+// saveRecalled adds the nodes in found to the state directory, unless it has them already.
+func saveRecalled(f *fleet.Fleet, known, found []config.Node) error {
 	left, err := f.Dir.RemovedNodes()
 	if err != nil {
 		return err
@@ -71,26 +71,26 @@ func rememberRecalled(f *fleet.Fleet, known, found []config.Node) error {
 	return f.Dir.PutNodes(slices.Concat(known, found), left...)
 }
 
-// recallLate is recall once Apply has started the cluster. Nodes that it finds undeclared were in no plan that
-// anybody has seen, and so are left to the next.
-func (r *Apply) recallLate(ctx context.Context) error {
-	if unknown, err := r.recall(ctx); err != nil || unknown {
+// recallLate calls recall after this run has started the cluster. It only warns of undeclared nodes: no plan has shown
+// their removal, so the next apply removes them.
+func (a *Apply) recallLate(ctx context.Context) error {
+	if unknown, err := a.recall(ctx); err != nil || unknown {
 		return err
 	}
-	r.removal.AppliedUnknown = false
-	if err := r.removal.FindGone(ctx, &plan.Plan{}); err != nil {
+	a.removal.AppliedUnknown = false
+	if err := a.removal.FindGone(ctx, &plan.Plan{}); err != nil {
 		return err
 	}
-	err := r.removal.Remember(r.rollout().Applied())
-	for _, m := range r.removal.Gone {
-		r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "it is in the cluster, but not in the file: the next apply removes it"})
+	err := a.removal.Remember(a.rollout().Applied())
+	for _, m := range a.removal.Gone {
+		a.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "it is in the cluster, but not in the file: the next apply removes it"})
 	}
-	r.removal.Gone = nil
+	a.removal.Gone = nil
 	return err
 }
 
-// recallNodes are the nodes that the API or the machines themselves say are this cluster's. How a machine
-// is reached that the file no longer declares is not known there: it is taken to be as for the others.
+// recallNodes returns the nodes that belong to this cluster according to the API or to the machines. An undeclared node
+// gets the cluster's default SSH settings.
 func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client, takingOver bool) ([]config.Node, error) {
 	list := client.ManagedNodes
 	if takingOver { // all are Slipway's from now on, whoever made them

@@ -104,7 +104,7 @@ func TestManifested(t *testing.T) {
 		text, _, _ := strings.Cut(after, "\n== ")
 		files[path] = []byte(text)
 	}
-	got, err := manifested(files)
+	got, err := appliedFromManifests(files)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,11 +112,11 @@ func TestManifested(t *testing.T) {
 		t.Error(diff)
 	}
 	files[fleet.APIServerManifest] = []byte(strings.ReplaceAll(string(files[fleet.APIServerManifest]), "--service-cluster-ip-range", "--another"))
-	if _, err := manifested(files); err == nil {
+	if _, err := appliedFromManifests(files); err == nil {
 		t.Error("without the range of services")
 	}
 	delete(files, fleet.ControllerManifest)
-	if _, err := manifested(files); err == nil || err.Error() != fleet.ControllerManifest+" is not there" {
+	if _, err := appliedFromManifests(files); err == nil || err.Error() != fleet.ControllerManifest+" is not there" {
 		t.Errorf("%v", err)
 	}
 }

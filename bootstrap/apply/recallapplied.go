@@ -15,8 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// recallApplied fills in what the cluster was made with from the manifests of the first control plane that has
-// whole ones. What cannot be read there is told, and stays unknown.
+// recallApplied reads the version, address ranges and domain from the first control plane with complete manifests, and
+// saves them if the state directory lacks them. It warns if no control plane has such manifests.
 func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 	if found, err := f.Dir.Get(journal.AppliedFile, new(journal.Applied)); err != nil || found {
 		return err
@@ -30,7 +30,7 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}
-		was, err := manifested(files)
+		was, err := appliedFromManifests(files)
 		if m.FromKubeadm {
 			was.Plugin = journal.UnknownPlugin
 		}
@@ -43,8 +43,8 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 	return nil
 }
 
-// manifested is what a control plane's manifests say of the cluster that they are of.
-func manifested(files map[string][]byte) (journal.Applied, error) {
+// appliedFromManifests returns the cluster's settings as the static pod manifests of a control plane have them.
+func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
 	api, err := fleet.Container(files, fleet.APIServerManifest)
 	if err != nil {
 		return journal.Applied{}, err

@@ -24,7 +24,7 @@ func rejoinStep(f *fleet.Fleet, registered map[string]bool) []plan.Step {
 	}, fleet.Names(machines)...))
 }
 
-// unregistered are the nodes that were in the cluster, are as they should be, and are not registered.
+// unregistered returns the nodes of this cluster that need no change, but have no Node in the API.
 func unregistered(f *fleet.Fleet, registered map[string]bool) []*fleet.Machine {
 	var out []*fleet.Machine
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {

@@ -14,23 +14,24 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// RestartRisk begins the risk of a plan in which control planes get another version or other flags.
+// RestartRisk is the beginning of the entry in [plan.Plan.Risks] about control planes that restart with another version
+// or other flags.
 const RestartRisk = "These control planes restart programs with another version or other flags, one machine at a time"
 
 // risks returns what the operator must agree to before p is applied: nodes that leave, control planes that restart
 // with another image or other flags, changes of the network, and every deletion of an object, an add-on or an image
 // of the user's, and changes to objects that another tool has applied. Renewing certificates or repairing a machine is
 // no risk, so that a regular apply never has to ask.
-func (r *Apply) risks(p *plan.Plan) []string {
+func (a *Apply) risks(p *plan.Plan) []string {
 	var leaving, replaced, dead, changing, images []string
-	for _, m := range r.removal.Gone {
+	for _, m := range a.removal.Gone {
 		if m.FormerClusterID == "" { // the others have left before, and are only cleaned
 			leaving = append(leaving, m.Node.Name)
-		} else if r.fleet.ReplacesOriginal {
+		} else if a.fleet.ReplacesOriginal {
 			replaced = append(replaced, m.Node.Name)
 		}
 	}
-	for _, n := range r.fleet.Cluster.ControlPlanes() {
+	for _, n := range a.fleet.Cluster.ControlPlanes() {
 		if slices.ContainsFunc(p.Programs, func(changed plan.Program) bool { return slices.Contains(changed.Nodes, n.Name) }) {
 			changing = append(changing, n.Name)
 		}
@@ -50,25 +51,25 @@ func (r *Apply) risks(p *plan.Plan) []string {
 		risk("These machines of the original are stopped and cleaned, now or by the first apply that reaches them", replaced),
 		risk("These machines do not answer. Make sure that they are off, because their volumes are detached "+
 			"and their pods start elsewhere", dead),
-		apiRisks(r, p),
+		apiRisks(a, p),
 		risk(RestartRisk, changing),
 		risk("These images are no longer in the bundle, and are deleted from the nodes", images),
 	)
-	if r.history.olderBundle != "" {
-		risks = append(risks, r.history.olderBundle)
+	if a.history.olderBundle != "" {
+		risks = append(risks, a.history.olderBundle)
 	}
-	if r.manifests == nil {
+	if a.manifests == nil {
 		return risks
 	}
-	return slices.Concat(risks, r.manifests.Disputes.Risks(),
+	return slices.Concat(risks, a.manifests.Disputes.Risks(),
 		risk("These objects left your manifests. They are deleted for good, with everything that is in them "+
-			"or belongs to them", r.manifests.Deletions()),
-		risk("These Jobs are deleted with their pods, and run again", r.manifests.ReplacedJobs()),
+			"or belongs to them", a.manifests.Deletions()),
+		risk("These Jobs are deleted with their pods, and run again", a.manifests.ReplacedJobs()),
 	)
 }
 
 // apiRisks returns the risks that compareAPI has found.
-func apiRisks(r *Apply, p *plan.Plan) (risks []string) {
+func apiRisks(a *Apply, p *plan.Plan) (risks []string) {
 	for _, n := range p.Nodes {
 		risks = slices.Concat(risks,
 			risk("These claims are stranded, because their volumes stay on "+n.Name, n.StrandedClaims),
@@ -81,9 +82,9 @@ func apiRisks(r *Apply, p *plan.Plan) (risks []string) {
 			retired = append(retired, o.ID)
 		}
 	}
-	risks = slices.Concat(risks, r.network.Risks(), risk("The cluster file no longer asks for these objects. "+
+	risks = slices.Concat(risks, a.network.Risks(), risk("The cluster file no longer asks for these objects. "+
 		"They are deleted, with everything that is in them or belongs to them", retired))
-	return append(risks, r.policyRisks...)
+	return append(risks, a.policyRisks...)
 }
 
 // risk returns one sentence that ends with names, or none if there are no names.

@@ -18,8 +18,8 @@ func nothingToRollBack(why string) error {
 			"other settings go back with the file as it was, and slipway apply")
 }
 
-// takeBack makes the run one from the journal's To back to its From.
-func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
+// startRollback sets up this run to undo the change j, from j.To to j.From. was is the version that was applied last.
+func (a *Apply) startRollback(j *journal.VersionChange, was string) error {
 	switch {
 	case j.Begun.IsZero():
 		return nothingToRollBack("the version of this cluster was never changed")
@@ -31,7 +31,7 @@ func (r *Apply) takeBack(j *journal.VersionChange, was string) error {
 		return nothingToRollBack(fmt.Sprintf("the cluster runs %s, and the last change was from %s to %s", was, j.From, j.To))
 	}
 	j.Back, j.Finished = true, time.Time{}
-	r.change = j
-	r.fleet.SwitchVersion(j.To, j.From)
+	a.change = j
+	a.fleet.SwitchVersion(j.To, j.From)
 	return nil
 }

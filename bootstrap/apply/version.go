@@ -10,18 +10,18 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// aim finds out which change of version this run makes, or goes on with. It objects to a version that the cluster cannot go to from the one
-// that it has, and to any but its own while a change is unfinished.
-func (r *Apply) aim(was string) ([]config.Objection, error) {
+// findVersionChange finds the change of version that this run begins or continues. was is the version that was applied last. It
+// returns an objection if the cluster cannot go to the file's version, or if a change to another version is unfinished.
+func (a *Apply) findVersionChange(was string) ([]config.Objection, error) {
 	var j journal.VersionChange
-	if _, err := r.fleet.Dir.Get(journal.VersionChangeFile, &j); err != nil {
+	if _, err := a.fleet.Dir.Get(journal.VersionChangeFile, &j); err != nil {
 		return nil, err
 	}
-	if r.options.Rollback {
-		return nil, r.takeBack(&j, was)
+	if a.options.Rollback {
+		return nil, a.startRollback(&j, was)
 	}
-	now := r.fleet.Cluster.Kubernetes
-	at := config.Objection{At: r.fleet.Cluster.Places.Kubernetes, Summary: "Changed version"}
+	now := a.fleet.Cluster.Kubernetes
+	at := config.Objection{At: a.fleet.Cluster.Places.Kubernetes, Summary: "Changed version"}
 	switch {
 	case j.Unfinished() && j.Back:
 		at.Detail = fmt.Sprintf("The change from %s to %s is being taken back, and that is unfinished: slipway rollback finishes it.", j.From, j.To)
@@ -30,13 +30,13 @@ func (r *Apply) aim(was string) ([]config.Objection, error) {
 	case j.Unfinished() && now != j.To:
 		at.Detail = fmt.Sprintf("A change from %s to %s is unfinished, and the file says %s. Write kubernetes = %q and apply, which finishes it.", j.From, j.To, now, j.To)
 	case j.Unfinished():
-		r.change = &j
+		a.change = &j
 	case was == "" || was == now:
-	case r.options.TakeOver && kubeversion.SameMinor(was, now): // was may be from a takeover that never began: guardVersion decides
-		r.change = &journal.VersionChange{From: was, To: now}
+	case a.options.TakeOver && kubeversion.SameMinor(was, now): // was may be from a takeover that never began: guardVersion decides
+		a.change = &journal.VersionChange{From: was, To: now}
 	default:
 		if at.Detail = preflight.UpgradeObstacle(was, now); at.Detail == "" {
-			r.change = &journal.VersionChange{From: was, To: now}
+			a.change = &journal.VersionChange{From: was, To: now}
 		}
 	}
 	if at.Detail != "" {
@@ -46,24 +46,24 @@ func (r *Apply) aim(was string) ([]config.Objection, error) {
 }
 
 // guardVersion applies the rules for the version that depend on what the machines run.
-func (r *Apply) guardVersion() error {
-	at := config.Objection{At: r.fleet.Cluster.Places.Kubernetes}
+func (a *Apply) guardVersion() error {
+	at := config.Objection{At: a.fleet.Cluster.Places.Kubernetes}
 	known := kubeversion.Known()
-	minor, _ := known.Find(r.fleet.Cluster.Kubernetes)
+	minor, _ := known.Find(a.fleet.Cluster.Kubernetes)
 	switch {
-	case r.options.TakeOver && r.change != nil && !(r.takingOver && takeover.Starting(r.fleet)) && kubeversion.Older(r.change.To, r.change.From):
-		at.Summary, at.Detail = "Changed version", preflight.UpgradeObstacle(r.change.From, r.change.To)
-	case r.takingOver && r.change != nil && !takeover.Starting(r.fleet) && !kubeversion.SameMinor(r.change.From, r.change.To):
+	case a.options.TakeOver && a.change != nil && !(a.takingOver && takeover.NotBegun(a.fleet)) && kubeversion.Older(a.change.To, a.change.From):
+		at.Summary, at.Detail = "Changed version", preflight.UpgradeObstacle(a.change.From, a.change.To)
+	case a.takingOver && a.change != nil && !takeover.NotBegun(a.fleet) && !kubeversion.SameMinor(a.change.From, a.change.To):
 		at.Summary = "Changed version"
-		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. Upgrade afterwards.", r.change.From)
-	case r.takingOver:
-		r.change = nil // the takeover replaces every program anyway, and takeover.Guard checks the version
+		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. Upgrade afterwards.", a.change.From)
+	case a.takingOver:
+		a.change = nil // the takeover replaces every program anyway, and takeover.Guard checks the version
 		return nil
-	case minor.EndOfLife && r.fleet.Bare():
+	case minor.EndOfLife && a.fleet.Bare():
 		at.Summary = "End of life"
 		at.Detail = fmt.Sprintf("Kubernetes %s gets no more security fixes, so Slipway creates no new cluster of it. Write kubernetes = %q.", minor.Name(), known.Default())
 	default:
 		return nil
 	}
-	return r.fleet.Cluster.Refuse(at)
+	return a.fleet.Cluster.Refuse(at)
 }

@@ -44,7 +44,7 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 			if err := r.fleet.Dir.Put(journal.VersionChangeFile, test.journal); err != nil {
 				t.Fatal(err)
 			}
-			refusals, err := r.aim(test.was)
+			refusals, err := r.findVersionChange(test.was)
 			said := ""
 			for _, o := range refusals {
 				said += o.Detail
@@ -64,8 +64,8 @@ func TestJournalOfAChangeOfVersion(t *testing.T) {
 			if test.aim == "" {
 				return
 			}
-			if r.rollout().Back() != test.takeBack {
-				t.Errorf("it goes back: %t", r.rollout().Back())
+			if r.rollout().IsRollback() != test.takeBack {
+				t.Errorf("it goes back: %t", r.rollout().IsRollback())
 			}
 			if got := r.rollout().Applied().Kubernetes; got == r.fleet.Cluster.Kubernetes {
 				t.Errorf("while it is under way the cluster counts as one of %s already", got)
@@ -96,7 +96,7 @@ func TestGuardVersion(t *testing.T) {
 			if test.begun {
 				r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
 			}
-			if refusals, err := r.aim(test.was); err != nil || len(refusals) > 0 {
+			if refusals, err := r.findVersionChange(test.was); err != nil || len(refusals) > 0 {
 				t.Fatalf("%v, %v", refusals, err)
 			}
 			err := r.guardVersion()

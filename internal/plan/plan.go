@@ -11,49 +11,51 @@ import (
 // FormatVersion is the version of the stored Plan format.
 const FormatVersion = 1
 
-// Plan is everything an apply would change.
+// Plan lists the changes that a command would make, and the steps that make them.
 type Plan struct {
 	Format     int       `json:"format"`
 	Cluster    string    `json:"cluster"`             // declared name
 	ID         string    `json:"id"`                  // cluster id; "" before there is a CA
-	Kubernetes string    `json:"kubernetes"`          // version aimed at
-	Spec       string    `json:"spec"`                // keyed digest of the spec and its inputs, so that a stored plan knows its file
+	Kubernetes string    `json:"kubernetes"`          // target version
+	Spec       string    `json:"spec"`                // keyed digest of the cluster file and its inputs
 	Serial     int64     `json:"serial"`              // of the cluster's record when the plan was made; 0 for none
 	Reverts    []string  `json:"reverts,omitempty"`   // what the plan undoes of other operators' work, as sentences
 	Nodes      []Node    `json:"nodes"`               // in the file's order, removed ones last
-	Objects    []Object  `json:"objects"`             // of the cluster's API
-	Manifests  []Object  `json:"manifests,omitempty"` // of the user's manifests
+	Objects    []Object  `json:"objects"`             // changes of the cluster's own objects
+	Manifests  []Object  `json:"manifests,omitempty"` // changes of the user's objects
 	From       string    `json:"from,omitempty"`      // version of Kubernetes that the cluster leaves
-	Programs   []Program `json:"programs,omitempty"`  // that run already, and whose image or flags change
+	Programs   []Program `json:"programs,omitempty"`  // running programs whose image or flags change
 	Steps      []Step    `json:"course,omitempty"`    // what apply runs, in this order
 	Risks      []string  `json:"risks,omitempty"`     // what the operator must agree to first, as sentences
-	Members    []Member  `json:"members,omitempty"`   // what becomes of etcd's members, in its order
+	Members    []Member  `json:"members,omitempty"`   // changes of etcd's members, in order
 	Skipped    []string  `json:"skipped,omitempty"`   // machines that do not answer
 	Warnings   []string  `json:"warnings,omitempty"`
 }
 
-// Program is what changes of a program that runs already; its changes among those of nodes and objects tell the rest.
+// Program is a change of the image or the flags of a running program. It summarizes changes in [Plan.Nodes] and
+// [Plan.Objects].
 type Program struct {
 	Name  string   `json:"name"`
-	Nodes []string `json:"nodes,omitempty"` // none: the cluster runs it, as an object tells
-	From  string   `json:"from,omitempty"`  // image; "" where it stays
+	Nodes []string `json:"nodes,omitempty"` // empty for a DaemonSet or Deployment
+	From  string   `json:"from,omitempty"`  // old image; "" if the image stays
 	To    string   `json:"to,omitempty"`
 	Flags []Flag   `json:"flags,omitempty"` // in the order of their names
 }
 
-// Flag is one flag that changes, with its value: "--v=2". Before is "" where it is new, After where it goes.
+// Flag is a changed flag of a [Program]. Before and After have the form "--v=2". Before is "" for a new flag, and After
+// is "" for a removed one.
 type Flag struct {
 	Name   string `json:"name"`
 	Before string `json:"before,omitempty"`
 	After  string `json:"after,omitempty"`
 }
 
-// Same reports whether p and o change in the same way.
+// Same reports whether p and o are the same change of the same program, on whichever nodes.
 func (p Program) Same(o Program) bool {
 	return p.Name == o.Name && p.From == o.From && p.To == o.To && slices.Equal(p.Flags, o.Flags)
 }
 
-// Member is one change of etcd's membership, with what holds once it is made.
+// Member is one change of etcd's membership, with the number of voters after it.
 type Member struct {
 	Node      string `json:"node"`
 	Does      string `json:"does"`

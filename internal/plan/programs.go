@@ -15,8 +15,8 @@ import (
 // kubeletCommand is the file with the kubelet's command line.
 const kubeletCommand = layout.Units + "/" + layout.KubeletService
 
-// SumUpPrograms sums up in p what its changes are to programs that run already: images, and flags by name. What changes alike on several machines is told
-// once, for all of them.
+// SumUpPrograms sets p.Programs to the changes of images and flags in p.Nodes and p.Objects. A change that is the same
+// on several machines becomes one entry.
 func SumUpPrograms(p *Plan) {
 	p.Programs = nil
 	add := func(node string, changed Program) {
@@ -32,7 +32,7 @@ func SumUpPrograms(p *Plan) {
 		for _, c := range n.Changes {
 			switch {
 			case c.ID.StaticPod() != "":
-				for _, changed := range ofPods(c.ID.StaticPod(), c.Before, c.After) {
+				for _, changed := range comparePods(c.ID.StaticPod(), c.Before, c.After) {
 					add(n.Name, changed)
 				}
 			case c.ID == node.KindFile.ID(kubeletCommand) && c.Before != "":
@@ -47,14 +47,14 @@ func SumUpPrograms(p *Plan) {
 	}
 	for _, o := range p.Objects {
 		if _, name, ok := strings.Cut(o.ID, "/"); ok {
-			p.Programs = append(p.Programs, ofPods(name, o.Before, o.After)...)
+			p.Programs = append(p.Programs, comparePods(name, o.Before, o.After)...)
 		}
 	}
 }
 
-// ofPods compares two texts of one Pod, or of what makes pods. Texts that are none, such as one that somebody has spoilt, tell nothing: then there is
-// only their diff.
-func ofPods(name, before, after string) (out []Program) {
+// comparePods compares the containers in two YAML texts of a Pod, DaemonSet or Deployment. It returns nothing if a text
+// cannot be parsed.
+func comparePods(name, before, after string) (out []Program) {
 	was, now := containers(before), containers(after)
 	for _, c := range now {
 		i := slices.IndexFunc(was, func(o corev1.Container) bool { return o.Name == c.Name })
@@ -76,7 +76,7 @@ func ofPods(name, before, after string) (out []Program) {
 	return out
 }
 
-// containers are those of a Pod, a DaemonSet or a Deployment.
+// containers returns the containers in the YAML text of a Pod, DaemonSet or Deployment.
 func containers(text string) []corev1.Container {
 	var o struct {
 		Spec struct {
@@ -90,7 +90,7 @@ func containers(text string) []corev1.Container {
 	return append(o.Spec.Containers, o.Spec.Template.Spec.Containers...)
 }
 
-// compareFlags tells which flags of a command line are others, new or gone, in the order of their names.
+// compareFlags returns the flags that differ between two command lines, sorted by name.
 func compareFlags(before, after []string) (out []Flag) {
 	was, now := map[string]string{}, map[string]string{}
 	var names []string

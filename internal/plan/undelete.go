@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Undelete is what "slipway undelete -o json" prints.
+// Undelete lists the objects that slipway undelete restores from an archive. The command prints it with -o json.
 type Undelete struct {
 	Archive string     `json:"archive"`
 	Taken   time.Time  `json:"taken"`
@@ -25,21 +25,22 @@ type Recovery struct {
 	Refused string         `json:"refused,omitempty"` // why it cannot be done
 }
 
-// RecoveryAction is the kind of a Recovery.
+// RecoveryAction says what an undelete does to an object.
 type RecoveryAction string
 
+// The actions of an undelete.
 const (
-	Create    RecoveryAction = "create"
-	Overwrite RecoveryAction = "overwrite"
-	Keep      RecoveryAction = "keep"   // it differs, and stays as it is
-	Rebind    RecoveryAction = "rebind" // a volume is reserved for its old claim
-	Finish    RecoveryAction = "finish" // an interrupted run has created it
+	Create    RecoveryAction = "create"    // the object is missing, and is created
+	Overwrite RecoveryAction = "overwrite" // it differs, and is replaced
+	Keep      RecoveryAction = "keep"      // it differs, and stays as it is
+	Rebind    RecoveryAction = "rebind"    // a volume is reserved for its old claim
+	Finish    RecoveryAction = "finish"    // an interrupted run has created it
 )
 
-// Writes reports whether it changes the cluster.
+// Writes reports whether r changes the cluster: the object is neither kept nor refused.
 func (r Recovery) Writes() bool { return r.Action != Keep && r.Refused == "" }
 
-// Complete reports whether nothing was refused or unread.
+// Complete reports whether all kinds in the archive could be read, and no object was refused.
 func (u *Undelete) Complete() bool {
 	return len(u.Unread) == 0 && !slices.ContainsFunc(u.Objects, func(r Recovery) bool { return r.Refused != "" })
 }

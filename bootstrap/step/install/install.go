@@ -1,4 +1,5 @@
-// Package install brings machines what they lack, makes them what they should be, and waits until they are ready.
+// Package install copies programs and images to machines, converges them, applies the cluster's own objects, and
+// waits until everything is ready.
 package install
 
 import (
@@ -16,10 +17,10 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// errMachines ends the waiting for a cluster whose machines failed: their own errors say why.
-var errMachines = errors.New("no longer waited for, since a machine failed")
+// errMachineFailed ends the wait for a cluster after a machine has failed. That machine's error has the cause.
+var errMachineFailed = errors.New("no longer waited for, since a machine failed")
 
-// Steps returns the steps that make a cluster of machines where nothing serves yet.
+// Steps returns the steps that install a new cluster on machines.
 func Steps(f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
 	return slices.Concat(
 		SendStep(f, machines), // to all first: a machine can pass files on only until it has used them
@@ -42,9 +43,9 @@ func closed() <-chan struct{} {
 	return c
 }
 
-// Install needs [Send] first. It makes a cluster of machines where nothing serves yet. What everybody waits for comes first: control planes and
-// balancers. Workers are prepared while those start. Their kubelets follow when the API holds the cluster's objects: one that starts before
-// has nothing to join, and waits longer after each attempt.
+// Install installs a cluster on machines where nothing serves yet. Call [Send] first. Control planes and load balancers
+// start first, while the workers are prepared. The workers' kubelets start when the API has the cluster's objects: an
+// earlier kubelet could not join, and would back off.
 func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) error {
 	var first, workers []*fleet.Machine
 	for _, m := range machines {
@@ -63,14 +64,14 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 	wg.Go(func() {
 		defer exit.OnPanic()
 		if machinesFailed = Converge(ctx, f, first); machinesFailed != nil {
-			cancel(errMachines)
+			cancel(errMachineFailed)
 		}
 		close(converged)
 	})
 	wg.Go(func() {
 		defer exit.OnPanic()
 		if startFailed = startCluster(ctx, f, in, converged, serves); startFailed != nil {
-			cancel(errMachines)
+			cancel(errMachineFailed)
 		}
 	})
 	wg.Go(func() {
@@ -93,14 +94,14 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 	return errors.Join(startFailed, prepareFailed, workersFailed)
 }
 
-// Send brings to machines what they lack.
+// Send copies from the bundle to machines the programs and images that their changes need. It installs nothing.
 func Send(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
 	return f.EachStage("payload", machines, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.SendBlobs(ctx, f.Bundle, m.Changes, sink)
 	})
 }
 
-// Converge makes machines what their states say, all at once.
+// Converge applies the desired state of each machine, all in parallel and without health checks.
 func Converge(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
 	return f.EachStage("machines", machines, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.Converge(ctx, m.State, sink)
@@ -129,19 +130,18 @@ func startWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine)
 	})
 }
 
-// startCluster waits for the whole control plane and, as soon as one API server is ready, gives it the
-// cluster's objects: the others need not be waited for. The time for either runs from converged. When the API holds
-// them, serves is closed.
+// startCluster waits for all control planes, and applies the cluster's objects as soon as one API server is ready. Both
+// timeouts start when converged is closed. It closes serves when the API has the objects.
 func startCluster(ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}, serves chan<- struct{}) error {
 	var up, objects error
 	var wg sync.WaitGroup
 	wg.Go(func() {
 		defer exit.OnPanic()
-		up = controlPlaneUp(ctx, f, converged)
+		up = waitAllControlPlanes(ctx, f, converged)
 	})
 	wg.Go(func() {
 		defer exit.OnPanic()
-		if objects = applyObjects(ctx, f, in, converged); objects == nil {
+		if objects = applyEarlyObjects(ctx, f, in, converged); objects == nil {
 			close(serves)
 		}
 	})

@@ -15,8 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// ObserveObjects adds to p what the cluster's API holds otherwise than it should: everything,
-// if the cluster has never served. Otherwise it needs an API server.
+// ObserveObjects adds to p how the cluster's own objects and Nodes differ from the desired ones. If the cluster has
+// never served, all objects are new. Otherwise it returns an error if no API server answers.
 func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p *plan.Plan) error {
 	objects, err := in.Objects()
 	if err != nil {
@@ -55,14 +55,14 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 	return err
 }
 
-// AddObjectChanges puts into p what objects differ by.
+// AddObjectChanges appends changes to p.Objects.
 func AddObjectChanges(p *plan.Plan, changes []kube.Change) {
 	for _, c := range changes {
 		p.Objects = append(p.Objects, ToPlanObject(c))
 	}
 }
 
-// ToPlanObject is a change of an object as plans tell it.
+// ToPlanObject converts c to its form in a plan.
 func ToPlanObject(c kube.Change) plan.Object {
 	action := node.Update
 	switch {
@@ -74,7 +74,7 @@ func ToPlanObject(c kube.Change) plan.Object {
 	return plan.Object{ID: c.ID, Action: action, Before: c.Before, After: c.After}
 }
 
-// PutObjects makes the API hold objects, and none of those that are retired, apart from late ones. Done again, it changes nothing.
+// PutObjects applies objects, and deletes the retired objects of in for which [Late] is false. It is idempotent.
 func PutObjects(ctx context.Context, client *kube.Client, in *components.Input, objects []*unstructured.Unstructured) error {
 	if err := client.Apply(ctx, objects); err != nil {
 		return err
@@ -82,8 +82,8 @@ func PutObjects(ctx context.Context, client *kube.Client, in *components.Input, 
 	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), Late))
 }
 
-// applyObjects gives the API its objects, again until it takes them: a fresh server installs its own roles first.
-func applyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}) error {
+// applyEarlyObjects applies the objects that are not late. It retries, because a new API server first creates its own roles.
+func applyEarlyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}) error {
 	objects, err := in.Objects()
 	if err != nil {
 		return err
@@ -101,9 +101,9 @@ func applyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, con
 	})
 }
 
-// systemReady is nil when all that Slipway has in kube-system runs. What users run there must not keep a cluster from being changed; status
-// tells of it.
-func systemReady(ctx context.Context, f *fleet.Fleet, in *components.Input, client *kube.Client) error {
+// checkSystemReady returns an error unless all of Slipway's workloads in kube-system run. Those of users are ignored: they
+// must not block a change, and status reports them.
+func checkSystemReady(ctx context.Context, f *fleet.Fleet, in *components.Input, client *kube.Client) error {
 	objects, err := in.Objects()
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func TestHopeless(t *testing.T) {
 		"again and again":  {map[string]int{"kube-apiserver": tooManyCrashes}, true},
 		"one from earlier": {map[string]int{"kube-controller-manager": 40}, false},
 	} {
-		if got := hopeless(node.WaitResult{Exits: test.ended}, changes); got != test.want {
+		if got := isCrashLooping(node.WaitResult{Exits: test.ended}, changes); got != test.want {
 			t.Errorf("%s: %t", name, got)
 		}
 	}

@@ -19,15 +19,16 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Apply carries out what Compare found: it applies what changes, waits until the workloads among that run, and deletes what left the manifests. It
-// may be interrupted at any moment: the inventory names every kind before there is an object of it.
+// Apply applies the changed objects, waits until the workloads among them are available, and deletes the objects that
+// left the manifests. It may be interrupted at any time, because the inventory lists each kind before an object of it
+// exists. Failures of objects are returned as an [*Error].
 func (m *Manifests) Apply(ctx context.Context) error {
 	client, err := m.begin(ctx)
 	if client == nil {
 		return err
 	}
 	return m.fleet.Stage("manifests", func(sink event.Sink) error {
-		if err := m.carryOut(ctx, client, sink); err != nil && ctx.Err() == nil {
+		if err := m.applyAndPrune(ctx, client, sink); err != nil && ctx.Err() == nil {
 			return &Error{err}
 		} else if err != nil {
 			return err
@@ -39,7 +40,7 @@ func (m *Manifests) Apply(ctx context.Context) error {
 // Pending reports whether [Manifests.Apply] may have work to do. It is true if the objects were not compared yet.
 func (m *Manifests) Pending() bool { return m.pending || !m.compared }
 
-// begin returns a client if there is something to do.
+// begin returns a client, or nil if there is nothing to do. It compares the objects if the plan could not.
 func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
 	if !m.Pending() {
 		return nil, nil
@@ -57,9 +58,9 @@ func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
 	return client, nil
 }
 
-// carryOut goes on after an object in a namespace has failed, because a tenant can make it fail. It returns all failures.
-func (m *Manifests) carryOut(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	failures := m.put(ctx, client, sink, lastWave)
+// applyAndPrune goes on after an object in a namespace has failed, because a tenant can make it fail. It returns all failures.
+func (m *Manifests) applyAndPrune(ctx context.Context, client *kube.Client, sink event.Sink) error {
+	failures := m.applyWaves(ctx, client, sink, lastWave)
 	if ctx.Err() != nil || failures != nil && !onlyNamespacedFailed(m.failed(), m.applied) {
 		return failures
 	}
@@ -68,8 +69,8 @@ func (m *Manifests) carryOut(ctx context.Context, client *kube.Client, sink even
 		return errors.Join(failures, ctx.Err())
 	}
 	m.noteJobs()
-	failures = errors.Join(failures, m.deleteLeft(ctx, client, sink))
-	later := slices.DeleteFunc(m.left, func(l leaver) bool { return !l.late })
+	failures = errors.Join(failures, m.deleteRemoved(ctx, client, sink))
+	later := slices.DeleteFunc(m.removed, func(l removedObject) bool { return !l.late })
 	if len(m.objects)+len(later)+len(m.unlisted) == 0 {
 		return errors.Join(failures, client.DeleteConfigMap(ctx, metav1.NamespaceSystem, inventoryName))
 	}
@@ -94,13 +95,13 @@ func onlyNamespacedFailed(failed []*unstructured.Unstructured, applied map[strin
 	})
 }
 
-// compareLate compares once this run has started the cluster. What left the manifests was in no plan that anybody has seen, and so is left to
-// the next.
+// compareLate compares the objects after this run has started the cluster. It leaves deletions and risky changes to the
+// next apply, because no plan has shown them.
 func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error {
 	var p plan.Plan
 	err := m.compare(ctx, client, &p)
-	for i, l := range m.left {
-		m.left[i].late = true
+	for i, l := range m.removed {
+		m.removed[i].late = true
 		p.Warnings = append(p.Warnings, kube.ID(l.Unstructured)+" is in the cluster, but no longer in your manifests: the next apply deletes it")
 	}
 	m.changed = slices.DeleteFunc(m.changed, func(o usermanifest.Object) bool {
@@ -117,10 +118,10 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 	return err
 }
 
-// put applies what changes, up to a wave: what others need first, and last what may need running pods. It goes on where it ended before.
-// If an object without a namespace fails, the later waves are not tried.
-func (m *Manifests) put(ctx context.Context, client *kube.Client, sink event.Sink, until int) (failures error) {
-	if err := writeInventory(ctx, client, m.inventory(m.left)); err != nil {
+// applyWaves applies the changed objects wave by wave, up to and including until. It skips those that are applied already. If
+// a cluster-scoped object fails, the later waves are not tried.
+func (m *Manifests) applyWaves(ctx context.Context, client *kube.Client, sink event.Sink, until int) (failures error) {
+	if err := writeInventory(ctx, client, m.inventory(m.removed)); err != nil {
 		return err
 	}
 	for w := firstWave; w <= until; w++ {
@@ -130,11 +131,11 @@ func (m *Manifests) put(ctx context.Context, client *kube.Client, sink event.Sin
 		if len(objects) == 0 {
 			continue
 		}
-		failures = errors.Join(failures, m.putAll(ctx, client, sink, objects))
+		failures = errors.Join(failures, m.applyAll(ctx, client, sink, objects))
 		if ctx.Err() != nil {
 			return errors.Join(failures, ctx.Err())
 		}
-		if err := writeInventory(ctx, client, m.inventory(m.left)); err != nil { // with the new UIDs
+		if err := writeInventory(ctx, client, m.inventory(m.removed)); err != nil { // with the new UIDs
 			return errors.Join(failures, err)
 		}
 		if slices.ContainsFunc(m.failed(), func(o *unstructured.Unstructured) bool { return wave(o) == w && o.GetNamespace() == "" }) {
@@ -174,7 +175,8 @@ const (
 	lastWave
 )
 
-// wave is when an object is applied. Custom objects, and calls of webhooks, may need pods that only the manifests start.
+// wave returns the wave in which o is applied. Custom objects and webhooks come last, because they may need pods that
+// the manifests start.
 func wave(o *unstructured.Unstructured) int {
 	switch {
 	case isNamespace(o), isDefinition(o):
@@ -185,27 +187,27 @@ func wave(o *unstructured.Unstructured) int {
 	return workloadWave
 }
 
-// Error is what went wrong with the user's objects. Everything of the cluster's own is as declared by then.
+// Error is a failure of the user's objects. The cluster's own machines and objects are as declared.
 type Error struct{ error }
 
 func (e *Error) Unwrap() error { return e.error }
 
-// Remedy is the way on.
+// Remedy returns what the user should do next.
 func (*Error) Remedy() string {
 	return "the cluster itself is as declared. Correct the manifest, and run slipway apply again"
 }
 
-// errUnserved is a kind that the API does not know, or not yet.
+// errUnserved is the error about a kind that the API does not know, or not yet.
 var errUnserved = errors.New("the API does not know its kind: a CustomResourceDefinition is missing")
 
-// final reports whether the API will hardly take o later, either, after it has said err. It learns of kinds from pods that start, too, and some
-// seconds after their definitions.
-func (m *Manifests) final(o usermanifest.Object, err error) bool {
+// isPermanent reports whether a retry of o is unlikely to succeed after err. The API learns a kind some seconds after its
+// definition, which may also come from a pod that is starting.
+func (m *Manifests) isPermanent(o usermanifest.Object, err error) bool {
 	switch {
 	case errors.Is(err, errUnserved):
 		return !m.defines(o) && !slices.ContainsFunc(m.changed, func(c usermanifest.Object) bool { return kube.IsWorkload(c.Unstructured) })
 	case apierrors.IsNotFound(err):
-		return !m.brings(o)
+		return !m.declaresNamespaceOrKind(o)
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause): // it is made again once it is gone
 		return false
 	}

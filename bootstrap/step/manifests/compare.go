@@ -21,8 +21,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Compare adds to p what the API holds otherwise than the manifests say. An object that the API would refuse is told of in a warning: it does
-// not keep the rest of the plan from being carried out.
+// Compare adds to p how the objects in the API differ from the manifests. An object that the API would refuse causes a
+// warning, not an error.
 func (m *Manifests) Compare(ctx context.Context, p *plan.Plan) error {
 	client, err := m.fleet.AnyAPI(ctx)
 	if err == nil {
@@ -79,31 +79,31 @@ func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Pl
 		}
 		if found[i] != nil {
 			m.changed = append(m.changed, o)
-			tell(p, *found[i], o.String())
+			addToPlan(p, *found[i], o.String())
 		}
 	}
-	if err := m.findLeft(ctx, client, kinds, p); err != nil {
+	if err := m.findRemoved(ctx, client, kinds, p); err != nil {
 		return err
 	}
-	err = m.tellLeft(ctx, client, p)
+	err = m.planRemoved(ctx, client, p)
 	m.pending = len(p.Manifests) > 0
 	return err
 }
 
-// diff compares one object, and says what an operator should know of it. There is no change if the API holds it as declared.
+// diff compares o with the API. It returns the change, or nil if there is none, and a warning for the operator, or "".
 func (m *Manifests) diff(ctx context.Context, client *kube.Client, o usermanifest.Object) (*kube.Change, string, error) {
 	if _, err := client.DefaultNamespace(o.Unstructured); err != nil {
 		return nil, "", err
 	}
 	changes, err := client.Diff(ctx, []*unstructured.Unstructured{o.Unstructured})
-	if unchangeable(o.Unstructured, err) {
+	if isImmutableJobError(o.Unstructured, err) {
 		return &kube.Change{ID: kube.ID(o.Unstructured)}, replacedJob, nil
 	}
 	if err == nil && len(changes) == 1 && changes[0].Create {
-		if m.has(o.Unstructured) {
+		if m.hasRun(o.Unstructured) {
 			return nil, "", nil
 		}
-		if err = client.DryRunApply(ctx, o.Unstructured); apierrors.IsNotFound(err) && m.brings(o) {
+		if err = client.DryRunApply(ctx, o.Unstructured); apierrors.IsNotFound(err) && m.declaresNamespaceOrKind(o) {
 			err = nil
 		}
 	}
@@ -132,7 +132,8 @@ func (m *Manifests) diff(ctx context.Context, client *kube.Client, o usermanifes
 	return &changes[0], "", nil
 }
 
-// refusal is what the API says against an object; "" if it said nothing. It may also be silent for too long, when it waits for a webhook that is away.
+// refusal returns why the API has refused an object, or "" if err is no refusal. A timeout counts as one: the API may
+// be waiting for a webhook that is down.
 func refusal(err error) string {
 	answer, late := apierrors.APIStatus(nil), net.Error(nil)
 	switch {
@@ -144,8 +145,8 @@ func refusal(err error) string {
 	return ""
 }
 
-// brings reports whether the manifests also declare the namespace or the kind of o.
-func (m *Manifests) brings(o usermanifest.Object) bool {
+// declaresNamespaceOrKind reports whether the manifests also declare the namespace or the kind of o.
+func (m *Manifests) declaresNamespaceOrKind(o usermanifest.Object) bool {
 	return m.defines(o) || slices.ContainsFunc(m.objects, func(d usermanifest.Object) bool {
 		return isNamespace(d.Unstructured) && d.GetName() == o.GetNamespace()
 	})
@@ -159,19 +160,19 @@ func (m *Manifests) defines(o usermanifest.Object) bool {
 	})
 }
 
-// tellLeft adds to p what becomes of objects that left the manifests, and of the inventory.
-func (m *Manifests) tellLeft(ctx context.Context, client *kube.Client, p *plan.Plan) error {
-	for _, l := range m.left {
+// planRemoved adds to p what becomes of objects that left the manifests, and of the inventory.
+func (m *Manifests) planRemoved(ctx context.Context, client *kube.Client, p *plan.Plan) error {
+	for _, l := range m.removed {
 		c, err := kube.DiffDelete(l.Unstructured)
 		reason := "no manifest declares it any more"
-		if l.stays != "" {
+		if l.whyKept != "" {
 			c, err = kube.DiffRemoveLabel(l.Unstructured, partOf)
-			reason += ", and it stays: " + l.stays
+			reason += ", and it stays: " + l.whyKept
 		}
 		if err != nil {
 			return err
 		}
-		tell(p, c, reason)
+		addToPlan(p, c, reason)
 	}
 	if len(m.objects)+len(m.unlisted) == 0 {
 		p.Manifests = append(p.Manifests, plan.Object{ID: inventoryTitle, Action: node.Delete, Reason: "there are no manifests any more"})
@@ -183,12 +184,12 @@ func (m *Manifests) tellLeft(ctx context.Context, client *kube.Client, p *plan.P
 	}
 	changes, err := client.Diff(ctx, []*unstructured.Unstructured{inventory})
 	for _, c := range changes {
-		tell(p, c, "names the kinds and objects in your manifests")
+		addToPlan(p, c, "names the kinds and objects in your manifests")
 	}
 	return err
 }
 
-func tell(p *plan.Plan, c kube.Change, reason string) {
+func addToPlan(p *plan.Plan, c kube.Change, reason string) {
 	o := install.ToPlanObject(c)
 	o.Reason = reason
 	p.Manifests = append(p.Manifests, o)

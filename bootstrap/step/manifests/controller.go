@@ -12,10 +12,10 @@ import (
 
 // controllerMayNeed reports whether o may be part of a controller that leaves the manifests and still has finalizers to remove. Nothing
 // says which workload that is, so all that leave count. Rights of users and groups never count: a tenant can set a finalizer.
-func controllerMayNeed(o *unstructured.Unstructured, left []leaver, declared []usermanifest.Object) bool {
+func controllerMayNeed(o *unstructured.Unstructured, left []removedObject, declared []usermanifest.Object) bool {
 	workloadLeaves := func(namespace string) bool {
-		return slices.ContainsFunc(left, func(l leaver) bool {
-			return l.stays == "" && kube.IsWorkload(l.Unstructured) && l.GetNamespace() == namespace
+		return slices.ContainsFunc(left, func(l removedObject) bool {
+			return l.whyKept == "" && kube.IsWorkload(l.Unstructured) && l.GetNamespace() == namespace
 		})
 	}
 	switch o.GroupVersionKind().GroupKind().String() {
@@ -25,7 +25,7 @@ func controllerMayNeed(o *unstructured.Unstructured, left []leaver, declared []u
 		namespaces, people := subjects(o)
 		return !people && slices.ContainsFunc(namespaces, workloadLeaves)
 	case "Role." + rbacv1.GroupName, "ClusterRole." + rbacv1.GroupName:
-		return slices.ContainsFunc(left, func(l leaver) bool {
+		return slices.ContainsFunc(left, func(l removedObject) bool {
 			return binds(l.Unstructured, o) && controllerMayNeed(l.Unstructured, left, declared)
 		}) && !slices.ContainsFunc(declared, func(d usermanifest.Object) bool {
 			_, people := subjects(d.Unstructured)

@@ -22,8 +22,8 @@ type dispute struct {
 
 // overwrittenTools returns the other tools whose values the change to the declared object o may overwrite. There are none where o may be
 // handed over.
-func (w *ownership) overwrittenTools(ctx context.Context, client *kube.Client, o *unstructured.Unstructured, c kube.Change) ([]string, error) {
-	if w.trusts(o) || c.Create {
+func (own *ownership) overwrittenTools(ctx context.Context, client *kube.Client, o *unstructured.Unstructured, c kube.Change) ([]string, error) {
+	if own.trusts(o) || c.Create {
 		return nil, nil
 	}
 	if len(c.ConflictingManagers) > 0 {
@@ -41,7 +41,7 @@ func (w *ownership) overwrittenTools(ctx context.Context, client *kube.Client, o
 	return kube.OtherAppliers(live), nil
 }
 
-// Disputes are the disputed objects of one apply.
+// Disputes lists the objects that an apply overwrites or deletes although another tool has applied them.
 type Disputes []dispute
 
 // Risks returns a risk for each namespace in which apply overwrites or deletes objects that another tool has applied. It names the

@@ -27,19 +27,19 @@ const (
 	partOf         = "applyset.kubernetes.io/part-of"
 	kindsKey       = "applyset.kubernetes.io/contains-group-kinds"
 	inventoryName  = "slipway-manifests"
-	jobsKey        = "jobs"    // in the ConfigMap's data: see passing
+	jobsKey        = "jobs"    // in the ConfigMap's data: see isSelfDeletingJob
 	objectsKey     = "objects" // in the ConfigMap's data: ownership.uids as JSON
 	inventoryTitle = "ConfigMap " + metav1.NamespaceSystem + "/" + inventoryName
 )
 
-// setID is the name of the set, which follows from that of the ConfigMap.
+// setID returns the ID of the apply set, which is derived from the name of the inventory.
 func setID() string {
 	sum := sha256.Sum256([]byte(inventoryName + "." + metav1.NamespaceSystem + ".ConfigMap."))
 	return "applyset-" + base64.RawURLEncoding.EncodeToString(sum[:]) + "-v1"
 }
 
-// inventory is the ConfigMap for the declared objects and those that left and are not deleted yet.
-func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
+// inventory returns the ConfigMap that lists the declared objects, and those in left, which are not deleted yet.
+func (m *Manifests) inventory(left []removedObject) *unstructured.Unstructured {
 	kinds, namespaces, jobs := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	uids := map[string]types.UID{}
 	add := func(o *unstructured.Unstructured) {
@@ -51,7 +51,7 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	for _, o := range m.objects {
 		add(o.Unstructured)
 		uids[usermanifest.Key(o.Unstructured)] = m.owned.uids[usermanifest.Key(o.Unstructured)]
-		if m.has(o.Unstructured) {
+		if m.hasRun(o.Unstructured) {
 			jobs[digest(o.Unstructured)] = true
 		}
 	}
@@ -66,7 +66,7 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	for _, l := range left {
 		add(l.Unstructured)
 		uids[usermanifest.Key(l.Unstructured)] = "" // the next apply must find it, or it would delete its namespace
-		if l.stays == "" {
+		if l.whyKept == "" {
 			uids[usermanifest.Key(l.Unstructured)] = l.GetUID()
 		}
 	}

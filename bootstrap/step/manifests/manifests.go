@@ -1,5 +1,5 @@
-// Package manifests makes the cluster's API hold the objects that users declare in manifests beside the cluster file. They come after everything
-// of the cluster's own, so that a mistake in them never keeps a cluster from being changed. PutAhead is the exception.
+// Package manifests applies and prunes the objects that users declare in manifests beside the cluster file. They come
+// after the cluster's own changes, so that a mistake in them never blocks those. [Manifests.ApplyEarly] is the exception.
 package manifests
 
 import (
@@ -19,24 +19,26 @@ import (
 	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
-// Manifests are the user's objects during one apply.
+// Manifests holds the user's objects during one apply. [Manifests.Compare] finds the changes, and [Manifests.Apply]
+// makes them.
 type Manifests struct {
 	fleet    *fleet.Fleet
 	objects  []usermanifest.Object
-	compared bool                  // with what the API holds; what follows is known then
+	compared bool                  // the objects were compared with the API, which sets the fields below
 	pending  bool                  // there is something to do
 	changed  []usermanifest.Object // to be applied
-	applied  map[string]bool       // those of changed that are applied and have not failed since, by manifest.Key
-	left     []leaver              // no longer declared
+	applied  map[string]bool       // those of changed that are applied and have not failed since, by usermanifest.Key
+	removed  []removedObject       // no longer declared
 	replaced []string              // IDs of the Jobs among changed that must be deleted first
-	Disputes Disputes
+	Disputes Disputes              // objects that are overwritten or deleted although another tool has applied them
 	owned    ownership
 
 	unlisted []schema.GroupKind // kinds of the inventory whose objects the API cannot list for now
 	ran      map[string]bool    // digests of the Jobs that were applied, and are deleted once they have ended
 }
 
-// Read reads the objects that the cluster's file names. The error shows all that is wrong with them. Nothing is connected to.
+// Read returns the objects in the manifests that c names. The error lists all problems, including objects that Slipway
+// manages itself. It reads only local files.
 func Read(c *config.Cluster) ([]usermanifest.Object, error) {
 	objects, objections := c.ReadManifests()
 	owns, err := (&components.Input{Cluster: c}).ManagedObjectFilter()
@@ -62,13 +64,13 @@ func New(f *fleet.Fleet) (*Manifests, error) {
 
 func newManifests(f *fleet.Fleet, objects []usermanifest.Object) *Manifests {
 	for _, o := range objects {
-		mark(o.Unstructured)
+		addSetLabel(o.Unstructured)
 	}
 	return &Manifests{fleet: f, objects: objects, applied: map[string]bool{}, owned: ownership{uids: map[string]types.UID{}}}
 }
 
-// mark gives o the label of the set. Labels of other types, such as numbers, stay for the API to refuse.
-func mark(o *unstructured.Unstructured) {
+// addSetLabel gives o the label of the set. Labels of other types, such as numbers, stay for the API to refuse.
+func addSetLabel(o *unstructured.Unstructured) {
 	metadata, _ := o.Object["metadata"].(map[string]any) // it has the name
 	labels, _ := metadata["labels"].(map[string]any)
 	if labels == nil {
@@ -91,7 +93,7 @@ func (m *Manifests) Texts() (map[string][]byte, error) {
 	return texts, nil
 }
 
-// Digest is that of the cluster file, and of the manifests if there are any: a stored plan knows them by it.
+// Digest returns a hash of the cluster file and the manifests. A saved plan uses it to detect that they have changed.
 func (m *Manifests) Digest() (string, error) {
 	if len(m.objects) == 0 {
 		return m.fleet.Cluster.Digest(), nil

@@ -19,53 +19,53 @@ import (
 // A Namespace with this label lets other tools take over the objects in it. Tenants cannot set it: they may not change their Namespace.
 const handOverLabel, handOverAllowed = "slipway.dev/hand-over", "allowed"
 
-// ownership is what tells the objects of the manifests from others. The labels, owners and field managers of an object are not enough,
+// ownership tells the objects of the manifests from others. Labels, owners and field managers are not enough for that,
 // because a tenant can write them.
 type ownership struct {
-	uids     map[string]types.UID // of the applied objects, by manifest.Key; "" until the API has answered, or if handed over
+	uids     map[string]types.UID // of the applied objects, by usermanifest.Key; "" until the API has answered, or if handed over
 	stored   string               // uids as the inventory has them; "" if it is older than this list
 	handOver map[string]bool      // namespaces with handOverLabel
 }
 
 // readHandOver finds the namespaces that have [handOverLabel] in the cluster or in the manifests.
-func (w *ownership) readHandOver(ctx context.Context, client *kube.Client, declared []usermanifest.Object) error {
+func (own *ownership) readHandOver(ctx context.Context, client *kube.Client, declared []usermanifest.Object) error {
 	namespaces, err := client.ListByLabel(ctx, schema.GroupKind{Kind: "Namespace"}, handOverLabel, handOverAllowed)
 	if err != nil {
-		return fmt.Errorf("list namespaces: %w", err)
+		return fmt.Errorf("list namespaces: %own", err)
 	}
 	for _, o := range declared {
 		namespaces = append(namespaces, o.Unstructured)
 	}
-	w.handOver = map[string]bool{}
+	own.handOver = map[string]bool{}
 	for _, o := range namespaces {
 		if isNamespace(o) && o.GetLabels()[handOverLabel] == handOverAllowed {
-			w.handOver[o.GetName()] = true
+			own.handOver[o.GetName()] = true
 		}
 	}
 	return nil
 }
 
 // trusts reports whether the metadata of o may say that another tool has taken o over.
-func (w *ownership) trusts(o *unstructured.Unstructured) bool {
+func (own *ownership) trusts(o *unstructured.Unstructured) bool {
 	namespace := o.GetNamespace()
-	return namespace == "" || namespace == metav1.NamespaceSystem || w.handOver[namespace]
+	return namespace == "" || namespace == metav1.NamespaceSystem || own.handOver[namespace]
 }
 
 // enforces reports whether the live object o is one that Slipway has applied, and that nobody else can take over.
-func (w *ownership) enforces(o *unstructured.Unstructured) bool {
-	uid := w.uids[usermanifest.Key(o)]
-	return !w.trusts(o) && uid != "" && uid == o.GetUID()
+func (own *ownership) enforces(o *unstructured.Unstructured) bool {
+	uid := own.uids[usermanifest.Key(o)]
+	return !own.trusts(o) && uid != "" && uid == o.GetUID()
 }
 
 // owns reports whether the live object o belongs to the manifests.
-func (w *ownership) owns(o *unstructured.Unstructured) bool {
-	_, listed := w.uids[usermanifest.Key(o)]
+func (own *ownership) owns(o *unstructured.Unstructured) bool {
+	_, listed := own.uids[usermanifest.Key(o)]
 	// Controllers copy labels to objects that they make, such as the EndpointSlices of a Service.
 	marked := o.GetLabels()[partOf] == setID() && slices.Contains(kube.Appliers(o), kube.ManifestFieldManager)
-	return w.enforces(o) || marked && (w.trusts(o) || w.stored == "" || listed)
+	return own.enforces(o) || marked && (own.trusts(o) || own.stored == "" || listed)
 }
 
-// parseKey is the inverse of [manifest.Key].
+// parseKey is the inverse of [usermanifest.Key].
 func parseKey(key string) (kind schema.GroupKind, namespace, name string) {
 	kindText, rest, _ := strings.Cut(key, " ")
 	namespace, name, _ = strings.Cut(rest, "/")

@@ -41,7 +41,7 @@ func (api *fakeAPI) run(t *testing.T, timeout time.Duration, keys ...string) (p 
 		t.Fatal(err)
 	}
 	if m.pending {
-		err = m.carryOut(t.Context(), client, event.Discard)
+		err = m.applyAndPrune(t.Context(), client, event.Discard)
 	}
 	return p, err
 }
@@ -166,7 +166,7 @@ func TestHandedOverWithEarlierRelease(t *testing.T) {
 	for name, first := range map[string]func(*fakeAPI){
 		"keeps the object": func(api *fakeAPI) { api.mustRun(t, web, shop) },
 		"is interrupted": func(api *fakeAPI) {
-			if err := api.compared(t).put(t.Context(), api.client.ForManifests(), event.Discard, lastWave); err != nil {
+			if err := api.compared(t).applyWaves(t.Context(), api.client.ForManifests(), event.Discard, lastWave); err != nil {
 				t.Fatal(err)
 			}
 		},
@@ -252,9 +252,9 @@ func TestStuckDefinitionKeepsOnlyItsController(t *testing.T) {
 		o.Object["subjects"], o.Object["roleRef"] = subjects, map[string]any{"kind": "ClusterRole", "name": o.GetName()}
 	}
 	for key := range stays {
-		m.left = append(m.left, leaver{Unstructured: api.get(key)})
+		m.removed = append(m.removed, removedObject{Unstructured: api.get(key)})
 	}
-	if err := m.deleteLeft(t.Context(), api.client.ForManifests(), event.Discard); err == nil || !strings.Contains(err.Error(), "orders.example.com") {
+	if err := m.deleteRemoved(t.Context(), api.client.ForManifests(), event.Discard); err == nil || !strings.Contains(err.Error(), "orders.example.com") {
 		t.Errorf("the definition is not reported: %v", err)
 	}
 	for key, want := range stays {

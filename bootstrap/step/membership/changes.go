@@ -12,11 +12,11 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Changes compares etcd's members with the control planes that the file declares, and makes the members match them.
-// The control planes that leave are Fleet.Former.
+// Changes holds the difference between etcd's members and the declared control planes, and provides the steps that
+// remove it. [fleet.Fleet.Former] has the control planes that leave.
 type Changes struct {
 	fleet     *fleet.Fleet
-	Entries   Entries
+	Entries   Entries           // the settings with which each member first started
 	Members   []etcd.Member     // nil if no member votes
 	Healthy   map[string]bool   // by peer URL: members that answer and vote
 	joining   map[string]string // by node name: declared control planes without a vote, and how each joins

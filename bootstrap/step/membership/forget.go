@@ -8,8 +8,8 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// forgotten is the warning about a machine that is given up.
-const forgotten = "forgotten as it is: should it ever start again, it still has its kubelet and its certificate, and joins the cluster; keep it off the network, or install it anew"
+// forgottenWarning is the warning about a machine that is given up.
+const forgottenWarning = "forgotten as it is: should it ever start again, it still has its kubelet and its certificate, and joins the cluster; keep it off the network, or install it anew"
 
 func (r *Removal) forgets(name string) bool { return slices.Contains(r.Forget, name) }
 

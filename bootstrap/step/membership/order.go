@@ -17,8 +17,8 @@ type memberChange struct {
 	tolerates int // failures of voters without losing quorum; less than 0: quorum is lost
 }
 
-func (s memberChange) String() string {
-	return fmt.Sprintf("%s; %d voters then, any %d may fail", s.does, s.voters, max(0, s.tolerates))
+func (c memberChange) String() string {
+	return fmt.Sprintf("%s; %d voters then, any %d may fail", c.does, c.voters, max(0, c.tolerates))
 }
 
 // changeKind says what a memberChange does.

@@ -15,7 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Connect returns a client of an etcd member that votes, and the members that it knows. The caller closes the client.
+// Connect is a function that returns a client of a voting etcd member, and the members that it knows. The caller closes
+// the client.
 type Connect func(context.Context) (*etcd.Client, []etcd.Member, error)
 
 // AddLearner adds m's etcd member as a learner, unless it is a member already, and returns its ID. It adds the

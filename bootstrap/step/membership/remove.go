@@ -69,12 +69,12 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 		m.Cleaned = true
 	case fleet.IsForeign(m.Unreached):
 		m.Cleaned = true
-		fleet.Warn(sink, reused(m))
+		fleet.Warn(sink, reusedWarning(m))
 	case r.forgets(m.Node.Name):
 		m.Cleaned = true
-		sink.Emit(event.Event{Kind: event.Warning, Message: forgotten})
+		sink.Emit(event.Event{Kind: event.Warning, Message: forgottenWarning})
 	case m.Unreached != nil:
-		sink.Emit(event.Event{Kind: event.Warning, Message: unclean(r.fleet, m)})
+		sink.Emit(event.Event{Kind: event.Warning, Message: uncleanWarning(r.fleet, m)})
 	default:
 		return fmt.Errorf("%w (it is out of the cluster; --forget %s gives the machine up)", err, m.Node.Name)
 	}

@@ -30,8 +30,8 @@ func NewRemoval(members *Changes, forget []string) *Removal {
 	return &Removal{fleet: members.fleet, members: members, Forget: forget}
 }
 
-// FindGone fills in Gone and adds the removals to p. It also tries the machines that left the cluster earlier and did not answer then:
-// those that answer now will be cleaned, and p warns of the others.
+// FindGone finds the nodes that are no longer declared, connects to them, stores them in r.Gone, and adds their removal
+// to p. It includes machines that left earlier and could not be cleaned. p warns of those that still do not answer.
 func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 	nodes, left, err := r.fleet.UndeclaredNodes()
 	if err != nil {
@@ -52,7 +52,7 @@ func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 		}
 		return nil
 	})
-	r.judgeLeft(ctx, p)
+	r.reviewUncleaned(ctx, p)
 	r.PlanGone(p)
 	return ctx.Err()
 }
@@ -107,7 +107,7 @@ func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 // AddLeft adds to Gone the machines that left the cluster and were not cleaned, unless they are declared again.
 func (r *Removal) AddLeft(left []statedir.RemovedNode) {
 	for _, n := range left {
-		if !cameBack(r.fleet, n) {
+		if !isDeclaredAgain(r.fleet, n) {
 			m := r.fleet.NewMachine(n.Node)
 			m.FormerClusterID = n.Cluster
 			r.Gone = append(r.Gone, m)
@@ -115,9 +115,9 @@ func (r *Removal) AddLeft(left []statedir.RemovedNode) {
 	}
 }
 
-// judgeLeft decides about the machines that left the cluster and were not cleaned. Such a machine still has its
+// reviewUncleaned decides about the machines that left the cluster and were not cleaned. Such a machine still has its
 // kubelet: if it was started since, it has joined again by itself, and its Node has to be removed once more.
-func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
+func (r *Removal) reviewUncleaned(ctx context.Context, p *plan.Plan) {
 	if !slices.ContainsFunc(r.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID != "" }) {
 		return
 	}
@@ -127,27 +127,29 @@ func (r *Removal) judgeLeft(ctx context.Context, p *plan.Plan) {
 		case m.FormerClusterID == "" || m.Unreached == nil:
 			return false
 		case fleet.IsForeign(m.Unreached):
-			p.Warnings = append(p.Warnings, m.Node.Name+": "+reused(m))
+			p.Warnings = append(p.Warnings, m.Node.Name+": "+reusedWarning(m))
 			return true
 		case m.FormerClusterID == r.fleet.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.fleet.Declares(m.Node.Name):
 			m.FormerClusterID = ""
 			return false
 		case r.forgets(m.Node.Name):
-			r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: forgotten})
+			r.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: forgottenWarning})
 			return true
 		}
-		p.Warnings = append(p.Warnings, m.Node.Name+": "+unclean(r.fleet, m))
+		p.Warnings = append(p.Warnings, m.Node.Name+": "+uncleanWarning(r.fleet, m))
 		return false
 	})
 }
 
 var errOfOriginal = errors.New("it belongs to the original of this restored cluster")
 
-// reused is the warning about a removed node whose machine belongs to another cluster or node by now.
-func reused(m *fleet.Machine) string { return "its machine is left as it is: " + m.Unreached.Error() }
+// reusedWarning is the warning about a removed node whose machine belongs to another cluster or node by now.
+func reusedWarning(m *fleet.Machine) string {
+	return "its machine is left as it is: " + m.Unreached.Error()
+}
 
-// unclean is the warning about a machine that left the cluster and could not be cleaned.
-func unclean(f *fleet.Fleet, m *fleet.Machine) string {
+// uncleanWarning is the warning about a machine that left the cluster and could not be cleaned.
+func uncleanWarning(f *fleet.Fleet, m *fleet.Machine) string {
 	if errors.Is(m.Unreached, errOfOriginal) {
 		return fmt.Sprintf("%v, and is left as it is. If the original is gone for good: slipway apply -f %s --replaces-original", errOfOriginal, f.Cluster.File)
 	}
@@ -164,8 +166,8 @@ func registered(ctx context.Context, f *fleet.Fleet) map[string]bool {
 	return names
 }
 
-// cameBack reports whether the machine of n, which left the cluster, is declared again.
-func cameBack(f *fleet.Fleet, n statedir.RemovedNode) bool {
+// isDeclaredAgain reports whether the machine of n, which left the cluster, is declared again.
+func isDeclaredAgain(f *fleet.Fleet, n statedir.RemovedNode) bool {
 	for _, m := range f.Machines {
 		if m.Node.Name == n.Name && m.Facts.Cluster == n.Cluster && m.Facts.Node == n.Name {
 			return true

@@ -133,7 +133,7 @@ func TestLeftAndDeclaredAgain(t *testing.T) {
 	}
 	// Another machine of that name is not the one that left.
 	r.fleet.Machines[1].Facts.Cluster, r.fleet.Machines[1].Facts.Node = "", ""
-	if cameBack(r.fleet, moved) {
+	if isDeclaredAgain(r.fleet, moved) {
 		t.Error("a bare machine at another address was taken for the one that left")
 	}
 }

@@ -1,5 +1,5 @@
-// Package podnetwork changes the network of a cluster that serves: kube-proxy's mode and the settings of the pod network. It goes node by node, and
-// stops at a node that does not come through.
+// Package podnetwork changes kube-proxy's mode and the settings of the pod network in a serving cluster. It changes
+// one node at a time, and stops at a node that fails its checks.
 package podnetwork
 
 import (
@@ -16,14 +16,15 @@ const (
 	kubeProxy = "kube-proxy"
 )
 
-// Change is a change of the network.
+// Change is a change of kube-proxy's mode, or of the pod network's backend, MTU or enforcement of NetworkPolicies.
 type Change struct {
 	from, to   settings
 	unfinished bool     // an earlier run has begun one
 	excused    []string // checks that failed before that run changed anything
 }
 
-// Find returns the change that is in p; nil if there is none.
+// Find returns the change of the network that the objects in p make, or nil if there is none. It refuses a direct
+// change between kube-proxy's modes iptables and ipvs.
 func Find(c *config.Cluster, p *plan.Plan) (*Change, error) {
 	var change Change
 	for _, o := range p.Objects {
@@ -42,7 +43,8 @@ func Find(c *config.Cluster, p *plan.Plan) (*Change, error) {
 	return &change, nil
 }
 
-// Risks says what an operator must agree to, apart from NetworkPolicies, which apply lists. A nil Change has none.
+// Risks returns the sentences that the operator must agree to, apart from those about NetworkPolicies. A nil Change has
+// none.
 func (c *Change) Risks() (risks []string) {
 	if c == nil {
 		return nil

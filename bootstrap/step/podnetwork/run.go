@@ -20,7 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Stage is the name of this part of an apply.
+// Stage is the name of the step, and of the stage in events, that changes the network.
 const Stage = "network"
 
 // heldAnnotation is on the DaemonSets while a change is unfinished. Its lines are the excused checks.
@@ -46,9 +46,9 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 		gate := newGate(f, client, nodes)
 		excused := c.excused
 		if !c.unfinished {
-			excused = gate.failing(ctx, sink)
+			excused = gate.runBaseline(ctx, sink)
 		}
-		daemons, err := hold(ctx, in, client, excused)
+		daemons, err := applyWithoutRestart(ctx, in, client, excused)
 		if err != nil {
 			return err
 		}
@@ -60,14 +60,14 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 			if slices.Contains(daemons, kubeProxy) {
 				steps = append(steps, gate.mode(name)...)
 			}
-			steps = append(steps, gate.of(name, excused)...)
+			steps = append(steps, gate.checksFor(name, excused)...)
 			if m := gate.machines[name]; m != nil && (c.unfinished || c.from.proxy != c.to.proxy) {
 				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules", Test: func(ctx context.Context) error {
 					_, err := m.Agent.DeleteStaleConntrack(ctx, f.Cluster.Network.Services)
 					return err
 				}})
 			}
-			if err := pass(ctx, f, event.On(sink, name, Stage), steps); err != nil {
+			if err := waitInOrder(ctx, f, event.On(sink, name, Stage), steps); err != nil {
 				return stoppedError(name, err)
 			}
 		}
@@ -75,8 +75,8 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 	})
 }
 
-// pass waits for the steps of one node, in their order.
-func pass(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Condition) error {
+// waitInOrder waits for the conditions of one node, one after the other.
+func waitInOrder(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Condition) error {
 	ctx, cancel := context.WithTimeout(ctx, install.GateTimeout(f))
 	defer cancel()
 	sink.Emit(event.Event{Kind: event.Started})
@@ -90,8 +90,9 @@ func pass(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Con
 	return nil
 }
 
-// hold gives the API the network's objects, without any pod being replaced. It returns the names of the DaemonSets, flannel first.
-func hold(ctx context.Context, in *components.Input, client *kube.Client, excused []string) (names []string, err error) {
+// applyWithoutRestart applies the network's objects with the update strategy OnDelete, so that no pod is replaced. It returns the
+// names of the DaemonSets, flannel first.
+func applyWithoutRestart(ctx context.Context, in *components.Input, client *kube.Client, excused []string) (names []string, err error) {
 	objects, err := in.Objects()
 	if err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// settings are read from the objects of a plan, so they are what the cluster has, whoever applied it. Those of an object that stays are empty.
+// settings are the network's settings as the objects in a plan have them. The fields of an unchanged object are empty.
 type settings struct {
 	proxy, backend, mtu string
 	policies            bool

@@ -16,7 +16,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// RollControlPlane takes one control plane that serves to its new State, or back to what it was.
+// RollControlPlane changes a serving control plane to m.State. If anything restarts, it first waits until etcd can do
+// without the member, and moves etcd's leadership and the shared address away as needed. If m then fails its health
+// gate, it reverts m and returns a [*RolloutError].
 func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	if !install.NeedsRollout(m.Changes) {
 		if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
@@ -24,7 +26,7 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 		}
 		return install.WaitControlPlane(ctx, m, install.GateTimeout(r.Fleet), sink)
 	}
-	if err := r.dispensable(ctx, m, sink); err != nil {
+	if err := r.waitQuorumWithout(ctx, m, sink); err != nil {
 		return err
 	}
 	gate, err := newGate(ctx, r, m, sink)
@@ -34,19 +36,19 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 	if err := r.handOver(ctx, m, sink); err != nil {
 		return err
 	}
-	err = r.throughParts(ctx, m, sink)
+	err = r.convergeInPhases(ctx, m, sink)
 	if err == nil {
 		err = r.pass(ctx, gate, m, sink)
 	}
-	return errors.Join(conclude(ctx, r.Fleet, m, sink, err), r.yield(context.WithoutCancel(ctx), m, 0))
+	return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
 }
 
-// throughParts converges without taking away what was there, and waits behind each step. On the way up static pods come first,
-// under the kubelet that runs; on the way back they come last, since no kubelet may be newer than its API server.
-func (r *Rollout) throughParts(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+// convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first, under
+// the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
+func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	steps := []node.State{install.Part(m.State)}
 	switch {
-	case r.Back():
+	case r.IsRollback():
 		steps = []node.State{install.WithoutPods(m.State), install.Part(m.State)}
 	case install.ChangesPods(m.Changes) && install.RestartsKubelet(m.Changes):
 		steps = []node.State{install.WithoutKubelet(m.State), install.Part(m.State)}
@@ -55,12 +57,12 @@ func (r *Rollout) throughParts(ctx context.Context, m *fleet.Machine, sink event
 		if err := m.Agent.Converge(ctx, s, sink); err != nil {
 			return err
 		}
-		if i == 0 && r.Back() { // its pods are still those of before
+		if i == 0 && r.IsRollback() { // its static pods have not changed yet
 			if err := install.WaitWhole(ctx, r.Fleet, m, sink); err != nil {
 				return err
 			}
 			if install.RestartsKubelet(m.Changes) {
-				kubeletCatchesUp(ctx, r.Fleet, m, sink)
+				waitKubeletSynced(ctx, r.Fleet, m, sink)
 			}
 			continue
 		}
@@ -71,9 +73,9 @@ func (r *Rollout) throughParts(ctx context.Context, m *fleet.Machine, sink event
 	return nil
 }
 
-// kubeletCatchesUp lets a kubelet that has just started look after its static pods before their manifests change. Otherwise it may wait two
-// minutes for the volumes of the new ones. That costs time and nothing else, so a kubelet that cannot be asked is no failure.
-func kubeletCatchesUp(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) {
+// waitKubeletSynced waits until a restarted kubelet reports its static pods, before their manifests change. Otherwise it
+// may wait two minutes for the volumes of the new pods. A failure only costs time, so it is a warning.
+func waitKubeletSynced(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	err := wait.Wait(ctx, sink, wait.Condition{Name: "the kubelet knows its static pods", Node: m.Node.Name, Test: func(ctx context.Context) error {
@@ -88,24 +90,24 @@ func kubeletCatchesUp(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sin
 	}
 }
 
-// rollBalancer changes a machine that is nothing but a balancer. Another has the address meanwhile.
+// rollBalancer changes a machine that is only a load balancer. Another one holds the shared address meanwhile.
 func (r *Rollout) rollBalancer(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	if !install.NeedsRollout(m.Changes) {
 		return m.Agent.Converge(ctx, m.State, sink)
 	}
-	if err := r.yield(ctx, m, fleet.YieldFor); err != nil {
+	if err := r.yieldAddress(ctx, m, fleet.YieldFor); err != nil {
 		return err
 	}
 	err := m.Agent.Converge(ctx, install.Part(m.State), sink)
 	if err == nil {
 		err = install.WaitStaticPods(ctx, m, install.GateTimeout(r.Fleet), sink)
 	}
-	return errors.Join(conclude(ctx, r.Fleet, m, sink, err), r.yield(context.WithoutCancel(ctx), m, 0))
+	return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
 }
 
-// dispensable waits until etcd keeps its quorum without m's member, which is about to restart. Where it cannot, as with
-// one or two members, there is nothing to wait for.
-func (r *Rollout) dispensable(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+// waitQuorumWithout waits until etcd would keep its quorum while m's member restarts. It returns at once if the member does
+// not restart, or if there are too few members for that.
+func (r *Rollout) waitQuorumWithout(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	others := slices.DeleteFunc(append(r.Fleet.ControlPlanes(), r.Fleet.Former...), func(o *fleet.Machine) bool {
 		return o == m || r.joins(o) || o.Host == nil
 	})
@@ -130,21 +132,21 @@ func (r *Rollout) dispensable(ctx context.Context, m *fleet.Machine, sink event.
 	}})
 }
 
-// restartsEtcd: its own manifest, and the kubelet's runtime.
+// restartsEtcd reports whether a change of id restarts etcd: id is etcd's manifest, or containerd.
 func restartsEtcd(id node.ResourceID) bool {
 	return id == node.KindFile.ID(fleet.EtcdManifest) || id == node.ContainerdUnitID
 }
 
-// holdsAddress is what serves the shared address. Connections do not survive its move, so that it stays where only API servers restart: the
-// balancer then leads to the others.
-func holdsAddress(id node.ResourceID) bool {
+// servesSharedAddress reports whether id is one of the static pods that serve the shared address. Moving the address breaks
+// connections, so it stays in place if only the API server restarts.
+func servesSharedAddress(id node.ResourceID) bool {
 	return id == node.KindFile.ID(fleet.BalancerManifest) || id == node.KindFile.ID(fleet.KeepalivedManifest)
 }
 
-// handOver moves off m what others have to wait for when it stops: the shared address, and etcd's leadership.
+// handOver moves the shared address and etcd's leadership away from m, if its changes would interrupt them.
 func (r *Rollout) handOver(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	if slices.ContainsFunc(m.Changes, func(c node.Change) bool { return holdsAddress(c.ID) }) {
-		if err := r.yield(ctx, m, fleet.YieldFor); err != nil {
+	if slices.ContainsFunc(m.Changes, func(c node.Change) bool { return servesSharedAddress(c.ID) }) {
+		if err := r.yieldAddress(ctx, m, fleet.YieldFor); err != nil {
 			sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // it moves when the balancer stops
 		}
 	}
@@ -158,8 +160,9 @@ func (r *Rollout) handOver(ctx context.Context, m *fleet.Machine, sink event.Sin
 	return errors.Join(client.MoveLeader(ctx), client.Close())
 }
 
-// yield lets another machine have the shared address for a while, or with 0 ends that. Where no other could, nothing is done.
-func (r *Rollout) yield(ctx context.Context, m *fleet.Machine, long time.Duration) error {
+// yieldAddress makes m give up the shared address for the given time. 0 ends that. It does nothing if no other machine could
+// take the address.
+func (r *Rollout) yieldAddress(ctx context.Context, m *fleet.Machine, long time.Duration) error {
 	holders := slices.DeleteFunc(r.Fleet.Cluster.LoadBalancers(), func(n config.Node) bool { return slices.Contains(r.Joining, n.Name) })
 	if r.Fleet.Cluster.LoadBalancer.Kind != config.VIP || len(holders) < 2 ||
 		!slices.ContainsFunc(holders, func(n config.Node) bool { return n.Name == m.Node.Name }) {

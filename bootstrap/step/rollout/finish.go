@@ -7,13 +7,14 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 )
 
-// Finish ends a change of version once all of the cluster is whole.
+// Finish uncordons the nodes that an interrupted run has left cordoned, and saves a change of version as finished. Call
+// it when the cluster is ready.
 func (r *Rollout) Finish(ctx context.Context) error {
 	client, err := r.Fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	if err := client.Uncordon(ctx); err != nil { // those of a run that was cut off
+	if err := client.Uncordon(ctx); err != nil { // those of an interrupted run
 		return err
 	}
 	if r.Change == nil {
@@ -26,7 +27,8 @@ func (r *Rollout) Finish(ctx context.Context) error {
 	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
 }
 
-// Applied is what the cluster was made with, as long as a change of version is not finished.
+// Applied returns the settings to save as applied while the rollout runs. During a change of version they have the
+// version that the cluster is leaving.
 func (r *Rollout) Applied() journal.Applied {
 	w := journal.AppliedFrom(r.Fleet.Cluster)
 	switch {

@@ -10,8 +10,8 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// guardTakeBack refuses the way back when API servers of the version before could not read what is stored by now.
-func (r *Rollout) guardTakeBack(ctx context.Context) error {
+// checkRollback refuses a rollback if the API servers of the previous version could not read what is stored by now.
+func (r *Rollout) checkRollback(ctx context.Context) error {
 	return r.Fleet.Stage("guards", func(event.Sink) error {
 		var found []error
 		answered := false
@@ -21,7 +21,7 @@ func (r *Rollout) guardTakeBack(ctx context.Context) error {
 				return err
 			}
 			if client.CheckReady(ctx) != nil {
-				continue // what it wrote, another can tell of
+				continue // another API server can report what this one has stored
 			}
 			answered = true
 			unknown, err := client.ResourcesUnreadableBy(ctx, r.Change.Forms)
@@ -34,15 +34,16 @@ func (r *Rollout) guardTakeBack(ctx context.Context) error {
 			}
 		}
 		if !answered {
-			return guardSilent(ctx, r)
+			return checkEtcdServes(ctx, r)
 		}
 		return errors.Join(found...)
 	})
 }
 
-// guardSilent refuses to begin the way back while etcd does not serve either, as in another operator's restore that was cut off: then nothing
-// tells what is stored. A change of version that was cut off may itself be why etcd does not serve.
-func guardSilent(ctx context.Context, r *Rollout) error {
+// checkEtcdServes refuses to begin a rollback while neither the API nor etcd serves, as after another operator's
+// interrupted restore: the stored data cannot be checked. It allows the rollback of an interrupted change of version,
+// which may be the cause.
+func checkEtcdServes(ctx context.Context, r *Rollout) error {
 	var begun journal.VersionChange
 	if _, err := r.Fleet.Dir.Get(journal.VersionChangeFile, &begun); err != nil || begun.Back || begun.Unfinished() && !r.Fleet.BreakLock {
 		return err
@@ -59,9 +60,9 @@ func guardSilent(ctx context.Context, r *Rollout) error {
 		"bring the cluster back with the version that it has, as slipway status says, and then roll back")
 }
 
-// BeginTakeBack writes down that it has begun.
-func (r *Rollout) BeginTakeBack() error {
-	if !r.Back() {
+// BeginRollback saves in the state directory that a rollback has begun. It does nothing for other rollouts.
+func (r *Rollout) BeginRollback() error {
+	if !r.IsRollback() {
 		return nil
 	}
 	return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)

@@ -16,7 +16,7 @@ type Rollout struct {
 	Joining []string               // control planes that join etcd after the others were changed
 }
 
-// Back reports whether the rollout takes a change of version back.
-func (r *Rollout) Back() bool { return r.Change != nil && r.Change.Back }
+// IsRollback reports whether the rollout undoes a change of version.
+func (r *Rollout) IsRollback() bool { return r.Change != nil && r.Change.Back }
 
 func (r *Rollout) joins(m *fleet.Machine) bool { return slices.Contains(r.Joining, m.Node.Name) }

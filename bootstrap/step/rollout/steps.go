@@ -72,12 +72,12 @@ func splitWorkers(machines []*fleet.Machine) (workers, others []*fleet.Machine) 
 // holderLast puts the machine that has the shared address last: the address then moves once, to one that is done.
 func holderLast(f *fleet.Fleet, machines []*fleet.Machine) []*fleet.Machine {
 	out := slices.Clone(machines)
-	slices.SortStableFunc(out, func(a, b *fleet.Machine) int { return cmp.Compare(held(f, a), held(f, b)) })
+	slices.SortStableFunc(out, func(a, b *fleet.Machine) int { return cmp.Compare(holdsSharedAddress(f, a), holdsSharedAddress(f, b)) })
 	return out
 }
 
-// held is 1 where the machine had the shared address when it was looked at.
-func held(f *fleet.Fleet, m *fleet.Machine) int {
+// holdsSharedAddress returns 1 if m had the shared address when it was observed, and otherwise 0.
+func holdsSharedAddress(f *fleet.Fleet, m *fleet.Machine) int {
 	if f.Cluster.LoadBalancer.Kind != config.VIP {
 		return 0
 	}

@@ -30,16 +30,16 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 	fleet.SkipLost(r.Fleet)
 	// A worker that dies of its change is not skipped, or the next batch would get that change, too.
 	return r.Fleet.EachStageStrict("workers", batch, func(m *fleet.Machine, sink event.Sink) error {
-		if !registered[m.Node.Name] { // it has no Node to drain or to judge
+		if !registered[m.Node.Name] { // it has no Node to drain or to check
 			return m.Agent.Converge(ctx, m.State, sink)
 		}
 		return r.RollWorker(ctx, m, sink)
 	})
 }
 
-// RollWorker takes one worker to its new State, or back to what it was. For another version its pods leave it first: a kubelet
-// of another minor version may not take over the pods of the one before.
-// https://kubernetes.io/releases/version-skew-policy/#kubelet
+// RollWorker changes one worker to m.State. If m fails its health gate, it reverts m and returns a [*RolloutError]. For
+// a change of version it drains the node first, because a kubelet of another minor version may not take over running
+// pods: https://kubernetes.io/releases/version-skew-policy/#kubelet
 func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.Sink) (err error) {
 	client, err := r.Fleet.AnyAPI(ctx)
 	if err != nil {
@@ -61,17 +61,17 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 	if err == nil {
 		err = r.pass(ctx, gate, m, sink)
 	}
-	err = conclude(ctx, r.Fleet, m, sink, err)
-	if ctx.Err() != nil { // whoever goes on finds it cordoned, and ends that
+	err = commitOrRevert(ctx, r.Fleet, m, sink, err)
+	if ctx.Err() != nil { // the next run uncordons it
 		return err
 	}
-	if failed, ok := errors.AsType[*RolloutError](err); ok && !failed.PutBack() { // it is broken, and must take no pods
+	if failed, ok := errors.AsType[*RolloutError](err); ok && !failed.PutBack() { // it is broken, and stays cordoned
 		return err
 	}
 	return errors.Join(err, client.Uncordon(ctx, m.Node.Name))
 }
 
-// drain takes pods off a worker, by the rights that this run has.
+// drain evicts the pods of a worker, with the kubelet's credentials if the worker upgrades itself.
 func drain(ctx context.Context, f *fleet.Fleet, client *kube.Client, name string, sink event.Sink) error {
 	if f.KubeletAPI == nil {
 		return client.Drain(ctx, name, f.Cluster.Upgrade.DrainTimeout)

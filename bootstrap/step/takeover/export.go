@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/kubeadm"
 )
 
-// Export writes the cluster file of a kubeadm cluster, for slipway plan --take-over. What Slipway would do differently stands in it as
-// comments. If Slipway cannot take over the cluster, the error lists all reasons.
+// Export returns a cluster file for the kubeadm cluster that the kubeconfig file at the given path leads to. Comments
+// in it say what a takeover would change. If Slipway cannot take over the cluster, the error lists all reasons.
 func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
 	client, err := kube.ConnectWithKubeconfig(kubeconfig)
 	if err != nil {

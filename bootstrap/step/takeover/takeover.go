@@ -41,10 +41,10 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	if err != nil {
 		return false, err
 	}
-	if names := takenNames(f); !asked && len(names) > 0 {
+	if names := kubeadmNodeNames(f); !asked && len(names) > 0 {
 		return false, fleet.TakeOverError(names)
 	}
-	if !kept.Unfinished && len(takenNames(f)) == 0 {
+	if !kept.Unfinished && len(kubeadmNodeNames(f)) == 0 {
 		return false, nil
 	}
 	var out []config.Objection
@@ -56,15 +56,15 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	return true, f.Cluster.Refuse(out...)
 }
 
-// Starting reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.
-func Starting(f *fleet.Fleet) bool {
+// NotBegun reports whether no machine belongs to a cluster of Slipway's yet, so that a takeover would begin now.
+func NotBegun(f *fleet.Fleet) bool {
 	return !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
 }
 
 // Guard compares the cluster file with the running cluster before the first step. It refuses what Slipway cannot take over, and adds warnings to p for
 // what will change.
 func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
-	if !Starting(f) {
+	if !NotBegun(f) {
 		return nil
 	}
 	client, err := f.AnyAPI(ctx)
@@ -153,8 +153,8 @@ func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
 	return out
 }
 
-// ReplacedObjects adds to p the objects in the API that are deleted when the takeover ends.
-func ReplacedObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
+// PlanDeletions adds to p the objects of kubeadm that the takeover deletes. It adds none if no API server answers.
+func PlanDeletions(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return nil //nolint:nilerr // after an interruption it may be restarting: the plan says so already
@@ -166,8 +166,8 @@ func ReplacedObjects(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	return err
 }
 
-// takenNames lists the machines that are being taken over.
-func takenNames(f *fleet.Fleet) (names []string) {
+// kubeadmNodeNames lists the machines that are being taken over.
+func kubeadmNodeNames(f *fleet.Fleet) (names []string) {
 	for _, m := range f.Machines {
 		if m.FromKubeadm {
 			names = append(names, m.Node.Name)
@@ -178,7 +178,7 @@ func takenNames(f *fleet.Fleet) (names []string) {
 
 // announce warns which machines are being taken over.
 func announce(f *fleet.Fleet) {
-	if names := takenNames(f); len(names) > 0 {
+	if names := kubeadmNodeNames(f); len(names) > 0 {
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "taking over the cluster of kubeadm on " + strings.Join(names, ", ")})
 	}
 }

@@ -9,18 +9,19 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// comparePolicies finds the NetworkPolicies that this apply starts or stops to enforce. Helm charts often bring some that nobody has ever tried.
-func (r *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
-	r.policyRisks = nil
-	if len(p.Objects) == 0 || !fleet.HasServed(r.fleet) {
+// comparePolicies finds the NetworkPolicies that this apply starts or stops enforcing. Helm charts often include
+// untested ones.
+func (a *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
+	a.policyRisks = nil
+	if len(p.Objects) == 0 || !fleet.HasServed(a.fleet) {
 		return nil
 	}
-	client, err := r.fleet.AnyAPI(ctx)
+	client, err := a.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
 	enforced, err := client.DaemonSetHasFlag(ctx, components.PolicyDaemonSet, components.PolicyFlag)
-	if err != nil || enforced == r.fleet.Cluster.Network.EnforcesPolicies() {
+	if err != nil || enforced == a.fleet.Cluster.Network.EnforcesPolicies() {
 		return err
 	}
 	names, err := client.NetworkPolicies(ctx)
@@ -31,7 +32,7 @@ func (r *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
 	if enforced {
 		effect = "are no longer enforced, so their pods are open to all"
 	}
-	r.policyRisks = []string{"These NetworkPolicies " + effect + ": " + strings.Join(names, ", ")}
-	p.Warnings = append(p.Warnings, r.policyRisks...)
+	a.policyRisks = []string{"These NetworkPolicies " + effect + ": " + strings.Join(names, ", ")}
+	p.Warnings = append(p.Warnings, a.policyRisks...)
 	return nil
 }

@@ -46,7 +46,7 @@ func TestWhatStays(t *testing.T) {
 		{definition("Order"), "Order first in shop.yaml needs it"},
 		{definition("Other"), ""},
 	} {
-		if got := m.stays(c.o); got != c.want {
+		if got := m.whyKept(c.o); got != c.want {
 			t.Errorf("%s: %q, want %q", kube.ID(c.o), got, c.want)
 		}
 	}
@@ -56,13 +56,13 @@ func TestWhatStays(t *testing.T) {
 func TestHandedOverWithNamespace(t *testing.T) {
 	definition := object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "apps.argoproj.io")
 	definition.Object["spec"] = map[string]any{"group": "argoproj.io", "names": map[string]any{"kind": "Application"}}
-	left := []leaver{
+	left := []removedObject{
 		{Unstructured: object("v1", "Namespace", "", "argocd")}, {Unstructured: definition}, {Unstructured: object("v1", "Namespace", "", "web")},
-		{Unstructured: object("v1", "Secret", "web", "a")}, {Unstructured: object("argoproj.io/v1alpha1", "Application", "argocd", "argocd"), stays: "argocd has applied it, too"},
+		{Unstructured: object("v1", "Secret", "web", "a")}, {Unstructured: object("argoproj.io/v1alpha1", "Application", "argocd", "argocd"), whyKept: "argocd has applied it, too"},
 	}
 	keepNeeded(left)
 	for i, want := range []bool{true, true, false, false, true} {
-		if got := left[i].stays != ""; got != want {
+		if got := left[i].whyKept != ""; got != want {
 			t.Errorf("%s stays: %t, want %t", kube.ID(left[i].Unstructured), got, want)
 		}
 	}
@@ -70,9 +70,9 @@ func TestHandedOverWithNamespace(t *testing.T) {
 
 // TestDeletions: an operator is asked about every object that is deleted, of whatever kind.
 func TestDeletions(t *testing.T) {
-	m := &Manifests{left: []leaver{
+	m := &Manifests{removed: []removedObject{
 		{Unstructured: object("apps/v1", "Deployment", "web", "a")}, {Unstructured: object("v1", "Secret", "web", "a")},
-		{Unstructured: object("v1", "Namespace", "", "kept"), stays: "others need it"},
+		{Unstructured: object("v1", "Namespace", "", "kept"), whyKept: "others need it"},
 		{Unstructured: object("v1", "Namespace", "", "web")},
 	}}
 	const want = "Deployment web/a, Secret web/a, Namespace web"

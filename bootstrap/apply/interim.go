@@ -19,8 +19,8 @@ import (
 // compareInterim compares the machines with the interim state, in which the leaving control planes are still known.
 // The machines must have been compared with the final state before. It returns the steps that lead from the interim
 // state to the final one, once those control planes are clean.
-func (r *Apply) compareInterim(ctx context.Context, interim *components.Input, leaving []config.Node) ([]plan.Step, error) {
-	f := r.fleet
+func (a *Apply) compareInterim(ctx context.Context, interim *components.Input, leaving []config.Node) ([]plan.Step, error) {
+	f := a.fleet
 	final := map[*fleet.Machine]node.State{}
 	for _, m := range f.Machines {
 		final[m] = m.State
@@ -29,19 +29,19 @@ func (r *Apply) compareInterim(ctx context.Context, interim *components.Input, l
 		return nil, err
 	}
 	machines := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return reflect.DeepEqual(m.State, final[m]) })
-	roll := &rollout.Rollout{Fleet: f, Change: r.change}
+	roll := &rollout.Rollout{Fleet: f, Change: a.change}
 	return slices.Concat(
 		step.New("diff", "the machines are compared again, without "+fleet.NodeNames(leaving), func(ctx context.Context) error {
 			f.DeclareFormer(nil)
-			return desired.CompareAll(ctx, f, r.desired)
+			return desired.CompareAll(ctx, f, a.desired)
 		}),
 		roll.ControlPlaneSteps(machines, nil, func(m *fleet.Machine) string {
-			if r.desired.RunsBalancer(m.Node) {
+			if a.desired.RunsBalancer(m.Node) {
 				return "its load balancer forgets " + fleet.NodeNames(leaving) + " and restarts"
 			}
 			return "its settings forget " + fleet.NodeNames(leaving)
 		}),
-		install.ObjectsStep(f, r.desired),
-		roll.WorkerSteps(machines, func(m *fleet.Machine) bool { return r.desired.RunsBalancer(m.Node) }),
+		install.ObjectsStep(f, a.desired),
+		roll.WorkerSteps(machines, func(m *fleet.Machine) bool { return a.desired.RunsBalancer(m.Node) }),
 	), nil
 }

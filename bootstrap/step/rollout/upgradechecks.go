@@ -16,15 +16,15 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// certificateRoom is how long certificates must last: a rollout with all its waiting may take hours on a large cluster.
-const certificateRoom = 24 * time.Hour
+// minCertificateLifetime is how long certificates must still be valid. The rollout of a large cluster may take hours.
+const minCertificateLifetime = 24 * time.Hour
 
-// MayRollOut refuses a change of version, before anything is changed, that would not come through. A change that stands half
-// way is let go on: what it lacks may be what this run is to mend. down is the result of [FindOutage].
-func (r *Rollout) MayRollOut(ctx context.Context, down error) error {
+// Preflight returns an error if a change of version or a rollback must not begin. It lets an unfinished upgrade
+// continue, because this run may be the repair. down is the result of [FindOutage].
+func (r *Rollout) Preflight(ctx context.Context, down error) error {
 	switch {
-	case r.Back():
-		return r.guardTakeBack(ctx)
+	case r.IsRollback():
+		return r.checkRollback(ctx)
 	case r.Change == nil || !r.Change.Begun.IsZero():
 		return nil
 	case down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
@@ -33,15 +33,17 @@ func (r *Rollout) MayRollOut(ctx context.Context, down error) error {
 	return Judge(ctx, r.Fleet, r.Guards()...)
 }
 
-// Guards are those of every change of version.
+// Guards returns the checks that must pass before a change of version begins.
 func (r *Rollout) Guards() []Guard {
-	return []Guard{r.GuardMembers, r.guardReady, r.GuardSkew, r.GuardCertificates, r.GuardDisk, r.guardBudgets, r.GuardBarePods, r.guardRequests, r.guardStored}
+	return []Guard{r.GuardMembers, r.checkNodesReady, r.GuardSkew, r.GuardCertificates, r.GuardDisk, r.checkDisruptionBudgets, r.GuardBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
 }
 
-// Guard calls refuse with each thing that forbids a change of version, or fails where that cannot be found out.
+// Guard is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
+// It returns an error only if it could not check.
 type Guard func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error
 
-// Judge refuses with all that guards find, at once.
+// Judge runs the given checks as one stage, and returns one error with all obstacles that they find. It needs an API
+// server.
 func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
 	return f.Stage("guards", func(event.Sink) error {
 		client, err := f.AnyAPI(ctx)
@@ -61,7 +63,8 @@ func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
 	})
 }
 
-// GuardMembers: a control plane restarts its etcd member, which the others must do without.
+// GuardMembers is a [Guard] that refuses control planes whose etcd members do not vote. The others must keep the quorum
+// while each restarts.
 func (r *Rollout) GuardMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, m := range r.Fleet.ControlPlanes() {
 		if err := m.Voting(ctx); err != nil {
@@ -71,7 +74,7 @@ func (r *Rollout) GuardMembers(ctx context.Context, _ *kube.Client, refuse func(
 	return nil
 }
 
-func (r *Rollout) guardReady(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 	sick, err := client.NotReadyNodes(ctx)
 	for _, n := range sick {
 		name, why, _ := strings.Cut(n, ": ")
@@ -80,8 +83,8 @@ func (r *Rollout) guardReady(ctx context.Context, client *kube.Client, refuse fu
 	return err
 }
 
-// GuardSkew: a kubelet may be three minor versions older than an API server, and never newer.
-// https://kubernetes.io/releases/version-skew-policy/#kubelet
+// GuardSkew is a [Guard] that refuses kubelets which are newer than the target's minor version, or more than three
+// minor versions older. See https://kubernetes.io/releases/version-skew-policy/#kubelet
 func (r *Rollout) GuardSkew(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 	kubelets, err := client.KubeletVersions(ctx)
 	if err != nil {
@@ -105,8 +108,8 @@ func (r *Rollout) GuardSkew(ctx context.Context, client *kube.Client, refuse fun
 	return nil
 }
 
-func (r *Rollout) guardBudgets(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
-	workers, err := drainable(ctx, r.Fleet, client)
+func (r *Rollout) checkDisruptionBudgets(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	workers, err := workersToDrain(ctx, r.Fleet, client)
 	if err != nil || len(workers) == 0 {
 		return err
 	}
@@ -118,12 +121,13 @@ func (r *Rollout) guardBudgets(ctx context.Context, client *kube.Client, refuse 
 	return err
 }
 
-// GuardBarePods: draining deletes pods, and these nobody would make again.
+// GuardBarePods is a [Guard] that refuses pods without a controller on the workers that are drained, unless the cluster
+// file allows their deletion.
 func (r *Rollout) GuardBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 	if r.Fleet.Cluster.Upgrade.DeleteBarePods {
 		return nil
 	}
-	workers, err := drainable(ctx, r.Fleet, client)
+	workers, err := workersToDrain(ctx, r.Fleet, client)
 	if err != nil {
 		return err
 	}
@@ -134,9 +138,10 @@ func (r *Rollout) GuardBarePods(ctx context.Context, client *kube.Client, refuse
 	return err
 }
 
-// drainable are the workers that a change of version drains. Those that joined by themselves are not declared; a worker that changes
-// itself knows of no other.
-func drainable(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
+// workersToDrain returns the names of the workers that a change of version drains. On a control plane that upgrades itself,
+// they come from the API, because workers that joined by themselves are not declared. A worker that upgrades itself
+// knows of no other.
+func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
 	workers := map[string]bool{}
 	for _, n := range f.Cluster.Workers() {
 		workers[n.Name] = true
@@ -151,8 +156,8 @@ func drainable(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[st
 	return nodes, err
 }
 
-// guardRequests: clients that still ask for an API which the new version has not would fail from then on.
-func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+// checkRemovedAPIs is a [Guard] that refuses if clients still use an API that the new version has removed.
+func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, m := range r.Fleet.ControlPlanes() {
 		client, err := m.API()
 		if err != nil {
@@ -169,10 +174,11 @@ func (r *Rollout) guardRequests(ctx context.Context, _ *kube.Client, refuse func
 	return nil
 }
 
-// GuardCertificates: an expired authority signs nothing, and a certificate that ends on the way stops its component.
+// GuardCertificates is a [Guard] that refuses certificates and authorities which expire within a day, and so possibly
+// during the rollout.
 func (r *Rollout) GuardCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, e := range r.Fleet.Certs.Expiries() {
-		if left := time.Until(e.NotAfter); left < certificateRoom {
+		if left := time.Until(e.NotAfter); left < minCertificateLifetime {
 			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)), "apply with the version that runs, which renews it")
 		}
 	}

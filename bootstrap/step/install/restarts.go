@@ -9,21 +9,23 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// RestartsWorkloads reports whether changes are felt by what runs: static pods and units that start again.
+// RestartsWorkloads reports whether changes change a static pod, or start or restart a systemd unit other than a timer.
 func RestartsWorkloads(changes []node.Change) bool {
 	return ChangesPods(changes) || slices.ContainsFunc(changes, func(c node.Change) bool {
-		return c.ID.Kind() == node.KindUnit && !IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start)
+		return c.ID.Kind() == node.KindUnit && !isTimer(c) && (c.Action == node.Restart || c.Action == node.Start)
 	})
 }
 
-// IsTimer tells timers from what runs: what they start next time is all that changes with them.
-func IsTimer(c node.Change) bool { return strings.HasSuffix(c.ID.Name(), ".timer") }
+// isTimer reports whether c is about a systemd timer. Restarting a timer disturbs nothing.
+func isTimer(c node.Change) bool { return strings.HasSuffix(c.ID.Name(), ".timer") }
 
-// NeedsRollout reports whether a machine has to come through its changes: it is disturbed by them, or was by those that a run before began.
+// NeedsRollout reports whether a machine must pass a health gate after changes: they restart something, or an
+// interrupted run has begun them.
 func NeedsRollout(changes []node.Change) bool {
 	return RestartsWorkloads(changes) || node.IsUnfinished(changes)
 }
 
+// IsImage reports whether c adds or updates a container image.
 func IsImage(c node.Change) bool { return c.ID.Kind() == node.KindImage && c.Action != node.Delete }
 
 // startsContainerd reports whether containerd does not run before the changes are made.
@@ -33,12 +35,14 @@ func startsContainerd(changes []node.Change) bool {
 	})
 }
 
-// Part is s as a part: what of the machine s no longer has stays, to go back to.
+// Part returns s marked as partial. Converging to a partial state deletes nothing, so the machine can still be
+// reverted.
 func Part(s node.State) node.State {
 	s.Partial = true
 	return s
 }
 
+// ChangesPods reports whether changes include a static pod.
 func ChangesPods(changes []node.Change) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID.StaticPod() != "" })
 }
@@ -48,32 +52,35 @@ func changesPod(changes []node.Change, name string) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.StaticPodID(name) })
 }
 
+// RestartsKubelet reports whether changes restart the kubelet.
 func RestartsKubelet(changes []node.Change) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.KubeletUnitID && c.Action == node.Restart })
 }
 
-// WithoutKubelet is the State of all but the kubelet's unit. What of it the kubelet reads anew by itself does no harm.
+// WithoutKubelet returns s as a partial state without the kubelet's unit. Converging to it does not start or restart
+// the kubelet.
 func WithoutKubelet(s node.State) node.State {
 	s.Partial = true
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.ID() == node.KubeletUnitID })
 	return s
 }
 
-// WithoutPods is the State of all but the static pods.
+// WithoutPods returns s as a partial state without the manifests of static pods.
 func WithoutPods(s node.State) node.State {
 	s.Partial = true
 	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.File != nil && path.Dir(r.File.Path) == layout.Manifests })
 	return s
 }
 
-// DescribeRestarts is what of changes is felt: static pods and units that restart.
+// DescribeRestarts returns a phrase for a plan that names the static pods and units which changes restart, such as
+// "restarts etcd, kubelet".
 func DescribeRestarts(changes []node.Change) string {
 	var what []string
 	for _, c := range changes {
 		switch {
 		case c.ID.StaticPod() != "":
 			what = append(what, c.ID.StaticPod())
-		case c.ID.Kind() == node.KindUnit && !IsTimer(c) && (c.Action == node.Restart || c.Action == node.Start):
+		case c.ID.Kind() == node.KindUnit && !isTimer(c) && (c.Action == node.Restart || c.Action == node.Start):
 			what = append(what, strings.TrimSuffix(c.ID.Name(), ".service"))
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// ErrNotAgreed says what [ReplaceOriginal] needs the operator's consent for.
+// ErrNotAgreed is returned by [ReplaceOriginal] if it needs the operator's consent. Its text says for what.
 var ErrNotAgreed = errors.New("this copy gets the identity of its original for good, and may then change and clean the original's machines")
 
 // ReplaceOriginal gives a restored copy the cluster ID of its original, on all its machines and in the state directory.

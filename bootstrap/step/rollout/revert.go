@@ -11,22 +11,22 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// RolloutError is a node that did not come through a change.
+// RolloutError is the error about a node that failed during its change, and that Slipway has tried to revert.
 type RolloutError struct {
-	name string
-	err  error
-	Back error // why it is not as before; nil when it is
-	here bool  // the change is made on the machine itself
+	name      string
+	err       error
+	RevertErr error // why the revert failed; nil if it succeeded
+	local     bool  // the change is made on the machine itself
 }
 
 func (e *RolloutError) Error() string {
-	if e.Back != nil {
-		return fmt.Sprintf("%s: %v; and it could not be put back: %v", e.name, e.err, e.Back)
+	if e.RevertErr != nil {
+		return fmt.Sprintf("%s: %v; and it could not be put back: %v", e.name, e.err, e.RevertErr)
 	}
 	return fmt.Sprintf("%s: %v; it was put back to what it ran before, and the others are as they were", e.name, e.err)
 }
 
-// ExitCode is for exit.Code.
+// ExitCode returns [exit.Reverted] if the node was reverted, and otherwise 0.
 func (e *RolloutError) ExitCode() int {
 	if e.PutBack() {
 		return exit.Reverted
@@ -34,41 +34,41 @@ func (e *RolloutError) ExitCode() int {
 	return 0
 }
 
-// PutBack reports whether the node is as it was before.
-func (e *RolloutError) PutBack() bool { return e.Back == nil }
+// PutBack reports whether the node was reverted successfully.
+func (e *RolloutError) PutBack() bool { return e.RevertErr == nil }
 
-// Node is its name.
+// Node returns the name of the node.
 func (e *RolloutError) Node() string { return e.name }
 
-func (e *RolloutError) Unwrap() []error { return []error{e.err, e.Back} }
+func (e *RolloutError) Unwrap() []error { return []error{e.err, e.RevertErr} }
 
-// Remedy is the way on.
+// Remedy returns what the user should do next.
 func (e *RolloutError) Remedy() string {
 	switch {
-	case e.here && e.Back != nil:
+	case e.local && e.RevertErr != nil:
 		return "journalctl -u kubelet and /var/log/pods show what it does; mend the cause and run the same command again, which goes on"
-	case e.here:
+	case e.local:
 		return "the cluster is served as before; mend the cause and run the same command again, which goes on"
-	case e.Back != nil:
+	case e.RevertErr != nil:
 		return "slipway status shows what the cluster does without it; mend the cause in the file or on the machine and apply again"
 	}
 	return "the cluster is served as before; mend the cause and apply again, which goes on with this node, or go back: the file as it was, or for another version slipway rollback"
 }
 
-// conclude gives m the rest of its State or, where what came before failed with err, puts it back. Where this run was cut off, whoever
-// goes on decides.
-func conclude(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, err error) error {
+// commitOrRevert converges m to its complete state if err is nil, and otherwise reverts m. After an interruption it only
+// returns err, and the next run decides.
+func commitOrRevert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, err error) error {
 	switch {
 	case err == nil:
 		return m.Agent.Converge(ctx, m.State, sink)
 	case ctx.Err() != nil:
 		return err
 	}
-	return putBack(ctx, f, m, sink, err)
+	return revert(ctx, f, m, sink, err)
 }
 
-// putBack makes m what it was when it was last whole, and tells why.
-func putBack(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, why error) error {
+// revert returns m to its last complete state. The result is always a [*RolloutError] that wraps why.
+func revert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, why error) error {
 	sink.Emit(event.Event{Kind: event.Warning, Message: "it did not come through, and is put back: " + why.Error()})
 	back := m.Agent.Revert(ctx, sink)
 	if back == nil && m.Node.Role == config.ControlPlane {

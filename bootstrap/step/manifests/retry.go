@@ -18,10 +18,11 @@ import (
 	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
-// refusalPatience is how long an object is tried again that the API refuses for good, as it seems: its namespace may have no ServiceAccount yet.
-const refusalPatience = 10 * time.Second
+// refusalRetryTime is how long an object is retried although the refusal looks permanent: its namespace may have no
+// ServiceAccount yet.
+const refusalRetryTime = 10 * time.Second
 
-// attempt is an object on its way into the API.
+// attempt is the state of applying one object.
 type attempt struct {
 	usermanifest.Object
 	uid  types.UID // "" until the API has taken it
@@ -29,8 +30,8 @@ type attempt struct {
 	err  error // of the last try
 }
 
-// putAll applies objects until the API has taken each of them, or will not.
-func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.Sink, objects []usermanifest.Object) error {
+// applyAll applies objects in parallel, and retries each until the API has accepted it or has refused it for good.
+func (m *Manifests) applyAll(ctx context.Context, client *kube.Client, sink event.Sink, objects []usermanifest.Object) error {
 	if len(objects) == 0 {
 		return nil
 	}
@@ -53,17 +54,17 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 						defer exit.OnPanic()
 						turns <- struct{}{}
 						defer func() { <-turns }()
-						if err := m.putOne(ctx, client, a); err == nil || ctx.Err() == nil || a.err == nil { // one cut off says less than the one before
+						if err := m.applyOne(ctx, client, a); err == nil || ctx.Err() == nil || a.err == nil { // keep the last error over a cancellation
 							a.err = err
 						}
-						a.done = a.err == nil || m.final(a.Object, a.err) && time.Since(began) > refusalPatience
+						a.done = a.err == nil || m.isPermanent(a.Object, a.err) && time.Since(began) > refusalRetryTime
 					})
 				}
 			}
 			wg.Wait()
 			for _, a := range attempts {
 				if !a.done {
-					return placed(a)
+					return errorWithPlace(a)
 				}
 			}
 			return nil
@@ -79,16 +80,17 @@ func (m *Manifests) putAll(ctx context.Context, client *kube.Client, sink event.
 			m.owned.uids[key] = a.uid
 		}
 		if m.applied[key] = a.err == nil; a.err != nil {
-			failed = append(failed, placed(a))
+			failed = append(failed, errorWithPlace(a))
 		}
 	}
 	return errors.Join(failed...)
 }
 
-func placed(a attempt) error { return fmt.Errorf("%s: %w", a.Place, a.err) }
+func errorWithPlace(a attempt) error { return fmt.Errorf("%s: %w", a.Place, a.err) }
 
-// putOne applies the object of a, and notes its UID there. A definition counts when its kind is served.
-func (m *Manifests) putOne(ctx context.Context, client *kube.Client, a *attempt) error {
+// applyOne applies the object of a, and stores its UID in a. For a definition, it returns an error until the API serves
+// the kind.
+func (m *Manifests) applyOne(ctx context.Context, client *kube.Client, a *attempt) error {
 	o := a.Unstructured
 	served, err := client.DefaultNamespace(o)
 	if err != nil {
@@ -102,20 +104,20 @@ func (m *Manifests) putOne(ctx context.Context, client *kube.Client, a *attempt)
 		a.uid = live.GetUID()
 	}
 	switch {
-	case unchangeable(o, err) && slices.Contains(m.replaced, kube.ID(o)):
-		return m.owned.makeWay(ctx, client, o, err)
+	case isImmutableJobError(o, err) && slices.Contains(m.replaced, kube.ID(o)):
+		return m.owned.deleteForReplace(ctx, client, o, err)
 	case err != nil:
 		return err
 	case live.GetDeletionTimestamp() != nil:
 		return fmt.Errorf("%s is still being deleted. After that, it is made again", kube.ID(o))
 	case isDefinition(o):
-		return established(live)
+		return checkEstablished(live)
 	}
 	return nil
 }
 
-// established is nil when the API serves the kind that a CustomResourceDefinition defines.
-func established(live *unstructured.Unstructured) error {
+// checkEstablished returns an error until the API serves the kind that a CustomResourceDefinition defines.
+func checkEstablished(live *unstructured.Unstructured) error {
 	conditions, _, _ := unstructured.NestedSlice(live.Object, "status", "conditions") // none yet where it is none
 	why := ""
 	for _, c := range conditions {

@@ -15,36 +15,36 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// deleteLeft deletes what left the manifests. Custom objects come first, then definitions, with the objects that others have made by them. Both are
-// waited for: what cleans up behind them may be about to go, too. Namespaces come last, since much else goes with them.
-// What fails, or is held back by a failure, is marked as late.
-func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink event.Sink) (failures error) {
+// deleteRemoved deletes the objects that left the manifests. Custom objects come first, and then their definitions. It
+// waits for both, because the controller that finalizes them may be deleted next. Namespaces come last. An object that
+// fails, or is held back by a failure, is marked as late.
+func (m *Manifests) deleteRemoved(ctx context.Context, client *kube.Client, sink event.Sink) (failures error) {
 	failed, stuck := m.failed(), false
 	var held []*unstructured.Unstructured
 	for w := range deletionWaves {
 		var conditions []wait.Condition
-		var tried []*leaver
-		for i := range m.left {
-			l := &m.left[i]
+		var tried []*removedObject
+		for i := range m.removed {
+			l := &m.removed[i]
 			if l.late || deletionWave(*l) != w {
 				continue
 			}
 			l.late = true // until it is gone
-			waits := stuck && controllerMayNeed(l.Unstructured, m.left, m.objects) ||
+			waits := stuck && controllerMayNeed(l.Unstructured, m.removed, m.objects) ||
 				slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool { return holdsBack(o, l.Unstructured) }) ||
 				slices.ContainsFunc(held, func(o *unstructured.Unstructured) bool { return needs(o, l.Unstructured) })
-			if waits && l.stays == "" {
+			if waits && l.whyKept == "" {
 				sink.Emit(event.Event{Kind: event.Warning, Message: kube.ID(l.Unstructured) + " stays for now, because another object has failed"})
 				held = append(held, l.Unstructured)
 				continue
 			}
 			verb := "deleted"
-			if l.stays != "" {
+			if l.whyKept != "" {
 				verb = "released"
 			}
 			tried = append(tried, l)
 			conditions = append(conditions, wait.Condition{Name: kube.ID(l.Unstructured) + " is " + verb, Test: func(ctx context.Context) error {
-				err := m.leave(ctx, client, *l)
+				err := m.deleteOrRelease(ctx, client, *l)
 				l.late = err != nil
 				return err
 			}})
@@ -56,8 +56,8 @@ func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink ev
 			if l.late {
 				failed = append(failed, l.Unstructured)
 				// If its definition leaves, so may the controller that has to clean up behind it.
-				stuck = stuck || cleaned(l.Unstructured) && l.GetNamespace() == "" || slices.ContainsFunc(m.left, func(d leaver) bool {
-					return d.stays == "" && isDefinition(d.Unstructured) && needs(l.Unstructured, d.Unstructured)
+				stuck = stuck || awaitsFinalizers(l.Unstructured) && l.GetNamespace() == "" || slices.ContainsFunc(m.removed, func(d removedObject) bool {
+					return d.whyKept == "" && isDefinition(d.Unstructured) && needs(l.Unstructured, d.Unstructured)
 				})
 			}
 		}
@@ -67,9 +67,9 @@ func (m *Manifests) deleteLeft(ctx context.Context, client *kube.Client, sink ev
 
 const deletionWaves = 4
 
-func deletionWave(l leaver) int {
+func deletionWave(l removedObject) int {
 	switch {
-	case l.stays != "":
+	case l.whyKept != "":
 	case isCustom(l.Unstructured):
 		return 0
 	case isDefinition(l.Unstructured):
@@ -90,26 +90,27 @@ func holdsBack(failed, o *unstructured.Unstructured) bool {
 	return moved || needs(failed, o) || o.GetNamespace() != "" && failed.GetNamespace() == o.GetNamespace()
 }
 
-// leave deletes an object that left the manifests, unless somebody has made it his own since it was in the plan. Called again, it goes on.
-func (m *Manifests) leave(ctx context.Context, client *kube.Client, l leaver) error {
+// deleteOrRelease deletes an object that left the manifests. It only removes the label if the object must stay, or if another
+// tool has taken it over since the plan. It returns an error until the deletion has finished, and may be called again.
+func (m *Manifests) deleteOrRelease(ctx context.Context, client *kube.Client, l removedObject) error {
 	live, err := client.Get(ctx, l.Unstructured)
 	switch {
 	case apierrors.IsNotFound(err) || err == nil && live.GetUID() != l.GetUID():
 		return nil
 	case err != nil:
 		return err
-	case live.GetDeletionTimestamp() != nil && !cleaned(live):
+	case live.GetDeletionTimestamp() != nil && !awaitsFinalizers(live):
 		return nil
 	case live.GetDeletionTimestamp() != nil:
 		return fmt.Errorf("it waits for what has set its finalizers: %q", live.GetFinalizers())
-	case l.stays != "" || m.stays(live) != "":
+	case l.whyKept != "" || m.whyKept(live) != "":
 		return client.RemoveLabel(ctx, live, partOf)
 	}
 	remove := client.DeleteIfUnchanged
 	if m.owned.enforces(live) { // a tenant could change it between every read and deletion
 		remove = client.DeleteByUID
 	}
-	if err := remove(ctx, live); err != nil || !cleaned(live) {
+	if err := remove(ctx, live); err != nil || !awaitsFinalizers(live) {
 		return err
 	}
 	return errors.New("it is being deleted")

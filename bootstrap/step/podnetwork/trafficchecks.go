@@ -21,19 +21,19 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// dialPatience is short: a connection that began while there were no rules never succeeds.
-const dialPatience = 3 * time.Second
+// dialTimeout is short, because a connection that began while there were no rules never succeeds.
+const dialTimeout = 3 * time.Second
 
-// gate checks with real traffic that a node has come through. Only machines with a connection can send any.
+// gate checks with real traffic that a node's network works after the change. Only connected machines can send any.
 type gate struct {
 	client   *kube.Client
 	network  config.Network
 	machines map[string]*fleet.Machine
-	checks   []traffic
+	checks   []trafficCheck
 }
 
-// traffic is a check, with the nodes that it tells of.
-type traffic struct {
+// trafficCheck is a check, with the nodes that it tests.
+type trafficCheck struct {
 	wait.Condition
 	nodes []string
 }
@@ -46,7 +46,7 @@ func newGate(f *fleet.Fleet, client *kube.Client, nodes []kube.NodeNetwork) *gat
 		}
 	}
 	add := func(name string, test func(context.Context) error, nodes ...string) {
-		g.checks = append(g.checks, traffic{wait.Condition{Name: name, Test: test}, nodes})
+		g.checks = append(g.checks, trafficCheck{wait.Condition{Name: name, Test: test}, nodes})
 	}
 	for i, n := range nodes {
 		m, next := g.machines[n.Name], nodes[(i+1)%len(nodes)]
@@ -61,8 +61,9 @@ func newGate(f *fleet.Fleet, client *kube.Client, nodes []kube.NodeNetwork) *gat
 	return g
 }
 
-// failing names the checks that fail now. Before a change these prove nothing: pings may be filtered, or the change is the repair.
-func (g *gate) failing(ctx context.Context, sink event.Sink) (names []string) {
+// runBaseline runs all checks before the change, and returns the names of those that fail. These are excused: pings may be
+// filtered, or the change may be the repair.
+func (g *gate) runBaseline(ctx context.Context, sink event.Sink) (names []string) {
 	failures := make([]error, len(g.checks))
 	var wg sync.WaitGroup
 	for i, c := range g.checks {
@@ -81,8 +82,8 @@ func (g *gate) failing(ctx context.Context, sink event.Sink) (names []string) {
 	return names
 }
 
-// of returns the checks that tell of a node.
-func (g *gate) of(name string, excused []string) (out []wait.Condition) {
+// checksFor returns the checks that test the named node, apart from the excused ones.
+func (g *gate) checksFor(name string, excused []string) (out []wait.Condition) {
 	for _, c := range g.checks {
 		if slices.Contains(c.nodes, name) && !slices.Contains(excused, c.Name) {
 			out = append(out, c.Condition)
@@ -97,7 +98,7 @@ func (g *gate) mode(name string) []wait.Condition {
 	if m == nil {
 		return nil
 	}
-	client := http.Client{Timeout: dialPatience, Transport: &http.Transport{DialContext: m.Host.Dial, DisableKeepAlives: true}}
+	client := http.Client{Timeout: dialTimeout, Transport: &http.Transport{DialContext: m.Host.Dial, DisableKeepAlives: true}}
 	return []wait.Condition{{Name: "kube-proxy is in mode " + g.network.Proxy, Test: func(ctx context.Context) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+layout.Loopback(layout.KubeProxyMetricsPort)+"/proxyMode", nil)
 		if err != nil {
@@ -117,7 +118,7 @@ func (g *gate) mode(name string) []wait.Condition {
 }
 
 func (g *gate) reachesService(ctx context.Context, m *fleet.Machine) error {
-	ctx, cancel := context.WithTimeout(ctx, dialPatience)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	conn, err := m.Host.Dial(ctx, "tcp", netip.AddrPortFrom(g.network.Services.Addr().Next(), 443).String())
 	if err != nil {

@@ -11,14 +11,15 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// Late reports whether o waits for what Slipway has in kube-system. An APIService hands a part of the API to a server that runs in the cluster: until that
-// answers, whoever asks what the API offers, such as each controller that starts, waits for it in vain. MetalLB is not needed for the
-// cluster to work, and its objects are of kinds that the API must know first.
+// Late reports whether o must be applied only after Slipway's pods in kube-system run. That is so for an APIService,
+// which blocks API discovery until its server answers. It is also so for MetalLB's objects, which the cluster does not
+// depend on and whose kinds must be defined first.
 func Late(o *unstructured.Unstructured) bool {
 	return o.GetKind() == "APIService" || o.GetNamespace() == components.MetalLBNamespace
 }
 
-// applyLate gives the API its late objects once that runs, or at least what is of it on the named node.
+// applyLate applies the objects for which [Late] is true. It returns an error until Slipway's pods in kube-system run.
+// If on is not "", only the pods on that node count.
 func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on string) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -27,7 +28,7 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	if on != "" {
 		_, err = client.CheckSystemPodsOn(ctx, on)
 	} else {
-		err = systemReady(ctx, f, in, client)
+		err = checkSystemReady(ctx, f, in, client)
 	}
 	if err != nil {
 		return err
@@ -40,7 +41,7 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 		return err
 	}
 	// If MetalLB's controller finds no pool, it takes the addresses of all Services away. So pools come before it, and old ones go when the new ones are there.
-	first, workloads := lateOnes(objects)
+	first, workloads := splitLateObjects(objects)
 	if err := client.Apply(ctx, first); err != nil {
 		return err
 	}
@@ -50,8 +51,9 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool { return !Late(o) }))
 }
 
-// lateOnes are the late objects, and those that they need: a MetalLB that is just being deleted may have taken its namespace and kinds away again.
-func lateOnes(objects []*unstructured.Unstructured) (first, workloads []*unstructured.Unstructured) {
+// splitLateObjects returns the late objects, with the workloads apart. first includes the CRDs and MetalLB's namespace, because
+// an unfinished deletion of MetalLB may have removed those again.
+func splitLateObjects(objects []*unstructured.Unstructured) (first, workloads []*unstructured.Unstructured) {
 	for _, o := range objects {
 		switch {
 		case Late(o) && kube.IsWorkload(o):

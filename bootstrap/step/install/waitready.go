@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// WaitReady waits until every node is Ready and labelled, what Slipway has in kube-system runs, at least on the named node, and the endpoint
-// answers. What makes these true, it does.
+// WaitReady waits until every node is Ready, Slipway's pods in kube-system run, and the endpoint answers. Meanwhile it
+// sets labels and taints, and applies the late objects (see [Late]). If on is not "", only the pods on that node count.
 func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on string) error {
 	conditions := []wait.Condition{
 		{Name: "every node is Ready", Test: f.NodesReady},
@@ -24,7 +24,7 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	return f.Stage("ready", func(sink event.Sink) error {
 		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		err := wait.Wait(ctx, sink, append(conditions, setUp(f)...)...)
+		err := wait.Wait(ctx, sink, append(conditions, baseConditions(f)...)...)
 		if err != nil && !f.Cluster.Network.HasFlannel() {
 			return &unreadyError{err, f.Cluster.Network}
 		}
@@ -32,9 +32,9 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	})
 }
 
-// setUp are the conditions of a ready cluster that need no pod network.
-func setUp(f *fleet.Fleet) (conditions []wait.Condition) {
-	conditions = append(conditions, wait.Condition{Name: "labels and taints are set", Test: asking(f, func(ctx context.Context, client *kube.Client) error {
+// baseConditions returns the conditions of a ready cluster that need no pod network.
+func baseConditions(f *fleet.Fleet) (conditions []wait.Condition) {
+	conditions = append(conditions, wait.Condition{Name: "labels and taints are set", Test: withAPI(f, func(ctx context.Context, client *kube.Client) error {
 		return client.UpdateNodes(ctx, desired.Nodes(f))
 	})})
 	if e := f.EndpointCondition(); e != nil {
@@ -43,13 +43,14 @@ func setUp(f *fleet.Fleet) (conditions []wait.Condition) {
 	return conditions
 }
 
-// Settled is nil when a cluster that is as declared also runs. It changes nothing.
+// Settled checks once that the nodes, the control planes, Slipway's pods in kube-system and the endpoint are ready. It
+// returns an error if any is not, and changes nothing.
 func Settled(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.NodesReady(ctx), systemReady(ctx, f, in, client)); err != nil {
+	if err := errors.Join(f.NodesReady(ctx), checkSystemReady(ctx, f, in, client)); err != nil {
 		return err
 	}
 	for _, m := range f.ControlPlanes() { // the API may still show the pods of a dead member as ready
@@ -65,8 +66,8 @@ func Settled(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return nil
 }
 
-// controlPlaneUp waits for every etcd member and every API server.
-func controlPlaneUp(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}) error {
+// waitAllControlPlanes waits for every etcd member and every API server.
+func waitAllControlPlanes(ctx context.Context, f *fleet.Fleet, converged <-chan struct{}) error {
 	var all []wait.Condition
 	for _, m := range f.ControlPlanes() {
 		all = append(all, m.ReadyConditions()...)
@@ -79,21 +80,21 @@ func WaitStage(ctx context.Context, f *fleet.Fleet, name string, conditions ...w
 	return waitStageAfter(ctx, f, name, closed(), conditions...)
 }
 
-// waitStageAfter waits for conditions as one stage, no longer than the run's timeout after since.
+// waitStageAfter waits for conditions as one stage. The fleet's timeout starts when since is closed.
 func waitStageAfter(ctx context.Context, f *fleet.Fleet, name string, since <-chan struct{}, conditions ...wait.Condition) error {
 	return f.Stage(name, func(sink event.Sink) error {
 		ctx, cancel := fleet.WithinAfter(ctx, f, since)
 		defer cancel()
 		err := wait.Wait(ctx, sink, conditions...)
-		if err != nil && errors.Is(context.Cause(ctx), errMachines) {
-			return errMachines
+		if err != nil && errors.Is(context.Cause(ctx), errMachineFailed) {
+			return errMachineFailed
 		}
 		return err
 	})
 }
 
-// WaitWhole waits until m's etcd member and API server are ready. It waits as long as behind a change, so that a node which was put back has
-// as much time as one that was changed.
+// WaitWhole waits until m's etcd member and API server are ready. Unless the operator has set a timeout, it waits at
+// least as long as a health gate, so that a reverted node gets as much time as a changed one.
 func WaitWhole(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	long := f.WaitTimeout()
 	if f.Timeout == 0 {
@@ -109,7 +110,7 @@ func GateTimeout(f *fleet.Fleet) time.Duration {
 	return min(f.Cluster.Upgrade.GateTimeout, cmp.Or(f.Timeout, f.Cluster.Upgrade.GateTimeout))
 }
 
-// WaitSystem waits until what the API holds for kube-system runs as it should.
+// WaitSystem waits until Slipway's pods in kube-system run, and then applies the late objects (see [Late]).
 func WaitSystem(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return WaitStage(ctx, f, "addons", wait.Condition{
 		Name: "every pod of kube-system runs",

@@ -17,17 +17,17 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// leaver is an object that the manifests declared once, as the API holds it.
-type leaver struct {
+// removedObject is a live object that the manifests no longer declare.
+type removedObject struct {
 	*unstructured.Unstructured
-	stays string // why it is not deleted; "" if it is
-	late  bool   // the next apply deletes it: it was in no plan that the operator has seen, or a failure holds it back
+	whyKept string // why it is not deleted; "" if it is
+	late    bool   // the next apply deletes it: it was in no plan that the operator has seen, or a failure holds it back
 }
 
-// findLeft finds what the manifests have declared and declare no longer. The file that an object was in does not matter. A kind whose objects cannot be
-// listed, since a webhook or a server of its own is away, waits for another apply: it must not keep the cluster from being changed.
-func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []schema.GroupKind, p *plan.Plan) error {
-	m.left, m.unlisted = nil, nil
+// findRemoved finds the live objects that the manifests no longer declare. If a kind cannot be listed, for example because
+// its webhook is down, it warns and leaves that kind to a later apply.
+func (m *Manifests) findRemoved(ctx context.Context, client *kube.Client, kinds []schema.GroupKind, p *plan.Plan) error {
+	m.removed, m.unlisted = nil, nil
 	declared := map[string]bool{}
 	for _, o := range m.objects {
 		declared[usermanifest.Key(o.Unstructured)] = true
@@ -45,43 +45,43 @@ func (m *Manifests) findLeft(ctx context.Context, client *kube.Client, kinds []s
 			key := usermanifest.Key(o)
 			uid, listed := m.owned.uids[key]
 			if declared[key] {
-				if uid != "" || claim(o) == "" { // otherwise it was handed over before the inventory had UIDs
+				if uid != "" || otherOwner(o) == "" { // otherwise it was handed over before the inventory had UIDs
 					m.owned.uids[key] = o.GetUID()
 				}
 				continue
 			}
-			if listed && uid != o.GetUID() && o.GetDeletionTimestamp() == nil && (!m.owned.owns(o) || claim(o) != "") {
+			if listed && uid != o.GetUID() && o.GetDeletionTimestamp() == nil && (!m.owned.owns(o) || otherOwner(o) != "") {
 				p.Warnings = append(p.Warnings, kube.ID(o)+" left your manifests, but somebody has created it again or taken it over. "+
 					"Slipway does not delete it, and forgets it. To delete it: "+deleteCommand(o))
 			}
 			if !m.owned.owns(o) {
 				continue
 			}
-			l := leaver{Unstructured: o, stays: m.stays(o)}
-			if o.GetDeletionTimestamp() == nil || l.stays == "" && cleaned(o) { // an apply that was cut off may have begun to delete it
-				m.left = append(m.left, l)
+			l := removedObject{Unstructured: o, whyKept: m.whyKept(o)}
+			if o.GetDeletionTimestamp() == nil || l.whyKept == "" && awaitsFinalizers(o) { // an apply that was cut off may have begun to delete it
+				m.removed = append(m.removed, l)
 			}
 			if m.owned.enforces(o) {
 				p.Warnings = append(p.Warnings, deletionWarnings(o)...)
-				if why := claim(o); why != "" && o.GetDeletionTimestamp() == nil {
+				if why := otherOwner(o); why != "" && o.GetDeletionTimestamp() == nil {
 					m.Disputes = append(m.Disputes, dispute{o, "deleted, although " + why})
 				}
 			}
 		}
 	}
-	keepNeeded(m.left)
+	keepNeeded(m.removed)
 	return nil
 }
 
 // listMembers returns the objects of a kind that have the label of the set, and the undeclared ones that only the inventory names.
-func (w *ownership) listMembers(
+func (own *ownership) listMembers(
 	ctx context.Context, client *kube.Client, kind schema.GroupKind, declared map[string]bool,
 ) ([]*unstructured.Unstructured, error) {
 	members, err := client.ListByLabel(ctx, kind, partOf, setID())
 	if err != nil {
 		return nil, err
 	}
-	for _, key := range slices.Sorted(maps.Keys(w.uids)) {
+	for _, key := range slices.Sorted(maps.Keys(own.uids)) {
 		its, namespace, name := parseKey(key)
 		if its != kind || declared[key] || slices.ContainsFunc(members, func(o *unstructured.Unstructured) bool { return usermanifest.Key(o) == key }) {
 			continue
@@ -108,7 +108,7 @@ func deleteCommand(o *unstructured.Unstructured) string {
 
 // deletionWarnings says what others have done to keep o, which is deleted all the same.
 func deletionWarnings(o *unstructured.Unstructured) (warnings []string) {
-	why := claim(o)
+	why := otherOwner(o)
 	if o.GetLabels()[partOf] != setID() {
 		why = "its label " + partOf + " was removed"
 	}
@@ -121,8 +121,8 @@ func deletionWarnings(o *unstructured.Unstructured) (warnings []string) {
 	return warnings
 }
 
-// claim says who else has o, according to its metadata. It returns "" if nobody has.
-func claim(o *unstructured.Unstructured) string {
+// otherOwner returns a phrase that names who else owns or has applied o, according to its metadata, or "" if nobody has.
+func otherOwner(o *unstructured.Unstructured) string {
 	if owner := metav1.GetControllerOf(o); owner != nil {
 		return owner.Kind + " " + owner.Name + " owns it"
 	}
@@ -133,12 +133,14 @@ func claim(o *unstructured.Unstructured) string {
 	return ""
 }
 
-// cleaned reports whether others may have to clean up before o can go. They must run until then, and so its end is waited for.
-func cleaned(o *unstructured.Unstructured) bool { return isCustom(o) || isDefinition(o) }
+// awaitsFinalizers reports whether a controller may have to finalize o. The controller must run until then, so the deletion of o
+// is waited for.
+func awaitsFinalizers(o *unstructured.Unstructured) bool { return isCustom(o) || isDefinition(o) }
 
-// stays says why an object that left the manifests is not deleted: it has become somebody else's, or others need it. "" if nothing speaks for it.
-func (m *Manifests) stays(o *unstructured.Unstructured) string {
-	if why := claim(o); why != "" && !m.owned.enforces(o) {
+// whyKept returns why an object that left the manifests is not deleted: another tool owns it, or a declared object needs
+// it. It returns "" if the object is deleted.
+func (m *Manifests) whyKept(o *unstructured.Unstructured) string {
+	if why := otherOwner(o); why != "" && !m.owned.enforces(o) {
 		return why
 	}
 	for _, d := range m.objects {
@@ -149,20 +151,20 @@ func (m *Manifests) stays(o *unstructured.Unstructured) string {
 	return ""
 }
 
-// needs reports whether o is in the namespace that of is, or of the kind that of defines.
+// needs reports whether of is the Namespace of o, or the CustomResourceDefinition of its kind.
 func needs(o, of *unstructured.Unstructured) bool {
 	group, _, _ := unstructured.NestedString(of.Object, "spec", "group")
 	kind, _, _ := unstructured.NestedString(of.Object, "spec", "names", "kind")
 	return isNamespace(of) && o.GetNamespace() == of.GetName() || isDefinition(of) && o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: group, Kind: kind}
 }
 
-// keepNeeded lets namespaces and definitions stay that others need which stay: an operator who has handed his objects over to another tool, and
-// removes them from the manifests, would lose them with their namespace.
-func keepNeeded(left []leaver) {
+// keepNeeded keeps the namespaces and definitions that other kept objects need. Otherwise objects that were handed over
+// to another tool would be deleted with their namespace.
+func keepNeeded(left []removedObject) {
 	for i, l := range left {
 		for _, other := range left {
-			if l.stays == "" && other.stays != "" && needs(other.Unstructured, l.Unstructured) {
-				left[i].stays = kube.ID(other.Unstructured) + " stays, and needs it"
+			if l.whyKept == "" && other.whyKept != "" && needs(other.Unstructured, l.Unstructured) {
+				left[i].whyKept = kube.ID(other.Unstructured) + " stays, and needs it"
 				break
 			}
 		}
@@ -177,7 +179,7 @@ func isDefinition(o *unstructured.Unstructured) bool {
 	return o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
 }
 
-// isCustom reports whether the kind of o is none of Kubernetes itself.
+// isCustom reports whether the kind of o is not built into Kubernetes.
 func isCustom(o *unstructured.Unstructured) bool {
 	group := o.GroupVersionKind().Group
 	return !isDefinition(o) && group != "apiregistration.k8s.io" && !scheme.Scheme.IsGroupRegistered(group)
@@ -185,8 +187,8 @@ func isCustom(o *unstructured.Unstructured) bool {
 
 // Deletions returns the IDs of the objects that left the manifests and are deleted.
 func (m *Manifests) Deletions() (ids []string) {
-	for _, l := range m.left {
-		if l.stays == "" && l.GetDeletionTimestamp() == nil {
+	for _, l := range m.removed {
+		if l.whyKept == "" && l.GetDeletionTimestamp() == nil {
 			ids = append(ids, kube.ID(l.Unstructured))
 		}
 	}

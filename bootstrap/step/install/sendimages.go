@@ -38,8 +38,9 @@ func ImagesStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
 		func(ctx context.Context) error { return TakeImages(ctx, f, lacking, imagesOnly) }, fleet.Names(lacking)...))
 }
 
-// TakeImages converges machines to what of their States can be had ahead. Images take processors and disks, so control planes and balancers
-// that serve go one after the other, and the API is never slow on more than one of them; all others go at once beside them.
+// TakeImages converges each machine to ahead(m), the part of its state that restarts nothing, such as images. Unpacking
+// loads processors and disks, so control planes and load balancers that serve go one at a time. All other machines go
+// in parallel.
 func TakeImages(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine, ahead func(*fleet.Machine) node.State) error {
 	var serving sync.Mutex
 	return f.EachStage("images", machines, func(m *fleet.Machine, sink event.Sink) error {

@@ -26,7 +26,8 @@ func noNetworkError(byHand bool) error {
 		"or install it with kubectl or Helm (slipway kubeconfig gives access); then run slipway apply")
 }
 
-// RequireNetwork returns [ErrNoNetwork] if it is in vain to wait for Ready nodes. They must have told of themselves: see WaitRegistered.
+// RequireNetwork returns [ErrNoNetwork] if the user must install the pod network and has not done so. Call
+// [WaitRegistered] first.
 func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
 	if f.Cluster.Network.HasFlannel() {
 		return nil
@@ -41,20 +42,21 @@ func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
 	return noNetworkError(f.LocalNode != "")
 }
 
-// WaitRegistered waits until all is there that a pod network of the user's may need: the nodes, their labels and taints, and the endpoint. With
-// flannel it does nothing.
+// WaitRegistered waits for all that a pod network of the user's may need: the Nodes, their labels and taints, and the
+// endpoint. With flannel it does nothing.
 func WaitRegistered(ctx context.Context, f *fleet.Fleet) error {
 	if f.Cluster.Network.HasFlannel() {
 		return nil
 	}
-	conditions := setUp(f)
+	conditions := baseConditions(f)
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		conditions = append(conditions, Joined(f, m.Node.Name, m.NodeReady))
 	}
 	return WaitStage(ctx, f, "nodes", conditions...)
 }
 
-// Joined holds when Slipway has done its part for a node: it is Ready, or lacks the pod network that the user brings.
+// Joined returns the condition that the named node has joined: ready returns nil, or reports only that the user's pod
+// network is missing.
 func Joined(f *fleet.Fleet, name string, ready func(context.Context) error) wait.Condition {
 	if f.Cluster.Network.HasFlannel() {
 		return wait.Condition{Name: "the node is Ready", Node: name, Test: ready}
@@ -67,7 +69,7 @@ func Joined(f *fleet.Fleet, name string, ready func(context.Context) error) wait
 	}}
 }
 
-// unreadyError is a cluster with a pod network of the user's that did not become ready.
+// unreadyError is the error about a cluster that has a pod network of the user's and did not become ready.
 type unreadyError struct {
 	error
 	network config.Network
@@ -75,7 +77,7 @@ type unreadyError struct {
 
 func (e *unreadyError) Unwrap() error { return e.error }
 
-// Remedy points to the part that Slipway does not know.
+// Remedy tells the user to check their own pod network.
 func (e *unreadyError) Remedy() string {
 	const look = "check that the pods of your own pod network run on every node: kubectl get pods -A -o wide"
 	if e.network.HasProxy() {

@@ -17,37 +17,37 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// patience is how long something may be in trouble before it counts as broken.
-const patience = 10 * time.Second
+// baselineTimeout is how long a check may fail before a change until it counts as broken.
+const baselineTimeout = 10 * time.Second
 
-// HealthGate is how a node was before its change. It has to come back to that, and not to more.
+// HealthGate holds the health of a node before a change. [HealthGate.Pass] waits until the node is as healthy again.
 type HealthGate struct {
-	fleet     *fleet.Fleet
-	m         *fleet.Machine
-	notReady  bool
-	workloads []string // of kube-system, which did not run on it
-	services  bool     // did not answer through it
-	pods      *kube.ReadyPods
+	fleet           *fleet.Fleet
+	machine         *fleet.Machine
+	notReady        bool
+	brokenWorkloads []string // those of kube-system that did not run on it
+	brokenServices  bool     // Services did not answer through it
+	pods            *kube.ReadyPods
 }
 
-// NewHealthGate finds out how m's node is. What is broken already is told, and not waited for behind the change: nothing could tell whether
-// the change did it.
+// NewHealthGate measures the health of m's node before a change. It warns of checks that fail already, and the gate
+// excuses those. It returns an error for a worker if no API server answers.
 func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) (*HealthGate, error) {
-	g := &HealthGate{fleet: f, m: m}
-	short, cancel := context.WithTimeout(ctx, patience)
+	g := &HealthGate{fleet: f, machine: m}
+	short, cancel := context.WithTimeout(ctx, baselineTimeout)
 	defer cancel()
 	var workloads []string
 	tests := []func(context.Context) error{
 		func(ctx context.Context) error { return m.NodeReady(ctx) },
 		func(ctx context.Context) error {
-			troubled, err := g.systemRuns(ctx)
+			troubled, err := g.checkSystemPods(ctx)
 			if err == nil || len(troubled) > 0 {
 				workloads = troubled
 			}
 			return err
 		},
 		func(ctx context.Context) error { return ServicesAnswer(ctx, f, m) },
-		asking(f, func(ctx context.Context, c *kube.Client) (err error) {
+		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
 			g.pods, err = c.RecordReadyPods(ctx, m.Node.Name)
 			return err
 		}),
@@ -64,19 +64,20 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
-	if _, err := f.AnyAPI(ctx); err != nil && m.Node.Role == config.Worker { // nothing is known of it
+	if _, err := f.AnyAPI(ctx); err != nil && m.Node.Role == config.Worker { // its health could not be measured
 		return nil, err
 	}
-	g.notReady, g.workloads, g.services = broken[0] != nil, workloads, broken[2] != nil
+	g.notReady, g.brokenWorkloads, g.brokenServices = broken[0] != nil, workloads, broken[2] != nil
 	if err := errors.Join(broken...); err != nil {
 		sink.Emit(event.Event{Kind: event.Warning, Message: "was in trouble before the change, which is not judged by that: " + err.Error()})
 	}
 	return g, nil
 }
 
-// NewStrictHealthGate returns a Gate that excuses nothing. Use it if the node was changed before anybody could look at it.
+// NewStrictHealthGate returns a [HealthGate] that excuses nothing. Use it if the node was changed before its health
+// could be measured.
 func NewStrictHealthGate(f *fleet.Fleet, m *fleet.Machine) *HealthGate {
-	return &HealthGate{fleet: f, m: m}
+	return &HealthGate{fleet: f, machine: m}
 }
 
 // Pass waits at most for timeout until the node is as healthy as before its change, and has the declared version.
@@ -99,33 +100,34 @@ func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRes
 	return wait.Wait(ctx, sink, conditions...)
 }
 
-// Conditions hold of a node that is as well as before.
+// Conditions returns the checks of the gate: the node is Ready at the declared version, kube-system runs on it, and
+// Services answer through it. Workloads and Services that were broken before are excused.
 func (g *HealthGate) Conditions() []wait.Condition {
-	name := g.m.Node.Name
+	name := g.machine.Node.Name
 	out := []wait.Condition{
-		{Name: "the node is Ready at its version", Node: name, Test: asking(g.fleet, func(ctx context.Context, c *kube.Client) error {
+		{Name: "the node is Ready at its version", Node: name, Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
 			return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
 		})},
-		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error { _, err := g.systemRuns(ctx); return err }},
+		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error { _, err := g.checkSystemPods(ctx); return err }},
 	}
-	if !g.services {
-		out = append(out, wait.Condition{Name: "Services answer through it", Node: name, Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.fleet, g.m) }})
+	if !g.brokenServices {
+		out = append(out, wait.Condition{Name: "Services answer through it", Node: name, Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.fleet, g.machine) }})
 	}
 	return out
 }
 
-// kubeletConditions hold when a kubelet that was just started again tells of itself, and keeps the pods that it found.
+// kubeletConditions returns the checks for a restarted kubelet: it renews its lease, and its pods are Ready as before.
 func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) {
 	client, err := g.fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, err
 	}
-	before, err := client.LastHeartbeat(ctx, g.m.Node.Name)
+	before, err := client.LastHeartbeat(ctx, g.machine.Node.Name)
 	if err != nil {
 		return nil, err
 	}
-	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.m.Node.Name, Test: asking(g.fleet, func(ctx context.Context, c *kube.Client) error {
-		now, err := c.LastHeartbeat(ctx, g.m.Node.Name)
+	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.machine.Node.Name, Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+		now, err := c.LastHeartbeat(ctx, g.machine.Node.Name)
 		if err == nil && !now.After(before) {
 			err = errors.New("it has not renewed its lease yet")
 		}
@@ -134,11 +136,11 @@ func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, e
 	if g.pods == nil {
 		return out, nil
 	}
-	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.m.Node.Name, Test: asking(g.fleet, g.pods.CheckRecovered)}), nil
+	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.machine.Node.Name, Test: withAPI(g.fleet, g.pods.CheckRecovered)}), nil
 }
 
-// asking is a test that asks an API server that is ready, which may be another each time.
-func asking(f *fleet.Fleet, what func(context.Context, *kube.Client) error) func(context.Context) error {
+// withAPI returns a test that calls what with a client of any ready API server, which may differ between calls.
+func withAPI(f *fleet.Fleet, what func(context.Context, *kube.Client) error) func(context.Context) error {
 	return func(ctx context.Context) error {
 		client, err := f.AnyAPI(ctx)
 		if err != nil {
@@ -148,17 +150,18 @@ func asking(f *fleet.Fleet, what func(context.Context, *kube.Client) error) func
 	}
 }
 
-// systemRuns is nil when kube-system runs on the node, but for what was broken before. It also returns the workloads in trouble.
-func (g *HealthGate) systemRuns(ctx context.Context) ([]string, error) {
+// checkSystemPods returns an error unless the pods of kube-system run on the node, apart from those that were broken before.
+// It also returns the names of the failing workloads.
+func (g *HealthGate) checkSystemPods(ctx context.Context) ([]string, error) {
 	client, err := g.fleet.AnyAPI(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return client.CheckSystemPodsOn(ctx, g.m.Node.Name, g.workloads...)
+	return client.CheckSystemPodsOn(ctx, g.machine.Node.Name, g.brokenWorkloads...)
 }
 
-// ServicesAnswer asks the cluster's DNS for the API's name, by the Service's address and from m: kubelet, proxy, pod network
-// and a workload in one.
+// ServicesAnswer resolves the API's name from m through the Service of the cluster's DNS, and returns an error if that
+// fails. This tests the kubelet, the proxy, the pod network and a workload at once.
 func ServicesAnswer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	h := m.Host // a cancelled lookup may dial after the fleet is closed
 	resolver := net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {

@@ -13,7 +13,7 @@ import (
 // It does not if an interrupted upgrade has restarted everything on m already: the new version may be the cause.
 // A rollback and other changes keep the excuse, because they may be the repair of a broken cluster.
 func newGate(ctx context.Context, r *Rollout, m *fleet.Machine, sink event.Sink) (*install.HealthGate, error) {
-	if r.Change != nil && !r.Back() && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes) {
+	if r.Change != nil && !r.IsRollback() && node.IsUnfinished(m.Changes) && !install.RestartsWorkloads(m.Changes) {
 		return install.NewStrictHealthGate(r.Fleet, m), nil
 	}
 	return install.NewHealthGate(ctx, r.Fleet, m, sink)

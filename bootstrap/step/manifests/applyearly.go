@@ -9,10 +9,10 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// PutAhead applies what changes before the nodes are Ready, since the pod network may be among it. It waits for no workload and deletes nothing:
-// Apply does the rest. A mistake in the manifests ends the run here only if no node has a network. Otherwise Apply meets it again, after the
-// cluster's own changes.
-func (m *Manifests) PutAhead(ctx context.Context) error {
+// ApplyEarly applies the changed objects before the nodes are Ready, because the pod network may be among them. It waits
+// for no workload and deletes nothing; [Manifests.Apply] does the rest. An invalid manifest is an error here only if no
+// node has a network. Otherwise it is a warning.
+func (m *Manifests) ApplyEarly(ctx context.Context) error {
 	client, err := m.begin(ctx)
 	if client == nil {
 		return err
@@ -30,13 +30,14 @@ func (m *Manifests) PutAhead(ctx context.Context) error {
 	})
 }
 
-// putWithNetwork leaves the last wave out if no network has come: it would wait for pods that cannot start.
+// putWithNetwork applies the changed objects. It omits the last wave if there is still no pod network, because that
+// wave needs running pods.
 func (m *Manifests) putWithNetwork(ctx context.Context, client *kube.Client, sink event.Sink) error {
-	if err := m.put(ctx, client, sink, workloadWave); err != nil {
+	if err := m.applyWaves(ctx, client, sink, workloadWave); err != nil {
 		return err
 	}
 	if err := install.RequireNetwork(ctx, m.fleet); err != nil {
 		return err
 	}
-	return m.put(ctx, client, sink, lastWave)
+	return m.applyWaves(ctx, client, sink, lastWave)
 }

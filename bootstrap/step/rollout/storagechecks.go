@@ -17,12 +17,13 @@ import (
 )
 
 const (
-	// What is sent lies there as it was sent and unpacked, beside what runs, until the node has come through.
+	// unpackedTimes is the disk space that a blob needs, as a multiple of its size: it is stored and unpacked.
 	unpackedTimes = 4
 	mib           = 1 << 20
 )
 
-// GuardDisk: a node holds two versions until it has come through.
+// GuardDisk is a [Guard] that refuses machines without enough disk space for both versions, which they hold until they
+// pass the health gate.
 func (r *Rollout) GuardDisk(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, m := range r.Fleet.Machines {
 		seen := map[string]bool{}
@@ -44,8 +45,8 @@ func (r *Rollout) GuardDisk(_ context.Context, _ *kube.Client, refuse func(name,
 	return nil
 }
 
-// guardStored refuses objects that etcd holds in an API version which the new minor version has removed. Its API servers could not read them.
-func (r *Rollout) guardStored(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+// checkStoredVersions refuses objects that etcd holds in an API version which the new minor version has removed. Its API servers could not read them.
+func (r *Rollout) checkStoredVersions(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	releases, err := kubeflags.Kubernetes()
 	if err != nil {
 		return err

@@ -22,7 +22,7 @@ func TestLateOnes(t *testing.T) {
 		return o
 	}
 	const ours = components.MetalLBNamespace
-	first, workloads := lateOnes([]*unstructured.Unstructured{
+	first, workloads := splitLateObjects([]*unstructured.Unstructured{
 		object("apps/v1", "Deployment", "kube-system", "coredns"), object("v1", "Namespace", "", "slipway-volumes"), object("apiregistration.k8s.io/v1", "APIService", "", "metrics"),
 		object("v1", "Namespace", "", ours), object("apiextensions.k8s.io/v1", "CustomResourceDefinition", "", "pools"),
 		object("apps/v1", "Deployment", ours, "controller"), object("apps/v1", "DaemonSet", ours, "speaker"), object("metallb.io/v1beta1", "IPAddressPool", ours, "public"),

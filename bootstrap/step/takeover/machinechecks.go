@@ -32,7 +32,7 @@ func guardMachine(ctx context.Context, m *fleet.Machine, c *config.Cluster, p *p
 	if err != nil {
 		return err
 	}
-	want, err := wantedDriver(m.State)
+	want, err := desiredCgroupDriver(m.State)
 	if err != nil {
 		return err
 	}
@@ -78,8 +78,8 @@ func cgroupDriver(config []byte) (string, error) {
 	return c.CgroupDriver, nil
 }
 
-// wantedDriver is the cgroup driver in the kubelet configuration of s.
-func wantedDriver(s node.State) (string, error) {
+// desiredCgroupDriver is the cgroup driver in the kubelet configuration of s.
+func desiredCgroupDriver(s node.State) (string, error) {
 	for _, res := range s.Resources {
 		if res.File != nil && res.File.Path == layout.KubeletConfig {
 			return cgroupDriver(res.File.Content)

@@ -9,7 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Remember records in the state directory what was applied: the nodes, the settings that cannot change later, and the members' entries.
+// Remember saves in the state directory what was applied: the nodes, the settings in was, and the entries of etcd's
+// members. It does nothing while r.AppliedUnknown is set.
 func (r *Removal) Remember(was journal.Applied) error {
 	if r.AppliedUnknown {
 		return nil
