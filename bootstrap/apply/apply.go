@@ -23,14 +23,16 @@ import (
 
 // Options are the settings of an apply that come from the command line.
 type Options struct {
-	// Init is set by slipway init, which runs on the first machine and has no cluster file. See [byHand].
+	// Init is set by slipway init, which runs on the first machine and has no cluster file. The apply then
+	// leaves etcd's members alone, and does not look for the work of other operators.
 	Init bool
 
 	TakeOver bool     // take over the kubeadm cluster that runs on the machines
 	Rollback bool     // undo the last change of version, whatever version the file says
 	Forget   []string // nodes no longer declared whose machines need not be cleaned if they do not answer
 	DataLost []string // control planes whose etcd data is missing and will not come back
-	// AllowReuse are names and addresses that control planes may get although a worker's certificate for them may be valid.
+	// AllowReuse are names and addresses that control planes may get although a worker's certificate for them may be
+	// valid.
 	AllowReuse []string
 	// Overrule is the serial number of the cluster's record, if the operator agrees to [plan.Plan.Reverts].
 	Overrule string

@@ -27,7 +27,9 @@ func (a *Apply) SealLeaves() ([]byte, error) {
 // guardUnsavedKeys refuses to create keys that would be lost if the run were interrupted.
 func (a *Apply) guardUnsavedKeys() error {
 	if a.fleet.Dir.KeysInMemory && (a.fleet.Bare() || a.takingOver) {
-		return fleet.FlagErrorf("keys-in-memory", "the first apply creates the cluster's keys, and must save them before the machines have them. Run it once without this flag")
+		return fleet.FlagErrorf("keys-in-memory",
+			"the first apply creates the cluster's keys, and must save them before the machines have them. "+
+				"Run it once without this flag")
 	}
 	return nil
 }

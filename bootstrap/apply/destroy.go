@@ -63,7 +63,9 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 		return "", err
 	}
 	if !f.Cluster.Network.HasFlannel() {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "interfaces, routes and rules of your own pod network may be left: reboot the machines before you use them again"})
+		f.Sink.Emit(event.Event{Kind: event.Warning,
+			Message: "interfaces, routes and rules of your own pod network may be left: " +
+				"reboot the machines before you use them again"})
 	}
 	if moved, err = moveStateDirAside(f, time.Now()); err != nil || len(skipped) == 0 {
 		return moved, err
@@ -71,7 +73,8 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 	return moved, saveSkipped(f, skipped)
 }
 
-// moveStateDirAside renames the state directory, with the time as a suffix. It is kept because it has the backups' keys.
+// moveStateDirAside renames the state directory, with the time as a suffix. It is kept because it has the backups'
+// keys.
 func moveStateDirAside(f *fleet.Fleet, now time.Time) (string, error) {
 	aside := f.Dir.Path() + ".destroyed-" + now.UTC().Format("20060102T150405Z")
 	return aside, f.Dir.MoveAside(aside)

@@ -21,7 +21,8 @@ func FindTargets(ctx context.Context, f *fleet.Fleet, how Destruction) (reached,
 	if _, err := f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return nil, nil, err
 	}
-	// The keys on half-cleaned machines may be incomplete. claimOwners decides without them, and about foreign machines.
+	// The keys on half-cleaned machines may be incomplete. claimOwners decides without them, and about foreign
+	// machines.
 	if _, err := record.Sync(ctx, f); err != nil && f.Certs != nil && !fleet.IsForeign(err) {
 		return nil, nil, err
 	}
@@ -52,7 +53,8 @@ func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 		i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Address == l.Address })
 		if i < 0 && fleet.OfOriginal(f, l.Cluster) {
 			f.Sink.Emit(event.Event{Kind: event.Warning, Node: l.Name, Message: fmt.Sprintf(
-				"its machine at %s may belong to the original of this restored cluster, and is left as it is; slipway reset on it cleans it", l.Address)})
+				"its machine at %s may belong to the original of this restored cluster, and is left as it is; "+
+					"slipway reset on it cleans it", l.Address)})
 		} else if i < 0 {
 			m := f.NewMachine(l.Node)
 			m.FormerClusterID = l.Cluster
@@ -92,13 +94,15 @@ func connectAll(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip 
 		}
 	}
 	if len(skipped) == len(all) {
-		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w", fleet.Each(all, func(m *fleet.Machine) error { return m.Unreached }))
+		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w",
+			fleet.Each(all, func(m *fleet.Machine) error { return m.Unreached }))
 	}
 	return skipped, nil
 }
 
 // claimOwners decides which owner the request to each machine names, and returns the machines to clean. It refuses a
-// declared machine of another cluster, unless that is the named owner. It leaves out such a machine if it is not declared.
+// declared machine of another cluster, unless that is the named owner. It leaves out such a machine if it is not
+// declared.
 //
 // Without keys, the cluster's ID is that of the first declared machine that reports the cluster's name.
 func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean []*fleet.Machine, err error) {
@@ -117,7 +121,8 @@ func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean
 		switch known := f.Certs != nil || m.FormerClusterID != "" || is.Cluster == ""; {
 		case known && m.CheckOwner() == nil:
 		case !slices.Contains(f.Machines, m):
-			f.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its machine is left as it is, because it is now " + is.String()})
+			f.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
+				Message: "its machine is left as it is, because it is now " + is.String()})
 			continue
 		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
 			m.FormerClusterID, m.Node.Name = is.Cluster, is.Node

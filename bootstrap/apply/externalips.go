@@ -60,8 +60,9 @@ func externalIPWarnings(c *config.Cluster, used []kube.ExternalIP) (warnings []s
 			"but cannot get more ports or be created again: "+strings.Join(sanitize.Lines(own, len(own)), "; "))
 	}
 	if len(others) > 0 {
-		warnings = append(warnings, "These Services have externalIPs. They keep working, but cannot get more addresses or be created again "+
-			"without external_ips = true in the network block: "+strings.Join(sanitize.Lines(others, len(others)), "; "))
+		warnings = append(warnings,
+			"These Services have externalIPs. They keep working, but cannot get more addresses or be created again "+
+				"without external_ips = true in the network block: "+strings.Join(sanitize.Lines(others, len(others)), "; "))
 	}
 	return warnings
 }

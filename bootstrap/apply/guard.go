@@ -23,7 +23,8 @@ func (a *Apply) guardFile() error {
 	return refuseInvalid(a.fleet, was, version)
 }
 
-// refuseInvalid returns one error with the given objections and all others to the cluster file, or nil if there are none.
+// refuseInvalid returns one error with the given objections and all others to the cluster file, or nil if there are
+// none.
 func refuseInvalid(f *fleet.Fleet, was journal.Applied, objections []config.Objection) error {
 	before, err := f.Dir.Nodes()
 	if err != nil {
@@ -37,5 +38,6 @@ func refuseInvalid(f *fleet.Fleet, was journal.Applied, objections []config.Obje
 	if err != nil {
 		return err
 	}
-	return f.Cluster.Refuse(slices.Concat(journal.GuardFamily(f), objections, refused, skipped, journal.GuardNodes(f, before), journal.GuardApplied(f, was))...)
+	return f.Cluster.Refuse(slices.Concat(journal.GuardFamily(f), objections, refused, skipped,
+		journal.GuardNodes(f, before), journal.GuardApplied(f, was))...)
 }

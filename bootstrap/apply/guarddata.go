@@ -25,20 +25,27 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	if err != nil || !found {
 		return err
 	}
-	return fleet.Unfit(fleet.List(fleet.Names(f.ControlPlanes())), "nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+": an empty one would take its place",
-		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: it keeps the old keys aside")
+	return fleet.Unfit(fleet.List(fleet.Names(f.ControlPlanes())),
+		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
+			": an empty one would take its place",
+		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: "+
+			"it keeps the old keys aside")
 }
 
-// guardInterruptedRecovery refuses to break the lock of another operator's recovery while other control planes serve. The data on
-// the recovering machine may say that they were removed. They would learn that from its etcd, and stop.
+// guardInterruptedRecovery refuses to break the lock of another operator's recovery while other control planes serve.
+// The data on the recovering machine may say that they were removed. They would learn that from its etcd, and stop.
 func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) error {
 	for _, m := range f.ControlPlanes() {
 		o := m.Facts.Operation
-		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.Serves(ctx) || down && !f.AnyServes(ctx) {
+		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.Serves(ctx) ||
+			down && !f.AnyServes(ctx) {
 			continue
 		}
-		return fleet.Unfit(m.Node.Name, "a recovery of etcd was cut off there, and other control planes serve: its data may tell them that they were removed",
-			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If he cannot, take node %q out of the file, apply with --break-lock, and put it back", m.Node.Name))
+		return fleet.Unfit(m.Node.Name,
+			"a recovery of etcd was cut off there, and other control planes serve: "+
+				"its data may tell them that they were removed",
+			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If he cannot, "+
+				"take node %q out of the file, apply with --break-lock, and put it back", m.Node.Name))
 	}
 	return nil
 }
@@ -70,7 +77,8 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	confirmed := func(name string) bool { return slices.Contains(lost, name) }
 	if strange := slices.DeleteFunc(slices.Clone(other), confirmed); len(strange) > 0 {
 		return fleet.Unfit(strange[0], "the etcd data on it belongs to another member, or to a restore that was not finished",
-			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, --data-lost "+strange[0]+" replaces the member, and moves aside what is there")
+			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, "+
+				"--data-lost "+strange[0]+" replaces the member, and moves aside what is there")
 	}
 	missing = append(missing, other...)
 	unconfirmed := slices.DeleteFunc(slices.Clone(missing), confirmed)
@@ -78,10 +86,14 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	case len(missing) == 0:
 		return nil
 	case len(here) == 0:
-		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any", admin.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
+		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any",
+			admin.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
 	case len(missing) >= len(here) && down:
-		return fleet.Unfit(fleet.List(missing), fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.List(here)),
-			admin.MountHint+fmt.Sprintf("If the disks are lost for good, slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File, strings.Join(missing, ",")))
+		return fleet.Unfit(fleet.List(missing),
+			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.List(here)),
+			admin.MountHint+fmt.Sprintf("If the disks are lost for good, "+
+				"slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File,
+				strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
 		return fleet.Unfit(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
 			admin.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))

@@ -69,13 +69,15 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 		p.Warnings = append(p.Warnings, text)
 	}
 	if h.log.Unfinished() {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
+		p.Warnings = append(p.Warnings,
+			fmt.Sprintf("the apply with serial %d is unfinished: it is running, has failed, or was interrupted", p.Serial))
 	}
 	unknown, err := a.unknownRemovals(p)
 	if err != nil {
 		return err
 	}
-	if h.reverts = slices.Concat(h.log.Reverts(h.inputs, a.options.Rollback), unknown); !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
+	h.reverts = slices.Concat(h.log.Reverts(h.inputs, a.options.Rollback), unknown)
+	if !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
 	}
@@ -99,7 +101,9 @@ func (a *Apply) unknownRemovals(p *plan.Plan) ([]string, error) {
 			removed = append(removed, "node "+n.Name)
 		}
 	}
-	pools := slices.DeleteFunc(slices.Clone(p.Objects), func(o plan.Object) bool { return !strings.Contains(o.ID, components.MetalLBNamespace) })
+	pools := slices.DeleteFunc(slices.Clone(p.Objects), func(o plan.Object) bool {
+		return !strings.Contains(o.ID, components.MetalLBNamespace)
+	})
 	for _, o := range slices.Concat(p.Manifests, pools) {
 		if o.Action == node.Delete {
 			removed = append(removed, o.ID)
@@ -120,10 +124,12 @@ func (*RevertError) ExitCode() int { return exit.Input }
 
 // Remedy returns what the user should do next.
 func (e *RevertError) Remedy() string {
-	return fmt.Sprintf("update the cluster file and its manifests, for example with git pull. If you mean to undo that work, add --overrule %d", e.Plan.Serial)
+	return fmt.Sprintf("update the cluster file and its manifests, for example with git pull. "+
+		"If you mean to undo that work, add --overrule %d", e.Plan.Serial)
 }
 
-// GuardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial number.
+// GuardReverts returns a [*RevertError] if p undoes the work of other operators, unless Overrule names p's serial
+// number.
 func (a *Apply) GuardReverts(p *plan.Plan) error {
 	if len(p.Reverts) == 0 || a.options.Overrule == strconv.FormatInt(p.Serial, 10) {
 		return nil
@@ -155,7 +161,8 @@ func (a *Apply) command() string {
 	return a.mode.command()
 }
 
-// endRecord records how the run has ended, and returns its error. After an interruption it writes nothing: the lock may be lost.
+// endRecord records how the run has ended, and returns its error. After an interruption it writes nothing: the lock may
+// be lost.
 func (a *Apply) endRecord(ctx context.Context, failed error) error {
 	if !a.history.begun || ctx.Err() != nil {
 		return failed

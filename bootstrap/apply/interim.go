@@ -28,13 +28,16 @@ func (a *Apply) compareInterim(ctx context.Context, interim *components.Input, l
 	if err := desired.CompareAll(ctx, f, interim); err != nil {
 		return nil, err
 	}
-	machines := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return reflect.DeepEqual(m.State, final[m]) })
+	machines := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool {
+		return reflect.DeepEqual(m.State, final[m])
+	})
 	roll := &rollout.Rollout{Fleet: f, Change: a.change}
 	return slices.Concat(
-		step.New("diff", "the machines are compared again, without "+fleet.NodeNames(leaving), func(ctx context.Context) error {
-			f.DeclareFormer(nil)
-			return desired.CompareAll(ctx, f, a.desired)
-		}),
+		step.New("diff", "the machines are compared again, without "+fleet.NodeNames(leaving),
+			func(ctx context.Context) error {
+				f.DeclareFormer(nil)
+				return desired.CompareAll(ctx, f, a.desired)
+			}),
 		roll.ControlPlaneSteps(machines, nil, func(m *fleet.Machine) string {
 			if a.desired.RunsBalancer(m.Node) {
 				return "its load balancer forgets " + fleet.NodeNames(leaving) + " and restarts"

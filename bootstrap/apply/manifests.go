@@ -9,7 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// readManifests reads the user's manifests, if this run applies them. It returns the digest of all that the operator's files say.
+// readManifests reads the user's manifests, if this run applies them. It returns the digest of all that the operator's
+// files say.
 func (a *Apply) readManifests() (digest string, err error) {
 	if !a.options.Manifests {
 		return a.fleet.Cluster.Digest(), nil

@@ -28,7 +28,8 @@ func (a *Apply) comparePolicies(ctx context.Context, p *plan.Plan) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
-	effect := "take effect, and connections that they forbid are closed (to prevent this, write policies = false in the network block)"
+	effect := "take effect, and connections that they forbid are closed (to prevent this, " +
+		"write policies = false in the network block)"
 	if enforced {
 		effect = "are no longer enforced, so their pods are open to all"
 	}

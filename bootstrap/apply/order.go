@@ -48,11 +48,13 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
 		a.members.RemoveDeadSteps(),
 		machines,
-		step.If(a.removal.AppliedUnknown, step.New("recall", "the nodes that were applied are read from the cluster", a.recallLate)),
+		step.If(a.removal.AppliedUnknown,
+			step.New("recall", "the nodes that were applied are read from the cluster", a.recallLate)),
 		rejoinStep(f, registered),
 		a.removal.Steps(a.guardRemoval),
 		forget,
-		step.If(!f.Cluster.Network.HasFlannel(), step.New("pod-network", "your manifests bring the pod network", a.installUserNetwork)),
+		step.If(!f.Cluster.Network.HasFlannel(),
+			step.New("pod-network", "your manifests bring the pod network", a.installUserNetwork)),
 		ready,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
 		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish),
@@ -61,7 +63,8 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 }
 
 // machineSteps returns the steps that give the machines their state, and apply the cluster's objects. Only a cluster
-// that has never served is installed all at once. registered has the names of the Nodes, or is nil if those are unknown.
+// that has never served is installed all at once. registered has the names of the Nodes, or is nil if those are
+// unknown.
 func (a *Apply) machineSteps(ctx context.Context, in *components.Input, registered map[string]bool) ([]plan.Step, error) {
 	f, roll, changed := a.fleet, a.rollout(), fleet.Changed(a.fleet.Machines)
 	if a.takingOver {
@@ -74,7 +77,9 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 	if err != nil {
 		return nil, err
 	}
-	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string { return install.DescribeRestarts(m.Changes) })
+	planes := roll.ControlPlaneSteps(changed, idle, func(m *fleet.Machine) string {
+		return install.DescribeRestarts(m.Changes)
+	})
 	workers := roll.WorkerSteps(changed, func(m *fleet.Machine) bool {
 		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || registered == nil && m.Facts.Cluster != "")
 	})
@@ -85,7 +90,8 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		outage = slices.Concat(
 			install.SendStep(f, first),
 			planes,
-			step.New("control-plane", "waited for, since no API server answers; then the cluster's objects are compared", a.endOutage),
+			step.New("control-plane",
+				"waited for, since no API server answers; then the cluster's objects are compared", a.endOutage),
 			step.If(a.snapshotWaits(), roll.SnapshotStep(false)),
 		)
 		planes, changed = nil, slices.DeleteFunc(changed, func(m *fleet.Machine) bool { return !later(m) })

@@ -81,7 +81,9 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 // observe reads the facts of the machines and the members of etcd. It refuses a cluster that must not be changed.
 func (a *Apply) observe(ctx context.Context) (err error) {
 	f := a.fleet
-	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Observe(ctx) }); err != nil {
+	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
+		return m.Observe(ctx)
+	}); err != nil {
 		return err
 	}
 	f.Drop((*fleet.Machine).Skipped)
@@ -112,7 +114,8 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 		return err
 	}
 	down := a.down != nil
-	if err := errors.Join(a.mode.guardEmpty(f, a.takingOver), guardData(f, a.options.DataLost, down), guardInterruptedRecovery(ctx, f, down)); err != nil {
+	if err := errors.Join(a.mode.guardEmpty(f, a.takingOver), guardData(f, a.options.DataLost, down),
+		guardInterruptedRecovery(ctx, f, down)); err != nil {
 		return err
 	}
 	if err := a.guardVersion(); err != nil {

@@ -29,7 +29,8 @@ func (a *Apply) recall(ctx context.Context) (unknown bool, err error) {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		if known == nil {
-			fleet.Warn(f.Sink, "which nodes were applied is not known, for the state directory is new and no API server answers: "+
+			fleet.Warn(f.Sink, "which nodes were applied is not known, "+
+				"for the state directory is new and no API server answers: "+
 				"nodes taken out of the file meanwhile are noticed by the first plan after the cluster is up")
 		}
 		return known == nil, nil
@@ -83,7 +84,8 @@ func (a *Apply) recallLate(ctx context.Context) error {
 	}
 	err := a.removal.Remember(a.rollout().Applied())
 	for _, m := range a.removal.Gone {
-		a.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "it is in the cluster, but not in the file: the next apply removes it"})
+		a.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
+			Message: "it is in the cluster, but not in the file: the next apply removes it"})
 	}
 	a.removal.Gone = nil
 	return err
@@ -93,7 +95,7 @@ func (a *Apply) recallLate(ctx context.Context) error {
 // gets the cluster's default SSH settings.
 func recallNodes(ctx context.Context, f *fleet.Fleet, client *kube.Client, takingOver bool) ([]config.Node, error) {
 	list := client.ManagedNodes
-	if takingOver { // all are Slipway's from now on, whoever made them
+	if takingOver { // Slipway manages all nodes from now on
 		list = client.AllNodes
 	}
 	live, err := list(ctx)

@@ -39,7 +39,9 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		}
 		reasons = append(reasons, m.Node.Name+": "+err.Error())
 	}
-	f.Sink.Emit(event.Event{Kind: event.Warning, Message: "the version, ranges and domain that the cluster was made with are not known, so a file that says others is not refused: " + strings.Join(reasons, "; ")})
+	f.Sink.Emit(event.Event{Kind: event.Warning,
+		Message: "the version, ranges and domain that the cluster was made with are not known, " +
+			"so a file that says others is not refused: " + strings.Join(reasons, "; ")})
 	return nil
 }
 
@@ -56,8 +58,9 @@ func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
 	_, version, _ := strings.Cut(api.Image, ":v")
 	issuer := fleet.Option(api, "--service-account-issuer")
 	was := journal.Applied{
-		Kubernetes: version, Pods: fleet.Option(controllers, "--cluster-cidr"), Services: fleet.Option(api, "--service-cluster-ip-range"),
-		DNS: strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
+		Kubernetes: version, Pods: fleet.Option(controllers, "--cluster-cidr"),
+		Services: fleet.Option(api, "--service-cluster-ip-range"),
+		DNS:      strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
 
 		DenyExternalIPs: strings.Contains(fleet.Option(api, "--enable-admission-plugins"), components.DenyExternalIPsPlugin),
 	}
@@ -72,7 +75,8 @@ func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
 		was.Plugin, was.NoProxy = mark.Plugin, mark.NoProxy
 	}
 	if was.Kubernetes == "" || was.Pods == "" || was.Services == "" || was.DNS == "" {
-		return journal.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest, fleet.ControllerManifest)
+		return journal.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest,
+			fleet.ControllerManifest)
 	}
 	return was, nil
 }

@@ -50,7 +50,8 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 	kubelets = slices.DeleteFunc(kubelets, func(v string) bool { return preflight.UpgradeObstacle(v, newest) != "" })
 	was.Kubernetes, change = slices.MinFunc(append(running, kubelets...), kubeversion.Compare), journal.VersionChange{}
 	if was.Kubernetes != newest {
-		change = journal.VersionChange{From: was.Kubernetes, To: newest, Inferred: true, Begun: time.Now().UTC().Truncate(time.Second)}
+		change = journal.VersionChange{From: was.Kubernetes, To: newest, Inferred: true,
+			Begun: time.Now().UTC().Truncate(time.Second)}
 	}
 	if err := f.Dir.Put(journal.VersionChangeFile, change); err != nil {
 		return err
@@ -60,7 +61,9 @@ func recallVersion(ctx context.Context, f *fleet.Fleet, recorded bool) error {
 
 // controlPlaneVersions returns the versions in the API servers' manifests on the connected machines of this cluster.
 func controlPlaneVersions(ctx context.Context, f *fleet.Fleet) ([]string, error) {
-	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil || m.Facts.Cluster == "" })
+	planes := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
+		return m.Host == nil || m.Facts.Cluster == ""
+	})
 	found := make([]string, len(planes))
 	err := fleet.Each(planes, func(m *fleet.Machine) error {
 		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest})

@@ -14,14 +14,15 @@ import (
 // when it starts. If registered is nil, the step names all machines for which that could be so.
 func rejoinStep(f *fleet.Fleet, registered map[string]bool) []plan.Step {
 	machines := unregistered(f, registered)
-	return step.If(len(machines) > 0, step.New("rejoin", "the kubelet restarts if its Node is missing", func(ctx context.Context) error {
-		now, err := fleet.Registered(ctx, f)
-		if err != nil {
-			return err
-		}
-		missing := slices.DeleteFunc(machines, func(m *fleet.Machine) bool { return now[m.Node.Name] })
-		return fleet.RestartKubelets(ctx, f, missing, "its Node was deleted")
-	}, fleet.Names(machines)...))
+	return step.If(len(machines) > 0,
+		step.New("rejoin", "the kubelet restarts if its Node is missing", func(ctx context.Context) error {
+			now, err := fleet.Registered(ctx, f)
+			if err != nil {
+				return err
+			}
+			missing := slices.DeleteFunc(machines, func(m *fleet.Machine) bool { return now[m.Node.Name] })
+			return fleet.RestartKubelets(ctx, f, missing, "its Node was deleted")
+		}, fleet.Names(machines)...))
 }
 
 // unregistered returns the nodes of this cluster that need no change, but have no Node in the API.

@@ -15,7 +15,8 @@ import (
 )
 
 // ErrNotAgreed is returned by [ReplaceOriginal] if it needs the operator's consent. Its text says for what.
-var ErrNotAgreed = errors.New("this copy gets the identity of its original for good, and may then change and clean the original's machines")
+var ErrNotAgreed = errors.New("this copy gets the identity of its original for good, " +
+	"and may then change and clean the original's machines")
 
 // ReplaceOriginal gives a restored copy the cluster ID of its original, on all its machines and in the state directory.
 // A later apply may then change the original's machines. All declared machines must answer. It does nothing in a

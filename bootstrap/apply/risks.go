@@ -32,7 +32,9 @@ func (a *Apply) risks(p *plan.Plan) []string {
 		}
 	}
 	for _, n := range a.fleet.Cluster.ControlPlanes() {
-		if slices.ContainsFunc(p.Programs, func(changed plan.Program) bool { return slices.Contains(changed.Nodes, n.Name) }) {
+		if slices.ContainsFunc(p.Programs, func(changed plan.Program) bool {
+			return slices.Contains(changed.Nodes, n.Name)
+		}) {
 			changing = append(changing, n.Name)
 		}
 	}

@@ -24,7 +24,8 @@ func (a *Apply) startRollback(j *journal.VersionChange, was string) error {
 	case j.Begun.IsZero():
 		return nothingToRollBack("the version of this cluster was never changed")
 	case j.Inferred:
-		return nothingToRollBack(fmt.Sprintf("the change from %s to %s is not in the cluster's record, so only the state directory that began it can take it back", j.From, j.To))
+		return nothingToRollBack(fmt.Sprintf("the change from %s to %s is not in the cluster's record, "+
+			"so only the state directory that began it can take it back", j.From, j.To))
 	case j.Back && !j.Finished.IsZero():
 		return nothingToRollBack(fmt.Sprintf("the change from %s to %s was taken back already", j.From, j.To))
 	case !j.Unfinished() && was != j.To:

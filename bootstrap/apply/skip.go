@@ -28,7 +28,8 @@ func (a *Apply) connect(ctx context.Context) error {
 		return nil
 	}
 	away := slices.DeleteFunc(slices.Clone(a.fleet.Machines), func(m *fleet.Machine) bool { return m.Unreached == nil })
-	if err = admin.ExplainUnreached(ctx, a.fleet, err); exit.Code(err) == exit.Quorum || !a.fleet.SkipsWorkers() || !a.canSkip(away) {
+	if err = admin.ExplainUnreached(ctx, a.fleet, err); exit.Code(err) == exit.Quorum || !a.fleet.SkipsWorkers() ||
+		!a.canSkip(away) {
 		return err
 	}
 	for _, m := range away {
@@ -58,7 +59,8 @@ func (a *Apply) canSkip(away []*fleet.Machine) bool {
 
 // guardSkipped refuses a plan that is not safe without the machines that are skipped.
 func (a *Apply) guardSkipped(p *plan.Plan) error {
-	if a.change != nil || a.network != nil || a.takingOver || updatesDaemonSet(p, "kube-proxy") || updatesDaemonSet(p, "flannel") {
+	if a.change != nil || a.network != nil || a.takingOver || updatesDaemonSet(p, "kube-proxy") ||
+		updatesDaemonSet(p, "flannel") {
 		a.fleet.RequireAllWorkers()
 	}
 	p.Skipped = fleet.SkipLost(a.fleet)
@@ -67,14 +69,15 @@ func (a *Apply) guardSkipped(p *plan.Plan) error {
 			continue
 		}
 		if why := a.whyNeeded(p, n); why != "" {
-			return errors.Join(fleet.WhySkipped(a.fleet), fleet.Unfit(n.Name, "it cannot be skipped: "+why, "bring it back, or take it out of the file; nothing was changed"))
+			return errors.Join(fleet.WhySkipped(a.fleet), fleet.Unfit(n.Name, "it cannot be skipped: "+why,
+				"bring it back, or take it out of the file; nothing was changed"))
 		}
 	}
 	return nil
 }
 
-// updatesDaemonSet reports whether p updates a DaemonSet in kube-system whose name begins with name. Its pods are replaced one
-// by one, and a dead node blocks that.
+// updatesDaemonSet reports whether p updates a DaemonSet in kube-system whose name begins with name. Its pods are
+// replaced one by one, and a dead node blocks that.
 func updatesDaemonSet(p *plan.Plan, name string) bool {
 	return slices.ContainsFunc(p.Objects, func(o plan.Object) bool {
 		return o.Action == node.Update && strings.HasPrefix(o.ID, "DaemonSet kube-system/"+name)
@@ -83,14 +86,16 @@ func updatesDaemonSet(p *plan.Plan, name string) bool {
 
 // guardRemoval refuses to remove a node while a new one is skipped: that may be meant to take its pods.
 func (a *Apply) guardRemoval(ctx context.Context) error {
-	if skipped := fleet.SkipLost(a.fleet); len(skipped) > 0 && slices.ContainsFunc(a.removal.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID == "" }) {
+	if skipped := fleet.SkipLost(a.fleet); len(skipped) > 0 &&
+		slices.ContainsFunc(a.removal.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID == "" }) {
 		registered, err := fleet.Registered(ctx, a.fleet)
 		if err != nil {
 			return err
 		}
 		for _, n := range a.fleet.Cluster.Workers() {
 			if slices.Contains(skipped, n.Name) && !registered[n.Name] {
-				return fleet.Unfit(n.Name, "it is new and does not answer, so no node is removed", "bring it up, or take it out of the file; then apply again")
+				return fleet.Unfit(n.Name, "it is new and does not answer, so no node is removed",
+					"bring it up, or take it out of the file; then apply again")
 			}
 		}
 	}

@@ -7,8 +7,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 )
 
-// installUserNetwork applies the manifests of a cluster whose pod network is the user's. It fails at once if there is no
-// network after that.
+// installUserNetwork applies the manifests of a cluster whose pod network is the user's. It fails at once if there is
+// no network after that.
 func (a *Apply) installUserNetwork(ctx context.Context) error {
 	err := install.WaitRegistered(ctx, a.fleet)
 	if err != nil {

@@ -10,8 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// findVersionChange finds the change of version that this run begins or continues. was is the version that was applied last. It
-// returns an objection if the cluster cannot go to the file's version, or if a change to another version is unfinished.
+// findVersionChange finds the change of version that this run begins or continues. was is the version that was applied
+// last. It returns an objection if the cluster cannot go to the file's version, or if a change to another version is
+// unfinished.
 func (a *Apply) findVersionChange(was string) ([]config.Objection, error) {
 	var j journal.VersionChange
 	if _, err := a.fleet.Dir.Get(journal.VersionChangeFile, &j); err != nil {
@@ -24,15 +25,20 @@ func (a *Apply) findVersionChange(was string) ([]config.Objection, error) {
 	at := config.Objection{At: a.fleet.Cluster.Places.Kubernetes, Summary: "Changed version"}
 	switch {
 	case j.Unfinished() && j.Back:
-		at.Detail = fmt.Sprintf("The change from %s to %s is being taken back, and that is unfinished: slipway rollback finishes it.", j.From, j.To)
+		at.Detail = fmt.Sprintf("The change from %s to %s is being taken back, and that is unfinished: "+
+			"slipway rollback finishes it.", j.From, j.To)
 	case j.Unfinished() && now == j.From:
-		at.Detail = fmt.Sprintf("A change from %s to %s is unfinished, and the file says %s. Write kubernetes = %q and apply, which finishes it, or take it back with slipway rollback.", j.From, j.To, now, j.To)
+		at.Detail = fmt.Sprintf("A change from %s to %s is unfinished, and the file says %s. "+
+			"Write kubernetes = %q and apply, which finishes it, or take it back with slipway rollback.", j.From, j.To,
+			now, j.To)
 	case j.Unfinished() && now != j.To:
-		at.Detail = fmt.Sprintf("A change from %s to %s is unfinished, and the file says %s. Write kubernetes = %q and apply, which finishes it.", j.From, j.To, now, j.To)
+		at.Detail = fmt.Sprintf("A change from %s to %s is unfinished, and the file says %s. "+
+			"Write kubernetes = %q and apply, which finishes it.", j.From, j.To, now, j.To)
 	case j.Unfinished():
 		a.change = &j
 	case was == "" || was == now:
-	case a.options.TakeOver && kubeversion.SameMinor(was, now): // was may be from a takeover that never began: guardVersion decides
+	case a.options.TakeOver && kubeversion.SameMinor(was, now):
+		// was may be from a takeover that never began: guardVersion decides
 		a.change = &journal.VersionChange{From: was, To: now}
 	default:
 		if at.Detail = preflight.UpgradeObstacle(was, now); at.Detail == "" {
@@ -51,17 +57,20 @@ func (a *Apply) guardVersion() error {
 	known := kubeversion.Known()
 	minor, _ := known.Find(a.fleet.Cluster.Kubernetes)
 	switch {
-	case a.options.TakeOver && a.change != nil && !(a.takingOver && takeover.NotBegun(a.fleet)) && kubeversion.Older(a.change.To, a.change.From):
+	case a.options.TakeOver && a.change != nil && !(a.takingOver && takeover.NotBegun(a.fleet)) &&
+		kubeversion.Older(a.change.To, a.change.From):
 		at.Summary, at.Detail = "Changed version", preflight.UpgradeObstacle(a.change.From, a.change.To)
 	case a.takingOver && a.change != nil && !takeover.NotBegun(a.fleet) && !kubeversion.SameMinor(a.change.From, a.change.To):
 		at.Summary = "Changed version"
-		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. Upgrade afterwards.", a.change.From)
+		at.Detail = fmt.Sprintf("The takeover is unfinished. Write kubernetes = %q and apply, which finishes it. "+
+			"Upgrade afterwards.", a.change.From)
 	case a.takingOver:
 		a.change = nil // the takeover replaces every program anyway, and takeover.Guard checks the version
 		return nil
 	case minor.EndOfLife && a.fleet.Bare():
 		at.Summary = "End of life"
-		at.Detail = fmt.Sprintf("Kubernetes %s gets no more security fixes, so Slipway creates no new cluster of it. Write kubernetes = %q.", minor.Name(), known.Default())
+		at.Detail = fmt.Sprintf("Kubernetes %s gets no more security fixes, "+
+			"so Slipway creates no new cluster of it. Write kubernetes = %q.", minor.Name(), known.Default())
 	default:
 		return nil
 	}

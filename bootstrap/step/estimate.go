@@ -50,7 +50,9 @@ func saveTimings(dir *statedir.Dir, measured []statedir.Timing) error {
 		return err
 	}
 	for _, now := range measured {
-		timings = slices.DeleteFunc(timings, func(t statedir.Timing) bool { return t.Stage == now.Stage && t.Node == now.Node })
+		timings = slices.DeleteFunc(timings, func(t statedir.Timing) bool {
+			return t.Stage == now.Stage && t.Node == now.Node
+		})
 		timings = append(timings, now)
 	}
 	return dir.PutTimings(timings)

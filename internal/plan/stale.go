@@ -45,7 +45,8 @@ func (p *Plan) Stale(now *Plan) error {
 		return fmt.Errorf("objects of the manifests have changed since the plan was made: plan again")
 	}
 	if p.Serial != now.Serial {
-		return fmt.Errorf("somebody has applied since the plan was made (serial %d then, %d now): plan again", p.Serial, now.Serial)
+		return fmt.Errorf("somebody has applied since the plan was made (serial %d then, %d now): plan again", p.Serial,
+			now.Serial)
 	}
 	return nil
 }

@@ -21,12 +21,15 @@ func RequireCRDs(ctx context.Context, f *fleet.Fleet, in *components.Input, clie
 			if err != nil && !apierrors.IsNotFound(err) {
 				return fmt.Errorf("read %s: %w", kube.ID(crd), err)
 			}
-			if live != nil && live.GetDeletionTimestamp() == nil && labels.SelectorFromSet(crd.GetLabels()).Matches(labels.Set(live.GetLabels())) {
+			if live != nil && live.GetDeletionTimestamp() == nil &&
+				labels.SelectorFromSet(crd.GetLabels()).Matches(labels.Set(live.GetLabels())) {
 				continue
 			}
 		}
-		return fmt.Errorf("address_pool needs %s. Slipway has not installed it in this cluster, and the bundle %s is too old to hold it. "+
-			"Get a newer bundle, or build one: slipway bundle build --kubernetes %s", kube.ID(crd), f.Bundle.Path(), f.Bundle.Manifest().Kubernetes)
+		return fmt.Errorf("address_pool needs %s. Slipway has not installed it in this cluster, "+
+			"and the bundle %s is too old to hold it. "+
+			"Get a newer bundle, or build one: slipway bundle build --kubernetes %s", kube.ID(crd), f.Bundle.Path(),
+			f.Bundle.Manifest().Kubernetes)
 	}
 	return nil
 }

@@ -69,7 +69,8 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 	}
 	g.notReady, g.brokenWorkloads, g.brokenServices = broken[0] != nil, workloads, broken[2] != nil
 	if err := errors.Join(broken...); err != nil {
-		sink.Emit(event.Event{Kind: event.Warning, Message: "was in trouble before the change, which is not judged by that: " + err.Error()})
+		sink.Emit(event.Event{Kind: event.Warning,
+			Message: "was in trouble before the change, which is not judged by that: " + err.Error()})
 	}
 	return g, nil
 }
@@ -105,13 +106,18 @@ func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRes
 func (g *HealthGate) Conditions() []wait.Condition {
 	name := g.machine.Node.Name
 	out := []wait.Condition{
-		{Name: "the node is Ready at its version", Node: name, Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
-			return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
-		})},
-		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error { _, err := g.checkSystemPods(ctx); return err }},
+		{Name: "the node is Ready at its version", Node: name,
+			Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+				return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
+			})},
+		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error {
+			_, err := g.checkSystemPods(ctx)
+			return err
+		}},
 	}
 	if !g.brokenServices {
-		out = append(out, wait.Condition{Name: "Services answer through it", Node: name, Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.fleet, g.machine) }})
+		out = append(out, wait.Condition{Name: "Services answer through it", Node: name,
+			Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.fleet, g.machine) }})
 	}
 	return out
 }
@@ -126,17 +132,19 @@ func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, e
 	if err != nil {
 		return nil, err
 	}
-	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.machine.Node.Name, Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
-		now, err := c.LastHeartbeat(ctx, g.machine.Node.Name)
-		if err == nil && !now.After(before) {
-			err = errors.New("it has not renewed its lease yet")
-		}
-		return err
-	})}}
+	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.machine.Node.Name,
+		Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+			now, err := c.LastHeartbeat(ctx, g.machine.Node.Name)
+			if err == nil && !now.After(before) {
+				err = errors.New("it has not renewed its lease yet")
+			}
+			return err
+		})}}
 	if g.pods == nil {
 		return out, nil
 	}
-	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.machine.Node.Name, Test: withAPI(g.fleet, g.pods.CheckRecovered)}), nil
+	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.machine.Node.Name,
+		Test: withAPI(g.fleet, g.pods.CheckRecovered)}), nil
 }
 
 // withAPI returns a test that calls what with a client of any ready API server, which may differ between calls.
@@ -150,8 +158,8 @@ func withAPI(f *fleet.Fleet, what func(context.Context, *kube.Client) error) fun
 	}
 }
 
-// checkSystemPods returns an error unless the pods of kube-system run on the node, apart from those that were broken before.
-// It also returns the names of the failing workloads.
+// checkSystemPods returns an error unless the pods of kube-system run on the node, apart from those that were broken
+// before. It also returns the names of the failing workloads.
 func (g *HealthGate) checkSystemPods(ctx context.Context) ([]string, error) {
 	client, err := g.fleet.AnyAPI(ctx)
 	if err != nil {
@@ -164,9 +172,10 @@ func (g *HealthGate) checkSystemPods(ctx context.Context) ([]string, error) {
 // fails. This tests the kubelet, the proxy, the pod network and a workload at once.
 func ServicesAnswer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	h := m.Host // a cancelled lookup may dial after the fleet is closed
-	resolver := net.Resolver{PreferGo: true, StrictErrors: true, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return h.Dial(ctx, "tcp", net.JoinHostPort((&components.Input{Cluster: f.Cluster}).DNSAddress().String(), "53"))
-	}}
+	resolver := net.Resolver{PreferGo: true, StrictErrors: true,
+		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return h.Dial(ctx, "tcp", net.JoinHostPort((&components.Input{Cluster: f.Cluster}).DNSAddress().String(), "53"))
+		}}
 	name := "kubernetes.default.svc." + f.Cluster.Network.DNS + "."
 	if _, err := resolver.LookupNetIP(ctx, "ip4", name); err != nil {
 		return fmt.Errorf("the cluster's DNS does not answer from it: %w", err)

@@ -132,7 +132,9 @@ func startWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine)
 
 // startCluster waits for all control planes, and applies the cluster's objects as soon as one API server is ready. Both
 // timeouts start when converged is closed. It closes serves when the API has the objects.
-func startCluster(ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}, serves chan<- struct{}) error {
+func startCluster(
+	ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}, serves chan<- struct{},
+) error {
 	var up, objects error
 	var wg sync.WaitGroup
 	wg.Go(func() {

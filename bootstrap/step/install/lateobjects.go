@@ -40,7 +40,8 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	if err := RequireCRDs(ctx, f, in, client); err != nil {
 		return err
 	}
-	// If MetalLB's controller finds no pool, it takes the addresses of all Services away. So pools come before it, and old ones go when the new ones are there.
+	// If MetalLB's controller finds no pool, it takes the addresses of all Services away. So pools come before it, and
+	// old ones go when the new ones are there.
 	first, workloads := splitLateObjects(objects)
 	if err := client.Apply(ctx, first); err != nil {
 		return err
@@ -48,17 +49,20 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 	if err := client.Apply(ctx, workloads); err != nil {
 		return err
 	}
-	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool { return !Late(o) }))
+	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool {
+		return !Late(o)
+	}))
 }
 
-// splitLateObjects returns the late objects, with the workloads apart. first includes the CRDs and MetalLB's namespace, because
-// an unfinished deletion of MetalLB may have removed those again.
+// splitLateObjects returns the late objects, with the workloads apart. first includes the CRDs and MetalLB's namespace,
+// because an unfinished deletion of MetalLB may have removed those again.
 func splitLateObjects(objects []*unstructured.Unstructured) (first, workloads []*unstructured.Unstructured) {
 	for _, o := range objects {
 		switch {
 		case Late(o) && kube.IsWorkload(o):
 			workloads = append(workloads, o)
-		case Late(o), o.GetKind() == "CustomResourceDefinition", o.GetKind() == "Namespace" && o.GetName() == components.MetalLBNamespace:
+		case Late(o), o.GetKind() == "CustomResourceDefinition",
+			o.GetKind() == "Namespace" && o.GetName() == components.MetalLBNamespace:
 			first = append(first, o)
 		}
 	}

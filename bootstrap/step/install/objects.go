@@ -45,10 +45,14 @@ func ObserveObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, p
 	}
 	changes = append(changes, retired...)
 	if fleet.IsCopy(f) && len(f.Cluster.AddressPools) > 0 {
-		p.Warnings = append(p.Warnings, "the addresses of Services are not announced: the cluster was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
+		p.Warnings = append(p.Warnings,
+			"the addresses of Services are not announced: the cluster was restored, and the original may still run. "+
+				"If it has taken the original's place for good: slipway apply --replaces-original")
 	}
 	if fleet.IsCopy(f) && f.Cluster.HasBMCs() {
-		p.Warnings = append(p.Warnings, "the cluster uses no BMC: it was restored, and the original may still run. If it has taken the original's place for good: slipway apply --replaces-original")
+		p.Warnings = append(p.Warnings,
+			"the cluster uses no BMC: it was restored, and the original may still run. "+
+				"If it has taken the original's place for good: slipway apply --replaces-original")
 	}
 	nodes, err := client.DiffNodes(ctx, desired.Nodes(f))
 	AddObjectChanges(p, append(changes, nodes...))
@@ -82,7 +86,8 @@ func PutObjects(ctx context.Context, client *kube.Client, in *components.Input, 
 	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), Late))
 }
 
-// applyEarlyObjects applies the objects that are not late. It retries, because a new API server first creates its own roles.
+// applyEarlyObjects applies the objects that are not late. It retries, because a new API server first creates its own
+// roles.
 func applyEarlyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input, converged <-chan struct{}) error {
 	objects, err := in.Objects()
 	if err != nil {
@@ -101,8 +106,8 @@ func applyEarlyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input
 	})
 }
 
-// checkSystemReady returns an error unless all of Slipway's workloads in kube-system run. Those of users are ignored: they
-// must not block a change, and status reports them.
+// checkSystemReady returns an error unless all of Slipway's workloads in kube-system run. Those of users are ignored:
+// they must not block a change, and status reports them.
 func checkSystemReady(ctx context.Context, f *fleet.Fleet, in *components.Input, client *kube.Client) error {
 	objects, err := in.Objects()
 	if err != nil {

@@ -54,21 +54,27 @@ func changesPod(changes []node.Change, name string) bool {
 
 // RestartsKubelet reports whether changes restart the kubelet.
 func RestartsKubelet(changes []node.Change) bool {
-	return slices.ContainsFunc(changes, func(c node.Change) bool { return c.ID == node.KubeletUnitID && c.Action == node.Restart })
+	return slices.ContainsFunc(changes, func(c node.Change) bool {
+		return c.ID == node.KubeletUnitID && c.Action == node.Restart
+	})
 }
 
 // WithoutKubelet returns s as a partial state without the kubelet's unit. Converging to it does not start or restart
 // the kubelet.
 func WithoutKubelet(s node.State) node.State {
 	s.Partial = true
-	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.ID() == node.KubeletUnitID })
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool {
+		return r.ID() == node.KubeletUnitID
+	})
 	return s
 }
 
 // WithoutPods returns s as a partial state without the manifests of static pods.
 func WithoutPods(s node.State) node.State {
 	s.Partial = true
-	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.File != nil && path.Dir(r.File.Path) == layout.Manifests })
+	s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool {
+		return r.File != nil && path.Dir(r.File.Path) == layout.Manifests
+	})
 	return s
 }
 

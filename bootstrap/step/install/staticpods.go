@@ -24,12 +24,15 @@ func WaitControlPlane(ctx context.Context, m *fleet.Machine, timeout time.Durati
 // WaitStaticPods waits at most for timeout until m's static pods run as m.State says. It gives up early if a changed
 // pod keeps crashing.
 func WaitStaticPods(ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink) error {
-	return waitWithPods(ctx, m, timeout, sink, wait.Condition{Name: "static pods run as wanted", Node: m.Node.Name, Test: func(context.Context) error { return nil }})
+	return waitWithPods(ctx, m, timeout, sink, wait.Condition{Name: "static pods run as wanted", Node: m.Node.Name,
+		Test: func(context.Context) error { return nil }})
 }
 
 // waitWithPods waits until conditions hold while m's static pods run as m.State says. It gives up early if a changed
 // pod keeps crashing, even if that pod runs at the moment.
-func waitWithPods(ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink, conditions ...wait.Condition) error {
+func waitWithPods(
+	ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink, conditions ...wait.Condition,
+) error {
 	pods, err := fleet.StaticPods(m.State)
 	if err != nil {
 		return err
@@ -37,7 +40,8 @@ func waitWithPods(ctx context.Context, m *fleet.Machine, timeout time.Duration, 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	run := func(ctx context.Context) error {
-		found, err := m.Agent.WaitForStaticPods(ctx, node.WaitRequest{Annotation: components.InputsAnnotation, Pods: pods, Timeout: podPollTimeout})
+		found, err := m.Agent.WaitForStaticPods(ctx,
+			node.WaitRequest{Annotation: components.InputsAnnotation, Pods: pods, Timeout: podPollTimeout})
 		if isCrashLooping(found, m.Changes) {
 			cancel()
 		}

@@ -61,12 +61,13 @@ func Joined(f *fleet.Fleet, name string, ready func(context.Context) error) wait
 	if f.Cluster.Network.HasFlannel() {
 		return wait.Condition{Name: "the node is Ready", Node: name, Test: ready}
 	}
-	return wait.Condition{Name: "the node is Ready, or waits for your pod network", Node: name, Test: func(ctx context.Context) error {
-		if err := ready(ctx); err != nil && !kube.IsNetworkNotReady(err.Error()) {
-			return err
-		}
-		return nil
-	}}
+	return wait.Condition{Name: "the node is Ready, or waits for your pod network", Node: name,
+		Test: func(ctx context.Context) error {
+			if err := ready(ctx); err != nil && !kube.IsNetworkNotReady(err.Error()) {
+				return err
+			}
+			return nil
+		}}
 }
 
 // unreadyError is the error about a cluster that has a pod network of the user's and did not become ready.

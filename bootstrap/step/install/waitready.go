@@ -34,9 +34,10 @@ func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 
 // baseConditions returns the conditions of a ready cluster that need no pod network.
 func baseConditions(f *fleet.Fleet) (conditions []wait.Condition) {
-	conditions = append(conditions, wait.Condition{Name: "labels and taints are set", Test: withAPI(f, func(ctx context.Context, client *kube.Client) error {
-		return client.UpdateNodes(ctx, desired.Nodes(f))
-	})})
+	conditions = append(conditions, wait.Condition{Name: "labels and taints are set",
+		Test: withAPI(f, func(ctx context.Context, client *kube.Client) error {
+			return client.UpdateNodes(ctx, desired.Nodes(f))
+		})})
 	if e := f.EndpointCondition(); e != nil {
 		conditions = append(conditions, *e)
 	}
@@ -81,7 +82,9 @@ func WaitStage(ctx context.Context, f *fleet.Fleet, name string, conditions ...w
 }
 
 // waitStageAfter waits for conditions as one stage. The fleet's timeout starts when since is closed.
-func waitStageAfter(ctx context.Context, f *fleet.Fleet, name string, since <-chan struct{}, conditions ...wait.Condition) error {
+func waitStageAfter(
+	ctx context.Context, f *fleet.Fleet, name string, since <-chan struct{}, conditions ...wait.Condition,
+) error {
 	return f.Stage(name, func(sink event.Sink) error {
 		ctx, cancel := fleet.WithinAfter(ctx, f, since)
 		defer cancel()

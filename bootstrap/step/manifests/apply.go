@@ -58,7 +58,8 @@ func (m *Manifests) begin(ctx context.Context) (*kube.Client, error) {
 	return client, nil
 }
 
-// applyAndPrune goes on after an object in a namespace has failed, because a tenant can make it fail. It returns all failures.
+// applyAndPrune goes on after an object in a namespace has failed, because a tenant can make it fail. It returns all
+// failures.
 func (m *Manifests) applyAndPrune(ctx context.Context, client *kube.Client, sink event.Sink) error {
 	failures := m.applyWaves(ctx, client, sink, lastWave)
 	if ctx.Err() != nil || failures != nil && !onlyNamespacedFailed(m.failed(), m.applied) {
@@ -87,7 +88,8 @@ func (m *Manifests) failed() (objects []*unstructured.Unstructured) {
 	return objects
 }
 
-// onlyNamespacedFailed reports whether some objects have failed, all were tried, and those without a namespace are applied.
+// onlyNamespacedFailed reports whether some objects have failed, all were tried, and those without a namespace are
+// applied.
 func onlyNamespacedFailed(failed []*unstructured.Unstructured, applied map[string]bool) bool {
 	return len(failed) > 0 && !slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool {
 		_, tried := applied[usermanifest.Key(o)]
@@ -102,11 +104,14 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 	err := m.compare(ctx, client, &p)
 	for i, l := range m.removed {
 		m.removed[i].late = true
-		p.Warnings = append(p.Warnings, kube.ID(l.Unstructured)+" is in the cluster, but no longer in your manifests: the next apply deletes it")
+		p.Warnings = append(p.Warnings,
+			kube.ID(l.Unstructured)+" is in the cluster, but no longer in your manifests: the next apply deletes it")
 	}
 	m.changed = slices.DeleteFunc(m.changed, func(o usermanifest.Object) bool {
 		id := kube.ID(o.Unstructured)
-		risky := slices.Contains(m.replaced, id) || slices.ContainsFunc(m.Disputes, func(d dispute) bool { return d.object == o.Unstructured })
+		risky := slices.Contains(m.replaced, id) || slices.ContainsFunc(m.Disputes, func(d dispute) bool {
+			return d.object == o.Unstructured
+		})
 		if risky {
 			p.Warnings = append(p.Warnings, id+" was in no plan, so the next apply replaces it")
 		}
@@ -118,8 +123,8 @@ func (m *Manifests) compareLate(ctx context.Context, client *kube.Client) error 
 	return err
 }
 
-// applyWaves applies the changed objects wave by wave, up to and including until. It skips those that are applied already. If
-// a cluster-scoped object fails, the later waves are not tried.
+// applyWaves applies the changed objects wave by wave, up to and including until. It skips those that are applied
+// already. If a cluster-scoped object fails, the later waves are not tried.
 func (m *Manifests) applyWaves(ctx context.Context, client *kube.Client, sink event.Sink, until int) (failures error) {
 	if err := writeInventory(ctx, client, m.inventory(m.removed)); err != nil {
 		return err
@@ -138,7 +143,9 @@ func (m *Manifests) applyWaves(ctx context.Context, client *kube.Client, sink ev
 		if err := writeInventory(ctx, client, m.inventory(m.removed)); err != nil { // with the new UIDs
 			return errors.Join(failures, err)
 		}
-		if slices.ContainsFunc(m.failed(), func(o *unstructured.Unstructured) bool { return wave(o) == w && o.GetNamespace() == "" }) {
+		if slices.ContainsFunc(m.failed(), func(o *unstructured.Unstructured) bool {
+			return wave(o) == w && o.GetNamespace() == ""
+		}) {
 			break
 		}
 	}
@@ -181,7 +188,8 @@ func wave(o *unstructured.Unstructured) int {
 	switch {
 	case isNamespace(o), isDefinition(o):
 		return firstWave
-	case isCustom(o), slices.Contains([]string{"APIService", "ValidatingWebhookConfiguration", "MutatingWebhookConfiguration"}, o.GetKind()):
+	case isCustom(o), slices.Contains([]string{"APIService", "ValidatingWebhookConfiguration",
+		"MutatingWebhookConfiguration"}, o.GetKind()):
 		return lastWave
 	}
 	return workloadWave
@@ -200,12 +208,14 @@ func (*Error) Remedy() string {
 // errUnserved is the error about a kind that the API does not know, or not yet.
 var errUnserved = errors.New("the API does not know its kind: a CustomResourceDefinition is missing")
 
-// isPermanent reports whether a retry of o is unlikely to succeed after err. The API learns a kind some seconds after its
-// definition, which may also come from a pod that is starting.
+// isPermanent reports whether a retry of o is unlikely to succeed after err. The API learns a kind some seconds after
+// its definition, which may also come from a pod that is starting.
 func (m *Manifests) isPermanent(o usermanifest.Object, err error) bool {
 	switch {
 	case errors.Is(err, errUnserved):
-		return !m.defines(o) && !slices.ContainsFunc(m.changed, func(c usermanifest.Object) bool { return kube.IsWorkload(c.Unstructured) })
+		return !m.defines(o) && !slices.ContainsFunc(m.changed, func(c usermanifest.Object) bool {
+			return kube.IsWorkload(c.Unstructured)
+		})
 	case apierrors.IsNotFound(err):
 		return !m.declaresNamespaceOrKind(o)
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause): // it is made again once it is gone

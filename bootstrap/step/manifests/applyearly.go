@@ -9,9 +9,9 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// ApplyEarly applies the changed objects before the nodes are Ready, because the pod network may be among them. It waits
-// for no workload and deletes nothing; [Manifests.Apply] does the rest. An invalid manifest is an error here only if no
-// node has a network. Otherwise it is a warning.
+// ApplyEarly applies the changed objects before the nodes are Ready, because the pod network may be among them. It
+// waits for no workload and deletes nothing; [Manifests.Apply] does the rest. An invalid manifest is an error here only
+// if no node has a network. Otherwise it is a warning.
 func (m *Manifests) ApplyEarly(ctx context.Context) error {
 	client, err := m.begin(ctx)
 	if client == nil {
@@ -25,7 +25,8 @@ func (m *Manifests) ApplyEarly(ctx context.Context) error {
 		if none, err := client.NoNodeHasNetwork(ctx); err != nil || none {
 			return errors.Join(&Error{failed}, err)
 		}
-		sink.Emit(event.Event{Kind: event.Warning, Message: "your manifests are tried again when the cluster is ready: " + failed.Error()})
+		sink.Emit(event.Event{Kind: event.Warning,
+			Message: "your manifests are tried again when the cluster is ready: " + failed.Error()})
 		return nil
 	})
 }

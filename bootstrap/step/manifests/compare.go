@@ -75,7 +75,8 @@ func (m *Manifests) compare(ctx context.Context, client *kube.Client, p *plan.Pl
 			m.replaced = append(m.replaced, kube.ID(o.Unstructured))
 		}
 		if len(tools[i]) > 0 {
-			m.Disputes = append(m.Disputes, dispute{o.Unstructured, "overwritten, although " + strings.Join(tools[i], " and ") + " has applied it"})
+			m.Disputes = append(m.Disputes,
+				dispute{o.Unstructured, "overwritten, although " + strings.Join(tools[i], " and ") + " has applied it"})
 		}
 		if found[i] != nil {
 			m.changed = append(m.changed, o)
@@ -125,9 +126,12 @@ func (m *Manifests) diff(ctx context.Context, client *kube.Client, o usermanifes
 		return nil, "", nil
 	case len(changes[0].ConflictingManagers) > 0 && !m.owned.trusts(o.Unstructured):
 		others := strings.Join(changes[0].ConflictingManagers, " and ")
-		return &changes[0], fmt.Sprintf("is changed back, although %s wants it otherwise. %s", others, handOverRemedy(o.Unstructured)), nil
+		return &changes[0], fmt.Sprintf("is changed back, although %s wants it otherwise. %s", others,
+			handOverRemedy(o.Unstructured)), nil
 	case len(changes[0].ConflictingManagers) > 0:
-		return nil, fmt.Sprintf("is left as it is: %s applies it, too, and wants it otherwise. Remove it from your manifests; it stays in the cluster", strings.Join(changes[0].ConflictingManagers, " and ")), nil
+		return nil, fmt.Sprintf("is left as it is: %s applies it, too, and wants it otherwise. "+
+			"Remove it from your manifests; it stays in the cluster",
+			strings.Join(changes[0].ConflictingManagers, " and ")), nil
 	}
 	return &changes[0], "", nil
 }
@@ -175,7 +179,8 @@ func (m *Manifests) planRemoved(ctx context.Context, client *kube.Client, p *pla
 		addToPlan(p, c, reason)
 	}
 	if len(m.objects)+len(m.unlisted) == 0 {
-		p.Manifests = append(p.Manifests, plan.Object{ID: inventoryTitle, Action: node.Delete, Reason: "there are no manifests any more"})
+		p.Manifests = append(p.Manifests,
+			plan.Object{ID: inventoryTitle, Action: node.Delete, Reason: "there are no manifests any more"})
 		return nil
 	}
 	inventory := m.inventory(nil)

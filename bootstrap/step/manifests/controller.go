@@ -10,8 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
-// controllerMayNeed reports whether o may be part of a controller that leaves the manifests and still has finalizers to remove. Nothing
-// says which workload that is, so all that leave count. Rights of users and groups never count: a tenant can set a finalizer.
+// controllerMayNeed reports whether o may be part of a controller that leaves the manifests and still has finalizers to
+// remove. Nothing says which workload that is, so all that leave count. Rights of users and groups never count: a
+// tenant can set a finalizer.
 func controllerMayNeed(o *unstructured.Unstructured, left []removedObject, declared []usermanifest.Object) bool {
 	workloadLeaves := func(namespace string) bool {
 		return slices.ContainsFunc(left, func(l removedObject) bool {

@@ -13,16 +13,18 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// dispute is an object that apply overwrites or deletes, although another tool has applied it. Only the operator can tell a tool that
-// was meant to take over from a tenant who poses as one.
+// dispute is an object that apply overwrites or deletes, although another tool has applied it. Only the operator can
+// tell a tool that was meant to take over from a tenant who poses as one.
 type dispute struct {
 	object *unstructured.Unstructured
 	what   string // what happens to it, and who has applied it
 }
 
-// overwrittenTools returns the other tools whose values the change to the declared object o may overwrite. There are none where o may be
-// handed over.
-func (own *ownership) overwrittenTools(ctx context.Context, client *kube.Client, o *unstructured.Unstructured, c kube.Change) ([]string, error) {
+// overwrittenTools returns the other tools whose values the change to the declared object o may overwrite. There are
+// none where o may be handed over.
+func (own *ownership) overwrittenTools(
+	ctx context.Context, client *kube.Client, o *unstructured.Unstructured, c kube.Change,
+) ([]string, error) {
 	if own.trusts(o) || c.Create {
 		return nil, nil
 	}
@@ -31,7 +33,8 @@ func (own *ownership) overwrittenTools(ctx context.Context, client *kube.Client,
 	}
 	live, err := client.Get(ctx, o)
 	switch {
-	case apierrors.IsNotFound(err) || err != nil && refusal(err) != "" && c.After == "": // the plan already warns of the refusal
+	case apierrors.IsNotFound(err) || err != nil && refusal(err) != "" && c.After == "":
+		// the plan already warns of the refusal
 		return nil, nil
 	case err != nil:
 		return nil, err
@@ -44,8 +47,8 @@ func (own *ownership) overwrittenTools(ctx context.Context, client *kube.Client,
 // Disputes lists the objects that an apply overwrites or deletes although another tool has applied them.
 type Disputes []dispute
 
-// Risks returns a risk for each namespace in which apply overwrites or deletes objects that another tool has applied. It names the
-// objects, the tools, and the command that hands the objects over.
+// Risks returns a risk for each namespace in which apply overwrites or deletes objects that another tool has applied.
+// It names the objects, the tools, and the command that hands the objects over.
 func (all Disputes) Risks() (risks []string) {
 	objects, remedies := map[string][]string{}, map[string]string{}
 	for _, d := range all {

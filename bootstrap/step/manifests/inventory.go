@@ -20,7 +20,8 @@ import (
 	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
-// Which objects are of the manifests is known as for kubectl's apply sets: each has a label, and a ConfigMap names the kinds among them.
+// Which objects are of the manifests is known as for kubectl's apply sets: each has a label, and a ConfigMap names the
+// kinds among them.
 // https://github.com/kubernetes/enhancements/tree/master/keps/sig-cli/3659-kubectl-apply-prune
 // The ConfigMap also lists the objects themselves: see ownership.
 const (
@@ -96,8 +97,11 @@ func writeInventory(ctx context.Context, client *kube.Client, inventory *unstruc
 
 func joined(set map[string]bool) string { return strings.Join(slices.Sorted(maps.Keys(set)), ",") }
 
-// readInventory reads the kinds and UIDs of the applied objects, and which Jobs ran. There is none where no manifests were ever applied.
-func (m *Manifests) readInventory(ctx context.Context, client *kube.Client) (kinds []schema.GroupKind, there bool, err error) {
+// readInventory reads the kinds and UIDs of the applied objects, and which Jobs ran. There is none where no manifests
+// were ever applied.
+func (m *Manifests) readInventory(
+	ctx context.Context, client *kube.Client,
+) (kinds []schema.GroupKind, there bool, err error) {
 	kept, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, inventoryName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, false, nil
@@ -112,7 +116,8 @@ func (m *Manifests) readInventory(ctx context.Context, client *kube.Client) (kin
 	}
 	if m.owned.stored = kept.Data[objectsKey]; m.owned.stored != "" {
 		if err := json.Unmarshal([]byte(m.owned.stored), &m.owned.uids); err != nil {
-			return nil, false, fmt.Errorf("%s is damaged: %w; remove its list of objects: kubectl patch configmap -n %s %s -p '{\"data\":{%q:null}}'",
+			return nil, false, fmt.Errorf("%s is damaged: %w; remove its list of objects: "+
+				"kubectl patch configmap -n %s %s -p '{\"data\":{%q:null}}'",
 				inventoryTitle, err, metav1.NamespaceSystem, inventoryName, objectsKey)
 		}
 	}

@@ -19,8 +19,8 @@ func isJob(o *unstructured.Unstructured) bool {
 	return o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: "batch", Kind: "Job"}
 }
 
-// isSelfDeletingJob reports whether o is a Job that Kubernetes deletes when it has ended. The inventory records which of these
-// were applied, or every apply would run them again.
+// isSelfDeletingJob reports whether o is a Job that Kubernetes deletes when it has ended. The inventory records which
+// of these were applied, or every apply would run them again.
 func isSelfDeletingJob(o *unstructured.Unstructured) bool {
 	_, passes, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "ttlSecondsAfterFinished")
 	return passes && isJob(o)
@@ -59,8 +59,11 @@ const replacedJob = "is deleted and made again, since the pods of a Job cannot b
 // ReplacedJobs returns the IDs of the Jobs that are deleted and created again.
 func (m *Manifests) ReplacedJobs() []string { return m.replaced }
 
-// deleteForReplace deletes the Job that the API holds in o's place, so that the next attempt creates o. The error says why o is not there yet.
-func (own *ownership) deleteForReplace(ctx context.Context, client *kube.Client, o *unstructured.Unstructured, refused error) error {
+// deleteForReplace deletes the Job that the API holds in o's place, so that the next attempt creates o. The error says
+// why o is not there yet.
+func (own *ownership) deleteForReplace(
+	ctx context.Context, client *kube.Client, o *unstructured.Unstructured, refused error,
+) error {
 	live, err := client.Get(ctx, o)
 	if err != nil {
 		return err

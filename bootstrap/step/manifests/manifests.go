@@ -1,5 +1,6 @@
 // Package manifests applies and prunes the objects that users declare in manifests beside the cluster file. They come
-// after the cluster's own changes, so that a mistake in them never blocks those. [Manifests.ApplyEarly] is the exception.
+// after the cluster's own changes, so that a mistake in them never blocks those. [Manifests.ApplyEarly] is the
+// exception.
 package manifests
 
 import (
@@ -49,7 +50,8 @@ func Read(c *config.Cluster) ([]usermanifest.Object, error) {
 		if owns(o.Unstructured) {
 			objections = append(objections, config.Objection{
 				At: config.ManifestAt(o.Place), Summary: "Object of the cluster's own",
-				Detail: fmt.Sprintf("%s %s belongs to Slipway, which would change it back. Remove it here, or give yours another name.", o.GetKind(), o.GetName()),
+				Detail: fmt.Sprintf("%s %s belongs to Slipway, which would change it back. Remove it here, "+
+					"or give yours another name.", o.GetKind(), o.GetName()),
 			})
 		}
 	}

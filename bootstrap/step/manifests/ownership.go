@@ -16,15 +16,17 @@ import (
 	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
-// A Namespace with this label lets other tools take over the objects in it. Tenants cannot set it: they may not change their Namespace.
+// A Namespace with this label lets other tools take over the objects in it. Tenants cannot set it: they may not change
+// their Namespace.
 const handOverLabel, handOverAllowed = "slipway.dev/hand-over", "allowed"
 
 // ownership tells the objects of the manifests from others. Labels, owners and field managers are not enough for that,
 // because a tenant can write them.
 type ownership struct {
-	uids     map[string]types.UID // of the applied objects, by usermanifest.Key; "" until the API has answered, or if handed over
-	stored   string               // uids as the inventory has them; "" if it is older than this list
-	handOver map[string]bool      // namespaces with handOverLabel
+	// of the applied objects, by usermanifest.Key; "" until the API has answered, or if handed over
+	uids     map[string]types.UID
+	stored   string          // uids as the inventory has them; "" if it is older than this list
+	handOver map[string]bool // namespaces with handOverLabel
 }
 
 // readHandOver finds the namespaces that have [handOverLabel] in the cluster or in the manifests.
@@ -74,5 +76,6 @@ func parseKey(key string) (kind schema.GroupKind, namespace, name string) {
 
 // handOverRemedy tells how another tool can keep o.
 func handOverRemedy(o *unstructured.Unstructured) string {
-	return fmt.Sprintf("To hand it over instead: kubectl label namespace %s %s=%s", o.GetNamespace(), handOverLabel, handOverAllowed)
+	return fmt.Sprintf("To hand it over instead: kubectl label namespace %s %s=%s", o.GetNamespace(), handOverLabel,
+		handOverAllowed)
 }

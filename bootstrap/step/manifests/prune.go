@@ -31,10 +31,13 @@ func (m *Manifests) deleteRemoved(ctx context.Context, client *kube.Client, sink
 			}
 			l.late = true // until it is gone
 			waits := stuck && controllerMayNeed(l.Unstructured, m.removed, m.objects) ||
-				slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool { return holdsBack(o, l.Unstructured) }) ||
+				slices.ContainsFunc(failed, func(o *unstructured.Unstructured) bool {
+					return holdsBack(o, l.Unstructured)
+				}) ||
 				slices.ContainsFunc(held, func(o *unstructured.Unstructured) bool { return needs(o, l.Unstructured) })
 			if waits && l.whyKept == "" {
-				sink.Emit(event.Event{Kind: event.Warning, Message: kube.ID(l.Unstructured) + " stays for now, because another object has failed"})
+				sink.Emit(event.Event{Kind: event.Warning,
+					Message: kube.ID(l.Unstructured) + " stays for now, because another object has failed"})
 				held = append(held, l.Unstructured)
 				continue
 			}
@@ -43,11 +46,12 @@ func (m *Manifests) deleteRemoved(ctx context.Context, client *kube.Client, sink
 				verb = "released"
 			}
 			tried = append(tried, l)
-			conditions = append(conditions, wait.Condition{Name: kube.ID(l.Unstructured) + " is " + verb, Test: func(ctx context.Context) error {
-				err := m.deleteOrRelease(ctx, client, *l)
-				l.late = err != nil
-				return err
-			}})
+			conditions = append(conditions,
+				wait.Condition{Name: kube.ID(l.Unstructured) + " is " + verb, Test: func(ctx context.Context) error {
+					err := m.deleteOrRelease(ctx, client, *l)
+					l.late = err != nil
+					return err
+				}})
 		}
 		within, cancel := m.fleet.WithTimeout(ctx)
 		failures = errors.Join(failures, wait.Wait(within, sink, conditions...))
@@ -56,9 +60,10 @@ func (m *Manifests) deleteRemoved(ctx context.Context, client *kube.Client, sink
 			if l.late {
 				failed = append(failed, l.Unstructured)
 				// If its definition leaves, so may the controller that has to clean up behind it.
-				stuck = stuck || awaitsFinalizers(l.Unstructured) && l.GetNamespace() == "" || slices.ContainsFunc(m.removed, func(d removedObject) bool {
-					return d.whyKept == "" && isDefinition(d.Unstructured) && needs(l.Unstructured, d.Unstructured)
-				})
+				stuck = stuck || awaitsFinalizers(l.Unstructured) && l.GetNamespace() == "" ||
+					slices.ContainsFunc(m.removed, func(d removedObject) bool {
+						return d.whyKept == "" && isDefinition(d.Unstructured) && needs(l.Unstructured, d.Unstructured)
+					})
 			}
 		}
 	}
@@ -80,8 +85,8 @@ func deletionWave(l removedObject) int {
 	return 2
 }
 
-// holdsBack reports whether o must stay because of an object that has failed: that object may be its successor, or may still use it.
-// Permissions do not stay for that reason. Otherwise a tenant could keep them by making an object fail.
+// holdsBack reports whether o must stay because of an object that has failed: that object may be its successor, or may
+// still use it. Permissions do not stay for that reason. Otherwise a tenant could keep them by making an object fail.
 func holdsBack(failed, o *unstructured.Unstructured) bool {
 	if o.GroupVersionKind().Group == rbacv1.GroupName {
 		return false
@@ -90,8 +95,9 @@ func holdsBack(failed, o *unstructured.Unstructured) bool {
 	return moved || needs(failed, o) || o.GetNamespace() != "" && failed.GetNamespace() == o.GetNamespace()
 }
 
-// deleteOrRelease deletes an object that left the manifests. It only removes the label if the object must stay, or if another
-// tool has taken it over since the plan. It returns an error until the deletion has finished, and may be called again.
+// deleteOrRelease deletes an object that left the manifests. It only removes the label if the object must stay, or if
+// another tool has taken it over since the plan. It returns an error until the deletion has finished, and may be called
+// again.
 func (m *Manifests) deleteOrRelease(ctx context.Context, client *kube.Client, l removedObject) error {
 	live, err := client.Get(ctx, l.Unstructured)
 	switch {

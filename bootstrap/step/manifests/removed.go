@@ -24,8 +24,8 @@ type removedObject struct {
 	late    bool   // the next apply deletes it: it was in no plan that the operator has seen, or a failure holds it back
 }
 
-// findRemoved finds the live objects that the manifests no longer declare. If a kind cannot be listed, for example because
-// its webhook is down, it warns and leaves that kind to a later apply.
+// findRemoved finds the live objects that the manifests no longer declare. If a kind cannot be listed, for example
+// because its webhook is down, it warns and leaves that kind to a later apply.
 func (m *Manifests) findRemoved(ctx context.Context, client *kube.Client, kinds []schema.GroupKind, p *plan.Plan) error {
 	m.removed, m.unlisted = nil, nil
 	declared := map[string]bool{}
@@ -39,7 +39,9 @@ func (m *Manifests) findRemoved(ctx context.Context, client *kube.Client, kinds 
 		}
 		if err != nil {
 			m.unlisted = append(m.unlisted, kind)
-			p.Warnings = append(p.Warnings, fmt.Sprintf("objects of kind %s that left your manifests stay for now, since the API cannot list them: %s", kind, err))
+			p.Warnings = append(p.Warnings,
+				fmt.Sprintf("objects of kind %s that left your manifests stay for now, "+
+					"since the API cannot list them: %s", kind, err))
 		}
 		for _, o := range members {
 			key := usermanifest.Key(o)
@@ -51,14 +53,16 @@ func (m *Manifests) findRemoved(ctx context.Context, client *kube.Client, kinds 
 				continue
 			}
 			if listed && uid != o.GetUID() && o.GetDeletionTimestamp() == nil && (!m.owned.owns(o) || otherOwner(o) != "") {
-				p.Warnings = append(p.Warnings, kube.ID(o)+" left your manifests, but somebody has created it again or taken it over. "+
-					"Slipway does not delete it, and forgets it. To delete it: "+deleteCommand(o))
+				p.Warnings = append(p.Warnings,
+					kube.ID(o)+" left your manifests, but somebody has created it again or taken it over. "+
+						"Slipway does not delete it, and forgets it. To delete it: "+deleteCommand(o))
 			}
 			if !m.owned.owns(o) {
 				continue
 			}
 			l := removedObject{Unstructured: o, whyKept: m.whyKept(o)}
-			if o.GetDeletionTimestamp() == nil || l.whyKept == "" && awaitsFinalizers(o) { // an apply that was cut off may have begun to delete it
+			if o.GetDeletionTimestamp() == nil || l.whyKept == "" && awaitsFinalizers(o) {
+				// An interrupted apply may have begun to delete it
 				m.removed = append(m.removed, l)
 			}
 			if m.owned.enforces(o) {
@@ -73,7 +77,8 @@ func (m *Manifests) findRemoved(ctx context.Context, client *kube.Client, kinds 
 	return nil
 }
 
-// listMembers returns the objects of a kind that have the label of the set, and the undeclared ones that only the inventory names.
+// listMembers returns the objects of a kind that have the label of the set, and the undeclared ones that only the
+// inventory names.
 func (own *ownership) listMembers(
 	ctx context.Context, client *kube.Client, kind schema.GroupKind, declared map[string]bool,
 ) ([]*unstructured.Unstructured, error) {
@@ -83,7 +88,9 @@ func (own *ownership) listMembers(
 	}
 	for _, key := range slices.Sorted(maps.Keys(own.uids)) {
 		its, namespace, name := parseKey(key)
-		if its != kind || declared[key] || slices.ContainsFunc(members, func(o *unstructured.Unstructured) bool { return usermanifest.Key(o) == key }) {
+		if its != kind || declared[key] || slices.ContainsFunc(members, func(o *unstructured.Unstructured) bool {
+			return usermanifest.Key(o) == key
+		}) {
 			continue
 		}
 		o, err := client.GetByName(ctx, kind, namespace, name)
@@ -116,12 +123,14 @@ func deletionWarnings(o *unstructured.Unstructured) (warnings []string) {
 		warnings = append(warnings, fmt.Sprintf("%s is deleted, although %s. %s", kube.ID(o), why, handOverRemedy(o)))
 	}
 	if finalizers := o.GetFinalizers(); len(finalizers) > 0 {
-		warnings = append(warnings, fmt.Sprintf("%s stays in effect after its deletion until its finalizers %q are removed", kube.ID(o), finalizers))
+		warnings = append(warnings,
+			fmt.Sprintf("%s stays in effect after its deletion until its finalizers %q are removed", kube.ID(o), finalizers))
 	}
 	return warnings
 }
 
-// otherOwner returns a phrase that names who else owns or has applied o, according to its metadata, or "" if nobody has.
+// otherOwner returns a phrase that names who else owns or has applied o, according to its metadata, or "" if nobody
+// has.
 func otherOwner(o *unstructured.Unstructured) string {
 	if owner := metav1.GetControllerOf(o); owner != nil {
 		return owner.Kind + " " + owner.Name + " owns it"
@@ -133,12 +142,12 @@ func otherOwner(o *unstructured.Unstructured) string {
 	return ""
 }
 
-// awaitsFinalizers reports whether a controller may have to finalize o. The controller must run until then, so the deletion of o
-// is waited for.
+// awaitsFinalizers reports whether a controller may have to finalize o. The controller must run until then, so the
+// deletion of o is waited for.
 func awaitsFinalizers(o *unstructured.Unstructured) bool { return isCustom(o) || isDefinition(o) }
 
-// whyKept returns why an object that left the manifests is not deleted: another tool owns it, or a declared object needs
-// it. It returns "" if the object is deleted.
+// whyKept returns why an object that left the manifests is not deleted: another tool owns it, or a declared object
+// needs it. It returns "" if the object is deleted.
 func (m *Manifests) whyKept(o *unstructured.Unstructured) string {
 	if why := otherOwner(o); why != "" && !m.owned.enforces(o) {
 		return why
@@ -155,7 +164,8 @@ func (m *Manifests) whyKept(o *unstructured.Unstructured) string {
 func needs(o, of *unstructured.Unstructured) bool {
 	group, _, _ := unstructured.NestedString(of.Object, "spec", "group")
 	kind, _, _ := unstructured.NestedString(of.Object, "spec", "names", "kind")
-	return isNamespace(of) && o.GetNamespace() == of.GetName() || isDefinition(of) && o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: group, Kind: kind}
+	return isNamespace(of) && o.GetNamespace() == of.GetName() ||
+		isDefinition(of) && o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: group, Kind: kind}
 }
 
 // keepNeeded keeps the namespaces and definitions that other kept objects need. Otherwise objects that were handed over
@@ -176,7 +186,8 @@ func isNamespace(o *unstructured.Unstructured) bool {
 }
 
 func isDefinition(o *unstructured.Unstructured) bool {
-	return o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: "apiextensions.k8s.io", Kind: "CustomResourceDefinition"}
+	return o.GroupVersionKind().GroupKind() == schema.GroupKind{Group: "apiextensions.k8s.io",
+		Kind: "CustomResourceDefinition"}
 }
 
 // isCustom reports whether the kind of o is not built into Kubernetes.

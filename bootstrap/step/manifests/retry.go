@@ -43,7 +43,8 @@ func (m *Manifests) applyAll(ctx context.Context, client *kube.Client, sink even
 	within, cancel := m.fleet.WithTimeout(ctx)
 	defer cancel()
 	err := wait.Wait(within, sink, wait.Condition{
-		Name: fmt.Sprintf("the API holds %d objects of the manifests, from %s on", len(objects), kube.ID(objects[0].Unstructured)),
+		Name: fmt.Sprintf("the API holds %d objects of the manifests, from %s on", len(objects),
+			kube.ID(objects[0].Unstructured)),
 		Test: func(ctx context.Context) error {
 			client.ResetDiscovery()
 			var wg sync.WaitGroup
@@ -54,7 +55,8 @@ func (m *Manifests) applyAll(ctx context.Context, client *kube.Client, sink even
 						defer exit.OnPanic()
 						turns <- struct{}{}
 						defer func() { <-turns }()
-						if err := m.applyOne(ctx, client, a); err == nil || ctx.Err() == nil || a.err == nil { // keep the last error over a cancellation
+						if err := m.applyOne(ctx, client, a); err == nil || ctx.Err() == nil || a.err == nil {
+							// keep the last error over a cancellation
 							a.err = err
 						}
 						a.done = a.err == nil || m.isPermanent(a.Object, a.err) && time.Since(began) > refusalRetryTime

@@ -41,8 +41,8 @@ func (c *Changes) memberOf(n config.Node) (etcd.Member, bool) {
 // dead reports whether the member of a control plane that leaves does not vote. Such a member can only be removed.
 func (c *Changes) dead(m *fleet.Machine) bool { return !c.Healthy[components.PeerURL(m.Node)] }
 
-// StillRunning returns the control planes that are no longer declared and still run. The load balancers keep them as backends until
-// they are cleaned.
+// StillRunning returns the control planes that are no longer declared and still run. The load balancers keep them as
+// backends until they are cleaned.
 func (c *Changes) StillRunning() (out []config.Node) {
 	for _, m := range c.fleet.Former {
 		if m.Host != nil && m.Facts.Cluster == c.fleet.Certs.ClusterID() {
@@ -52,7 +52,8 @@ func (c *Changes) StillRunning() (out []config.Node) {
 	return out
 }
 
-// formerMachine returns the machine of a node that is no longer declared. A former control plane has one already; its connection is reused.
+// formerMachine returns the machine of a node that is no longer declared. A former control plane has one already; its
+// connection is reused.
 func (c *Changes) formerMachine(n config.Node) *fleet.Machine {
 	for _, m := range c.fleet.Former {
 		if m.Node.Name == n.Name {
@@ -65,8 +66,8 @@ func (c *Changes) formerMachine(n config.Node) *fleet.Machine {
 // needed reports whether any control plane joins or leaves.
 func (c *Changes) needed() bool { return len(c.joining)+len(c.lostData)+len(c.fleet.Former) > 0 }
 
-// ChangesMembers reports whether etcd's membership itself changes. It does not when a control plane leaves whose member was removed
-// before.
+// ChangesMembers reports whether etcd's membership itself changes. It does not when a control plane leaves whose member
+// was removed before.
 func (c *Changes) ChangesMembers() bool {
 	known := func(m *fleet.Machine) bool { _, known := c.memberOf(m.Node); return known }
 	return c.Members != nil && (len(c.joining)+len(c.lostData) > 0 || slices.ContainsFunc(c.fleet.Former, known))

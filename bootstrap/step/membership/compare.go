@@ -30,7 +30,9 @@ func (c *Changes) compare(ctx context.Context) error {
 		return err
 	}
 	if c.fleet.Bare() && len(c.fleet.Former) > 0 {
-		return fleet.Unfit(c.fleet.Former[0].Node.Name, "it is out of the file, and no control plane that is in it was ever part of this cluster: all of its data would be left behind",
+		return fleet.Unfit(c.fleet.Former[0].Node.Name,
+			"it is out of the file, and no control plane that is in it was ever part of this cluster: "+
+				"all of its data would be left behind",
 			"put it back into the file, apply, and take it out when the others have joined")
 	}
 	if c.fleet.Bare() {
@@ -42,7 +44,9 @@ func (c *Changes) compare(ctx context.Context) error {
 	client, members, err := votingClient(ctx, c.fleet)
 	if err != nil {
 		if len(c.fleet.Former) > 0 {
-			return fleet.Unfit(c.fleet.Former[0].Node.Name, "it is out of the file, and of the control planes that are in it none is at work: "+err.Error(), "put it back into the file and apply, which mends what can be mended")
+			return fleet.Unfit(c.fleet.Former[0].Node.Name,
+				"it is out of the file, and of the control planes that are in it none is at work: "+err.Error(),
+				"put it back into the file and apply, which mends what can be mended")
 		}
 		return guardNewcomers(ctx, c.fleet, err) // this apply repairs the machines, and the next one compares the members
 	}
@@ -75,12 +79,16 @@ func (c *Changes) guardUnknownVoters() error {
 	}
 	var unknown []error
 	for _, member := range c.Members {
-		if member.Learner || slices.ContainsFunc(known, func(n config.Node) bool { return components.PeerURL(n) == member.Peer }) {
+		if member.Learner || slices.ContainsFunc(known, func(n config.Node) bool {
+			return components.PeerURL(n) == member.Peer
+		}) {
 			continue
 		}
 		unknown = append(unknown, fleet.Unfit(sanitize.Line(member.Name),
-			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it", sanitize.Line(member.Peer)),
-			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: slipway etcd remove %x -f %s", member.ID, c.fleet.Cluster.File)))
+			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it",
+				sanitize.Line(member.Peer)),
+			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: "+
+				"slipway etcd remove %x -f %s", member.ID, c.fleet.Cluster.File)))
 	}
 	return errors.Join(unknown...)
 }
@@ -110,7 +118,8 @@ func (c *Changes) votes(ctx context.Context, m *fleet.Machine) bool {
 	return m.Voting(ctx) == nil
 }
 
-// votingClient connects to the first member that votes, and returns the members that it knows. The caller closes the client.
+// votingClient connects to the first member that votes, and returns the members that it knows. The caller closes the
+// client.
 func votingClient(ctx context.Context, f *fleet.Fleet) (*etcd.Client, []etcd.Member, error) {
 	var reasons []error
 	for _, m := range f.ControlPlanes() {
@@ -132,8 +141,8 @@ func votingClient(ctx context.Context, f *fleet.Fleet) (*etcd.Client, []etcd.Mem
 	return nil, nil, fmt.Errorf("no etcd member votes: %w", errors.Join(reasons...))
 }
 
-// findJoining finds the declared control planes without a vote, and the reason for each. It skips a voter that has never started: the
-// member only has to start.
+// findJoining finds the declared control planes without a vote, and the reason for each. It skips a voter that has
+// never started: the member only has to start.
 func (c *Changes) findJoining(ctx context.Context) error {
 	c.joining, c.staleData = map[string]string{}, map[string]bool{}
 	for _, m := range c.fleet.ControlPlanes() {
@@ -179,9 +188,12 @@ func (c *Changes) PlanMembers(p *plan.Plan) {
 	steps := c.order(c.fleet.ControlPlanes())
 	for _, s := range steps {
 		if s.tolerates < 0 {
-			p.Warnings = append(p.Warnings, s.machine.Node.Name+": it cannot leave as things are, since the other voters that answer are no majority; what is wrong with them is mended first")
+			p.Warnings = append(p.Warnings,
+				s.machine.Node.Name+": it cannot leave as things are, "+
+					"since the other voters that answer are no majority; what is wrong with them is mended first")
 		}
-		p.Members = append(p.Members, plan.Member{Node: s.machine.Node.Name, Does: s.does, Voters: s.voters, Tolerates: s.tolerates})
+		p.Members = append(p.Members,
+			plan.Member{Node: s.machine.Node.Name, Does: s.does, Voters: s.voters, Tolerates: s.tolerates})
 	}
 	p.Warnings = append(p.Warnings, c.warnings(steps)...)
 }

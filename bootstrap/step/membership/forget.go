@@ -9,7 +9,8 @@ import (
 )
 
 // forgottenWarning is the warning about a machine that is given up.
-const forgottenWarning = "forgotten as it is: should it ever start again, it still has its kubelet and its certificate, and joins the cluster; keep it off the network, or install it anew"
+const forgottenWarning = "forgotten as it is: should it ever start again, " +
+	"it still has its kubelet and its certificate, and joins the cluster; keep it off the network, or install it anew"
 
 func (r *Removal) forgets(name string) bool { return slices.Contains(r.Forget, name) }
 
@@ -22,7 +23,8 @@ func (r *Removal) checkForget(nodes []config.Node, left []statedir.RemovedNode) 
 			return exit.Errorf(exit.Input, "forget %s: it is in the file: take its block out first", name)
 		}
 		if !known {
-			return exit.Errorf(exit.Input, "forget %s: no machine of that name was applied, or it is forgotten or cleaned already", name)
+			return exit.Errorf(exit.Input,
+				"forget %s: no machine of that name was applied, or it is forgotten or cleaned already", name)
 		}
 	}
 	return nil

@@ -48,8 +48,8 @@ func LoadEntries(ctx context.Context, f *fleet.Fleet) (entries Entries, err erro
 	return entries, SaveEntries(f.Dir, entries)
 }
 
-// ReadEntry reads the entry of m's member from the manifest on the machine. there is false if there is no manifest or it cannot be
-// parsed: then no member has run there.
+// ReadEntry reads the entry of m's member from the manifest on the machine. there is false if there is no manifest or
+// it cannot be parsed: then no member has run there.
 func ReadEntry(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (was components.EtcdEntry, there bool, err error) {
 	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest})
 	if err != nil {
@@ -59,7 +59,8 @@ func ReadEntry(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (was compo
 	if err != nil {
 		return was, false, nil
 	}
-	was = components.EtcdEntry{Initial: fleet.Option(etcd, "--initial-cluster"), Existing: fleet.Option(etcd, "--initial-cluster-state") == "existing"}
+	was = components.EtcdEntry{Initial: fleet.Option(etcd, "--initial-cluster"),
+		Existing: fleet.Option(etcd, "--initial-cluster-state") == "existing"}
 	if token := fleet.Option(etcd, "--initial-cluster-token"); token != f.Certs.ClusterID() && !m.FromKubeadm {
 		was.Token = token
 	}
@@ -71,8 +72,8 @@ func SaveEntries(dir *statedir.Dir, entries Entries) error {
 	return dir.Put(journal.MembersFile, entries)
 }
 
-// keepFirstEntries adds an entry for each member that has none, before the declared control planes change: the defaults follow from
-// them, and would change, too.
+// keepFirstEntries adds an entry for each member that has none, before the declared control planes change: the defaults
+// follow from them, and would change, too.
 func (c *Changes) keepFirstEntries(ctx context.Context) error {
 	before, err := c.fleet.Dir.Nodes()
 	if err != nil {
@@ -101,11 +102,13 @@ func (c *Changes) keepFirstEntries(ctx context.Context) error {
 	return nil
 }
 
-// planEntries adds the expected entries of the members that will join, so that the plan shows their manifests. addLearner replaces
-// each with the real one.
+// planEntries adds the expected entries of the members that will join, so that the plan shows their manifests.
+// addLearner replaces each with the real one.
 func (c *Changes) planEntries() {
 	members := slices.DeleteFunc(slices.Clone(c.Members), func(m etcd.Member) bool {
-		return slices.Contains(c.lostData, m) || slices.ContainsFunc(c.fleet.Former, func(g *fleet.Machine) bool { return components.PeerURL(g.Node) == m.Peer && c.dead(g) })
+		return slices.Contains(c.lostData, m) || slices.ContainsFunc(c.fleet.Former, func(g *fleet.Machine) bool {
+			return components.PeerURL(g.Node) == m.Peer && c.dead(g)
+		})
 	})
 	for _, m := range c.fleet.ControlPlanes() {
 		if !c.Joins(m) {
@@ -130,8 +133,8 @@ func initialCluster(self config.Node, others map[string]string) string {
 	return strings.Join(append(list, self.Name+"="+components.PeerURL(self)), ",")
 }
 
-// NewEntry returns the settings with which n's member joins the given members. etcd compares their number and URLs with its own list.
-// A member that has not started yet has no name there, so it gets one here.
+// NewEntry returns the settings with which n's member joins the given members. etcd compares their number and URLs with
+// its own list. A member that has not started yet has no name there, so it gets one here.
 func NewEntry(f *fleet.Fleet, n config.Node, members []etcd.Member) components.EtcdEntry {
 	out, others := components.EtcdEntry{Existing: true}, map[string]string{}
 	for _, member := range members {

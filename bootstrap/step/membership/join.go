@@ -13,8 +13,9 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// joinMember makes m a control plane of a cluster that serves. Its etcd member is added as a learner, the machine starts, and the member
-// gets its vote when it has caught up. An interruption before the vote does not change the quorum of the others.
+// joinMember makes m a control plane of a cluster that serves. Its etcd member is added as a learner, the machine
+// starts, and the member gets its vote when it has caught up. An interruption before the vote does not change the
+// quorum of the others.
 func (c *Changes) joinMember(ctx context.Context, in *components.Input, m *fleet.Machine, sink event.Sink) error {
 	if c.staleData[m.Node.Name] {
 		if err := admin.MoveDataAside(ctx, c.fleet, m, sink); err != nil {

@@ -19,7 +19,9 @@ func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
 		return err
 	}
 	newcomers := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
-		return m.Facts.Cluster != "" || slices.ContainsFunc(applied, func(n config.Node) bool { return n.Name == m.Node.Name })
+		return m.Facts.Cluster != "" || slices.ContainsFunc(applied, func(n config.Node) bool {
+			return n.Name == m.Node.Name
+		})
 	})
 	if len(newcomers) == 0 || !fleet.HasServed(f) {
 		return nil

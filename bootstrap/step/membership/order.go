@@ -30,8 +30,9 @@ const (
 	kindLeave                    // drain a control plane, and remove its member
 )
 
-// order returns the changes of the members in the order in which they are made. Members that do not vote are removed first, because each
-// of them counts against the quorum. New ones join next, one at a time. Members that vote leave last.
+// order returns the changes of the members in the order in which they are made. Members that do not vote are removed
+// first, because each of them counts against the quorum. New ones join next, one at a time. Members that vote leave
+// last.
 func (c *Changes) order(declared []*fleet.Machine) (out []memberChange) {
 	voters, healthy := c.countVoters("")
 	add := func(kind changeKind, m *fleet.Machine, does string) {
@@ -109,7 +110,8 @@ func (c *Changes) warnings(steps []memberChange) (out []string) {
 	case last < was:
 		out = append(out, fmt.Sprintf("etcd survives the loss of %d of its voters now, and of %d afterwards", was, last))
 	case least < was && least >= 0:
-		out = append(out, fmt.Sprintf("etcd survives the loss of %d of its voters now, of %d while members change, and of %d afterwards", was, least, last))
+		out = append(out, fmt.Sprintf("etcd survives the loss of %d of its voters now, of %d while members change, "+
+			"and of %d afterwards", was, least, last))
 	}
 	return out
 }

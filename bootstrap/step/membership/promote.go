@@ -87,16 +87,17 @@ func startMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 func promote(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, connect Connect, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	err := wait.Wait(ctx, sink, wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		if err := m.FollowsLeader(ctx); err != nil {
-			return err
-		}
-		client, _, err := connect(ctx)
-		if err != nil {
-			return err
-		}
-		return errors.Join(client.Promote(ctx, id), client.Close())
-	}})
+	err := wait.Wait(ctx, sink,
+		wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			if err := m.FollowsLeader(ctx); err != nil {
+				return err
+			}
+			client, _, err := connect(ctx)
+			if err != nil {
+				return err
+			}
+			return errors.Join(client.Promote(ctx, id), client.Close())
+		}})
 	if err == nil {
 		sink.Emit(event.Event{Kind: event.Changed, Subject: "etcd member", Message: "votes"})
 	}

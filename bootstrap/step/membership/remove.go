@@ -24,12 +24,15 @@ func (r *Removal) removeAll(ctx context.Context, machines []*fleet.Machine) erro
 	if err := recordLeaving(ctx, r.fleet, client, machines); err != nil {
 		return err
 	}
-	err = r.fleet.EachStage("remove", machines, func(m *fleet.Machine, sink event.Sink) error { return r.remove(ctx, client, m, sink) })
+	err = r.fleet.EachStage("remove", machines, func(m *fleet.Machine, sink event.Sink) error {
+		return r.remove(ctx, client, m, sink)
+	})
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool { return m.Cleaned })
 	return errors.Join(err, r.rememberNodes())
 }
 
-// recordLeaving records the certificates of the workers that leave now. A full record does not keep a node in the cluster.
+// recordLeaving records the certificates of the workers that leave now. A full record does not keep a node in the
+// cluster.
 func recordLeaving(ctx context.Context, f *fleet.Fleet, client *kube.Client, gone []*fleet.Machine) error {
 	var leaving []config.Node
 	for _, m := range gone {
@@ -39,7 +42,8 @@ func recordLeaving(ctx context.Context, f *fleet.Fleet, client *kube.Client, gon
 	}
 	err := keys.RecordWorkers(ctx, client.Typed, f.Cluster, leaving)
 	if errors.Is(err, issued.ErrFull) {
-		fleet.Warn(f.Sink, "do not give the names and addresses of "+fleet.NodeNames(leaving)+" to control planes: "+err.Error())
+		fleet.Warn(f.Sink, "do not give the names and addresses of "+fleet.NodeNames(leaving)+
+			" to control planes: "+err.Error())
 		return nil
 	}
 	return err
@@ -95,8 +99,8 @@ func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.
 	return client.DeleteNode(ctx, m.Node.Name)
 }
 
-// removalOrder separates the control planes from the other nodes that leave. Control planes leave last and one at a time, those that do
-// not answer first.
+// removalOrder separates the control planes from the other nodes that leave. Control planes leave last and one at a
+// time, those that do not answer first.
 func removalOrder(gone []*fleet.Machine) (others, planes []*fleet.Machine) {
 	var dead, alive []*fleet.Machine
 	for _, m := range gone {

@@ -25,14 +25,17 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 		return err
 	}
 	if m.Host == nil && votesUnreached(ctx, c.fleet, m) {
-		return fmt.Errorf("it cannot be reached, but it is not dead either, since its etcd member votes: make it reachable, or power it off, and apply again: %w", m.Unreached)
+		return fmt.Errorf("it cannot be reached, but it is not dead either, since its etcd member votes: "+
+			"make it reachable, or power it off, and apply again: %w", m.Unreached)
 	}
 	member, there := admin.FindMember(members, m.Node)
 	if !there {
 		return nil
 	}
 	if why := c.refusal(m); why != "" && !member.Learner {
-		return fleet.Unfit(m.Node.Name, why, "wait until slipway status shows the others healthy, or mend them, and apply again; if they are gone for good, too, slipway etcd recover -f "+c.fleet.Cluster.File)
+		return fleet.Unfit(m.Node.Name, why,
+			"wait until slipway status shows the others healthy, or mend them, and apply again; "+
+				"if they are gone for good, too, slipway etcd recover -f "+c.fleet.Cluster.File)
 	}
 	if err := client.RemoveMember(ctx, member.ID); err != nil {
 		return err
@@ -44,7 +47,8 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 	return SaveEntries(c.fleet.Dir, c.Entries)
 }
 
-// votesUnreached reports whether the member of an unreachable machine votes. It asks through the control planes that can be reached.
+// votesUnreached reports whether the member of an unreachable machine votes. It asks through the control planes that
+// can be reached.
 func votesUnreached(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) bool {
 	for _, via := range f.ControlPlanes() {
 		if via.Host == nil {
@@ -65,9 +69,10 @@ func votesUnreached(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) bool 
 	return false
 }
 
-// removeControlPlane removes a control plane that is no longer declared. Its kubelet knows only the API server on the same machine, so the
-// order matters. A member that votes: drain the node, hand over the shared address and etcd's leadership, remove the member, delete the
-// Node. A member that does not vote: that API server does not work, so the machine is cleaned first.
+// removeControlPlane removes a control plane that is no longer declared. Its kubelet knows only the API server on the
+// same machine, so the order matters. A member that votes: drain the node, hand over the shared address and etcd's
+// leadership, remove the member, delete the Node. A member that does not vote: that API server does not work, so the
+// machine is cleaned first.
 func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
 	if c.dead(m) {
 		if err := m.Clean(ctx, false, sink); err != nil {

@@ -36,7 +36,9 @@ func (r *Removal) rememberNodes() error {
 	}
 	skipped := fleet.SkipLost(r.fleet)
 	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool { // one that was never reached may have a mistyped address
-		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name })
+		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool {
+			return k.Name == n.Name
+		})
 	})
 	for _, m := range r.Gone {
 		if m.FormerClusterID != "" {

@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// RemoveDeadSteps returns a step for each member that will never vote again: its control plane has left the file and
-// it does not vote, or it has lost its data. These steps come first, because each such member counts against the quorum.
+// RemoveDeadSteps returns a step for each member that will never vote again: its control plane has left the file and it
+// does not vote, or it has lost its data. These steps come first, because each such member counts against the quorum.
 func (c *Changes) RemoveDeadSteps() []plan.Step {
 	return c.steps(kindRemove, "members", c.removeMember)
 }
@@ -25,7 +25,9 @@ func (c *Changes) JoinSteps(in *components.Input) []plan.Step {
 	})
 }
 
-func (c *Changes) steps(kind changeKind, name string, do func(context.Context, *fleet.Machine, event.Sink) error) (steps []plan.Step) {
+func (c *Changes) steps(
+	kind changeKind, name string, do func(context.Context, *fleet.Machine, event.Sink) error,
+) (steps []plan.Step) {
 	for _, change := range c.order(c.fleet.ControlPlanes()) {
 		if change.kind == kind {
 			steps = append(steps, step.OnMachines(c.fleet, name, change.String(), []*fleet.Machine{change.machine}, do)...)
@@ -55,7 +57,9 @@ func (r *Removal) Steps(guard func(context.Context) error) (steps []plan.Step) {
 	changes := r.members.order(r.fleet.ControlPlanes())
 	for _, m := range planes {
 		does := "deleted from the cluster, and cleaned if it answers"
-		if i := slices.IndexFunc(changes, func(c memberChange) bool { return c.kind == kindLeave && c.machine == m }); i >= 0 {
+		if i := slices.IndexFunc(changes, func(c memberChange) bool {
+			return c.kind == kindLeave && c.machine == m
+		}); i >= 0 {
 			does = changes[i].String()
 		}
 		add(does, m)

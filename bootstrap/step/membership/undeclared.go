@@ -21,7 +21,8 @@ type Removal struct {
 	Forget  []string // names of machines that are given up if they do not answer
 
 	Gone []*fleet.Machine // machines to remove or to clean
-	// AppliedUnknown is set while nobody knows which nodes were applied. Nothing is recorded then: it would say that there were none.
+	// AppliedUnknown is set while nobody knows which nodes were applied. Nothing is recorded then: it would say that
+	// there were none.
 	AppliedUnknown bool
 }
 
@@ -129,7 +130,8 @@ func (r *Removal) reviewUncleaned(ctx context.Context, p *plan.Plan) {
 		case fleet.IsForeign(m.Unreached):
 			p.Warnings = append(p.Warnings, m.Node.Name+": "+reusedWarning(m))
 			return true
-		case m.FormerClusterID == r.fleet.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) && registered[m.Node.Name] && !r.fleet.Declares(m.Node.Name):
+		case m.FormerClusterID == r.fleet.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) &&
+			registered[m.Node.Name] && !r.fleet.Declares(m.Node.Name):
 			m.FormerClusterID = ""
 			return false
 		case r.forgets(m.Node.Name):
@@ -151,9 +153,11 @@ func reusedWarning(m *fleet.Machine) string {
 // uncleanWarning is the warning about a machine that left the cluster and could not be cleaned.
 func uncleanWarning(f *fleet.Fleet, m *fleet.Machine) string {
 	if errors.Is(m.Unreached, errOfOriginal) {
-		return fmt.Sprintf("%v, and is left as it is. If the original is gone for good: slipway apply -f %s --replaces-original", errOfOriginal, f.Cluster.File)
+		return fmt.Sprintf("%v, and is left as it is. If the original is gone for good: "+
+			"slipway apply -f %s --replaces-original", errOfOriginal, f.Cluster.File)
 	}
-	return fmt.Sprintf("it is out of the cluster, but its machine does not answer and could not be cleaned: bring it back and apply again, or give it up with slipway apply -f %s --forget %s (%v)",
+	return fmt.Sprintf("it is out of the cluster, but its machine does not answer and could not be cleaned: "+
+		"bring it back and apply again, or give it up with slipway apply -f %s --forget %s (%v)",
 		f.Cluster.File, m.Node.Name, m.Unreached)
 }
 

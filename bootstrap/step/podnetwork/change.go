@@ -36,9 +36,11 @@ func Find(c *config.Cluster, p *plan.Plan) (*Change, error) {
 		return nil, nil
 	}
 	// kube-proxy removes the other mode's rules only when it changes to or from nftables.
-	if from, to := change.from.proxy, change.to.proxy; from == "ipvs" && to == "iptables" || from == "iptables" && to == "ipvs" {
+	if from, to := change.from.proxy, change.to.proxy; from == "ipvs" && to == "iptables" ||
+		from == "iptables" && to == "ipvs" {
 		return nil, c.Refuse(config.Objection{At: c.Places.Proxy, Summary: "Changed mode of kube-proxy",
-			Detail: fmt.Sprintf(`From %s to %s, kube-proxy would leave its old rules behind. Apply proxy = "nftables" first, and then proxy = %q.`, from, to, to)})
+			Detail: fmt.Sprintf(`From %s to %s, kube-proxy would leave its old rules behind. `+
+				`Apply proxy = "nftables" first, and then proxy = %q.`, from, to, to)})
 	}
 	return &change, nil
 }
@@ -51,15 +53,19 @@ func (c *Change) Risks() (risks []string) {
 	}
 	add := func(what, from, to, risk string) {
 		if from != to {
-			risks = append(risks, fmt.Sprintf("%s changes from %s to %s, one node at a time. %s", what, sanitize.Line(from), to, risk))
+			risks = append(risks, fmt.Sprintf("%s changes from %s to %s, one node at a time. %s", what,
+				sanitize.Line(from), to, risk))
 		}
 	}
-	add("The mode of kube-proxy", c.from.proxy, c.to.proxy, "On each node, new connections to Services wait or fail until the new rules are written")
+	add("The mode of kube-proxy", c.from.proxy, c.to.proxy,
+		"On each node, new connections to Services wait or fail until the new rules are written")
 	add("The backend of the pod network", c.from.backend, c.to.backend, map[string]string{
-		"vxlan":   "UDP port 8472 must be open between the nodes",
-		"host-gw": "The link must carry packets with the addresses of pods. Open connections from a node to pods of other nodes break, also those through a node port",
+		"vxlan": "UDP port 8472 must be open between the nodes",
+		"host-gw": "The link must carry packets with the addresses of pods. " +
+			"Open connections from a node to pods of other nodes break, also those through a node port",
 	}[c.to.backend])
-	add("The MTU of pods", c.from.mtu, c.to.mtu, "Running pods get it, too. If it is too large for the network, large packets are lost")
+	add("The MTU of pods", c.from.mtu, c.to.mtu,
+		"Running pods get it, too. If it is too large for the network, large packets are lost")
 	if len(risks) == 0 && c.unfinished {
 		risks = append(risks, "An unfinished change of the network goes on, one node at a time")
 	}

@@ -55,17 +55,19 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 		for _, name := range troubledFirst(ctx, client, nodes, daemons) {
 			var steps []wait.Condition
 			for _, d := range daemons {
-				steps = append(steps, wait.Condition{Name: d + " runs with the new settings", Test: func(ctx context.Context) error { return client.ReplaceDaemonPod(ctx, d, name) }})
+				steps = append(steps, wait.Condition{Name: d + " runs with the new settings",
+					Test: func(ctx context.Context) error { return client.ReplaceDaemonPod(ctx, d, name) }})
 			}
 			if slices.Contains(daemons, kubeProxy) {
 				steps = append(steps, gate.mode(name)...)
 			}
 			steps = append(steps, gate.checksFor(name, excused)...)
 			if m := gate.machines[name]; m != nil && (c.unfinished || c.from.proxy != c.to.proxy) {
-				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules", Test: func(ctx context.Context) error {
-					_, err := m.Agent.DeleteStaleConntrack(ctx, f.Cluster.Network.Services)
-					return err
-				}})
+				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules",
+					Test: func(ctx context.Context) error {
+						_, err := m.Agent.DeleteStaleConntrack(ctx, f.Cluster.Network.Services)
+						return err
+					}})
 			}
 			if err := waitInOrder(ctx, f, event.On(sink, name, Stage), steps); err != nil {
 				return stoppedError(name, err)
@@ -90,9 +92,11 @@ func waitInOrder(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []w
 	return nil
 }
 
-// applyWithoutRestart applies the network's objects with the update strategy OnDelete, so that no pod is replaced. It returns the
-// names of the DaemonSets, flannel first.
-func applyWithoutRestart(ctx context.Context, in *components.Input, client *kube.Client, excused []string) (names []string, err error) {
+// applyWithoutRestart applies the network's objects with the update strategy OnDelete, so that no pod is replaced. It
+// returns the names of the DaemonSets, flannel first.
+func applyWithoutRestart(
+	ctx context.Context, in *components.Input, client *kube.Client, excused []string,
+) (names []string, err error) {
 	objects, err := in.Objects()
 	if err != nil {
 		return nil, err
@@ -101,13 +105,15 @@ func applyWithoutRestart(ctx context.Context, in *components.Input, client *kube
 	for _, o := range objects {
 		switch {
 		case o.GetName() != flannel && o.GetName() != kubeProxy:
-		case o.GetKind() == "ClusterRole" && !in.Cluster.Network.EnforcesPolicies(): // nodes that still enforce them need their rights
+		case o.GetKind() == "ClusterRole" && !in.Cluster.Network.EnforcesPolicies():
+			// nodes that still enforce them need their rights
 		case o.GetKind() != "DaemonSet":
 			rest = append(rest, o)
 		default:
 			o = o.DeepCopy()
 			err = errors.Join(err,
-				unstructured.SetNestedField(o.Object, string(appsv1.OnDeleteDaemonSetStrategyType), "spec", "updateStrategy", "type"),
+				unstructured.SetNestedField(o.Object, string(appsv1.OnDeleteDaemonSetStrategyType), "spec",
+					"updateStrategy", "type"),
 				unstructured.SetNestedField(o.Object, strings.Join(excused, "\n"), "metadata", "annotations", heldAnnotation))
 			daemons, names = append(daemons, o), append(names, o.GetName())
 		}
@@ -123,7 +129,8 @@ func applyWithoutRestart(ctx context.Context, in *components.Input, client *kube
 	return names, client.Apply(ctx, rest)
 }
 
-// troubledFirst puts nodes first on which one of daemons is known not to run. Their neighbours could not pass the gate before them.
+// troubledFirst puts nodes first on which one of daemons is known not to run. Their neighbours could not pass the gate
+// before them.
 func troubledFirst(ctx context.Context, client *kube.Client, nodes []kube.NodeNetwork, daemons []string) []string {
 	var first, rest []string
 	for _, n := range nodes {

@@ -32,7 +32,8 @@ func (c *Change) read(o plan.Object) error {
 		return errors.Join(c.from.readBackend(o.Before), c.to.readBackend(o.After))
 	case "DaemonSet kube-system/" + flannel, "DaemonSet kube-system/" + kubeProxy:
 		var before, after appsv1.DaemonSet
-		if err := errors.Join(yaml.Unmarshal([]byte(o.Before), &before), yaml.Unmarshal([]byte(o.After), &after)); err != nil {
+		if err := errors.Join(yaml.Unmarshal([]byte(o.Before), &before),
+			yaml.Unmarshal([]byte(o.After), &after)); err != nil {
 			return err
 		}
 		if excused, held := before.Annotations[heldAnnotation]; held {

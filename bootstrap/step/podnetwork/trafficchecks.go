@@ -53,16 +53,20 @@ func newGate(f *fleet.Fleet, client *kube.Client, nodes []kube.NodeNetwork) *gat
 		if m == nil {
 			continue
 		}
-		add(n.Name+" reaches the Service kubernetes", func(ctx context.Context) error { return g.reachesService(ctx, m) }, n.Name)
+		add(n.Name+" reaches the Service kubernetes", func(ctx context.Context) error {
+			return g.reachesService(ctx, m)
+		}, n.Name)
 		if next != n && next.Address.IsValid() {
-			add(n.Name+" reaches the pod network of "+next.Name, func(ctx context.Context) error { return g.reachesPods(ctx, m, next) }, n.Name, next.Name)
+			add(n.Name+" reaches the pod network of "+next.Name, func(ctx context.Context) error {
+				return g.reachesPods(ctx, m, next)
+			}, n.Name, next.Name)
 		}
 	}
 	return g
 }
 
-// runBaseline runs all checks before the change, and returns the names of those that fail. These are excused: pings may be
-// filtered, or the change may be the repair.
+// runBaseline runs all checks before the change, and returns the names of those that fail. These are excused: pings may
+// be filtered, or the change may be the repair.
 func (g *gate) runBaseline(ctx context.Context, sink event.Sink) (names []string) {
 	failures := make([]error, len(g.checks))
 	var wg sync.WaitGroup
@@ -76,7 +80,8 @@ func (g *gate) runBaseline(ctx context.Context, sink event.Sink) (names []string
 	for i, c := range g.checks {
 		if failures[i] != nil {
 			names = append(names, c.Name)
-			sink.Emit(event.Event{Kind: event.Warning, Message: fmt.Sprintf("the check %q is left out, since it fails before the change: %v", c.Name, failures[i])})
+			sink.Emit(event.Event{Kind: event.Warning,
+				Message: fmt.Sprintf("the check %q is left out, since it fails before the change: %v", c.Name, failures[i])})
 		}
 	}
 	return names
@@ -92,7 +97,8 @@ func (g *gate) checksFor(name string, excused []string) (out []wait.Condition) {
 	return out
 }
 
-// mode asks the node's kube-proxy for its mode. It answers only after it has removed the old rules, which would let the other checks pass.
+// mode asks the node's kube-proxy for its mode. It answers only after it has removed the old rules, which would let the
+// other checks pass.
 func (g *gate) mode(name string) []wait.Condition {
 	m := g.machines[name]
 	if m == nil {
@@ -100,7 +106,8 @@ func (g *gate) mode(name string) []wait.Condition {
 	}
 	client := http.Client{Timeout: dialTimeout, Transport: &http.Transport{DialContext: m.Host.Dial, DisableKeepAlives: true}}
 	return []wait.Condition{{Name: "kube-proxy is in mode " + g.network.Proxy, Test: func(ctx context.Context) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+layout.Loopback(layout.KubeProxyMetricsPort)+"/proxyMode", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet,
+			"http://"+layout.Loopback(layout.KubeProxyMetricsPort)+"/proxyMode", nil)
 		if err != nil {
 			return err
 		}
@@ -130,7 +137,8 @@ func (g *gate) reachesService(ctx context.Context, m *fleet.Machine) error {
 	return nil
 }
 
-// reachesPods pings the bridge of another node's pods, with the MTU that both have by now. A node has the bridge once it has had a pod.
+// reachesPods pings the bridge of another node's pods, with the MTU that both have by now. A node has the bridge once
+// it has had a pod.
 func (g *gate) reachesPods(ctx context.Context, m *fleet.Machine, to kube.NodeNetwork) error {
 	nodes, err := g.client.NodeNetworks(ctx)
 	if err != nil {

@@ -43,8 +43,8 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 	return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
 }
 
-// convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first, under
-// the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
+// convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,
+// under the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
 func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	steps := []node.State{install.Part(m.State)}
 	switch {
@@ -73,18 +73,19 @@ func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink e
 	return nil
 }
 
-// waitKubeletSynced waits until a restarted kubelet reports its static pods, before their manifests change. Otherwise it
-// may wait two minutes for the volumes of the new pods. A failure only costs time, so it is a warning.
+// waitKubeletSynced waits until a restarted kubelet reports its static pods, before their manifests change. Otherwise
+// it may wait two minutes for the volumes of the new pods. A failure only costs time, so it is a warning.
 func waitKubeletSynced(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
-	err := wait.Wait(ctx, sink, wait.Condition{Name: "the kubelet knows its static pods", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		client, err := f.AnyAPI(ctx)
-		if err != nil {
-			return err
-		}
-		return client.CheckStaticPodsRunning(ctx, m.Node.Name)
-	}})
+	err := wait.Wait(ctx, sink, wait.Condition{Name: "the kubelet knows its static pods", Node: m.Node.Name,
+		Test: func(ctx context.Context) error {
+			client, err := f.AnyAPI(ctx)
+			if err != nil {
+				return err
+			}
+			return client.CheckStaticPodsRunning(ctx, m.Node.Name)
+		}})
 	if err != nil {
 		sink.Emit(event.Event{Kind: event.Warning, Message: "its static pods may take two minutes longer: " + err.Error()})
 	}
@@ -105,8 +106,8 @@ func (r *Rollout) rollBalancer(ctx context.Context, m *fleet.Machine, sink event
 	return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
 }
 
-// waitQuorumWithout waits until etcd would keep its quorum while m's member restarts. It returns at once if the member does
-// not restart, or if there are too few members for that.
+// waitQuorumWithout waits until etcd would keep its quorum while m's member restarts. It returns at once if the member
+// does not restart, or if there are too few members for that.
 func (r *Rollout) waitQuorumWithout(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	others := slices.DeleteFunc(append(r.Fleet.ControlPlanes(), r.Fleet.Former...), func(o *fleet.Machine) bool {
 		return o == m || r.joins(o) || o.Host == nil
@@ -117,19 +118,20 @@ func (r *Rollout) waitQuorumWithout(ctx context.Context, m *fleet.Machine, sink 
 	}
 	ctx, cancel := r.Fleet.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(ctx, sink, wait.Condition{Name: "etcd can do without this member", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		failures := make([]error, len(others))
-		votes := 0
-		for i, o := range others {
-			if failures[i] = o.Voting(ctx); failures[i] == nil {
-				votes++
+	return wait.Wait(ctx, sink, wait.Condition{Name: "etcd can do without this member", Node: m.Node.Name,
+		Test: func(ctx context.Context) error {
+			failures := make([]error, len(others))
+			votes := 0
+			for i, o := range others {
+				if failures[i] = o.Voting(ctx); failures[i] == nil {
+					votes++
+				}
 			}
-		}
-		if votes >= need {
-			return nil
-		}
-		return fmt.Errorf("of the other members only %d vote, and %d must: %w", votes, need, errors.Join(failures...))
-	}})
+			if votes >= need {
+				return nil
+			}
+			return fmt.Errorf("of the other members only %d vote, and %d must: %w", votes, need, errors.Join(failures...))
+		}})
 }
 
 // restartsEtcd reports whether a change of id restarts etcd: id is etcd's manifest, or containerd.
@@ -137,8 +139,8 @@ func restartsEtcd(id node.ResourceID) bool {
 	return id == node.KindFile.ID(fleet.EtcdManifest) || id == node.ContainerdUnitID
 }
 
-// servesSharedAddress reports whether id is one of the static pods that serve the shared address. Moving the address breaks
-// connections, so it stays in place if only the API server restarts.
+// servesSharedAddress reports whether id is one of the static pods that serve the shared address. Moving the address
+// breaks connections, so it stays in place if only the API server restarts.
 func servesSharedAddress(id node.ResourceID) bool {
 	return id == node.KindFile.ID(fleet.BalancerManifest) || id == node.KindFile.ID(fleet.KeepalivedManifest)
 }
@@ -160,13 +162,16 @@ func (r *Rollout) handOver(ctx context.Context, m *fleet.Machine, sink event.Sin
 	return errors.Join(client.MoveLeader(ctx), client.Close())
 }
 
-// yieldAddress makes m give up the shared address for the given time. 0 ends that. It does nothing if no other machine could
-// take the address.
+// yieldAddress makes m give up the shared address for the given time. 0 ends that. It does nothing if no other machine
+// could take the address.
 func (r *Rollout) yieldAddress(ctx context.Context, m *fleet.Machine, long time.Duration) error {
-	holders := slices.DeleteFunc(r.Fleet.Cluster.LoadBalancers(), func(n config.Node) bool { return slices.Contains(r.Joining, n.Name) })
+	holders := slices.DeleteFunc(r.Fleet.Cluster.LoadBalancers(), func(n config.Node) bool {
+		return slices.Contains(r.Joining, n.Name)
+	})
 	if r.Fleet.Cluster.LoadBalancer.Kind != config.VIP || len(holders) < 2 ||
 		!slices.ContainsFunc(holders, func(n config.Node) bool { return n.Name == m.Node.Name }) {
 		return nil
 	}
-	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile, Address: r.Fleet.Cluster.Endpoint.Addr(), For: long})
+	return m.Agent.YieldAddress(ctx,
+		node.YieldRequest{File: components.YieldFile, Address: r.Fleet.Cluster.Endpoint.Addr(), For: long})
 }

@@ -46,17 +46,20 @@ func (e *RolloutError) Unwrap() []error { return []error{e.err, e.RevertErr} }
 func (e *RolloutError) Remedy() string {
 	switch {
 	case e.local && e.RevertErr != nil:
-		return "journalctl -u kubelet and /var/log/pods show what it does; mend the cause and run the same command again, which goes on"
+		return "journalctl -u kubelet and /var/log/pods show what it does; " +
+			"mend the cause and run the same command again, which goes on"
 	case e.local:
 		return "the cluster is served as before; mend the cause and run the same command again, which goes on"
 	case e.RevertErr != nil:
-		return "slipway status shows what the cluster does without it; mend the cause in the file or on the machine and apply again"
+		return "slipway status shows what the cluster does without it; " +
+			"mend the cause in the file or on the machine and apply again"
 	}
-	return "the cluster is served as before; mend the cause and apply again, which goes on with this node, or go back: the file as it was, or for another version slipway rollback"
+	return "the cluster is served as before; mend the cause and apply again, which goes on with this node, " +
+		"or go back: the file as it was, or for another version slipway rollback"
 }
 
-// commitOrRevert converges m to its complete state if err is nil, and otherwise reverts m. After an interruption it only
-// returns err, and the next run decides.
+// commitOrRevert converges m to its complete state if err is nil, and otherwise reverts m. After an interruption it
+// only returns err, and the next run decides.
 func commitOrRevert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, err error) error {
 	switch {
 	case err == nil:

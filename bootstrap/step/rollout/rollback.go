@@ -29,7 +29,8 @@ func (r *Rollout) checkRollback(ctx context.Context) error {
 				return fleet.NodeError(m.Node.Name, err)
 			}
 			for _, kind := range unknown {
-				found = append(found, fleet.Unfit(m.Node.Name, fmt.Sprintf("its API server stores %s, which Kubernetes %s cannot read", kind, r.Change.From),
+				found = append(found, fleet.Unfit(m.Node.Name,
+					fmt.Sprintf("its API server stores %s, which Kubernetes %s cannot read", kind, r.Change.From),
 					"the cluster cannot go back with its data; what it held before is in "+r.Change.Snapshot))
 			}
 		}
@@ -45,7 +46,8 @@ func (r *Rollout) checkRollback(ctx context.Context) error {
 // which may be the cause.
 func checkEtcdServes(ctx context.Context, r *Rollout) error {
 	var begun journal.VersionChange
-	if _, err := r.Fleet.Dir.Get(journal.VersionChangeFile, &begun); err != nil || begun.Back || begun.Unfinished() && !r.Fleet.BreakLock {
+	if _, err := r.Fleet.Dir.Get(journal.VersionChangeFile, &begun); err != nil || begun.Back ||
+		begun.Unfinished() && !r.Fleet.BreakLock {
 		return err
 	}
 	var silent []error
@@ -56,7 +58,8 @@ func checkEtcdServes(ctx context.Context, r *Rollout) error {
 		}
 		silent = append(silent, fleet.NodeError(m.Node.Name, err))
 	}
-	return fleet.Unfit("", fmt.Sprintf("etcd does not serve, so nothing tells whether Kubernetes %s can read what is stored: %v", r.Change.From, errors.Join(silent...)),
+	return fleet.Unfit("", fmt.Sprintf("etcd does not serve, so nothing tells whether Kubernetes %s can read what "+
+		"is stored: %v", r.Change.From, errors.Join(silent...)),
 		"bring the cluster back with the version that it has, as slipway status says, and then roll back")
 }
 

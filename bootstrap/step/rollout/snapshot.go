@@ -54,7 +54,8 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 		if err != nil {
 			return &admin.SnapshotError{Dir: dir, Err: err, Skip: ""}
 		}
-		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot", Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
+		sink.Emit(event.Event{Kind: event.Changed, Node: taken.Member, Subject: "snapshot",
+			Message: fmt.Sprintf("%s, %d bytes", path, taken.Bytes)})
 		r.Change.Snapshot = path
 		return r.Fleet.Dir.Put(journal.VersionChangeFile, r.Change)
 	})

@@ -41,7 +41,8 @@ func (r *Rollout) rollStep(m *fleet.Machine, does string) plan.Step {
 func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.Machine) bool) []plan.Step {
 	workers, _ := splitWorkers(machines)
 	busy := slices.DeleteFunc(slices.Clone(workers), func(m *fleet.Machine) bool { return !disrupted(m) })
-	steps := step.OnMachines(r.Fleet, "machines", "changed at once, which disturbs nothing", slices.DeleteFunc(workers, disrupted),
+	steps := step.OnMachines(r.Fleet, "machines", "changed at once, which disturbs nothing",
+		slices.DeleteFunc(workers, disrupted),
 		func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 			return m.Agent.Converge(ctx, m.State, sink)
 		})
@@ -72,7 +73,9 @@ func splitWorkers(machines []*fleet.Machine) (workers, others []*fleet.Machine) 
 // holderLast puts the machine that has the shared address last: the address then moves once, to one that is done.
 func holderLast(f *fleet.Fleet, machines []*fleet.Machine) []*fleet.Machine {
 	out := slices.Clone(machines)
-	slices.SortStableFunc(out, func(a, b *fleet.Machine) int { return cmp.Compare(holdsSharedAddress(f, a), holdsSharedAddress(f, b)) })
+	slices.SortStableFunc(out, func(a, b *fleet.Machine) int {
+		return cmp.Compare(holdsSharedAddress(f, a), holdsSharedAddress(f, b))
+	})
 	return out
 }
 

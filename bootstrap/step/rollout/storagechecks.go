@@ -38,20 +38,24 @@ func (r *Rollout) GuardDisk(_ context.Context, _ *kube.Client, refuse func(name,
 		}
 		for _, path := range []string{"/", layout.Containerd} {
 			if free, known := m.Facts.DiskFree[path]; known && need > 0 && free < need {
-				refuse(m.Node.Name, fmt.Sprintf("%d MiB free below %s, and %d MiB are needed for two versions", free/mib, path, need/mib), "free some space, or grow the file system")
+				refuse(m.Node.Name, fmt.Sprintf("%d MiB free below %s, and %d MiB are needed for two versions",
+					free/mib, path, need/mib), "free some space, or grow the file system")
 			}
 		}
 	}
 	return nil
 }
 
-// checkStoredVersions refuses objects that etcd holds in an API version which the new minor version has removed. Its API servers could not read them.
+// checkStoredVersions refuses objects that etcd holds in an API version which the new minor version has removed. Its
+// API servers could not read them.
 func (r *Rollout) checkStoredVersions(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	releases, err := kubeflags.Kubernetes()
 	if err != nil {
 		return err
 	}
-	target := slices.IndexFunc(releases, func(release *kubeflags.Release) bool { return release.Version == kubeversion.MinorOf(r.Change.To) })
+	target := slices.IndexFunc(releases, func(release *kubeflags.Release) bool {
+		return release.Version == kubeversion.MinorOf(r.Change.To)
+	})
 	if target < 0 || kubeversion.MinorsBetween(r.Change.From, r.Change.To) != 1 {
 		return nil
 	}
@@ -64,10 +68,14 @@ func (r *Rollout) checkStoredVersions(ctx context.Context, _ *kube.Client, refus
 	if err != nil {
 		return err
 	}
-	for _, kind := range slices.SortedFunc(maps.Keys(stored), func(a, b schema.GroupVersionKind) int { return strings.Compare(a.String(), b.String()) }) {
+	for _, kind := range slices.SortedFunc(maps.Keys(stored), func(a, b schema.GroupVersionKind) int {
+		return strings.Compare(a.String(), b.String())
+	}) {
 		if scheme.Scheme.IsGroupRegistered(kind.Group) && releases[target].Removed(kind.GroupVersion().String(), kind.Kind) {
-			refuse("", fmt.Sprintf("etcd holds %d objects as %s %s, which Kubernetes %s does not know any more", stored[kind], kind.GroupVersion(), kind.Kind, r.Change.To),
-				"write them anew with the version that runs, such as with kubectl get --all-namespaces -o json | kubectl replace -f -")
+			refuse("", fmt.Sprintf("etcd holds %d objects as %s %s, which Kubernetes %s does not know any more",
+				stored[kind], kind.GroupVersion(), kind.Kind, r.Change.To),
+				"write them anew with the version that runs, such as with kubectl get --all-namespaces -o json | "+
+					"kubectl replace -f -")
 		}
 	}
 	return nil

@@ -35,7 +35,8 @@ func (r *Rollout) Preflight(ctx context.Context, down error) error {
 
 // Guards returns the checks that must pass before a change of version begins.
 func (r *Rollout) Guards() []Guard {
-	return []Guard{r.GuardMembers, r.checkNodesReady, r.GuardSkew, r.GuardCertificates, r.GuardDisk, r.checkDisruptionBudgets, r.GuardBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
+	return []Guard{r.GuardMembers, r.checkNodesReady, r.GuardSkew, r.GuardCertificates, r.GuardDisk,
+		r.checkDisruptionBudgets, r.GuardBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
 }
 
 // Guard is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
@@ -68,7 +69,8 @@ func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
 func (r *Rollout) GuardMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, m := range r.Fleet.ControlPlanes() {
 		if err := m.Voting(ctx); err != nil {
-			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(), "slipway status shows more; mend it, or apply with the version that runs")
+			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(),
+				"slipway status shows more; mend it, or apply with the version that runs")
 		}
 	}
 	return nil
@@ -78,7 +80,8 @@ func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refu
 	sick, err := client.NotReadyNodes(ctx)
 	for _, n := range sick {
 		name, why, _ := strings.Cut(n, ": ")
-		refuse(name, "is not Ready: "+why, "journalctl -u kubelet on the machine; or take it out of the file and apply with the version that runs")
+		refuse(name, "is not Ready: "+why,
+			"journalctl -u kubelet on the machine; or take it out of the file and apply with the version that runs")
 	}
 	return err
 }
@@ -100,15 +103,19 @@ func (r *Rollout) GuardSkew(ctx context.Context, client *kube.Client, refuse fun
 		case err != nil:
 			refuse(name, "the version of its kubelet cannot be read: "+err.Error(), "look at the machine")
 		case v.Minor() > target.Minor():
-			refuse(name, fmt.Sprintf("its kubelet is of %s, newer than the API servers would be", kubelets[name]), "no kubelet may be newer than an API server: take the node out first")
+			refuse(name, fmt.Sprintf("its kubelet is of %s, newer than the API servers would be", kubelets[name]),
+				"no kubelet may be newer than an API server: take the node out first")
 		case target.Minor() > v.Minor()+3:
-			refuse(name, fmt.Sprintf("its kubelet is of %s, more than three minor versions older than %s", kubelets[name], r.Change.To), "bring it to a newer version first")
+			refuse(name, fmt.Sprintf("its kubelet is of %s, more than three minor versions older than %s",
+				kubelets[name], r.Change.To), "bring it to a newer version first")
 		}
 	}
 	return nil
 }
 
-func (r *Rollout) checkDisruptionBudgets(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) checkDisruptionBudgets(
+	ctx context.Context, client *kube.Client, refuse func(name, what, remedy string),
+) error {
 	workers, err := workersToDrain(ctx, r.Fleet, client)
 	if err != nil || len(workers) == 0 {
 		return err
@@ -116,7 +123,8 @@ func (r *Rollout) checkDisruptionBudgets(ctx context.Context, client *kube.Clien
 	stuck, err := client.StuckBudgets(ctx)
 	for _, b := range stuck {
 		name, why, _ := strings.Cut(b, ": ")
-		refuse("PodDisruptionBudget "+name, why+", so that no node with one of them can be drained", "let it allow one disruption, or run more pods")
+		refuse("PodDisruptionBudget "+name, why+", so that no node with one of them can be drained",
+			"let it allow one disruption, or run more pods")
 	}
 	return err
 }
@@ -133,14 +141,15 @@ func (r *Rollout) GuardBarePods(ctx context.Context, client *kube.Client, refuse
 	}
 	bare, err := client.BarePods(ctx, workers)
 	for _, p := range bare {
-		refuse("", "pod "+p+" has no controller, so that draining would delete it for good", "let a Deployment or a Job make it, delete it, or allow it by upgrade { delete_bare_pods = true }")
+		refuse("", "pod "+p+" has no controller, so that draining would delete it for good",
+			"let a Deployment or a Job make it, delete it, or allow it by upgrade { delete_bare_pods = true }")
 	}
 	return err
 }
 
-// workersToDrain returns the names of the workers that a change of version drains. On a control plane that upgrades itself,
-// they come from the API, because workers that joined by themselves are not declared. A worker that upgrades itself
-// knows of no other.
+// workersToDrain returns the names of the workers that a change of version drains. On a control plane that upgrades
+// itself, they come from the API, because workers that joined by themselves are not declared. A worker that upgrades
+// itself knows of no other.
 func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
 	workers := map[string]bool{}
 	for _, n := range f.Cluster.Workers() {
@@ -168,7 +177,9 @@ func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse f
 			return fleet.NodeError(m.Node.Name, err)
 		}
 		for _, api := range usage.RemovedAPIs {
-			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more", "find the client in the audit log (k8s.io/deprecated) and update it; the count begins anew when the API server restarts")
+			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more",
+				"find the client in the audit log (k8s.io/deprecated) and update it; "+
+					"the count begins anew when the API server restarts")
 		}
 	}
 	return nil
@@ -179,7 +190,8 @@ func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse f
 func (r *Rollout) GuardCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, e := range r.Fleet.Certs.Expiries() {
 		if left := time.Until(e.NotAfter); left < minCertificateLifetime {
-			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)), "apply with the version that runs, which renews it")
+			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)),
+				"apply with the version that runs, which renews it")
 		}
 	}
 	return nil

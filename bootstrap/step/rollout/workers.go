@@ -77,6 +77,7 @@ func drain(ctx context.Context, f *fleet.Fleet, client *kube.Client, name string
 		return client.Drain(ctx, name, f.Cluster.Upgrade.DrainTimeout)
 	}
 	return client.DrainSelf(ctx, name, f.Cluster.Upgrade.DrainTimeout, func(left []string) {
-		sink.Emit(event.Event{Kind: event.Waiting, Subject: "drain", Message: fmt.Sprintf("%d pods are still here, such as %s", len(left), left[0])})
+		sink.Emit(event.Event{Kind: event.Waiting, Subject: "drain",
+			Message: fmt.Sprintf("%d pods are still here, such as %s", len(left), left[0])})
 	})
 }

@@ -31,10 +31,11 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 		return err
 	}
 	// After an interruption, the only API server may still be restarting.
-	if err := install.WaitStage(ctx, f, "take-over", wait.Condition{Name: "an API server is ready", Test: func(ctx context.Context) error {
-		_, err := f.AnyAPI(ctx)
-		return err
-	}}); err != nil {
+	if err := install.WaitStage(ctx, f, "take-over",
+		wait.Condition{Name: "an API server is ready", Test: func(ctx context.Context) error {
+			_, err := f.AnyAPI(ctx)
+			return err
+		}}); err != nil {
 		return err
 	}
 	client, objects, err := apiObjects(ctx, f, in)
@@ -69,8 +70,8 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return client.Apply(ctx, access)
 }
 
-// restoreEtcd puts back the manifest of m's etcd if a takeover was interrupted while etcd's data changed its owner. The manifest is
-// kubeadm's, which runs etcd as root: root can read the data in either state.
+// restoreEtcd restores the manifest of m's etcd if a takeover was interrupted while etcd's data changed its owner. The
+// manifest is kubeadm's, which runs etcd as root: root can read the data in either state.
 func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
 	if m.Host == nil {
 		return cmp.Or(m.Unreached, errors.New("there is no connection to the machine"))

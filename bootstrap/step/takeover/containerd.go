@@ -22,7 +22,8 @@ func readContainerd(text []byte) (containerdConfig, error) {
 	return tree.ToMap(), nil
 }
 
-// find lists the values of these keys at any depth: each version of the file has them in other tables. Arrays give their elements.
+// find lists the values of these keys at any depth: each version of the file has them in other tables. Arrays give
+// their elements.
 func (c containerdConfig) find(keys ...string) (values []any) {
 	for _, key := range slices.Sorted(maps.Keys(c)) {
 		table, _ := c[key].(map[string]any)
@@ -38,7 +39,8 @@ func (c containerdConfig) find(keys ...string) (values []any) {
 	return values
 }
 
-// otherRuntime finds a container runtime other than runc, or a data directory elsewhere: running containers would be lost.
+// otherRuntime finds a container runtime other than runc, or a data directory elsewhere: running containers would be
+// lost.
 func (c containerdConfig) otherRuntime() string {
 	for _, value := range c.find("runtimes") {
 		runtimes, _ := value.(map[string]any)
@@ -54,10 +56,12 @@ func (c containerdConfig) otherRuntime() string {
 	return ""
 }
 
-// otherCNIDirectory finds a place of CNI plugins or their configuration that Slipway's containerd does not look at, such as Debian's /usr/lib/cni.
+// otherCNIDirectory finds a place of CNI plugins or their configuration that Slipway's containerd does not look at,
+// such as Debian's /usr/lib/cni.
 func (c containerdConfig) otherCNIDirectory() string {
 	for _, value := range c.find("bin_dir", "bin_dirs", "conf_dir", "conf_template") {
-		if dir, _ := value.(string); dir != "" && !slices.Contains([]string{layout.CNIPlugins, layout.PodNetworks}, path.Clean(dir)) {
+		if dir, _ := value.(string); dir != "" &&
+			!slices.Contains([]string{layout.CNIPlugins, layout.PodNetworks}, path.Clean(dir)) {
 			return dir
 		}
 	}

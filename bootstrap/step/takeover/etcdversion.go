@@ -11,8 +11,8 @@ import (
 
 // guardEtcd refuses a control plane whose etcd data is in a newer format than the bundle's etcd reads.
 //
-// The remedy is the first half of etcd's downgrade, which converts the data. The takeover is the second half, because it
-// replaces the members one at a time. https://etcd.io/docs/v3.6/downgrades/downgrading-etcd/
+// The remedy is the first half of etcd's downgrade, which converts the data. The takeover is the second half, because
+// it replaces the members one at a time. https://etcd.io/docs/v3.6/downgrades/downgrading-etcd/
 func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
 	client, err := m.Etcd()
 	if err != nil {
@@ -26,8 +26,12 @@ func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
 	if kubeversion.SameMinor(status.Storage, bundled) || !kubeversion.Older(bundled, status.Storage) {
 		return nil
 	}
-	return fleet.Unfit(m.Node.Name, fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read", kubeversion.MinorOf(status.Storage), bundled),
-		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: kubectl -n kube-system exec etcd-%s -- etcdctl "+
-			"--cacert %[2]s/etcd/ca.crt --cert %[2]s/etcd/healthcheck-client.crt --key %[2]s/etcd/healthcheck-client.key downgrade enable %[3]s",
+	return fleet.Unfit(m.Node.Name,
+		fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read",
+			kubeversion.MinorOf(status.Storage), bundled),
+		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: "+
+			"kubectl -n kube-system exec etcd-%s -- etcdctl "+
+			"--cacert %[2]s/etcd/ca.crt --cert %[2]s/etcd/healthcheck-client.crt --key "+
+			"%[2]s/etcd/healthcheck-client.key downgrade enable %[3]s",
 			m.Node.Name, layout.PKI, kubeversion.MinorOf(bundled)))
 }

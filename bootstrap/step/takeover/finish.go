@@ -25,18 +25,21 @@ import (
 // ConfigMap is deleted, so that kubeadm no longer manages the cluster.
 func FinishSteps(f *fleet.Fleet, in *components.Input) []plan.Step {
 	return slices.Concat(
-		step.If(f.Cluster.Network.HasFlannel(), step.OnMachines(f, "network", "new pods get their network from Slipway's flannel",
-			f.WithRole(config.ControlPlane, config.Worker),
-			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-				return m.Agent.AdoptNetwork(ctx, sink)
-			})),
+		step.If(f.Cluster.Network.HasFlannel(),
+			step.OnMachines(f, "network", "new pods get their network from Slipway's flannel",
+				f.WithRole(config.ControlPlane, config.Worker),
+				func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
+					return m.Agent.AdoptNetwork(ctx, sink)
+				})),
 		step.New("encryption", "API servers begin to encrypt Secrets, one at a time", func(ctx context.Context) error {
 			if err := encryptSecrets(ctx, f, in.Members); err != nil {
 				return fmt.Errorf("seal Secrets: %w", err)
 			}
 			return nil
 		}, fleet.Names(f.ControlPlanes())...),
-		step.New("take-over", "kubeadm's ConfigMap is deleted", func(ctx context.Context) error { return finish(ctx, f, in) }),
+		step.New("take-over", "kubeadm's ConfigMap is deleted", func(ctx context.Context) error {
+			return finish(ctx, f, in)
+		}),
 	)
 }
 

@@ -19,7 +19,8 @@ import (
 // kubeletFlagFiles are the files where kubeadm and administrators set kubelet flags for one machine.
 var kubeletFlagFiles = [...]string{layout.Kubelet + "/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet"}
 
-// guardMachine refuses a machine whose running containers Slipway's kubelet and containerd would not find. It warns of kubelet flags that Slipway drops.
+// guardMachine refuses a machine whose running containers Slipway's kubelet and containerd would not find. It warns of
+// kubelet flags that Slipway drops.
 func guardMachine(ctx context.Context, m *fleet.Machine, c *config.Cluster, p *plan.Plan) error {
 	files, err := fleet.Fetch(ctx, m, append([]string{layout.KubeletConfig, layout.ContainerdConf}, kubeletFlagFiles[:]...))
 	if err != nil {
@@ -37,19 +38,24 @@ func guardMachine(ctx context.Context, m *fleet.Machine, c *config.Cluster, p *p
 		return err
 	}
 	if is != want {
-		return unfit("move it to the other driver first: drain it, change cgroupDriver in "+layout.KubeletConfig+" and SystemdCgroup in "+layout.ContainerdConf+", restart both and uncordon it",
-			"its kubelet makes cgroups by %q, and Slipway's would by %q on such a machine: its pods could not be kept", is, want)
+		return unfit("move it to the other driver first: drain it, change cgroupDriver in "+layout.KubeletConfig+
+			" and SystemdCgroup in "+layout.ContainerdConf+", restart both and uncordon it",
+			"its kubelet makes cgroups by %q, and Slipway's would by %q on such a machine: its pods could not be kept",
+			is, want)
 	}
 	containerd, err := readContainerd(files[layout.ContainerdConf])
 	if err != nil {
 		return unfit("correct the file: containerd would not start again with it", "%v", err)
 	}
 	if other := containerd.otherRuntime(); other != "" {
-		return unfit("Slipway's containerd has runc only, and takes its data from "+layout.Containerd, "its containerd has %s (%s)", other, layout.ContainerdConf)
+		return unfit("Slipway's containerd has runc only, and takes its data from "+layout.Containerd,
+			"its containerd has %s (%s)", other, layout.ContainerdConf)
 	}
 	if other := containerd.otherCNIDirectory(); other != "" && !c.Network.HasFlannel() {
-		return unfit("move the pod network's plugins to "+layout.CNIPlugins+" and its configuration to "+layout.PodNetworks+" first, and set containerd to these",
-			"its containerd looks for the pod network in %q (%s), and Slipway's would not: new pods could not start", other, layout.ContainerdConf)
+		return unfit("move the pod network's plugins to "+layout.CNIPlugins+
+			" and its configuration to "+layout.PodNetworks+" first, and set containerd to these",
+			"its containerd looks for the pod network in %q (%s), and Slipway's would not: new pods could not start",
+			other, layout.ContainerdConf)
 	}
 	for _, path := range kubeletFlagFiles {
 		for _, flag := range flagWords(string(files[path])) {
@@ -58,9 +64,13 @@ func guardMachine(ctx context.Context, m *fleet.Machine, c *config.Cluster, p *p
 			case name == "--root-dir":
 				return unfit("move it to "+layout.Kubelet+" first", "its kubelet has %s (%s)", flag, path)
 			case name == "--cloud-provider" && flag != "--cloud-provider=" && c.Cloud != config.ExternalCloud:
-				return unfit(`keep the cluster's own cloud controller: write cloud { provider = "external" } into the cluster file`, "its kubelet has %s (%s)", flag, path)
-			case !slices.Contains([]string{"--cloud-provider", "--container-runtime-endpoint", "--pod-infra-container-image", "--hostname-override", "--node-ip", "--node-labels", "--register-with-taints", "--cgroup-driver", "--bootstrap-kubeconfig", "--kubeconfig", "--config"}, name):
-				p.Warnings = append(p.Warnings, m.Node.Name+": the kubelet's "+flag+" ("+path+") ends: Slipway's has flags of its own")
+				return unfit(`keep the cluster's own cloud controller: write cloud { provider = "external" } into the cluster file`,
+					"its kubelet has %s (%s)", flag, path)
+			case !slices.Contains([]string{"--cloud-provider", "--container-runtime-endpoint",
+				"--pod-infra-container-image", "--hostname-override", "--node-ip", "--node-labels",
+				"--register-with-taints", "--cgroup-driver", "--bootstrap-kubeconfig", "--kubeconfig", "--config"}, name):
+				p.Warnings = append(p.Warnings,
+					m.Node.Name+": the kubelet's "+flag+" ("+path+") ends: Slipway's has flags of its own")
 			}
 		}
 	}
@@ -94,7 +104,9 @@ func flagWords(text string) (out []string) {
 		if strings.HasPrefix(strings.TrimSpace(line), "#") {
 			continue
 		}
-		for _, word := range strings.FieldsFunc(line, func(c rune) bool { return c == ' ' || c == '"' || c == '\'' || c == '\t' }) {
+		for _, word := range strings.FieldsFunc(line, func(c rune) bool {
+			return c == ' ' || c == '"' || c == '\'' || c == '\t'
+		}) {
 			if i := strings.Index(word, "--"); i >= 0 && (i == 0 || word[i-1] == '=') {
 				out = append(out, word[i:])
 			}

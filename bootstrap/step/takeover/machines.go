@@ -14,14 +14,16 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// MachineSteps returns the steps that take over machines and the objects in the API. It asks which control planes serve.
+// MachineSteps returns the steps that take over machines and the objects in the API. It asks which control planes
+// serve.
 //
 // Workers come first, one at a time: old and new API servers trust the kubelets' new certificates, but new API
 // servers do not trust the old ones. Load balancers follow, and then the control planes, one at a time.
 func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
 	var workers, planes []plan.Step
 	var balancers []*fleet.Machine
-	one := func(m *fleet.Machine, converge func(context.Context, *fleet.Fleet, *fleet.Machine, event.Sink) error) []plan.Step {
+	one := func(m *fleet.Machine,
+		converge func(context.Context, *fleet.Fleet, *fleet.Machine, event.Sink) error) []plan.Step {
 		return step.OnMachines(f, "machines", "taken over; "+install.DescribeRestarts(m.Changes), []*fleet.Machine{m},
 			func(ctx context.Context, m *fleet.Machine, sink event.Sink) error { return converge(ctx, f, m, sink) })
 	}
@@ -43,13 +45,15 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 		step.If(len(balancers) > 0, step.New("machines", "installed",
 			func(ctx context.Context) error { return install.Converge(ctx, f, balancers) }, fleet.Names(balancers)...)),
 		planes,
-		step.New("take-over", "kubeadm's objects become Slipway's", func(ctx context.Context) error { return adoptObjects(ctx, f, in) }),
+		step.New("take-over", "kubeadm's objects become Slipway's", func(ctx context.Context) error {
+			return adoptObjects(ctx, f, in)
+		}),
 		install.ObjectsStep(f, in),
 	)
 }
 
-// convergeWorker takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could stop while the
-// kubelet still probes them, and their Services would have no endpoints until it is back.
+// convergeWorker takes over m, and waits until its pods are as healthy as before. Otherwise the only API server could
+// stop while the kubelet still probes them, and their Services would have no endpoints until it is back.
 func convergeWorker(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	gate, err := install.NewHealthGate(ctx, f, m, sink)
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/slipway/slipway/internal/kubeadm"
 )
 
-// adoptObjects makes Slipway the owner of the objects that kubeadm created and Slipway also has. It deletes the old agent of the pod
-// network; what that has set up on the machines stays, and Slipway's agent uses it.
+// adoptObjects makes Slipway the owner of the objects that kubeadm created and Slipway also has. It deletes the old
+// agent of the pod network; what that has set up on the machines stays, and Slipway's agent uses it.
 func adoptObjects(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return f.Stage("take-over", func(sink event.Sink) error {
 		client, objects, err := apiObjects(ctx, f, in)
@@ -44,7 +44,9 @@ func adoptObjects(ctx context.Context, f *fleet.Fleet, in *components.Input) err
 }
 
 // apiObjects returns a client, and the objects that Slipway manages.
-func apiObjects(ctx context.Context, f *fleet.Fleet, in *components.Input) (*kube.Client, []*unstructured.Unstructured, error) {
+func apiObjects(
+	ctx context.Context, f *fleet.Fleet, in *components.Input,
+) (*kube.Client, []*unstructured.Unstructured, error) {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -20,8 +20,9 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its certificate authority.
-// It reports whether a takeover begins or is unfinished. If the user has not asked for a takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
+// Find marks the machines that are nodes of the kubeadm cluster and not yet managed by Slipway: those that have its
+// certificate authority. It reports whether a takeover begins or is unfinished. If the user has not asked for a
+// takeover, now or when it was started, it refuses with [fleet.ErrTakeOver].
 func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err error) {
 	var kept journal.TakeOver
 	if _, err := f.Dir.Get(journal.TakeOverFile, &kept); err != nil {
@@ -50,7 +51,9 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	var out []config.Objection
 	for _, m := range f.Machines {
 		if m.Node.Role == config.ControlPlane && !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
-			out = append(out, journal.Objection(m.Node, "No control plane of the cluster", "%s (%s) is not a control plane of the cluster that is to be taken over. Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
+			out = append(out, journal.Objection(m.Node, "No control plane of the cluster",
+				"%s (%s) is not a control plane of the cluster that is to be taken over. "+
+					"Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
 		}
 	}
 	return true, f.Cluster.Refuse(out...)
@@ -61,8 +64,8 @@ func NotBegun(f *fleet.Fleet) bool {
 	return !slices.ContainsFunc(f.Machines, func(m *fleet.Machine) bool { return m.Facts.Cluster != "" })
 }
 
-// Guard compares the cluster file with the running cluster before the first step. It refuses what Slipway cannot take over, and adds warnings to p for
-// what will change.
+// Guard compares the cluster file with the running cluster before the first step. It refuses what Slipway cannot take
+// over, and adds warnings to p for what will change.
 func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if !NotBegun(f) {
 		return nil
@@ -76,7 +79,8 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		return err
 	}
 	if found == nil {
-		return fmt.Errorf("the cluster on these machines was not made by kubeadm: it has no ConfigMap kube-system/%s; only kubeadm's clusters can be taken over", kubeadm.ConfigName)
+		return fmt.Errorf("the cluster on these machines was not made by kubeadm: "+
+			"it has no ConfigMap kube-system/%s; only kubeadm's clusters can be taken over", kubeadm.ConfigName)
 	}
 	live, findings := found.Convert()
 	if err := f.Cluster.Refuse(guardLive(f, live)...); err != nil {
@@ -86,7 +90,9 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		return refused
 	}
 	if live.Kubernetes != f.Cluster.Kubernetes {
-		p.Warnings = append(p.Warnings, fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; slipway rollback cannot undo that", live.Kubernetes, f.Cluster.Kubernetes))
+		p.Warnings = append(p.Warnings,
+			fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; slipway rollback cannot undo that",
+				live.Kubernetes, f.Cluster.Kubernetes))
 	}
 	for _, finding := range findings {
 		p.Warnings = append(p.Warnings, finding.What)
@@ -103,8 +109,10 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 			return fleet.NodeError(m.Node.Name, err)
 		}
 	}
-	p.Warnings = append(p.Warnings, fmt.Sprintf("kubeadm's files on each machine are copied to %s before the first is replaced; its objects that are replaced are kept in %s",
-		node.KubeadmBackupDir(f.Certs.ClusterID()), f.Cluster.StateDir))
+	p.Warnings = append(p.Warnings,
+		fmt.Sprintf("kubeadm's files on each machine are copied to %s before the first is replaced; "+
+			"its objects that are replaced are kept in %s",
+			node.KubeadmBackupDir(f.Certs.ClusterID()), f.Cluster.StateDir))
 	return nil
 }
 
@@ -114,31 +122,41 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 	at := f.Cluster.Places
 	if now, was := f.Cluster.Kubernetes, live.Kubernetes; !kubeversion.SameMinor(now, was) || kubeversion.Older(now, was) {
 		out = append(out, config.Objection{At: at.Kubernetes, Summary: "Changed version",
-			Detail: fmt.Sprintf("The cluster runs %s. A takeover keeps the minor version and never lowers the patch. Write %q, or a later patch release of %s.", was, was, kubeversion.MinorOf(was))})
+			Detail: fmt.Sprintf("The cluster runs %s. A takeover keeps the minor version and never lowers the "+
+				"patch. Write %q, or a later patch release of %s.", was, was, kubeversion.MinorOf(was))})
 	}
-	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was && f.Cluster.Network.HasFlannel() == live.Network.HasFlannel() {
-		out = append(out, config.Objection{At: at.Pods, Summary: "Changed pod network", Detail: fmt.Sprintf("The cluster's pod network is %q, and the file says %q. Write what runs.", was, now)})
+	if now, was := f.Cluster.Network.Backend, live.Network.Backend; now != was &&
+		f.Cluster.Network.HasFlannel() == live.Network.HasFlannel() {
+		out = append(out, config.Objection{At: at.Pods, Summary: "Changed pod network",
+			Detail: fmt.Sprintf("The cluster's pod network is %q, and the file says %q. Write what runs.", was, now)})
 	}
 	if live.Cloud == config.ExternalCloud && f.Cluster.Cloud != live.Cloud {
-		out = append(out, config.Objection{At: at.Cluster, Summary: "Another cloud controller", Detail: `The cluster has a cloud controller of its own, and keeps it. Write cloud { provider = "external" }.`})
+		out = append(out, config.Objection{At: at.Cluster, Summary: "Another cloud controller",
+			Detail: `The cluster has a cloud controller of its own, and keeps it. Write cloud { provider = "external" }.`})
 	}
 	out = append(out, guardSettings(f, live)...)
 	if f.Cluster.LoadBalancer.Kind == config.VIP {
-		out = append(out, config.Objection{At: at.Cluster, Summary: "Shared address", Detail: "A cluster is taken over with the balancer that it has: two would fight over the address. Write load_balancer \"external\" {}, and change it when all is taken over."})
+		out = append(out, config.Objection{At: at.Cluster, Summary: "Shared address",
+			Detail: "A cluster is taken over with the balancer that it has: two would fight over the address. " +
+				"Write load_balancer \"external\" {}, and change it when all is taken over."})
 	}
 	for _, n := range live.Nodes {
 		i := slices.IndexFunc(f.Cluster.Nodes, func(d config.Node) bool { return d.Name == n.Name })
 		switch {
 		case i < 0:
-			out = append(out, config.Objection{At: at.Cluster, Summary: "Undeclared node", Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and the file does not declare it. Put it in, as slipway export writes it, or take it out of the cluster first.", n.Name, n.Address)})
+			out = append(out, config.Objection{At: at.Cluster, Summary: "Undeclared node",
+				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and the file does not declare it. Put it in, "+
+					"as slipway export writes it, or take it out of the cluster first.", n.Name, n.Address)})
 		case f.Cluster.Nodes[i].Address != n.Address || f.Cluster.Nodes[i].Role != n.Role:
-			out = append(out, journal.Objection(f.Cluster.Nodes[i], "Another node", "In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, n.Address))
+			out = append(out, journal.Objection(f.Cluster.Nodes[i], "Another node",
+				"In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, n.Address))
 		}
 	}
 	return append(out, guardSharedAddress(f)...)
 }
 
-// guardSharedAddress refuses an endpoint whose address a control plane holds itself, without a proxy: Slipway's API servers do not listen on it.
+// guardSharedAddress refuses an endpoint whose address a control plane holds itself, without a proxy: Slipway's API
+// servers do not listen on it.
 func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
 	c := f.Cluster
 	if c.LoadBalancer.Kind != config.External || c.EndpointName != "" || c.Endpoint.Port() != layout.APIServerPort {
@@ -147,7 +165,10 @@ func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
 	for _, m := range f.ControlPlanes() {
 		if _, holds := m.Facts.Addresses[c.Endpoint.Addr().String()]; holds && c.Endpoint.Addr() != m.Node.Address {
 			out = append(out, config.Objection{At: c.Places.Cluster, Summary: "Shared address without a proxy",
-				Detail: fmt.Sprintf("%s holds the endpoint %s itself, and Slipway's API servers listen on each machine's own address only: nothing would answer there. Put a proxy before them, at another port or on other machines, first.", m.Node.Name, c.Endpoint)})
+				Detail: fmt.Sprintf("%s holds the endpoint %s itself, "+
+					"and Slipway's API servers listen on each machine's own address only: "+
+					"nothing would answer there. Put a proxy before them, at another port or on other machines, first.",
+					m.Node.Name, c.Endpoint)})
 		}
 	}
 	return out
@@ -179,6 +200,7 @@ func kubeadmNodeNames(f *fleet.Fleet) (names []string) {
 // announce warns which machines are being taken over.
 func announce(f *fleet.Fleet) {
 	if names := kubeadmNodeNames(f); len(names) > 0 {
-		f.Sink.Emit(event.Event{Kind: event.Warning, Message: "taking over the cluster of kubeadm on " + strings.Join(names, ", ")})
+		f.Sink.Emit(event.Event{Kind: event.Warning,
+			Message: "taking over the cluster of kubeadm on " + strings.Join(names, ", ")})
 	}
 }
