@@ -21,24 +21,25 @@ func FindTargets(ctx context.Context, f *fleet.Fleet, how Destruction) (reached,
 	if _, err := f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return nil, nil, err
 	}
-	// The keys on half-cleaned machines may be incomplete. claimOwners decides without them, and about foreign machines.
+	// The keys on half-cleaned machines may be incomplete. claimOwners decides without them, and about foreign
+	// machines.
 	if _, err := record.Sync(ctx, f); err != nil && f.Certs != nil && !fleet.IsForeign(err) {
 		return nil, nil, err
 	}
-	all, err := everyMachine(f)
+	all, err := allMachines(f)
 	if err != nil {
 		return nil, nil, err
 	}
-	if skipped, err = reachMost(ctx, f, all, how.SkipUnreachable); err != nil {
+	if skipped, err = connectAll(ctx, f, all, how.SkipUnreachable); err != nil {
 		return nil, nil, err
 	}
 	reached, err = claimOwners(f, slices.DeleteFunc(all, func(m *fleet.Machine) bool { return m.Host == nil }), how.Owner)
 	return reached, skipped, err
 }
 
-// everyMachine lists the machines that are declared, were applied, or left before without being cleaned.
+// allMachines lists the machines that are declared, were applied, or left before without being cleaned.
 // A copy leaves out the machines of its original.
-func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
+func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 	nodes, left, err := f.UndeclaredNodes()
 	if err != nil {
 		return nil, err
@@ -52,7 +53,8 @@ func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 		i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Address == l.Address })
 		if i < 0 && fleet.OfOriginal(f, l.Cluster) {
 			f.Sink.Emit(event.Event{Kind: event.Warning, Node: l.Name, Message: fmt.Sprintf(
-				"its machine at %s may belong to the original of this restored cluster, and is left as it is; slipway reset on it cleans it", l.Address)})
+				"its machine at %s may belong to the original of this restored cluster, and is left as it is; "+
+					"slipway reset on it cleans it", l.Address)})
 		} else if i < 0 {
 			m := f.NewMachine(l.Node)
 			m.FormerClusterID = l.Cluster
@@ -64,9 +66,9 @@ func everyMachine(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 	return all, nil
 }
 
-// reachMost connects to all machines. With skip those that do not answer are given back instead of failing, but
-// not all: then nothing would be done. A machine that answers and refuses is no unreachable one.
-func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
+// connectAll connects to all machines. If skip is set, it returns those that do not answer instead of failing, unless
+// none answers. A machine that refuses the connection is never skipped.
+func connectAll(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
 	err = f.Stage("connect", func(event.Sink) error {
 		return fleet.Each(all, func(m *fleet.Machine) error {
 			err := m.Unreached
@@ -75,7 +77,7 @@ func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip b
 			}
 			if silent := new(host.UnreachableError); errors.As(err, &silent) && ctx.Err() == nil {
 				m.Unreached = err
-				err = skippable(err)
+				err = withSkipRemedy(err)
 			}
 			if skip && m.Unreached != nil {
 				return nil
@@ -92,13 +94,15 @@ func reachMost(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip b
 		}
 	}
 	if len(skipped) == len(all) {
-		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w", fleet.Each(all, func(m *fleet.Machine) error { return m.Unreached }))
+		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w",
+			fleet.Each(all, func(m *fleet.Machine) error { return m.Unreached }))
 	}
 	return skipped, nil
 }
 
 // claimOwners decides which owner the request to each machine names, and returns the machines to clean. It refuses a
-// declared machine of another cluster, unless that is the named owner. It leaves out such a machine if it is not declared.
+// declared machine of another cluster, unless that is the named owner. It leaves out such a machine if it is not
+// declared.
 //
 // Without keys, the cluster's ID is that of the first declared machine that reports the cluster's name.
 func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean []*fleet.Machine, err error) {
@@ -117,7 +121,8 @@ func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean
 		switch known := f.Certs != nil || m.FormerClusterID != "" || is.Cluster == ""; {
 		case known && m.CheckOwner() == nil:
 		case !slices.Contains(f.Machines, m):
-			f.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its machine is left as it is, because it is now " + is.String()})
+			f.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
+				Message: "its machine is left as it is, because it is now " + is.String()})
 			continue
 		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
 			m.FormerClusterID, m.Node.Name = is.Cluster, is.Node

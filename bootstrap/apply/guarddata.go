@@ -14,10 +14,10 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// guardEmpty refuses to make an empty cluster in the place of one that has run. It would have the same identity, and take the archives of the
-// one before for its own, which it deletes in time.
+// guardEmpty refuses to create an empty cluster in place of one that has run. The new cluster would have the same
+// identity, and its retention would delete the archives of the old one.
 func guardEmpty(f *fleet.Fleet, takingOver bool) error {
-	if f.LocalNode != "" || takingOver || !f.Bare() {
+	if takingOver || !f.Bare() {
 		return nil
 	}
 	var served time.Time
@@ -25,28 +25,35 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	if err != nil || !found {
 		return err
 	}
-	return fleet.Unfit(fleet.List(fleet.Names(f.ControlPlanes())), "nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+": an empty one would take its place",
-		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: it keeps the old keys aside")
+	return fleet.Unfit(fleet.List(fleet.Names(f.ControlPlanes())),
+		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
+			": an empty one would take its place",
+		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: "+
+			"it keeps the old keys aside")
 }
 
-// guardRecovered refuses to take the place of another operator's recovery while other control planes serve. The data of the one where it was cut
-// off may say that they were removed: they would learn that from its etcd, and stop.
-func guardRecovered(ctx context.Context, f *fleet.Fleet, down bool) error {
+// guardInterruptedRecovery refuses to break the lock of another operator's recovery while other control planes serve.
+// The data on the recovering machine may say that they were removed. They would learn that from its etcd, and stop.
+func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) error {
 	for _, m := range f.ControlPlanes() {
 		o := m.Facts.Operation
-		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.Serves(ctx) || down && !f.AnyServes(ctx) {
+		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.Serves(ctx) ||
+			down && !f.AnyServes(ctx) {
 			continue
 		}
-		return fleet.Unfit(m.Node.Name, "a recovery of etcd was cut off there, and other control planes serve: its data may tell them that they were removed",
-			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If he cannot, take node %q out of the file, apply with --break-lock, and put it back", m.Node.Name))
+		return fleet.Unfit(m.Node.Name,
+			"a recovery of etcd was cut off there, and other control planes serve: "+
+				"its data may tell them that they were removed",
+			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If he cannot, "+
+				"take node %q out of the file, apply with --break-lock, and put it back", m.Node.Name))
 	}
 	return nil
 }
 
-// guardData refuses to go on while the etcd data of a control plane is missing. Its disk may only be unmounted: a new member's data would
-// land on the system disk, and the old data would come back some day. People say which data is lost for good.
-// down says that no API server is ready. If one is, etcd has a quorum, however many control planes lack their data: a recovery has
-// removed their members.
+// guardData refuses to continue while the etcd data of a control plane is missing, unless lost names it. Its disk may
+// only be unmounted: a new member would write to the system disk, and the old data could return later. down says that
+// no API server is ready. If one is ready, etcd has a quorum however many control planes lack their data, because a
+// recovery has removed their members.
 func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	var missing, other, here []string
 	for _, m := range f.ControlPlanes() {
@@ -70,7 +77,8 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	confirmed := func(name string) bool { return slices.Contains(lost, name) }
 	if strange := slices.DeleteFunc(slices.Clone(other), confirmed); len(strange) > 0 {
 		return fleet.Unfit(strange[0], "the etcd data on it belongs to another member, or to a restore that was not finished",
-			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, --data-lost "+strange[0]+" replaces the member, and moves aside what is there")
+			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, "+
+				"--data-lost "+strange[0]+" replaces the member, and moves aside what is there")
 	}
 	missing = append(missing, other...)
 	unconfirmed := slices.DeleteFunc(slices.Clone(missing), confirmed)
@@ -78,10 +86,14 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	case len(missing) == 0:
 		return nil
 	case len(here) == 0:
-		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any", admin.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
+		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any",
+			admin.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
 	case len(missing) >= len(here) && down:
-		return fleet.Unfit(fleet.List(missing), fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.List(here)),
-			admin.MountHint+fmt.Sprintf("If the disks are lost for good, slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File, strings.Join(missing, ",")))
+		return fleet.Unfit(fleet.List(missing),
+			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.List(here)),
+			admin.MountHint+fmt.Sprintf("If the disks are lost for good, "+
+				"slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File,
+				strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
 		return fleet.Unfit(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
 			admin.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))

@@ -15,8 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// recallApplied fills in what the cluster was made with from the manifests of the first control plane that has
-// whole ones. What cannot be read there is told, and stays unknown.
+// recallApplied reads the version, address ranges and domain from the first control plane with complete manifests, and
+// saves them if the state directory lacks them. It warns if no control plane has such manifests.
 func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 	if found, err := f.Dir.Get(journal.AppliedFile, new(journal.Applied)); err != nil || found {
 		return err
@@ -30,7 +30,7 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}
-		was, err := manifested(files)
+		was, err := appliedFromManifests(files)
 		if m.FromKubeadm {
 			was.Plugin = journal.UnknownPlugin
 		}
@@ -39,12 +39,14 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		}
 		reasons = append(reasons, m.Node.Name+": "+err.Error())
 	}
-	f.Sink.Emit(event.Event{Kind: event.Warning, Message: "the version, ranges and domain that the cluster was made with are not known, so a file that says others is not refused: " + strings.Join(reasons, "; ")})
+	f.Sink.Emit(event.Event{Kind: event.Warning,
+		Message: "the version, ranges and domain that the cluster was made with are not known, " +
+			"so a file that says others is not refused: " + strings.Join(reasons, "; ")})
 	return nil
 }
 
-// manifested is what a control plane's manifests say of the cluster that they are of.
-func manifested(files map[string][]byte) (journal.Applied, error) {
+// appliedFromManifests returns the cluster's settings as the static pod manifests of a control plane have them.
+func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
 	api, err := fleet.Container(files, fleet.APIServerManifest)
 	if err != nil {
 		return journal.Applied{}, err
@@ -56,8 +58,9 @@ func manifested(files map[string][]byte) (journal.Applied, error) {
 	_, version, _ := strings.Cut(api.Image, ":v")
 	issuer := fleet.Option(api, "--service-account-issuer")
 	was := journal.Applied{
-		Kubernetes: version, Pods: fleet.Option(controllers, "--cluster-cidr"), Services: fleet.Option(api, "--service-cluster-ip-range"),
-		DNS: strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
+		Kubernetes: version, Pods: fleet.Option(controllers, "--cluster-cidr"),
+		Services: fleet.Option(api, "--service-cluster-ip-range"),
+		DNS:      strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
 
 		DenyExternalIPs: strings.Contains(fleet.Option(api, "--enable-admission-plugins"), components.DenyExternalIPsPlugin),
 	}
@@ -72,7 +75,8 @@ func manifested(files map[string][]byte) (journal.Applied, error) {
 		was.Plugin, was.NoProxy = mark.Plugin, mark.NoProxy
 	}
 	if was.Kubernetes == "" || was.Pods == "" || was.Services == "" || was.DNS == "" {
-		return journal.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest, fleet.ControllerManifest)
+		return journal.Applied{}, fmt.Errorf("%s and %s do not say all of it", fleet.APIServerManifest,
+			fleet.ControllerManifest)
 	}
 	return was, nil
 }

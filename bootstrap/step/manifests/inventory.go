@@ -20,26 +20,27 @@ import (
 	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
-// Which objects are of the manifests is known as for kubectl's apply sets: each has a label, and a ConfigMap names the kinds among them.
+// Which objects are of the manifests is known as for kubectl's apply sets: each has a label, and a ConfigMap names the
+// kinds among them.
 // https://github.com/kubernetes/enhancements/tree/master/keps/sig-cli/3659-kubectl-apply-prune
 // The ConfigMap also lists the objects themselves: see ownership.
 const (
 	partOf         = "applyset.kubernetes.io/part-of"
 	kindsKey       = "applyset.kubernetes.io/contains-group-kinds"
 	inventoryName  = "slipway-manifests"
-	jobsKey        = "jobs"    // in the ConfigMap's data: see passing
+	jobsKey        = "jobs"    // in the ConfigMap's data: see isSelfDeletingJob
 	objectsKey     = "objects" // in the ConfigMap's data: ownership.uids as JSON
 	inventoryTitle = "ConfigMap " + metav1.NamespaceSystem + "/" + inventoryName
 )
 
-// setID is the name of the set, which follows from that of the ConfigMap.
+// setID returns the ID of the apply set, which is derived from the name of the inventory.
 func setID() string {
 	sum := sha256.Sum256([]byte(inventoryName + "." + metav1.NamespaceSystem + ".ConfigMap."))
 	return "applyset-" + base64.RawURLEncoding.EncodeToString(sum[:]) + "-v1"
 }
 
-// inventory is the ConfigMap for the declared objects and those that left and are not deleted yet.
-func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
+// inventory returns the ConfigMap that lists the declared objects, and those in left, which are not deleted yet.
+func (m *Manifests) inventory(left []removedObject) *unstructured.Unstructured {
 	kinds, namespaces, jobs := map[string]bool{}, map[string]bool{}, map[string]bool{}
 	uids := map[string]types.UID{}
 	add := func(o *unstructured.Unstructured) {
@@ -51,7 +52,7 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	for _, o := range m.objects {
 		add(o.Unstructured)
 		uids[usermanifest.Key(o.Unstructured)] = m.owned.uids[usermanifest.Key(o.Unstructured)]
-		if m.has(o.Unstructured) {
+		if m.hasRun(o.Unstructured) {
 			jobs[digest(o.Unstructured)] = true
 		}
 	}
@@ -66,7 +67,7 @@ func (m *Manifests) inventory(left []leaver) *unstructured.Unstructured {
 	for _, l := range left {
 		add(l.Unstructured)
 		uids[usermanifest.Key(l.Unstructured)] = "" // the next apply must find it, or it would delete its namespace
-		if l.stays == "" {
+		if l.whyKept == "" {
 			uids[usermanifest.Key(l.Unstructured)] = l.GetUID()
 		}
 	}
@@ -96,8 +97,11 @@ func writeInventory(ctx context.Context, client *kube.Client, inventory *unstruc
 
 func joined(set map[string]bool) string { return strings.Join(slices.Sorted(maps.Keys(set)), ",") }
 
-// readInventory reads the kinds and UIDs of the applied objects, and which Jobs ran. There is none where no manifests were ever applied.
-func (m *Manifests) readInventory(ctx context.Context, client *kube.Client) (kinds []schema.GroupKind, there bool, err error) {
+// readInventory reads the kinds and UIDs of the applied objects, and which Jobs ran. There is none where no manifests
+// were ever applied.
+func (m *Manifests) readInventory(
+	ctx context.Context, client *kube.Client,
+) (kinds []schema.GroupKind, there bool, err error) {
 	kept, err := client.Typed.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, inventoryName, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil, false, nil
@@ -112,7 +116,8 @@ func (m *Manifests) readInventory(ctx context.Context, client *kube.Client) (kin
 	}
 	if m.owned.stored = kept.Data[objectsKey]; m.owned.stored != "" {
 		if err := json.Unmarshal([]byte(m.owned.stored), &m.owned.uids); err != nil {
-			return nil, false, fmt.Errorf("%s is damaged: %w; remove its list of objects: kubectl patch configmap -n %s %s -p '{\"data\":{%q:null}}'",
+			return nil, false, fmt.Errorf("%s is damaged: %w; remove its list of objects: "+
+				"kubectl patch configmap -n %s %s -p '{\"data\":{%q:null}}'",
 				inventoryTitle, err, metav1.NamespaceSystem, inventoryName, objectsKey)
 		}
 	}

@@ -15,7 +15,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Connect returns a client of an etcd member that votes, and the members that it knows. The caller closes the client.
+// Connect is a function that returns a client of a voting etcd member, and the members that it knows. The caller closes
+// the client.
 type Connect func(context.Context) (*etcd.Client, []etcd.Member, error)
 
 // AddLearner adds m's etcd member as a learner, unless it is a member already, and returns its ID. It adds the
@@ -86,16 +87,17 @@ func startMember(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 func promote(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, connect Connect, sink event.Sink) error {
 	ctx, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	err := wait.Wait(ctx, sink, wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
-		if err := m.FollowsLeader(ctx); err != nil {
-			return err
-		}
-		client, _, err := connect(ctx)
-		if err != nil {
-			return err
-		}
-		return errors.Join(client.Promote(ctx, id), client.Close())
-	}})
+	err := wait.Wait(ctx, sink,
+		wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
+			if err := m.FollowsLeader(ctx); err != nil {
+				return err
+			}
+			client, _, err := connect(ctx)
+			if err != nil {
+				return err
+			}
+			return errors.Join(client.Promote(ctx, id), client.Close())
+		}})
 	if err == nil {
 		sink.Emit(event.Event{Kind: event.Changed, Subject: "etcd member", Message: "votes"})
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Stage is the name of this part of an apply.
+// Stage is the name of the step, and of the stage in events, that changes the network.
 const Stage = "network"
 
 // heldAnnotation is on the DaemonSets while a change is unfinished. Its lines are the excused checks.
@@ -46,28 +46,30 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 		gate := newGate(f, client, nodes)
 		excused := c.excused
 		if !c.unfinished {
-			excused = gate.failing(ctx, sink)
+			excused = gate.runBaseline(ctx, sink)
 		}
-		daemons, err := hold(ctx, in, client, excused)
+		daemons, err := applyWithoutRestart(ctx, in, client, excused)
 		if err != nil {
 			return err
 		}
 		for _, name := range troubledFirst(ctx, client, nodes, daemons) {
 			var steps []wait.Condition
 			for _, d := range daemons {
-				steps = append(steps, wait.Condition{Name: d + " runs with the new settings", Test: func(ctx context.Context) error { return client.ReplaceDaemonPod(ctx, d, name) }})
+				steps = append(steps, wait.Condition{Name: d + " runs with the new settings",
+					Test: func(ctx context.Context) error { return client.ReplaceDaemonPod(ctx, d, name) }})
 			}
 			if slices.Contains(daemons, kubeProxy) {
 				steps = append(steps, gate.mode(name)...)
 			}
-			steps = append(steps, gate.of(name, excused)...)
+			steps = append(steps, gate.checksFor(name, excused)...)
 			if m := gate.machines[name]; m != nil && (c.unfinished || c.from.proxy != c.to.proxy) {
-				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules", Test: func(ctx context.Context) error {
-					_, err := m.Agent.DeleteStaleConntrack(ctx, f.Cluster.Network.Services)
-					return err
-				}})
+				steps = append(steps, wait.Condition{Name: "waiting connections use the new rules",
+					Test: func(ctx context.Context) error {
+						_, err := m.Agent.DeleteStaleConntrack(ctx, f.Cluster.Network.Services)
+						return err
+					}})
 			}
-			if err := pass(ctx, f, event.On(sink, name, Stage), steps); err != nil {
+			if err := waitInOrder(ctx, f, event.On(sink, name, Stage), steps); err != nil {
 				return stoppedError(name, err)
 			}
 		}
@@ -75,8 +77,8 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 	})
 }
 
-// pass waits for the steps of one node, in their order.
-func pass(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Condition) error {
+// waitInOrder waits for the conditions of one node, one after the other.
+func waitInOrder(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Condition) error {
 	ctx, cancel := context.WithTimeout(ctx, install.GateTimeout(f))
 	defer cancel()
 	sink.Emit(event.Event{Kind: event.Started})
@@ -90,8 +92,11 @@ func pass(ctx context.Context, f *fleet.Fleet, sink event.Sink, steps []wait.Con
 	return nil
 }
 
-// hold gives the API the network's objects, without any pod being replaced. It returns the names of the DaemonSets, flannel first.
-func hold(ctx context.Context, in *components.Input, client *kube.Client, excused []string) (names []string, err error) {
+// applyWithoutRestart applies the network's objects with the update strategy OnDelete, so that no pod is replaced. It
+// returns the names of the DaemonSets, flannel first.
+func applyWithoutRestart(
+	ctx context.Context, in *components.Input, client *kube.Client, excused []string,
+) (names []string, err error) {
 	objects, err := in.Objects()
 	if err != nil {
 		return nil, err
@@ -100,13 +105,15 @@ func hold(ctx context.Context, in *components.Input, client *kube.Client, excuse
 	for _, o := range objects {
 		switch {
 		case o.GetName() != flannel && o.GetName() != kubeProxy:
-		case o.GetKind() == "ClusterRole" && !in.Cluster.Network.EnforcesPolicies(): // nodes that still enforce them need their rights
+		case o.GetKind() == "ClusterRole" && !in.Cluster.Network.EnforcesPolicies():
+			// nodes that still enforce them need their rights
 		case o.GetKind() != "DaemonSet":
 			rest = append(rest, o)
 		default:
 			o = o.DeepCopy()
 			err = errors.Join(err,
-				unstructured.SetNestedField(o.Object, string(appsv1.OnDeleteDaemonSetStrategyType), "spec", "updateStrategy", "type"),
+				unstructured.SetNestedField(o.Object, string(appsv1.OnDeleteDaemonSetStrategyType), "spec",
+					"updateStrategy", "type"),
 				unstructured.SetNestedField(o.Object, strings.Join(excused, "\n"), "metadata", "annotations", heldAnnotation))
 			daemons, names = append(daemons, o), append(names, o.GetName())
 		}
@@ -122,7 +129,8 @@ func hold(ctx context.Context, in *components.Input, client *kube.Client, excuse
 	return names, client.Apply(ctx, rest)
 }
 
-// troubledFirst puts nodes first on which one of daemons is known not to run. Their neighbours could not pass the gate before them.
+// troubledFirst puts nodes first on which one of daemons is known not to run. Their neighbours could not pass the gate
+// before them.
 func troubledFirst(ctx context.Context, client *kube.Client, nodes []kube.NodeNetwork, daemons []string) []string {
 	var first, rest []string
 	for _, n := range nodes {

@@ -14,7 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// settings are read from the objects of a plan, so they are what the cluster has, whoever applied it. Those of an object that stays are empty.
+// settings are the network's settings as the objects in a plan have them. The fields of an unchanged object are empty.
 type settings struct {
 	proxy, backend, mtu string
 	policies            bool
@@ -32,7 +32,8 @@ func (c *Change) read(o plan.Object) error {
 		return errors.Join(c.from.readBackend(o.Before), c.to.readBackend(o.After))
 	case "DaemonSet kube-system/" + flannel, "DaemonSet kube-system/" + kubeProxy:
 		var before, after appsv1.DaemonSet
-		if err := errors.Join(yaml.Unmarshal([]byte(o.Before), &before), yaml.Unmarshal([]byte(o.After), &after)); err != nil {
+		if err := errors.Join(yaml.Unmarshal([]byte(o.Before), &before),
+			yaml.Unmarshal([]byte(o.After), &after)); err != nil {
 			return err
 		}
 		if excused, held := before.Annotations[heldAnnotation]; held {

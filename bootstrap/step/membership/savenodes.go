@@ -9,7 +9,8 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Remember records in the state directory what was applied: the nodes, the settings that cannot change later, and the members' entries.
+// Remember saves in the state directory what was applied: the nodes, the settings in was, and the entries of etcd's
+// members. It does nothing while r.AppliedUnknown is set.
 func (r *Removal) Remember(was journal.Applied) error {
 	if r.AppliedUnknown {
 		return nil
@@ -35,7 +36,9 @@ func (r *Removal) rememberNodes() error {
 	}
 	skipped := fleet.SkipLost(r.fleet)
 	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool { // one that was never reached may have a mistyped address
-		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool { return k.Name == n.Name })
+		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool {
+			return k.Name == n.Name
+		})
 	})
 	for _, m := range r.Gone {
 		if m.FormerClusterID != "" {

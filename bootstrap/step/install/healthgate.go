@@ -1,0 +1,184 @@
+package install
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
+)
+
+// baselineTimeout is how long a check may fail before a change until it counts as broken.
+const baselineTimeout = 10 * time.Second
+
+// HealthGate holds the health of a node before a change. [HealthGate.Pass] waits until the node is as healthy again.
+type HealthGate struct {
+	fleet           *fleet.Fleet
+	machine         *fleet.Machine
+	notReady        bool
+	brokenWorkloads []string // those of kube-system that did not run on it
+	brokenServices  bool     // Services did not answer through it
+	pods            *kube.ReadyPods
+}
+
+// NewHealthGate measures the health of m's node before a change. It warns of checks that fail already, and the gate
+// excuses those. It returns an error for a worker if no API server answers.
+func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) (*HealthGate, error) {
+	g := &HealthGate{fleet: f, machine: m}
+	short, cancel := context.WithTimeout(ctx, baselineTimeout)
+	defer cancel()
+	var workloads []string
+	tests := []func(context.Context) error{
+		func(ctx context.Context) error { return m.NodeReady(ctx) },
+		func(ctx context.Context) error {
+			troubled, err := g.checkSystemPods(ctx)
+			if err == nil || len(troubled) > 0 {
+				workloads = troubled
+			}
+			return err
+		},
+		func(ctx context.Context) error { return ServicesAnswer(ctx, f, m) },
+		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
+			g.pods, err = c.RecordReadyPods(ctx, m.Node.Name)
+			return err
+		}),
+	}
+	broken := make([]error, len(tests))
+	var wg sync.WaitGroup
+	for i, test := range tests {
+		wg.Go(func() {
+			defer exit.OnPanic()
+			broken[i] = wait.Wait(short, event.Discard, wait.Condition{Name: "to be well before the change", Test: test})
+		})
+	}
+	wg.Wait()
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if _, err := f.AnyAPI(ctx); err != nil && m.Node.Role == config.Worker { // its health could not be measured
+		return nil, err
+	}
+	g.notReady, g.brokenWorkloads, g.brokenServices = broken[0] != nil, workloads, broken[2] != nil
+	if err := errors.Join(broken...); err != nil {
+		sink.Emit(event.Event{Kind: event.Warning,
+			Message: "was in trouble before the change, which is not judged by that: " + err.Error()})
+	}
+	return g, nil
+}
+
+// NewStrictHealthGate returns a [HealthGate] that excuses nothing. Use it if the node was changed before its health
+// could be measured.
+func NewStrictHealthGate(f *fleet.Fleet, m *fleet.Machine) *HealthGate {
+	return &HealthGate{fleet: f, machine: m}
+}
+
+// Pass waits at most for timeout until the node is as healthy as before its change, and has the declared version.
+// Set kubeletRestarted if the kubelet has restarted without a new version: Pass then also waits until it has renewed
+// its lease and its pods are Ready again.
+func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRestarted bool, sink event.Sink) error {
+	if g.notReady {
+		return nil
+	}
+	conditions := g.Conditions()
+	if kubeletRestarted {
+		more, err := g.kubeletConditions(ctx)
+		if err != nil {
+			return err
+		}
+		conditions = append(conditions, more...)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return wait.Wait(ctx, sink, conditions...)
+}
+
+// Conditions returns the checks of the gate: the node is Ready at the declared version, kube-system runs on it, and
+// Services answer through it. Workloads and Services that were broken before are excused.
+func (g *HealthGate) Conditions() []wait.Condition {
+	name := g.machine.Node.Name
+	out := []wait.Condition{
+		{Name: "the node is Ready at its version", Node: name,
+			Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+				return c.CheckNodeVersion(ctx, name, g.fleet.Cluster.Kubernetes)
+			})},
+		{Name: "kube-system runs on it", Node: name, Test: func(ctx context.Context) error {
+			_, err := g.checkSystemPods(ctx)
+			return err
+		}},
+	}
+	if !g.brokenServices {
+		out = append(out, wait.Condition{Name: "Services answer through it", Node: name,
+			Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.fleet, g.machine) }})
+	}
+	return out
+}
+
+// kubeletConditions returns the checks for a restarted kubelet: it renews its lease, and its pods are Ready as before.
+func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, error) {
+	client, err := g.fleet.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	before, err := client.LastHeartbeat(ctx, g.machine.Node.Name)
+	if err != nil {
+		return nil, err
+	}
+	out := []wait.Condition{{Name: "its kubelet is at work", Node: g.machine.Node.Name,
+		Test: withAPI(g.fleet, func(ctx context.Context, c *kube.Client) error {
+			now, err := c.LastHeartbeat(ctx, g.machine.Node.Name)
+			if err == nil && !now.After(before) {
+				err = errors.New("it has not renewed its lease yet")
+			}
+			return err
+		})}}
+	if g.pods == nil {
+		return out, nil
+	}
+	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.machine.Node.Name,
+		Test: withAPI(g.fleet, g.pods.CheckRecovered)}), nil
+}
+
+// withAPI returns a test that calls what with a client of any ready API server, which may differ between calls.
+func withAPI(f *fleet.Fleet, what func(context.Context, *kube.Client) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		return what(ctx, client)
+	}
+}
+
+// checkSystemPods returns an error unless the pods of kube-system run on the node, apart from those that were broken
+// before. It also returns the names of the failing workloads.
+func (g *HealthGate) checkSystemPods(ctx context.Context) ([]string, error) {
+	client, err := g.fleet.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return client.CheckSystemPodsOn(ctx, g.machine.Node.Name, g.brokenWorkloads...)
+}
+
+// ServicesAnswer resolves the API's name from m through the Service of the cluster's DNS, and returns an error if that
+// fails. This tests the kubelet, the proxy, the pod network and a workload at once.
+func ServicesAnswer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+	h := m.Host // a cancelled lookup may dial after the fleet is closed
+	resolver := net.Resolver{PreferGo: true, StrictErrors: true,
+		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return h.Dial(ctx, "tcp", net.JoinHostPort((&components.Input{Cluster: f.Cluster}).DNSAddress().String(), "53"))
+		}}
+	name := "kubernetes.default.svc." + f.Cluster.Network.DNS + "."
+	if _, err := resolver.LookupNetIP(ctx, "ip4", name); err != nil {
+		return fmt.Errorf("the cluster's DNS does not answer from it: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,198 @@
+package rollout
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// minCertificateLifetime is how long certificates must still be valid. The rollout of a large cluster may take hours.
+const minCertificateLifetime = 24 * time.Hour
+
+// Preflight returns an error if a change of version or a rollback must not begin. It lets an unfinished upgrade
+// continue, because this run may be the repair. down is the result of [FindOutage].
+func (r *Rollout) Preflight(ctx context.Context, down error) error {
+	switch {
+	case r.IsRollback():
+		return r.checkRollback(ctx)
+	case r.Change == nil || !r.Change.Begun.IsZero():
+		return nil
+	case down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
+		return fmt.Errorf("a change of version needs a cluster that serves: %w", down)
+	}
+	return Judge(ctx, r.Fleet, r.Guards()...)
+}
+
+// Guards returns the checks that must pass before a change of version begins.
+func (r *Rollout) Guards() []Guard {
+	return []Guard{r.GuardMembers, r.checkNodesReady, r.GuardSkew, r.GuardCertificates, r.GuardDisk,
+		r.checkDisruptionBudgets, r.GuardBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
+}
+
+// Guard is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
+// It returns an error only if it could not check.
+type Guard func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error
+
+// Judge runs the given checks as one stage, and returns one error with all obstacles that they find. It needs an API
+// server.
+func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
+	return f.Stage("guards", func(event.Sink) error {
+		client, err := f.AnyAPI(ctx)
+		if err != nil {
+			return fmt.Errorf("a change of version needs a cluster that serves: %w", err)
+		}
+		var found []error
+		refuse := func(name, what, remedy string) {
+			found = append(found, fleet.Unfit(name, what, remedy))
+		}
+		for _, guard := range guards {
+			if err := guard(ctx, client, refuse); err != nil {
+				return err
+			}
+		}
+		return errors.Join(found...)
+	})
+}
+
+// GuardMembers is a [Guard] that refuses control planes whose etcd members do not vote. The others must keep the quorum
+// while each restarts.
+func (r *Rollout) GuardMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, m := range r.Fleet.ControlPlanes() {
+		if err := m.Voting(ctx); err != nil {
+			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(),
+				"slipway status shows more; mend it, or apply with the version that runs")
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	sick, err := client.NotReadyNodes(ctx)
+	for _, n := range sick {
+		name, why, _ := strings.Cut(n, ": ")
+		refuse(name, "is not Ready: "+why,
+			"journalctl -u kubelet on the machine; or take it out of the file and apply with the version that runs")
+	}
+	return err
+}
+
+// GuardSkew is a [Guard] that refuses kubelets which are newer than the target's minor version, or more than three
+// minor versions older. See https://kubernetes.io/releases/version-skew-policy/#kubelet
+func (r *Rollout) GuardSkew(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	kubelets, err := client.KubeletVersions(ctx)
+	if err != nil {
+		return err
+	}
+	target, err := version.ParseSemantic(r.Change.To)
+	if err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(kubelets)) {
+		v, err := version.ParseSemantic(kubelets[name])
+		switch {
+		case err != nil:
+			refuse(name, "the version of its kubelet cannot be read: "+err.Error(), "look at the machine")
+		case v.Minor() > target.Minor():
+			refuse(name, fmt.Sprintf("its kubelet is of %s, newer than the API servers would be", kubelets[name]),
+				"no kubelet may be newer than an API server: take the node out first")
+		case target.Minor() > v.Minor()+3:
+			refuse(name, fmt.Sprintf("its kubelet is of %s, more than three minor versions older than %s",
+				kubelets[name], r.Change.To), "bring it to a newer version first")
+		}
+	}
+	return nil
+}
+
+func (r *Rollout) checkDisruptionBudgets(
+	ctx context.Context, client *kube.Client, refuse func(name, what, remedy string),
+) error {
+	workers, err := workersToDrain(ctx, r.Fleet, client)
+	if err != nil || len(workers) == 0 {
+		return err
+	}
+	stuck, err := client.StuckBudgets(ctx)
+	for _, b := range stuck {
+		name, why, _ := strings.Cut(b, ": ")
+		refuse("PodDisruptionBudget "+name, why+", so that no node with one of them can be drained",
+			"let it allow one disruption, or run more pods")
+	}
+	return err
+}
+
+// GuardBarePods is a [Guard] that refuses pods without a controller on the workers that are drained, unless the cluster
+// file allows their deletion.
+func (r *Rollout) GuardBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+	if r.Fleet.Cluster.Upgrade.DeleteBarePods {
+		return nil
+	}
+	workers, err := workersToDrain(ctx, r.Fleet, client)
+	if err != nil {
+		return err
+	}
+	bare, err := client.BarePods(ctx, workers)
+	for _, p := range bare {
+		refuse("", "pod "+p+" has no controller, so that draining would delete it for good",
+			"let a Deployment or a Job make it, delete it, or allow it by upgrade { delete_bare_pods = true }")
+	}
+	return err
+}
+
+// workersToDrain returns the names of the workers that a change of version drains. On a control plane that upgrades
+// itself, they come from the API, because workers that joined by themselves are not declared. A worker that upgrades
+// itself knows of no other.
+func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (map[string]bool, error) {
+	workers := map[string]bool{}
+	for _, n := range f.Cluster.Workers() {
+		workers[n.Name] = true
+	}
+	if f.LocalNode == "" || f.KubeletAPI != nil {
+		return workers, nil
+	}
+	nodes, err := client.NodeNames(ctx)
+	for _, n := range f.Cluster.ControlPlanes() {
+		delete(nodes, n.Name)
+	}
+	return nodes, err
+}
+
+// checkRemovedAPIs is a [Guard] that refuses if clients still use an API that the new version has removed.
+func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, m := range r.Fleet.ControlPlanes() {
+		client, err := m.API()
+		if err != nil {
+			return err
+		}
+		usage, err := client.FetchMetrics(ctx, r.Change.To)
+		if err != nil {
+			return fleet.NodeError(m.Node.Name, err)
+		}
+		for _, api := range usage.RemovedAPIs {
+			refuse(m.Node.Name, "its API server was asked for "+api+", which "+r.Change.To+" does not have any more",
+				"find the client in the audit log (k8s.io/deprecated) and update it; "+
+					"the count begins anew when the API server restarts")
+		}
+	}
+	return nil
+}
+
+// GuardCertificates is a [Guard] that refuses certificates and authorities which expire within a day, and so possibly
+// during the rollout.
+func (r *Rollout) GuardCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	for _, e := range r.Fleet.Certs.Expiries() {
+		if left := time.Until(e.NotAfter); left < minCertificateLifetime {
+			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)),
+				"apply with the version that runs, which renews it")
+		}
+	}
+	return nil
+}
