@@ -44,7 +44,7 @@ func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) er
 		return fleet.Unfit(m.Node.Name,
 			"a recovery of etcd was cut off there, and other control planes serve: "+
 				"its data may tell them that they were removed",
-			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If he cannot, "+
+			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If that is not possible, "+
 				"take node %q out of the file, apply with --break-lock, and put it back", m.Node.Name))
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
 
@@ -81,7 +82,9 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		return install.DescribeRestarts(m.Changes)
 	})
 	workers := roll.WorkerSteps(changed, func(m *fleet.Machine) bool {
-		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || registered == nil && m.Facts.Cluster != "")
+		// A kubelet that runs may register before its turn comes.
+		mayHaveNode := m.Facts.Cluster != "" && (registered == nil || !install.StartsUnit(m.Changes, node.KubeletUnitID))
+		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || mayHaveNode)
 	})
 	var outage []plan.Step
 	if a.down != nil { // the control planes start before anything else

@@ -51,9 +51,7 @@ func stepsOf(t *testing.T, r *Apply) []plan.Step {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := step.Estimate(r.fleet.Dir, steps); err != nil {
-		t.Fatal(err)
-	}
+	step.Estimate(r.fleet.Dir, steps)
 	return steps
 }
 

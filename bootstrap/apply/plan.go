@@ -75,7 +75,8 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if p.Steps, err = a.steps(ctx, p); err != nil {
 		return nil, err
 	}
-	return p, step.Estimate(f.Dir, p.Steps)
+	step.Estimate(f.Dir, p.Steps)
+	return p, nil
 }
 
 // observe reads the facts of the machines and the members of etcd. It refuses a cluster that must not be changed.

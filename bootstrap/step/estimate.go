@@ -11,11 +11,8 @@ import (
 
 // Estimate sets the estimate of each step to how long that kind of step last took on its nodes, or else on any node.
 // dir may be nil.
-func Estimate(dir *statedir.Dir, steps []plan.Step) error {
-	if dir == nil {
-		return nil
-	}
-	timings, err := dir.Timings()
+func Estimate(dir *statedir.Dir, steps []plan.Step) {
+	timings := loadTimings(dir)
 	for i, s := range steps {
 		var onOwn, onAny time.Duration
 		for _, t := range timings {
@@ -29,7 +26,19 @@ func Estimate(dir *statedir.Dir, steps []plan.Step) error {
 		}
 		steps[i].Estimate = cmp.Or(onOwn, onAny).Seconds()
 	}
-	return err
+}
+
+// loadTimings returns the timings in dir, which may be nil. A damaged file counts as empty: estimates are no reason to
+// refuse a restore, and the next run replaces the file.
+func loadTimings(dir *statedir.Dir) []statedir.Timing {
+	if dir == nil {
+		return nil
+	}
+	timings, err := dir.Timings()
+	if err != nil {
+		return nil
+	}
+	return timings
 }
 
 // timedNodes returns the names under which the time of s is kept. A step without nodes has "".
@@ -45,10 +54,7 @@ func saveTimings(dir *statedir.Dir, measured []statedir.Timing) error {
 	if dir == nil || len(measured) == 0 {
 		return nil
 	}
-	timings, err := dir.Timings()
-	if err != nil {
-		return err
-	}
+	timings := loadTimings(dir)
 	for _, now := range measured {
 		timings = slices.DeleteFunc(timings, func(t statedir.Timing) bool {
 			return t.Stage == now.Stage && t.Node == now.Node

@@ -4,7 +4,6 @@ package step
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -53,5 +52,8 @@ func Run(ctx context.Context, f *fleet.Fleet, steps []plan.Step) error {
 			measured = append(measured, statedir.Timing{Stage: s.Name, Node: name, Started: began, Took: time.Since(began)})
 		}
 	}
-	return errors.Join(err, saveTimings(f.Dir, measured))
+	if failed := saveTimings(f.Dir, measured); failed != nil {
+		fleet.Warn(f.Sink, "the next plan lacks estimates: "+failed.Error())
+	}
+	return err
 }

@@ -78,9 +78,28 @@ func TestWithoutStateDirectory(t *testing.T) {
 	if err := Run(t.Context(), &fleet.Fleet{Sink: event.Discard}, steps); err != nil || !ran {
 		t.Errorf("ran: %t, %v", ran, err)
 	}
-	if err := Estimate(nil, steps); err != nil || steps[0].Estimate != 0 {
-		t.Errorf("%+v, %v", steps, err)
+	if Estimate(nil, steps); steps[0].Estimate != 0 {
+		t.Errorf("%+v, %v", steps)
 	}
 }
 
 func succeed(context.Context) error { return nil }
+
+// TestDamagedTimings: estimates never stand in the way of a command, and a run replaces the file.
+func TestDamagedTimings(t *testing.T) {
+	f := fleettest.New(t)
+	if err := f.Dir.Put("timings", "no list"); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.Dir.Timings(); err == nil {
+		t.Fatal("the file is not damaged")
+	}
+	steps := New("ready", "", func(context.Context) error { return nil })
+	Estimate(f.Dir, steps)
+	if err := Run(t.Context(), f, steps); err != nil {
+		t.Fatal(err)
+	}
+	if timings, err := f.Dir.Timings(); err != nil || len(timings) != 1 {
+		t.Errorf("%v, %v", timings, err)
+	}
+}

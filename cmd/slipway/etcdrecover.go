@@ -82,7 +82,7 @@ accepts connections.`,
 					return err
 				}
 				steps = recovery.Steps(r, p)
-				_ = step.Estimate(r.Dir, steps) // unreadable timings must not prevent a recovery
+				step.Estimate(r.Dir, steps)
 				return nil
 			})
 			if err != nil {

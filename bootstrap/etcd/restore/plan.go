@@ -219,7 +219,8 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 		}
 	}
 	p.Steps = r.steps()
-	return p, step.Estimate(r.fleet.Dir, p.Steps)
+	step.Estimate(r.fleet.Dir, p.Steps)
+	return p, nil
 }
 
 // restoredMembers is the etcd membership that the restore creates. Every member's data contains it already. It also

@@ -54,7 +54,7 @@ func (u *Upgrade) selfStep(command string, change func(context.Context) error) [
 
 // recordStep returns the step that saves the new version and sets progress.
 func (u *Upgrade) recordStep(progress *Progress) []plan.Step {
-	return step.New("record", "the new version is saved; on the last machine, the upgrade is finished",
+	return step.New("record", "the new version is saved; the last machine also does what slipway upgrade finish does",
 		func(ctx context.Context) (err error) {
 			*progress, err = u.recordChanged(ctx)
 			return err

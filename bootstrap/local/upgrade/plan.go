@@ -90,5 +90,6 @@ func (u *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Pl
 	}
 	add("addons", text)
 	plan.SumUpPrograms(p)
-	return step.Estimate(u.fleet.Dir, p.Steps)
+	step.Estimate(u.fleet.Dir, p.Steps)
+	return nil
 }

@@ -59,6 +59,10 @@ func Read(f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *component
 func WithNodes(in *components.Input, nodes []config.Node) *components.Input {
 	out, c := *in, *in.Cluster
 	c.Nodes, out.Cluster = slices.Concat(c.Nodes, nodes), &c
+	out.Unreachable = slices.Clone(in.Unreachable)
+	for _, n := range nodes { // there are no facts of them, which must not count as having no resolvers
+		out.Unreachable = append(out.Unreachable, n.Name)
+	}
 	return &out
 }
 

@@ -115,3 +115,18 @@ func TestNodes(t *testing.T) {
 		t.Errorf("taints %v and %v, declared labels %v", got[0].Taints, got[1].Taints, r.Cluster.Nodes[1].Labels)
 	}
 }
+
+// TestDNSForwardsWhileAControlPlaneLeaves: pods must resolve outside names in the interim state, too.
+func TestDNSForwardsWhileAControlPlaneLeaves(t *testing.T) {
+	in := desired.Input(fleettest.New(t), nil)
+	objects, err := desired.WithNodes(in, []config.Node{fleettest.Plane(3).Node}).Objects()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool {
+		corefile, _, _ := unstructured.NestedString(o.Object, "data", "Corefile")
+		return strings.Contains(corefile, "forward . ")
+	}) {
+		t.Error("CoreDNS does not forward")
+	}
+}

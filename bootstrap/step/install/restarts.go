@@ -28,10 +28,10 @@ func NeedsRollout(changes []node.Change) bool {
 // IsImage reports whether c adds or updates a container image.
 func IsImage(c node.Change) bool { return c.ID.Kind() == node.KindImage && c.Action != node.Delete }
 
-// startsContainerd reports whether containerd does not run before the changes are made.
-func startsContainerd(changes []node.Change) bool {
+// StartsUnit reports whether changes start a unit that does not run before them.
+func StartsUnit(changes []node.Change, unit node.ResourceID) bool {
 	return slices.ContainsFunc(changes, func(c node.Change) bool {
-		return c.ID == node.ContainerdUnitID && (c.Action == node.Create || c.Action == node.Start)
+		return c.ID == unit && (c.Action == node.Create || c.Action == node.Start)
 	})
 }
 

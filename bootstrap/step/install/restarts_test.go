@@ -19,11 +19,11 @@ func TestDisturbing(t *testing.T) {
 func TestStartsContainerd(t *testing.T) {
 	for action, want := range map[node.Action]bool{node.Create: true, node.Start: true, node.Restart: false} {
 		changes := []node.Change{{ID: "image a", Action: node.Create}, {ID: "unit containerd.service", Action: action}}
-		if got := startsContainerd(changes); got != want {
+		if got := StartsUnit(changes, node.ContainerdUnitID); got != want {
 			t.Errorf("%v: %t, want %t", action, got, want)
 		}
 	}
-	if startsContainerd([]node.Change{{ID: "unit kubelet.service", Action: node.Start}}) {
+	if StartsUnit([]node.Change{{ID: "unit kubelet.service", Action: node.Start}}, node.ContainerdUnitID) {
 		t.Error("the kubelet's unit was taken for containerd's")
 	}
 }

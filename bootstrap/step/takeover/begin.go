@@ -22,7 +22,7 @@ import (
 // lets Slipway's API servers access all kubelets.
 func BeginStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 	return step.New("take-over", "kubeadm's objects are saved in the state directory",
-		func(ctx context.Context) error { return begin(ctx, f, in) })
+		func(ctx context.Context) error { return begin(ctx, f, in) }, fleet.Names(f.ControlPlanes())...)
 }
 
 func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
