@@ -1,6 +1,8 @@
 package desired
 
 import (
+	"maps"
+
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -14,9 +16,7 @@ func Nodes(f *fleet.Fleet) []kube.DesiredNode {
 	var out []kube.DesiredNode
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		desired := kube.DesiredNode{Name: m.Node.Name, Labels: map[string]string{}, Taints: in.Taints(m.Node)}
-		for k, v := range m.Node.Labels {
-			desired.Labels[k] = v
-		}
+		maps.Copy(desired.Labels, m.Node.Labels)
 		desired.Labels[layout.RoleLabelPrefix+string(m.Node.Role)] = ""
 		if f.Cluster.Cloud == config.OwnCloud { // its controller sets these only once, and only on new Nodes
 			desired.ProviderID = components.ProviderID(f.Cluster, desired.Name)
