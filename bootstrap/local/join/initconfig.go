@@ -54,8 +54,8 @@ func (o InitOptions) load() (*config.Cluster, error) {
 func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 	c = &config.Cluster{
 		Name: cmp.Or(o.Name, "kubernetes"), Kubernetes: o.Kubernetes,
-		Network: config.Network{Pods: o.Pods, Services: o.Services,
-			Proxy: o.Proxy}, PKI: config.PKI{ExtraSANs: o.ExtraSANs},
+		Network: config.Network{Pods: o.Pods, Services: o.Services, Proxy: o.Proxy},
+		PKI:     config.PKI{ExtraSANs: o.ExtraSANs},
 	}
 	c.LoadBalancer.Kind = cmp.Or(o.LoadBalancer, config.Direct)
 	if o.Endpoint != "" {

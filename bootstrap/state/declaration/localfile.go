@@ -95,6 +95,5 @@ func loadLocalNode(home string) (c *config.Cluster, local config.Node, err error
 	case err != nil:
 		return nil, local, err
 	}
-	i := slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })
-	return c, c.Nodes[i], nil
+	return c, c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == name })], nil
 }

@@ -16,7 +16,6 @@ func GuardRollbackHere() error {
 	if err != nil {
 		return nil //nolint:nilerr // on other machines, a cluster file says which cluster is meant
 	}
-	what := "a change of version that is made by hand is not taken back"
 	remedy := "it goes forward: slipway upgrade plan, on a control plane, shows what is left; a machine that does not come through is put back by itself"
 	var j journal.VersionChange
 	if dir, err := statedir.OpenReadOnly(StateDir); err == nil && local.Role == config.ControlPlane {
@@ -24,5 +23,5 @@ func GuardRollbackHere() error {
 			remedy += fmt.Sprintf("; what etcd held before %s is in %s", j.To, j.Snapshot)
 		}
 	}
-	return exit.New(exit.Input, what, remedy)
+	return exit.New(exit.Input, "a change of version that is made by hand is not taken back", remedy)
 }
