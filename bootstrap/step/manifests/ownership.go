@@ -33,7 +33,7 @@ type ownership struct {
 func (own *ownership) readHandOver(ctx context.Context, client *kube.Client, declared []usermanifest.Object) error {
 	namespaces, err := client.ListByLabel(ctx, schema.GroupKind{Kind: "Namespace"}, handOverLabel, handOverAllowed)
 	if err != nil {
-		return fmt.Errorf("list namespaces: %own", err)
+		return fmt.Errorf("list namespaces: %w", err)
 	}
 	for _, o := range declared {
 		namespaces = append(namespaces, o.Unstructured)
