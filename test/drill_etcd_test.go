@@ -120,7 +120,7 @@ func quorumLost(t *testing.T, r *report.Report) {
 
 // etcdRestored wants what was written after the snapshot, and only that, to be gone.
 func etcdRestored(t *testing.T, r *report.Report) {
-	if r.Loss == nil || r.Loss.Writes < 50 || r.Loss.Seconds < 10 || r.Loss.After-r.Loss.Before < journal.LeastBump || r.Watch.Relists == 0 {
+	if r.Loss == nil || r.Loss.Writes < 50 || r.Loss.Seconds < 10 || r.Loss.After-r.Loss.Before < journal.MinRevisionBump || r.Watch.Relists == 0 {
 		t.Errorf("%+v, %+v", r.Loss, r.Watch)
 	}
 }

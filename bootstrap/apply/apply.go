@@ -39,9 +39,9 @@ type Options struct {
 	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
 	Leaves []byte
 	// Manifests also applies the user's manifests. The caller must ask the operator to confirm [plan.Plan.Risks].
-	Manifests  bool
-	SkipSilent bool // continue without unreachable machines; the caller must check [Apply.Incomplete]
-	DryRun     bool // only plan: another operator's lock causes a warning, not an error
+	Manifests       bool
+	SkipUnreachable bool // continue without unreachable machines; the caller must check [Apply.Incomplete]
+	DryRun          bool // only plan: another operator's lock causes a warning, not an error
 }
 
 // Apply is one plan for a cluster, and its run. Call [Apply.Plan] once, and then [Apply.Run] if it is wanted.
@@ -103,8 +103,8 @@ func (a *Apply) begin(ctx context.Context) error {
 	if err := a.history.log.GuardUnchanged(ctx); err != nil {
 		return err
 	}
-	if !a.fleet.Bare() && !a.fleet.Operation().Leased.Load() { // no API server holds the lock, so the control planes must
-		if err := lock.KeepOnMachines(ctx, a.fleet); err != nil {
+	if !a.fleet.IsNewCluster() && !a.fleet.Operation().Leased.Load() { // no API server holds the lock, so the control planes must
+		if err := lock.LockMachines(ctx, a.fleet); err != nil {
 			return err
 		}
 	}
@@ -127,7 +127,7 @@ func (a *Apply) saveApplied() error {
 	if err := a.fleet.Dir.Save(a.fleet.Certs); err != nil {
 		return err
 	}
-	if err := a.removal.Remember(a.rollout().Applied()); err != nil {
+	if err := a.removal.SaveApplied(a.rollout().Applied()); err != nil {
 		return err
 	}
 	return a.rollout().BeginRollback()

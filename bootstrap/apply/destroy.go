@@ -16,8 +16,8 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Destruction holds the options of [Destroy].
-type Destruction struct {
+// DestroyOptions holds the options of [Destroy].
+type DestroyOptions struct {
 	Purge           bool // delete etcd's data on the machines, which is otherwise moved aside there
 	SkipUnreachable bool // skip machines that do not answer, and clean the others
 	// Owner is the ID or the name of another cluster whose machines are cleaned, too; "" for none.
@@ -40,7 +40,7 @@ func withSkipRemedy(err error) error {
 // Destroy removes the cluster from every machine, also from those that are no longer declared. It then moves the state
 // directory aside, and returns the new path. If it has skipped machines, it also returns an error that names them, and
 // saves them in a new state directory for the next Destroy.
-func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string, err error) {
+func Destroy(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (moved string, err error) {
 	reached, skipped, err := FindTargets(ctx, f, how)
 	if err != nil {
 		return "", err
@@ -51,7 +51,7 @@ func Destroy(ctx context.Context, f *fleet.Fleet, how Destruction) (moved string
 		}
 	}
 	err = lock.WithCluster(ctx, f, "destroy", func(ctx context.Context) error {
-		if err := lock.KeepOnMachines(ctx, f); err != nil {
+		if err := lock.LockMachines(ctx, f); err != nil {
 			return err
 		}
 		return step.Run(ctx, f, step.OnMachines(f, "destroy", "the cluster is taken off the machines", reached,

@@ -21,7 +21,7 @@ import (
 // answering makes the named machines of r ones that answer, and the others silent.
 func answering(t *testing.T, r *fleet.Fleet, names ...string) {
 	t.Helper()
-	up, down := fleettest.Reachable(t)
+	up, down := fleettest.StartSSHServer(t)
 	for i := range r.Cluster.Nodes {
 		n := &r.Cluster.Nodes[i]
 		n.SSHAddress, n.SSH = "127.0.0.1", down
@@ -55,7 +55,7 @@ func TestReachMost(t *testing.T) {
 func TestReachNone(t *testing.T) {
 	r := fleettest.New(t)
 	answering(t, r)
-	moved, err := Destroy(t.Context(), r, Destruction{SkipUnreachable: true})
+	moved, err := Destroy(t.Context(), r, DestroyOptions{SkipUnreachable: true})
 	if moved != "" || err == nil || !strings.Contains(err.Error(), "no machine answers, so nothing was changed") {
 		t.Errorf("%q, %v", moved, err)
 	}
@@ -119,7 +119,7 @@ func TestSkippedAreRemembered(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.fleet.Close)
-	if _, err := r.fleet.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
+	if _, err := r.fleet.ReadStoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		t.Errorf("the new state directory: %v", err)
 	}
 	if all, err = allMachines(r.fleet); err != nil {

@@ -17,8 +17,8 @@ import (
 
 // FindTargets connects to the machines that [Destroy] cleans, and checks their owners. It changes no machine.
 // skipped are those that do not answer. A declared machine of another cluster or node is [node.ErrForeign].
-func FindTargets(ctx context.Context, f *fleet.Fleet, how Destruction) (reached, skipped []*fleet.Machine, err error) {
-	if _, err := f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+func FindTargets(ctx context.Context, f *fleet.Fleet, how DestroyOptions) (reached, skipped []*fleet.Machine, err error) {
+	if _, err := f.ReadStoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return nil, nil, err
 	}
 	// The keys on half-cleaned machines may be incomplete. claimOwners decides without them, and about foreign
@@ -51,7 +51,7 @@ func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 	}
 	for _, l := range left {
 		i := slices.IndexFunc(f.Machines, func(m *fleet.Machine) bool { return m.Node.Address == l.Address })
-		if i < 0 && fleet.OfOriginal(f, l.Cluster) {
+		if i < 0 && fleet.IsOriginalID(f, l.Cluster) {
 			f.Sink.Emit(event.Event{Kind: event.Warning, Node: l.Name, Message: fmt.Sprintf(
 				"its machine at %s may belong to the original of this restored cluster, and is left as it is; "+
 					"slipway reset on it cleans it", l.Address)})
@@ -69,17 +69,17 @@ func allMachines(f *fleet.Fleet) (all []*fleet.Machine, err error) {
 // connectAll connects to all machines. If skip is set, it returns those that do not answer instead of failing, unless
 // none answers. A machine that refuses the connection is never skipped.
 func connectAll(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip bool) (skipped []*fleet.Machine, err error) {
-	err = f.Stage("connect", func(event.Sink) error {
-		return fleet.Each(all, func(m *fleet.Machine) error {
-			err := m.Unreached
+	err = f.RunStage("connect", func(event.Sink) error {
+		return fleet.ForEach(all, func(m *fleet.Machine) error {
+			err := m.ConnectErr
 			if err == nil && m.Host == nil {
-				err = m.ReachAny(ctx)
+				err = m.ReachAnyOwner(ctx)
 			}
 			if silent := new(host.UnreachableError); errors.As(err, &silent) && ctx.Err() == nil {
-				m.Unreached = err
+				m.ConnectErr = err
 				err = withSkipRemedy(err)
 			}
-			if skip && m.Unreached != nil {
+			if skip && m.ConnectErr != nil {
 				return nil
 			}
 			return err
@@ -89,13 +89,13 @@ func connectAll(ctx context.Context, f *fleet.Fleet, all []*fleet.Machine, skip 
 		return nil, err
 	}
 	for _, m := range all {
-		if m.Unreached != nil {
+		if m.ConnectErr != nil {
 			skipped = append(skipped, m)
 		}
 	}
 	if len(skipped) == len(all) {
 		return nil, fmt.Errorf("no machine answers, so nothing was changed: %w",
-			fleet.Each(all, func(m *fleet.Machine) error { return m.Unreached }))
+			fleet.ForEach(all, func(m *fleet.Machine) error { return m.ConnectErr }))
 	}
 	return skipped, nil
 }
@@ -127,9 +127,9 @@ func claimOwners(f *fleet.Fleet, machines []*fleet.Machine, owner string) (clean
 		case owner != "" && (owner == is.Cluster || owner == is.ClusterName):
 			m.FormerClusterID, m.Node.Name = is.Cluster, is.Node
 		case is.ClusterName == "" && f.Certs == nil:
-			refused = append(refused, fleet.NodeError(m.Node.Name, unknownOwnerError(fleet.Foreign(m), is.Cluster)))
+			refused = append(refused, fleet.NodeError(m.Node.Name, unknownOwnerError(fleet.ForeignError(m), is.Cluster)))
 		default:
-			refused = append(refused, fleet.NodeError(m.Node.Name, fleet.Foreign(m)))
+			refused = append(refused, fleet.NodeError(m.Node.Name, fleet.ForeignError(m)))
 		}
 		clean = append(clean, m)
 	}

@@ -56,7 +56,7 @@ func TestCopyDoesNotDestroyItsOriginal(t *testing.T) {
 	}{{"", true}, {"-abcd2345", true}, {"", false}} {
 		ownID := c.ownID
 		f := fleettest.New(t)
-		original := statedir.RemovedNode{Node: fleettest.Declare("cp-9", config.ControlPlane, "10.0.0.19"), Cluster: f.Certs.ClusterID() + c.suffix}
+		original := statedir.RemovedNode{Node: fleettest.NewNode("cp-9", config.ControlPlane, "10.0.0.19"), Cluster: f.Certs.ClusterID() + c.suffix}
 		if err := f.Dir.PutNodes(f.Cluster.Nodes, original); err != nil {
 			t.Fatal(err)
 		}

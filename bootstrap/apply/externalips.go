@@ -19,8 +19,8 @@ import (
 // defaultExternalIPs decides about externalIPs for a file that does not: a new cluster denies them, and an existing
 // one stays as it is. It needs the facts of the control planes.
 func defaultExternalIPs(f *fleet.Fleet) error {
-	found, err := journal.Inherit(f)
-	if !found && f.Bare() {
+	found, err := journal.InheritDefaults(f)
+	if !found && f.IsNewCluster() {
 		f.Cluster.Network.DefaultDenyExternalIPs(true)
 	}
 	return err

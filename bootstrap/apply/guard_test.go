@@ -20,8 +20,8 @@ import (
 )
 
 func TestGuardNodes(t *testing.T) {
-	cp1, cp2, cp3 := fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.11"), fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("cp-3", config.ControlPlane, "10.0.0.13")
-	w1, w2 := fleettest.Declare("w-1", config.Worker, "10.0.0.21"), fleettest.Declare("w-2", config.Worker, "10.0.0.22")
+	cp1, cp2, cp3 := fleettest.NewNode("cp-1", config.ControlPlane, "10.0.0.11"), fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.NewNode("cp-3", config.ControlPlane, "10.0.0.13")
+	w1, w2 := fleettest.NewNode("w-1", config.Worker, "10.0.0.21"), fleettest.NewNode("w-2", config.Worker, "10.0.0.22")
 	moved, worker := cp2, cp2
 	moved.Address, worker.Role = netip.MustParseAddr("10.0.0.99"), config.Worker
 	w1moved, w1named, w1lb := w1, w1, w1
@@ -45,7 +45,7 @@ func TestGuardNodes(t *testing.T) {
 		"other workers":   {[]config.Node{cp1, w1}, []config.Node{cp1, w2}, nil},
 		"more":            {[]config.Node{cp1, w1}, []config.Node{cp1, cp2, cp3, w1}, nil},
 		"fewer":           {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1}, nil},
-		"one by another":  {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, cp2, fleettest.Declare("cp-4", config.ControlPlane, "10.0.0.14")}, nil},
+		"one by another":  {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, cp2, fleettest.NewNode("cp-4", config.ControlPlane, "10.0.0.14")}, nil},
 		"another":         {[]config.Node{cp1}, []config.Node{cp2}, []string{replaced}},
 		"turned worker":   {[]config.Node{cp1, cp2, cp3}, []config.Node{cp1, worker, cp3}, []string{role(cp2)}},
 		"turned into one": {[]config.Node{cp1, worker, w1}, []config.Node{cp1, cp2, w1}, []string{role(worker)}},
@@ -77,7 +77,7 @@ func TestGuardApplied(t *testing.T) {
 	if err := r.guardFile(); err != nil {
 		t.Errorf("a first time: %v", err)
 	}
-	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
+	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.guardFile(); err != nil {
@@ -121,7 +121,7 @@ func TestGuardShowsTheLine(t *testing.T) {
 	}
 	r := newApply(t)
 	r.fleet.Cluster = write("10.0.0.21")
-	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
+	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
 	r.fleet.Cluster = write("10.0.0.22")
@@ -135,7 +135,7 @@ func TestGuardShowsTheLine(t *testing.T) {
 // TestGuardFlags: the version that the cluster goes to must know the file's flags, whatever version it comes from.
 func TestGuardFlags(t *testing.T) {
 	r := newApply(t)
-	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
+	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
 	r.fleet.Cluster.Flags = map[string]map[string]string{

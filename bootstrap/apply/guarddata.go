@@ -17,7 +17,7 @@ import (
 // guardEmpty refuses to create an empty cluster in place of one that has run. The new cluster would have the same
 // identity, and its retention would delete the archives of the old one.
 func guardEmpty(f *fleet.Fleet, takingOver bool) error {
-	if takingOver || !f.Bare() {
+	if takingOver || !f.IsNewCluster() {
 		return nil
 	}
 	var served time.Time
@@ -25,7 +25,7 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 	if err != nil || !found {
 		return err
 	}
-	return fleet.Unfit(fleet.List(fleet.Names(f.ControlPlanes())),
+	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(f.ControlPlanes())),
 		"nothing of this cluster is left on any control plane, and it ran on "+served.Format(time.DateOnly)+
 			": an empty one would take its place",
 		"slipway restore brings it back from an archive. For a new and empty cluster run slipway destroy first: "+
@@ -37,11 +37,11 @@ func guardEmpty(f *fleet.Fleet, takingOver bool) error {
 func guardInterruptedRecovery(ctx context.Context, f *fleet.Fleet, down bool) error {
 	for _, m := range f.ControlPlanes() {
 		o := m.Facts.Operation
-		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.Serves(ctx) ||
-			down && !f.AnyServes(ctx) {
+		if !f.BreakLock || o == nil || !strings.HasPrefix(o.Command, "etcd recover") || m.IsServing(ctx) ||
+			down && !f.AnyServing(ctx) {
 			continue
 		}
-		return fleet.Unfit(m.Node.Name,
+		return fleet.UnfitError(m.Node.Name,
 			"a recovery of etcd was cut off there, and other control planes serve: "+
 				"its data may tell them that they were removed",
 			fmt.Sprintf("let that operator call it off (slipway etcd recover --abandon). If that is not possible, "+
@@ -71,12 +71,12 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	}
 	for _, name := range lost {
 		if !slices.Contains(missing, name) && !slices.Contains(other, name) {
-			return fleet.Unfit(name, "its etcd data is not missing", "leave --data-lost "+name+" out")
+			return fleet.UnfitError(name, "its etcd data is not missing", "leave --data-lost "+name+" out")
 		}
 	}
 	confirmed := func(name string) bool { return slices.Contains(lost, name) }
 	if strange := slices.DeleteFunc(slices.Clone(other), confirmed); len(strange) > 0 {
-		return fleet.Unfit(strange[0], "the etcd data on it belongs to another member, or to a restore that was not finished",
+		return fleet.UnfitError(strange[0], "the etcd data on it belongs to another member, or to a restore that was not finished",
 			"finish the restore, or mount the right disk at "+layout.Etcd+". If its own data is lost for good, "+
 				"--data-lost "+strange[0]+" replaces the member, and moves aside what is there")
 	}
@@ -86,16 +86,16 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 	case len(missing) == 0:
 		return nil
 	case len(here) == 0:
-		return fleet.Unfit(fleet.List(missing), "the etcd data is missing, and no other control plane has any",
+		return fleet.UnfitError(fleet.JoinWithAnd(missing), "the etcd data is missing, and no other control plane has any",
 			admin.MountHint+"If it is lost for good, slipway restore makes the cluster again from an archive")
 	case len(missing) >= len(here) && down:
-		return fleet.Unfit(fleet.List(missing),
-			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.List(here)),
+		return fleet.UnfitError(fleet.JoinWithAnd(missing),
+			fmt.Sprintf("the etcd data is missing, and %s alone cannot decide anything", fleet.JoinWithAnd(here)),
 			admin.MountHint+fmt.Sprintf("If the disks are lost for good, "+
 				"slipway etcd recover -f %s --gone %s makes a cluster of what is left", f.Cluster.File,
 				strings.Join(missing, ",")))
 	case len(unconfirmed) > 0:
-		return fleet.Unfit(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
+		return fleet.UnfitError(unconfirmed[0], "its etcd data is missing: is the disk mounted?",
 			admin.MountHint+fmt.Sprintf("If the disk is lost for good, --data-lost %s replaces the member", unconfirmed[0]))
 	}
 	return nil

@@ -44,7 +44,7 @@ func TestGuardData(t *testing.T) {
 			r.Machines = nil
 			for i, data := range test.data {
 				n := "cp-" + string(rune('1'+i))
-				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.Declare(n, config.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data}})
+				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.NewNode(n, config.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data}})
 			}
 			err := guardData(r, test.lost, !test.serves)
 			if test.what == "" && err != nil || test.what != "" && (!errors.Is(err, fleet.ErrUnfit) || !strings.Contains(err.Error(), test.what) || !strings.Contains(exit.Remedy(err), test.remedy)) {
@@ -57,7 +57,7 @@ func TestGuardData(t *testing.T) {
 // TestGuardEmpty: a cluster that ran is not made anew, with nothing in it, because its machines were.
 func TestGuardEmpty(t *testing.T) {
 	r := fleettest.New(t)
-	m := &fleet.Machine{Node: fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.11")}
+	m := &fleet.Machine{Node: fleettest.NewNode("cp-1", config.ControlPlane, "10.0.0.11")}
 	r.Machines = []*fleet.Machine{m}
 	if err := guardEmpty(r, false); err != nil {
 		t.Errorf("a first install: %v", err)

@@ -61,7 +61,7 @@ func (a *Apply) compareRecord(p *plan.Plan) (err error) {
 // compareOperators adds to p who has applied since this state directory last did, and what p undoes of their work.
 func (a *Apply) compareOperators(p *plan.Plan) error {
 	h := &a.history
-	if since := h.log.Since(); len(since) > 0 {
+	if since := h.log.UnseenEntries(); len(since) > 0 {
 		text := "the cluster was changed from another state directory: " + since[len(since)-1].String()
 		if len(since) > 1 {
 			text += fmt.Sprintf(", after %d other changes", len(since)-1)
@@ -76,13 +76,13 @@ func (a *Apply) compareOperators(p *plan.Plan) error {
 	if err != nil {
 		return err
 	}
-	h.reverts = slices.Concat(h.log.Reverts(h.inputs, a.options.Rollback), unknown)
+	h.reverts = slices.Concat(h.log.DescribeReverts(h.inputs, a.options.Rollback), unknown)
 	if !p.Empty() || a.change != nil || len(a.options.Forget) > 0 || h.log.Unfinished() {
 		p.Reverts = h.reverts
 		p.Warnings = append(p.Warnings, h.reverts...)
 	}
-	if !a.options.Rollback && len(fleet.Changed(a.fleet.Machines)) > 0 {
-		if h.olderBundle = h.log.OlderBundle(a.fleet.Bundle.Manifest()); h.olderBundle != "" {
+	if !a.options.Rollback && len(fleet.WithChanges(a.fleet.Machines)) > 0 {
+		if h.olderBundle = h.log.DescribeOlderBundle(a.fleet.Bundle.Manifest()); h.olderBundle != "" {
 			p.Warnings = append(p.Warnings, h.olderBundle)
 		}
 	}

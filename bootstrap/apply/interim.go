@@ -33,16 +33,16 @@ func (a *Apply) compareInterim(ctx context.Context, interim *components.Input, l
 	})
 	roll := &rollout.Rollout{Fleet: f, Change: a.change}
 	return slices.Concat(
-		step.New("diff", "the machines are compared again, without "+fleet.NodeNames(leaving),
+		step.New("diff", "the machines are compared again, without "+fleet.JoinNodeNames(leaving),
 			func(ctx context.Context) error {
 				f.DeclareFormer(nil)
 				return desired.CompareAll(ctx, f, a.desired)
 			}),
 		roll.ControlPlaneSteps(machines, nil, func(m *fleet.Machine) string {
 			if a.desired.RunsBalancer(m.Node) {
-				return "its load balancer forgets " + fleet.NodeNames(leaving) + " and restarts"
+				return "its load balancer forgets " + fleet.JoinNodeNames(leaving) + " and restarts"
 			}
-			return "its settings forget " + fleet.NodeNames(leaving)
+			return "its settings forget " + fleet.JoinNodeNames(leaving)
 		}),
 		install.ObjectsStep(f, a.desired),
 		roll.WorkerSteps(machines, func(m *fleet.Machine) bool { return a.desired.RunsBalancer(m.Node) }),

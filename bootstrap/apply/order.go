@@ -23,7 +23,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	if a.onlyWaits(p) {
 		return ready, nil
 	}
-	if a.isIdle(p) && a.history.log.Matches(a.history.inputs) && install.Settled(ctx, f, a.desired) == nil {
+	if a.isIdle(p) && a.history.log.Matches(a.history.inputs) && install.CheckReady(ctx, f, a.desired) == nil {
 		return nil, nil
 	}
 
@@ -67,7 +67,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 // that has never served is installed all at once. registered has the names of the Nodes, or is nil if those are
 // unknown.
 func (a *Apply) machineSteps(ctx context.Context, in *components.Input, registered map[string]bool) ([]plan.Step, error) {
-	f, roll, changed := a.fleet, a.rollout(), fleet.Changed(a.fleet.Machines)
+	f, roll, changed := a.fleet, a.rollout(), fleet.WithChanges(a.fleet.Machines)
 	if a.takingOver {
 		return takeover.MachineSteps(ctx, f, in, changed), nil
 	}
@@ -132,7 +132,7 @@ func (a *Apply) nodeNames(ctx context.Context) map[string]bool {
 	if a.down != nil || !fleet.HasServed(a.fleet) {
 		return nil
 	}
-	names, err := fleet.Registered(ctx, a.fleet)
+	names, err := fleet.ListNodeNames(ctx, a.fleet)
 	if err != nil {
 		return nil // the steps then assume the worst, and ask again
 	}

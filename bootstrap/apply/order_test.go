@@ -39,7 +39,7 @@ func serving(t *testing.T, others ...corev1.Node) *Apply {
 	}
 	f.Machines[0].Facts.EtcdData = node.EtcdDataPresent
 	fleettest.ServeNodes(t, f, append(others,
-		fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-1", "worker", "10.0.0.21"))...)
+		fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("w-1", "worker", "10.0.0.21"))...)
 	r.desired = desired.Input(f, r.members.Entries)
 	return r
 }
@@ -87,9 +87,9 @@ func TestThePlanShowsTheSnapshot(t *testing.T) {
 		"both":                    {[]int{1, 2, 3}, true, &journal.VersionChange{From: "1.29.4", To: "1.30.3"}, 1},
 	} {
 		r := serving(t)
-		r.members.Members, r.members.Healthy = fleettest.Members(test.members...), fleettest.Voting(test.members...)
+		r.members.Members, r.members.Healthy = fleettest.Members(test.members...), fleettest.PeerURLs(test.members...)
 		if r.change = test.change; test.former {
-			r.fleet.Former = []*fleet.Machine{fleettest.Plane(3)}
+			r.fleet.Former = []*fleet.Machine{fleettest.NewControlPlane(3)}
 		}
 		steps, shown := stepsOf(t, r), 0
 		for _, s := range steps {
@@ -109,7 +109,7 @@ func TestThePlanOfAnOutage(t *testing.T) {
 	for _, m := range r.fleet.Machines {
 		m.Changes = restartKubelet()
 	}
-	r.fleet.Machines[0].Host, r.down = fleettest.Dialled{To: "127.0.0.1:1"}, errors.New("no API server is ready")
+	r.fleet.Machines[0].Host, r.down = fleettest.RedirectHost{To: "127.0.0.1:1"}, errors.New("no API server is ready")
 	r.change = &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db", Back: true}
 	checkOrder(t, stepsOf(t, r),
 		"record", "machines cp-1,lb-1", "control-plane", "workers w-1", "objects", "addons", "ready", "finish")
@@ -118,12 +118,12 @@ func TestThePlanOfAnOutage(t *testing.T) {
 // TestNewWorkersAreNotBatched: a new worker of a node-local cluster gets a static pod and starts units, but has no
 // pods to disturb. Only registered workers go in batches.
 func TestNewWorkersAreNotBatched(t *testing.T) {
-	r := serving(t, fleettest.Registered("w-2", "worker", "10.0.0.22"), fleettest.Registered("w-3", "worker", "10.0.0.23"))
+	r := serving(t, fleettest.NewAPINode("w-2", "worker", "10.0.0.22"), fleettest.NewAPINode("w-3", "worker", "10.0.0.23"))
 	f := r.fleet
 	f.Cluster.LoadBalancer.Kind, f.Cluster.Upgrade.MaxUnavailable = config.NodeLocal, "2"
 	f.Machines[1].Changes = restartKubelet()
 	for i := 2; i <= 6; i++ {
-		m := f.NewMachine(fleettest.Declare(fmt.Sprintf("w-%d", i), config.Worker, fmt.Sprintf("10.0.0.2%d", i)))
+		m := f.NewMachine(fleettest.NewNode(fmt.Sprintf("w-%d", i), config.Worker, fmt.Sprintf("10.0.0.2%d", i)))
 		m.Changes = []node.Change{{ID: node.StaticPodID("haproxy"), Action: node.Create}, {ID: node.KubeletUnitID, Action: node.Start}}
 		if i <= 3 {
 			m.Facts.Cluster, m.Changes = f.Certs.ClusterID(), restartKubelet()
@@ -138,10 +138,10 @@ func TestNewWorkersAreNotBatched(t *testing.T) {
 // remove a dead member. The load balancers of the others restart a second time.
 func TestThePlanShowsWhatLeavingTakes(t *testing.T) {
 	r := serving(t)
-	f, gone := r.fleet, fleettest.Plane(3)
+	f, gone := r.fleet, fleettest.NewControlPlane(3)
 	gone.Facts.Cluster = f.Certs.ClusterID()
 	f.Former, r.removal.Gone = []*fleet.Machine{gone}, []*fleet.Machine{gone}
-	r.members.Members, r.members.Healthy = fleettest.Members(1, 2, 3), fleettest.Voting(1, 2, 3)
+	r.members.Members, r.members.Healthy = fleettest.Members(1, 2, 3), fleettest.PeerURLs(1, 2, 3)
 	if err := f.Dir.PutTimings([]statedir.Timing{{Stage: "members", Took: 4 * time.Second}, {Stage: "remove", Took: time.Minute}}); err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +177,7 @@ func compareUnchanged(t *testing.T, r *Apply) {
 }
 
 // unchanged is a machine that answers every comparison with no changes.
-type unchanged struct{ fleettest.Dialled }
+type unchanged struct{ fleettest.RedirectHost }
 
 func (unchanged) Run(_ context.Context, c host.Command) (err error) {
 	if slices.Contains(c.Args, "diff") {

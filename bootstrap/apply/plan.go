@@ -59,7 +59,7 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		return nil, err
 	}
 	if a.options.DryRun {
-		if text := lock.AtWork(ctx, f); text != "" {
+		if text := lock.DescribeHolder(ctx, f); text != "" {
 			fleet.Warn(f.Sink, text+": what it changes may be in this plan")
 		}
 	}
@@ -69,7 +69,7 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		}
 	}
 	if fleet.HasServed(f) && !a.takingOver {
-		plan.SumUpPrograms(p)
+		plan.SummarizePrograms(p)
 	}
 	p.Risks = a.risks(p)
 	if p.Steps, err = a.steps(ctx, p); err != nil {
@@ -82,7 +82,7 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 // observe reads the facts of the machines and the members of etcd. It refuses a cluster that must not be changed.
 func (a *Apply) observe(ctx context.Context) (err error) {
 	f := a.fleet
-	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
+	if err := f.RunParallelStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
 		return m.Observe(ctx)
 	}); err != nil {
 		return err

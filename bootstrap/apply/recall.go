@@ -20,7 +20,7 @@ import (
 func (a *Apply) recall(ctx context.Context) (unknown bool, err error) {
 	f := a.fleet
 	known, err := f.Dir.Nodes()
-	if err != nil || f.Bare() || known != nil && a.mode.trustsSavedNodes(a.history.log) {
+	if err != nil || f.IsNewCluster() || known != nil && a.mode.trustsSavedNodes(a.history.log) {
 		return false, err
 	}
 	if err := recallApplied(ctx, f); err != nil {
@@ -58,7 +58,7 @@ func saveRecalled(f *fleet.Fleet, known, found []config.Node) error {
 	if len(found) == 0 && known != nil {
 		return nil
 	}
-	fleet.Warn(f.Sink, "which nodes were applied was read back from the cluster: "+fleet.NodeNames(found))
+	fleet.Warn(f.Sink, "which nodes were applied was read back from the cluster: "+fleet.JoinNodeNames(found))
 	var names []string
 	if _, err := f.Dir.Get(journal.RecalledFile, &names); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (a *Apply) recallLate(ctx context.Context) error {
 	if err := a.removal.FindGone(ctx, &plan.Plan{}); err != nil {
 		return err
 	}
-	err := a.removal.Remember(a.rollout().Applied())
+	err := a.removal.SaveApplied(a.rollout().Applied())
 	for _, m := range a.removal.Gone {
 		a.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name,
 			Message: "it is in the cluster, but not in the file: the next apply removes it"})

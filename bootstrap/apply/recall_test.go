@@ -28,7 +28,7 @@ func TestRecall(t *testing.T) {
 	for _, m := range []*fleet.Machine{r.fleet.Machines[0], r.fleet.Machines[2]} { // a balancer has no Node
 		m.Facts.Cluster, m.Facts.Node = r.fleet.Certs.ClusterID(), m.Node.Name
 	}
-	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-1", "worker", "10.0.0.21"), fleettest.Registered("w-2", "worker", "10.0.0.22"))
+	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("w-1", "worker", "10.0.0.21"), fleettest.NewAPINode("w-2", "worker", "10.0.0.22"))
 	if unknown, err := r.recall(t.Context()); err != nil || unknown {
 		t.Fatalf("unknown: %t, %v", unknown, err)
 	}
@@ -40,8 +40,8 @@ func TestRecall(t *testing.T) {
 		t.Errorf("%+v", gone)
 	}
 	nodes, err := r.fleet.Dir.Nodes()
-	if err != nil || fleet.NodeNames(nodes) != "cp-1, lb-1, w-1, w-2" {
-		t.Errorf("%s, %v", fleet.NodeNames(nodes), err)
+	if err != nil || fleet.JoinNodeNames(nodes) != "cp-1, lb-1, w-1, w-2" {
+		t.Errorf("%s, %v", fleet.JoinNodeNames(nodes), err)
 	}
 }
 
@@ -49,7 +49,7 @@ func TestRecall(t *testing.T) {
 func TestRecallGuards(t *testing.T) {
 	r := newApply(t)
 	r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
-	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("cp-2", "control-plane", "10.0.0.12"), fleettest.Registered("w-1", "worker", "10.0.0.29"))
+	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("cp-2", "control-plane", "10.0.0.12"), fleettest.NewAPINode("w-1", "worker", "10.0.0.29"))
 	_, err := r.recall(t.Context())
 	got := fleettest.Objections(t, err)
 	if len(got) != 1 || !strings.HasPrefix(got[0], "Changed address: w-1 was applied as 10.0.0.29") {
@@ -62,26 +62,26 @@ func TestRecallWithoutAPI(t *testing.T) {
 	r, seen := newApply(t), &fleettest.Log{}
 	r.fleet.Sink = seen
 	r.fleet.Machines[0].Facts.Cluster = r.fleet.Certs.ClusterID()
-	r.fleet.Machines[0].Host = fleettest.Dialled{To: "127.0.0.1:1"}
+	r.fleet.Machines[0].Host = fleettest.RedirectHost{To: "127.0.0.1:1"}
 	unknown, err := r.recall(t.Context())
 	if err != nil || !unknown {
 		t.Fatalf("unknown: %t, %v", unknown, err)
 	}
 	r.removal.AppliedUnknown = unknown
-	if err := r.removal.Remember(r.rollout().Applied()); err != nil {
+	if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 		t.Fatal(err)
 	}
 	if nodes, err := r.fleet.Dir.Nodes(); nodes != nil || err != nil {
 		t.Errorf("%v, %v", nodes, err)
 	}
 	r.fleet.Machines[0].Kube = nil
-	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("cp-1", "control-plane", "10.0.0.11"), fleettest.Registered("w-2", "worker", "10.0.0.22"))
+	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("cp-1", "control-plane", "10.0.0.11"), fleettest.NewAPINode("w-2", "worker", "10.0.0.22"))
 	if err := r.recallLate(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	nodes, err := r.fleet.Dir.Nodes()
-	if err != nil || fleet.NodeNames(nodes) != "cp-1, lb-1, w-1, w-2" || len(r.removal.Gone) > 0 {
-		t.Errorf("%s, %d to go, %v", fleet.NodeNames(nodes), len(r.removal.Gone), err)
+	if err != nil || fleet.JoinNodeNames(nodes) != "cp-1, lb-1, w-1, w-2" || len(r.removal.Gone) > 0 {
+		t.Errorf("%s, %d to go, %v", fleet.JoinNodeNames(nodes), len(r.removal.Gone), err)
 	}
 	last := seen.Events[len(seen.Events)-1]
 	if last.Node != "w-2" || !strings.Contains(last.Message, "the next apply removes it") {

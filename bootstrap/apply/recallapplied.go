@@ -26,7 +26,7 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		if m.Host == nil {
 			continue
 		}
-		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network})
+		files, err := fleet.ReadFiles(ctx, m, []string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network})
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}
@@ -47,24 +47,24 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 
 // appliedFromManifests returns the cluster's settings as the static pod manifests of a control plane have them.
 func appliedFromManifests(files map[string][]byte) (journal.Applied, error) {
-	api, err := fleet.Container(files, fleet.APIServerManifest)
+	api, err := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest)
 	if err != nil {
 		return journal.Applied{}, err
 	}
-	controllers, err := fleet.Container(files, fleet.ControllerManifest)
+	controllers, err := fleet.ParseStaticPodContainer(files, fleet.ControllerManifest)
 	if err != nil {
 		return journal.Applied{}, err
 	}
 	_, version, _ := strings.Cut(api.Image, ":v")
-	issuer := fleet.Option(api, "--service-account-issuer")
+	issuer := fleet.FlagValue(api, "--service-account-issuer")
 	was := journal.Applied{
-		Kubernetes: version, Pods: fleet.Option(controllers, "--cluster-cidr"),
-		Services: fleet.Option(api, "--service-cluster-ip-range"),
+		Kubernetes: version, Pods: fleet.FlagValue(controllers, "--cluster-cidr"),
+		Services: fleet.FlagValue(api, "--service-cluster-ip-range"),
 		DNS:      strings.TrimPrefix(issuer, "https://kubernetes.default.svc."),
 
-		DenyExternalIPs: strings.Contains(fleet.Option(api, "--enable-admission-plugins"), components.DenyExternalIPsPlugin),
+		DenyExternalIPs: strings.Contains(fleet.FlagValue(api, "--enable-admission-plugins"), components.DenyExternalIPsPlugin),
 	}
-	if fleet.Option(controllers, "--allocate-node-cidrs") != "true" {
+	if fleet.FlagValue(controllers, "--allocate-node-cidrs") != "true" {
 		was.Pods = cmp.Or(was.Pods, config.None)
 	}
 	if text, marked := files[layout.Network]; marked {

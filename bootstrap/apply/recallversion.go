@@ -65,9 +65,9 @@ func controlPlaneVersions(ctx context.Context, f *fleet.Fleet) ([]string, error)
 		return m.Host == nil || m.Facts.Cluster == ""
 	})
 	found := make([]string, len(planes))
-	err := fleet.Each(planes, func(m *fleet.Machine) error {
-		files, err := fleet.Fetch(ctx, m, []string{fleet.APIServerManifest})
-		if api, broken := fleet.Container(files, fleet.APIServerManifest); broken == nil { // apply repairs a broken one
+	err := fleet.ForEach(planes, func(m *fleet.Machine) error {
+		files, err := fleet.ReadFiles(ctx, m, []string{fleet.APIServerManifest})
+		if api, broken := fleet.ParseStaticPodContainer(files, fleet.APIServerManifest); broken == nil { // apply repairs a broken one
 			_, found[slices.Index(planes, m)], _ = strings.Cut(api.Image, ":v")
 		}
 		return err

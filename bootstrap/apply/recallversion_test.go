@@ -26,13 +26,13 @@ func TestVersionComesFromTheMachines(t *testing.T) {
 	} {
 		r := newApply(t)
 		r.fleet.Cluster.Kubernetes = c.cached
-		if err := r.removal.Remember(r.rollout().Applied()); err != nil {
+		if err := r.removal.SaveApplied(r.rollout().Applied()); err != nil {
 			t.Fatal(err)
 		}
 		r.fleet.Cluster.Kubernetes, r.fleet.Machines = c.file, nil
 		for i, version := range c.running {
-			m := r.fleet.NewMachine(fleettest.Declare(fmt.Sprint("cp-", i+1), config.ControlPlane, fmt.Sprint("127.0.0.", i+101)))
-			h := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+			m := r.fleet.NewMachine(fleettest.NewNode(fmt.Sprint("cp-", i+1), config.ControlPlane, fmt.Sprint("127.0.0.", i+101)))
+			h := fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 			h.Write(t, map[string]string{fleet.APIServerManifest: "spec: {containers: [{image: 'slipway.local/kube:v" + version + "'}]}"})
 			m.Host, m.Facts.Cluster = h, r.fleet.Certs.ClusterID()
 			r.fleet.Machines = append(r.fleet.Machines, m)

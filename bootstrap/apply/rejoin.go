@@ -16,7 +16,7 @@ func rejoinStep(f *fleet.Fleet, registered map[string]bool) []plan.Step {
 	machines := unregistered(f, registered)
 	return step.If(len(machines) > 0,
 		step.New("rejoin", "the kubelet restarts if its Node is missing", func(ctx context.Context) error {
-			now, err := fleet.Registered(ctx, f)
+			now, err := fleet.ListNodeNames(ctx, f)
 			if err != nil {
 				return err
 			}

@@ -37,7 +37,7 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 	if err := f.Connect(ctx); err != nil {
 		return err
 	}
-	if err := fleet.Each(f.WithRole(config.Worker), func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
+	if err := fleet.ForEach(f.WithRole(config.Worker), func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
 		return err
 	}
 	for _, m := range f.Machines {
@@ -57,12 +57,12 @@ func ReplaceOriginal(ctx context.Context, f *fleet.Fleet, agreed bool) error {
 			m.FormerClusterID = node.OriginalID(id)
 			return err
 		}
-		if err := f.EachStage("identity", f.WithRole(config.Worker, config.LoadBalancer), replace); err != nil {
+		if err := f.RunParallelStage("identity", f.WithRole(config.Worker, config.LoadBalancer), replace); err != nil {
 			return err
 		}
 		// The first control plane comes last: an operator without a state directory takes the ID from there.
 		for _, m := range slices.Backward(f.ControlPlanes()) {
-			if err := f.EachStage("identity", []*fleet.Machine{m}, replace); err != nil {
+			if err := f.RunParallelStage("identity", []*fleet.Machine{m}, replace); err != nil {
 				return err
 			}
 		}

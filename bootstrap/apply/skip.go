@@ -20,20 +20,20 @@ import (
 // connect connects to the machines. It skips unreachable ones if the options allow it. [Apply.guardSkipped] later
 // checks that the plan is safe without them.
 func (a *Apply) connect(ctx context.Context) error {
-	if a.options.SkipSilent && !a.options.TakeOver && a.change == nil {
+	if a.options.SkipUnreachable && !a.options.TakeOver && a.change == nil {
 		a.fleet.SkipSilentWorkers()
 	}
 	err := a.fleet.Connect(ctx)
 	if err == nil {
 		return nil
 	}
-	away := slices.DeleteFunc(slices.Clone(a.fleet.Machines), func(m *fleet.Machine) bool { return m.Unreached == nil })
+	away := slices.DeleteFunc(slices.Clone(a.fleet.Machines), func(m *fleet.Machine) bool { return m.ConnectErr == nil })
 	if err = admin.ExplainUnreached(ctx, a.fleet, err); exit.Code(err) == exit.Quorum || !a.fleet.SkipsWorkers() ||
 		!a.canSkip(away) {
 		return err
 	}
 	for _, m := range away {
-		m.Skip(m.Unreached)
+		m.Skip(m.ConnectErr)
 	}
 	a.fleet.Drop((*fleet.Machine).Skipped)
 	return nil
@@ -45,7 +45,7 @@ func (a *Apply) canSkip(away []*fleet.Machine) bool {
 	served, err := a.fleet.Dir.Get(journal.ServedFile, new(time.Time))
 	count := map[config.Role]int{}
 	for _, m := range away {
-		if count[m.Node.Role]++; !fleet.Silent(m.Unreached) || m.Node.Role != config.Worker && !served {
+		if count[m.Node.Role]++; !fleet.IsUnreachable(m.ConnectErr) || m.Node.Role != config.Worker && !served {
 			return false
 		}
 	}
@@ -63,13 +63,13 @@ func (a *Apply) guardSkipped(p *plan.Plan) error {
 		updatesDaemonSet(p, "flannel") {
 		a.fleet.RequireAllWorkers()
 	}
-	p.Skipped = fleet.SkipLost(a.fleet)
+	p.Skipped = fleet.SkipDisconnected(a.fleet)
 	for _, n := range a.fleet.Cluster.Nodes {
 		if !slices.Contains(p.Skipped, n.Name) {
 			continue
 		}
 		if why := a.whyNeeded(p, n); why != "" {
-			return errors.Join(fleet.WhySkipped(a.fleet), fleet.Unfit(n.Name, "it cannot be skipped: "+why,
+			return errors.Join(fleet.SkipErrors(a.fleet), fleet.UnfitError(n.Name, "it cannot be skipped: "+why,
 				"bring it back, or take it out of the file; nothing was changed"))
 		}
 	}
@@ -86,15 +86,15 @@ func updatesDaemonSet(p *plan.Plan, name string) bool {
 
 // guardRemoval refuses to remove a node while a new one is skipped: that may be meant to take its pods.
 func (a *Apply) guardRemoval(ctx context.Context) error {
-	if skipped := fleet.SkipLost(a.fleet); len(skipped) > 0 &&
+	if skipped := fleet.SkipDisconnected(a.fleet); len(skipped) > 0 &&
 		slices.ContainsFunc(a.removal.Gone, func(m *fleet.Machine) bool { return m.FormerClusterID == "" }) {
-		registered, err := fleet.Registered(ctx, a.fleet)
+		registered, err := fleet.ListNodeNames(ctx, a.fleet)
 		if err != nil {
 			return err
 		}
 		for _, n := range a.fleet.Cluster.Workers() {
 			if slices.Contains(skipped, n.Name) && !registered[n.Name] {
-				return fleet.Unfit(n.Name, "it is new and does not answer, so no node is removed",
+				return fleet.UnfitError(n.Name, "it is new and does not answer, so no node is removed",
 					"bring it up, or take it out of the file; then apply again")
 			}
 		}
@@ -130,8 +130,8 @@ func (a *Apply) whyNeeded(p *plan.Plan, n config.Node) string {
 // Incomplete returns an error that names the machines which were skipped because they did not answer, or nil if there
 // are none.
 func (a *Apply) Incomplete() error {
-	if why := fleet.WhySkipped(a.fleet); why != nil {
-		return errors.Join(why, exit.New(exit.Failed, "skipped: "+fleet.List(fleet.SkipLost(a.fleet)),
+	if why := fleet.SkipErrors(a.fleet); why != nil {
+		return errors.Join(why, exit.New(exit.Failed, "skipped: "+fleet.JoinWithAnd(fleet.SkipDisconnected(a.fleet)),
 			"all other machines were handled. Run it again when these answer, or take them out of the file"))
 	}
 	return nil

@@ -32,7 +32,7 @@ func TestCanSpare(t *testing.T) {
 		}
 		var away []*fleet.Machine
 		for _, i := range c.away {
-			f.Machines[i].Unreached, away = c.why, append(away, f.Machines[i])
+			f.Machines[i].ConnectErr, away = c.why, append(away, f.Machines[i])
 		}
 		if c.served {
 			if err := f.Dir.Put(journal.ServedFile, time.Now()); err != nil {

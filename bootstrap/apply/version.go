@@ -67,7 +67,7 @@ func (a *Apply) guardVersion() error {
 	case a.takingOver:
 		a.change = nil // the takeover replaces every program anyway, and takeover.Guard checks the version
 		return nil
-	case minor.EndOfLife && a.fleet.Bare():
+	case minor.EndOfLife && a.fleet.IsNewCluster():
 		at.Summary = "End of life"
 		at.Detail = fmt.Sprintf("Kubernetes %s gets no more security fixes, "+
 			"so Slipway creates no new cluster of it. Write kubernetes = %q.", minor.Name(), known.Default())

@@ -54,7 +54,7 @@ func (f file) command(t *testing.T, w *World, name string, do func(context.Conte
 	c, err := config.Read(filepath.Join(w.Dir, "cluster.hcl"), config.LoadOptions{Text: []byte(text), NoSSH: true})
 	must(t, err)
 	return Command{Name: strings.TrimSpace(f.operator + " " + name), Cluster: c, Do: func(ctx context.Context, f *fleet.Fleet) error {
-		if _, err := journal.Inherit(f); err != nil {
+		if _, err := journal.InheritDefaults(f); err != nil {
 			return err
 		}
 		return do(ctx, f)
@@ -63,7 +63,7 @@ func (f file) command(t *testing.T, w *World, name string, do func(context.Conte
 
 func (f file) apply(t *testing.T, w *World) Command {
 	return f.command(t, w, "apply", func(ctx context.Context, f *fleet.Fleet) error {
-		return planAndRun(ctx, f, apply.Options{Manifests: true, SkipSilent: true})
+		return planAndRun(ctx, f, apply.Options{Manifests: true, SkipUnreachable: true})
 	})
 }
 
@@ -90,7 +90,7 @@ func (f file) applyAsPlanned(t *testing.T, w *World) *Process {
 	t.Helper()
 	var shown, run []string
 	succeed(t, w, f.command(t, w, "plan", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := apply.New(f, apply.Options{Manifests: true, SkipSilent: true, DryRun: true}).Plan(ctx)
+		p, err := apply.New(f, apply.Options{Manifests: true, SkipUnreachable: true, DryRun: true}).Plan(ctx)
 		if err != nil {
 			return err
 		}
@@ -151,7 +151,7 @@ func (f file) restore(t *testing.T, w *World) Command {
 
 func (f file) recover(t *testing.T, w *World, gone ...string) Command {
 	return withOutage(f.command(t, w, "etcd recover", func(ctx context.Context, f *fleet.Fleet) error {
-		p, err := recovery.Plan(ctx, f, recovery.Options{Gone: gone, Shown: time.Now()})
+		p, err := recovery.Plan(ctx, f, recovery.Options{Gone: gone, LostAt: time.Now()})
 		if err != nil {
 			return err
 		}
@@ -161,7 +161,7 @@ func (f file) recover(t *testing.T, w *World, gone ...string) Command {
 
 func (f file) destroy(t *testing.T, w *World) Command {
 	return withOutage(f.command(t, w, "destroy", func(ctx context.Context, f *fleet.Fleet) error {
-		_, err := apply.Destroy(ctx, f, apply.Destruction{})
+		_, err := apply.Destroy(ctx, f, apply.DestroyOptions{})
 		return err
 	}))
 }

@@ -101,12 +101,12 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 			Name: m.Node.Name, Role: m.Node.Role, Skew: m.Skew, SlowDiskAllowed: f.Cluster.Etcd.AllowSlowDisk,
 		}
 		seen.MTU = m.Facts.MTU[m.Facts.Addresses[m.Node.Address.String()]]
-		if m.Host == nil || fleet.Silent(m.Unreached) {
-			seen.Unreached = m.Unreached.Error()
+		if m.Host == nil || fleet.IsUnreachable(m.ConnectErr) {
+			seen.Unreached = m.ConnectErr.Error()
 			continue
 		}
 		x.hosts[seen.Name] = m.Host
-		x.skip(seen.Name, m.Unreached)
+		x.skip(seen.Name, m.ConnectErr)
 		all.Go(func() {
 			defer exit.OnPanic()
 			var err error

@@ -21,10 +21,10 @@ func ExamineLocalNode(ctx context.Context, explained diagnose.Object) (*Examinat
 	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}
 	x.Name, x.Machines = v.Name, []diagnose.Machine{{Name: v.Name, Vitals: v}}
 	x.Repair = "slipway apply, or slipway join if the machine has joined by hand"
-	if !fleet.Exists(layout.Home + "/inventory.json") {
+	if !fleet.FileExists(layout.Home + "/inventory.json") {
 		x.Repair = "kubeadm certs renew all; that renews neither the kubelet's certificate nor a CA"
 	}
-	if !fleet.Exists(layout.KubeletConf) && fleet.Exists(layout.Manifests+"/keepalived.yaml") {
+	if !fleet.FileExists(layout.KubeletConf) && fleet.FileExists(layout.Manifests+"/keepalived.yaml") {
 		x.Machines[0].Role = config.LoadBalancer
 	}
 	x.skip("other machines, DNS and paths between pods", errors.New("they need the cluster file"))

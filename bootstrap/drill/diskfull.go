@@ -52,7 +52,7 @@ func chooseDisk(ctx context.Context, d *drilling) error {
 		}
 		d.fleet.Sink.Emit(event.Event{Kind: event.Warning, Node: m.Node.Name, Message: "its disk is not filled: " + err.Error()})
 	}
-	return fleet.Unfit("", "no control plane but etcd's leader has a file system of its own for "+layout.Etcd,
+	return fleet.UnfitError("", "no control plane but etcd's leader has a file system of its own for "+layout.Etcd,
 		"mount one there that is only etcd's, up to 64 GiB: what else is on a shared one would suffer, "+
 			"and the kubelet would evict pods")
 }
@@ -64,7 +64,7 @@ func guardDisk(ctx context.Context, m *fleet.Machine) error {
 		return err
 	}
 	refuse := func(what string, args ...any) error {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf(what, args...), "mount a file system there that is only etcd's, up to 64 GiB")
+		return fleet.UnfitError(m.Node.Name, fmt.Sprintf(what, args...), "mount a file system there that is only etcd's, up to 64 GiB")
 	}
 	switch {
 	case !disk.Dedicated:
@@ -76,7 +76,7 @@ func guardDisk(ctx context.Context, m *fleet.Machine) error {
 }
 
 func fillDisk(ctx context.Context, d *drilling) error {
-	err := d.fleet.EachStage("fill", d.victims, func(m *fleet.Machine, _ event.Sink) error {
+	err := d.fleet.RunParallelStage("fill", d.victims, func(m *fleet.Machine, _ event.Sink) error {
 		// If this program is killed, the machine frees the space by itself: always later than mendVictims would.
 		return m.Agent.FillEtcdDisk(ctx, node.FillRequest{For: fullWithin + d.Duration + 2*time.Minute})
 	})
@@ -93,12 +93,12 @@ func fillDisk(ctx context.Context, d *drilling) error {
 
 // waitUntilFull waits until the victim's etcd has stopped for lack of space.
 func (d *drilling) waitUntilFull(ctx context.Context) error {
-	return d.fleet.EachStage("felt", d.victims, func(m *fleet.Machine, sink event.Sink) error {
+	return d.fleet.RunParallelStage("felt", d.victims, func(m *fleet.Machine, sink event.Sink) error {
 		ctx, cancel := context.WithTimeout(ctx, fullWithin)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: "its etcd stops for want of space", Node: m.Node.Name,
 			Test: func(ctx context.Context) error {
-				if m.Voting(ctx) == nil {
+				if m.CheckEtcdHealthy(ctx) == nil {
 					return errors.New("it has all that it needs: a higher --rate fills what it has allocated ahead sooner")
 				}
 				return nil

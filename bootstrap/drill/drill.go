@@ -82,7 +82,7 @@ func connect(ctx context.Context, f *fleet.Fleet) error {
 	if err := f.Connect(ctx); err != nil {
 		return err
 	}
-	if err := fleet.Each(f.WithRole(config.Worker, config.LoadBalancer),
+	if err := fleet.ForEach(f.WithRole(config.Worker, config.LoadBalancer),
 		func(m *fleet.Machine) error { return m.ReadOwner(ctx) }); err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func nothingToUpgrade(to string) error {
 
 // passTime waits in a stage of its own, so that the report shows what clients saw meanwhile.
 func passTime(ctx context.Context, f *fleet.Fleet, name string, long time.Duration) error {
-	return f.Stage(name, func(sink event.Sink) error {
+	return f.RunStage(name, func(sink event.Sink) error {
 		timer, tick := time.NewTimer(long), time.NewTicker(time.Second)
 		defer timer.Stop()
 		defer tick.Stop()

@@ -25,7 +25,7 @@ func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Op
 	}
 	if o.Node != "" && !slices.ContainsFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == o.Node }) {
 		return nil, fleet.FlagErrorf("node", "%q is none of the control planes: %s", o.Node,
-			fleet.NodeNames(f.Cluster.ControlPlanes()))
+			fleet.JoinNodeNames(f.Cluster.ControlPlanes()))
 	}
 	return breakCluster(ctx, f, name, o, s)
 }
@@ -59,7 +59,7 @@ func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s
 
 // mend undoes what drills do to control planes. It does nothing on healthy ones.
 func mend(ctx context.Context, f *fleet.Fleet) error {
-	return f.EachStage("mend", f.ControlPlanes(), func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(ctx) })
+	return f.RunParallelStage("mend", f.ControlPlanes(), func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(ctx) })
 }
 
 // etcdLeader finds the machine whose etcd member is the leader.
@@ -83,7 +83,7 @@ func etcdLeader(ctx context.Context, f *fleet.Fleet) (*fleet.Machine, error) {
 // is the error of the scenario so far: it is returned after mending.
 func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) error {
 	after := context.WithoutCancel(ctx)
-	mended := d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(after) })
+	mended := d.fleet.RunParallelStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(after) })
 	d.rec.RecordReverted()
 	if err := errors.Join(fault, mended); err != nil {
 		return err
@@ -93,11 +93,11 @@ func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) e
 
 // waitHealthy waits until these machines are healthy and their nodes Ready, and notes it in the report.
 func (d *drilling) waitHealthy(ctx context.Context, machines []*fleet.Machine) error {
-	err := d.fleet.EachStage("come back", machines, func(m *fleet.Machine, sink event.Sink) error {
+	err := d.fleet.RunParallelStage("come back", machines, func(m *fleet.Machine, sink event.Sink) error {
 		ctx, cancel := d.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, append(m.ReadyConditions(), wait.Condition{
-			Name: "the node is Ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.NodeReady(ctx) },
+			Name: "the node is Ready", Node: m.Node.Name, Test: func(ctx context.Context) error { return m.CheckNodeReady(ctx) },
 		})...)
 	})
 	if err == nil {

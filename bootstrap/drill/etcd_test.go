@@ -84,7 +84,7 @@ func TestEtcdDrillRefuses(t *testing.T) {
 			}
 		})
 	}
-	if !errors.Is(errors.Join(fleet.Unfit("cp-1", "what", "remedy")), fleet.ErrUnfit) ||
+	if !errors.Is(errors.Join(fleet.UnfitError("cp-1", "what", "remedy")), fleet.ErrUnfit) ||
 		errors.Is(errors.New("other"), fleet.ErrUnfit) {
 		t.Error("a disk that is refused is not told from one that cannot be asked about")
 	}

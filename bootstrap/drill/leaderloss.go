@@ -17,7 +17,7 @@ func LeaderLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report,
 			return err
 		}
 		only := []*fleet.Machine{m}
-		err = d.fleet.EachStage("kill", only, func(m *fleet.Machine, _ event.Sink) error {
+		err = d.fleet.RunParallelStage("kill", only, func(m *fleet.Machine, _ event.Sink) error {
 			d.rec.RecordFault("etcd's leader was killed", false, m.Node.Name)
 			return m.Agent.KillPrograms(ctx, "etcd")
 		})

@@ -32,7 +32,7 @@ func MachineLoss(ctx context.Context, f *fleet.Fleet, o Options) (*report.Report
 		o.Node = able[len(able)-1].Name
 	}
 	if !slices.ContainsFunc(able, func(n config.Node) bool { return n.Name == o.Node }) {
-		return nil, fleet.FlagErrorf("node", "%q is none of the workers with a BMC: %s", o.Node, fleet.NodeNames(able))
+		return nil, fleet.FlagErrorf("node", "%q is none of the workers with a BMC: %s", o.Node, fleet.JoinNodeNames(able))
 	}
 	return breakCluster(ctx, f, "machine-loss", o, scenario{choose: chooseWorker, run: cutPower, away: true})
 }
@@ -54,13 +54,13 @@ func chooseWorker(ctx context.Context, d *drilling) error {
 		return err
 	}
 	for _, m := range d.fleet.ControlPlanes() {
-		if err := m.Look(ctx); err != nil {
+		if err := m.GatherFacts(ctx); err != nil {
 			return err
 		}
 	}
 	if kube.NodeCondition(n, bmc.Condition).Reason != string(bmc.On) || !inService(n) || n.Spec.Unschedulable ||
 		fleet.IsCopy(d.fleet) {
-		return fleet.Unfit(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC",
+		return fleet.UnfitError(d.Node, "the node takes no pods, or the cloud controller cannot use its BMC",
 			"a drill breaks only what is whole: slipway status tells what is wrong")
 	}
 	_, err = power.ReadStates(ctx, d.victims[0].Node)
@@ -122,14 +122,14 @@ func (d *drilling) victimServes(ctx context.Context, client *kube.Client) error 
 }
 
 func (d *drilling) switchVictim(ctx context.Context, stage string, to bmc.Power) error {
-	return d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
+	return d.fleet.RunParallelStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
 		return power.Switch(ctx, d.fleet, m.Node, to, sink)
 	})
 }
 
 // await waits for one condition, in a stage of its own.
 func (d *drilling) await(ctx context.Context, stage, what string, test func(context.Context) error) error {
-	return d.fleet.EachStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
+	return d.fleet.RunParallelStage(stage, d.victims, func(m *fleet.Machine, sink event.Sink) error {
 		ctx, cancel := d.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink, wait.Condition{Name: what, Node: m.Node.Name, Test: test})

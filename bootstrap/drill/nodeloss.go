@@ -106,7 +106,7 @@ func parsePeer(text string) (from netip.Addr, port uint16, err error) {
 }
 
 func cutOff(ctx context.Context, d *drilling) error {
-	err := d.fleet.EachStage("cut off", d.victims, func(m *fleet.Machine, _ event.Sink) error {
+	err := d.fleet.RunParallelStage("cut off", d.victims, func(m *fleet.Machine, _ event.Sink) error {
 		from, port, err := peer(ctx, m)
 		if err != nil {
 			return err

@@ -88,7 +88,7 @@ func (d *drilling) askLeader(
 	defer cancel()
 	client := asked[c]
 	if client == nil {
-		a := d.fleet.EtcdAccess(fleet.ClientURL(c.m.Node.Address), c.m.Node.Name)
+		a := d.fleet.EtcdAccess(fleet.EtcdClientURL(c.m.Node.Address), c.m.Node.Name)
 		a.Dial = c.Dial
 		var err error
 		if client, err = etcd.Connect(a); err != nil {

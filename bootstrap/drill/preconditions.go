@@ -25,14 +25,14 @@ func guardVersionChange(f *fleet.Fleet) error {
 // guardHealthy refuses an unhealthy cluster: it might not survive the drill, and the report would blame the drill for
 // earlier faults.
 func guardHealthy(ctx context.Context, f *fleet.Fleet) error {
-	if err := admin.Guard(ctx, f, admin.ElectionTimeout); err != nil {
+	if err := admin.GuardQuorum(ctx, f, admin.ElectionTimeout); err != nil {
 		return err
 	}
-	return f.EachStage("health", f.ControlPlanes(), func(m *fleet.Machine, sink event.Sink) error {
+	return f.RunParallelStage("health", f.ControlPlanes(), func(m *fleet.Machine, sink event.Sink) error {
 		ctx, cancel := context.WithTimeout(ctx, time.Minute) // one that an earlier drill cut off needs a moment
 		defer cancel()
 		if err := wait.Wait(ctx, sink, m.ReadyConditions()...); err != nil {
-			return fleet.Unfit(m.Node.Name, err.Error(), "a drill breaks only what is whole: slipway status tells what is wrong")
+			return fleet.UnfitError(m.Node.Name, err.Error(), "a drill breaks only what is whole: slipway status tells what is wrong")
 		}
 		return nil
 	})

@@ -58,7 +58,7 @@ func loseQuorum(ctx context.Context, d *drilling) error {
 	aside := "drill-" + kept.UTC().Format("20060102T150405Z")
 	// An interruption from here on would leave the cluster without quorum: recover it first.
 	after := context.WithoutCancel(ctx)
-	err := d.fleet.EachStage("take away", d.victims, func(m *fleet.Machine, sink event.Sink) error {
+	err := d.fleet.RunParallelStage("take away", d.victims, func(m *fleet.Machine, sink event.Sink) error {
 		if err := m.Agent.KillPrograms(after, "etcd"); err != nil {
 			return err
 		}

@@ -100,7 +100,7 @@ func underLoad(ctx context.Context, f *fleet.Fleet, o Options, about report.Repo
 
 // prepare chooses the victims, lists the cluster's objects, and starts the canary in the drill's own namespace.
 func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
-	return d.fleet.Stage("prepare", func(sink event.Sink) error {
+	return d.fleet.RunStage("prepare", func(sink event.Sink) error {
 		ctx, cancel := d.fleet.WithTimeout(ctx)
 		defer cancel()
 		client, err := d.fleet.AnyAPI(ctx)
@@ -154,7 +154,7 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 
 // cleanUp removes the objects that drills create in the cluster, also those of an earlier drill that was killed.
 func (d *drilling) cleanUp(ctx context.Context) error {
-	return d.fleet.Stage("clear", func(sink event.Sink) error {
+	return d.fleet.RunStage("clear", func(sink event.Sink) error {
 		ctx, cancel := context.WithTimeout(ctx, cleanUpTimeout)
 		defer cancel()
 		foreign := false

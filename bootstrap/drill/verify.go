@@ -18,7 +18,7 @@ type objects struct {
 
 // verify looks for all acknowledged writes and for the objects from before, and notes in the report what is missing.
 func (d *drilling) verify(ctx context.Context, about *report.Report) {
-	why := d.fleet.Stage("verify", func(event.Sink) error {
+	why := d.fleet.RunStage("verify", func(event.Sink) error {
 		client, err := d.fleet.AnyAPI(ctx)
 		if err != nil {
 			return err

@@ -26,10 +26,10 @@ func (m *Machine) API() (*kube.Client, error) {
 	return client, err
 }
 
-// APIAt returns an administrator's client of the API server at address, without an SSH tunnel. It fails unless that
+// ConnectReadyAPI returns an administrator's client of the API server at address, without an SSH tunnel. It fails unless that
 // server is ready.
-func (f *Fleet) APIAt(ctx context.Context, address netip.Addr) (*kube.Client, error) {
-	client, err := ClientAt(f, address)
+func (f *Fleet) ConnectReadyAPI(ctx context.Context, address netip.Addr) (*kube.Client, error) {
+	client, err := NewAPIClient(f, address)
 	if err != nil {
 		return nil, err
 	}
@@ -39,8 +39,8 @@ func (f *Fleet) APIAt(ctx context.Context, address netip.Addr) (*kube.Client, er
 	return client, nil
 }
 
-// ClientAt returns an administrator's client of the API server at address, without an SSH tunnel. It sends no request.
-func ClientAt(f *Fleet, address netip.Addr) (*kube.Client, error) {
+// NewAPIClient returns an administrator's client of the API server at address, without an SSH tunnel. It sends no request.
+func NewAPIClient(f *Fleet, address netip.Addr) (*kube.Client, error) {
 	return f.connector().API(adminAccess(f, address))
 }
 
@@ -54,8 +54,8 @@ func APIURL(a netip.Addr) string {
 	return "https://" + netip.AddrPortFrom(a, layout.APIServerPort).String()
 }
 
-// Registered returns the set of the names of all Nodes in the API.
-func Registered(ctx context.Context, f *Fleet) (map[string]bool, error) {
+// ListNodeNames returns the set of the names of all Nodes in the API.
+func ListNodeNames(ctx context.Context, f *Fleet) (map[string]bool, error) {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return nil, err

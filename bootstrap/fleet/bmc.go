@@ -8,9 +8,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// BMCOf returns the address and the login of n's BMC. It reads the password and the CA certificate from the operator's
+// ReadBMCLogin returns the address and the login of n's BMC. It reads the password and the CA certificate from the operator's
 // files. n.BMC must not be nil.
-func BMCOf(n config.Node) (b bmc.BMC, err error) {
+func ReadBMCLogin(n config.Node) (b bmc.BMC, err error) {
 	b = bmc.BMC{Address: n.BMC.Address, User: n.BMC.User, Fingerprint: n.BMC.Fingerprint, System: n.BMC.System,
 		Fence: n.BMC.Fence}
 	if b.Password, err = config.ReadPassword(n.BMC.PasswordFile); err != nil {

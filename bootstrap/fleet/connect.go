@@ -20,7 +20,7 @@ import (
 // Connect makes the declared machines the fleet's machines, and connects to those that were not tried yet.
 // It returns an error for each one that cannot be reached. It does not check their owners: see [GuardOwners].
 func (f *Fleet) Connect(ctx context.Context) error {
-	return f.Stage("connect", func(event.Sink) error {
+	return f.RunStage("connect", func(event.Sink) error {
 		f.Declare(f.Cluster.Nodes)
 		return f.connectAll(ctx)
 	})
@@ -36,7 +36,7 @@ func (f *Fleet) Declare(nodes []config.Node) {
 	f.Machines = nil
 	for _, n := range nodes {
 		m := known[n.Name]
-		if m == nil || m.Host == nil && m.Unreached == nil {
+		if m == nil || m.Host == nil && m.ConnectErr == nil {
 			m = f.NewMachine(n)
 		}
 		f.Machines = append(f.Machines, m)
@@ -51,18 +51,18 @@ func (f *Fleet) Drop(unwanted func(*Machine) bool) {
 // connectAll connects to the machines that were not tried yet, and reads their owners.
 // Workers report theirs with their facts, which saves a command on each of many machines.
 func (f *Fleet) connectAll(ctx context.Context) error {
-	return Each(f.Machines, func(m *Machine) error {
-		if m.Host == nil && m.Unreached == nil && !m.IsRemote() {
-			m.Unreached = m.connect(ctx, m.Node.Role != config.Worker)
+	return ForEach(f.Machines, func(m *Machine) error {
+		if m.Host == nil && m.ConnectErr == nil && !m.IsRemote() {
+			m.ConnectErr = m.connect(ctx, m.Node.Role != config.Worker)
 		}
-		return m.Unreached
+		return m.ConnectErr
 	})
 }
 
 // ReachControlPlanes makes the declared control planes the fleet's machines, connects to them, and sets f.Certs.
 // The keys come from the state directory, or else from the control planes. Nothing is saved.
 //
-// A control plane that cannot be reached is no error: see [Machine.Unreached]. One that belongs to another cluster
+// A control plane that cannot be reached is no error: see [Machine.ConnectErr]. One that belongs to another cluster
 // gives [node.ErrForeign], unless its name is in lost. The error is [statedir.ErrEmpty] if nobody has keys.
 func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
 	var empty error
@@ -94,9 +94,9 @@ func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
 	return GuardOwners(f.Machines) // now that the ID is known
 }
 
-// Unreached returns the joined connection errors of f.Machines, or nil if no connection has failed.
-func Unreached(f *Fleet) error {
-	return Each(f.Machines, func(m *Machine) error { return m.Unreached })
+// ConnectErrors returns the joined connection errors of f.Machines, or nil if no connection has failed.
+func ConnectErrors(f *Fleet) error {
+	return ForEach(f.Machines, func(m *Machine) error { return m.ConnectErr })
 }
 
 // Reach connects to m and checks its owner. If the machine belongs to another cluster or is another node, the error is
@@ -112,8 +112,8 @@ func (m *Machine) Reach(ctx context.Context) error {
 	return err
 }
 
-// ReachAny connects to m and reads its owner, like [Machine.Reach], but accepts a machine of any cluster.
-func (m *Machine) ReachAny(ctx context.Context) error { return m.connect(ctx, true) }
+// ReachAnyOwner connects to m and reads its owner, like [Machine.Reach], but accepts a machine of any cluster.
+func (m *Machine) ReachAnyOwner(ctx context.Context) error { return m.connect(ctx, true) }
 
 func (m *Machine) connect(ctx context.Context, readOwner bool) error {
 	h, err := m.fleet.Dial(ctx, m.Node)
@@ -131,7 +131,7 @@ func (m *Machine) connect(ctx context.Context, readOwner bool) error {
 
 func (m *Machine) disconnect(why error) {
 	_ = m.Host.Close() // nothing was written that could be lost
-	m.Host, m.Agent, m.Unreached = nil, nil, why
+	m.Host, m.Agent, m.ConnectErr = nil, nil, why
 }
 
 // Dial opens a new connection to n's machine: a local one if n is f.LocalNode, and otherwise over SSH. Each command on
@@ -149,7 +149,7 @@ func (f *Fleet) Dial(ctx context.Context, n config.Node) (host.Host, error) {
 
 // notConnected is the error of a request to a machine that has no connection.
 func (m *Machine) notConnected() error {
-	return cmp.Or(m.Unreached, errors.New("there is no connection to the machine"))
+	return cmp.Or(m.ConnectErr, errors.New("there is no connection to the machine"))
 }
 
 // dialer returns a function that opens connections from m. That function fails if m is not connected now.
@@ -181,17 +181,17 @@ func (m *Machine) setHost(h host.Host) {
 	m.Agent.Operation = func() node.Operation { return operationFor(m.fleet, m) }
 }
 
-// ReachSome connects to the machines in parallel and gathers their facts. A machine that cannot be reached, or has
-// another owner, causes no error: its [Machine.Unreached] is set.
-func ReachSome(ctx context.Context, f *Fleet, machines []*Machine) error {
-	return Each(machines, func(m *Machine) error {
-		if m.Host == nil && m.Unreached == nil {
-			m.Unreached = m.Reach(ctx)
+// ReachAndGatherFacts connects to the machines in parallel and gathers their facts. A machine that cannot be reached, or has
+// another owner, causes no error: its [Machine.ConnectErr] is set.
+func ReachAndGatherFacts(ctx context.Context, f *Fleet, machines []*Machine) error {
+	return ForEach(machines, func(m *Machine) error {
+		if m.Host == nil && m.ConnectErr == nil {
+			m.ConnectErr = m.Reach(ctx)
 		}
-		if m.Unreached != nil {
+		if m.ConnectErr != nil {
 			return ctx.Err()
 		}
-		return m.Look(ctx)
+		return m.GatherFacts(ctx)
 	})
 }
 

@@ -51,7 +51,7 @@ func checkEndpoint(ctx context.Context, f *Fleet, from *Machine) error {
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return dial(ctx, network, server.Host)
 		},
-		TLSClientConfig:   &tls.Config{RootCAs: f.Roots(pki.KubernetesCA), MinVersion: tls.VersionTLS12},
+		TLSClientConfig:   &tls.Config{RootCAs: f.CertPool(pki.KubernetesCA), MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true, // a fresh connection each time, as a new client would make
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)

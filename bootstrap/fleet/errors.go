@@ -26,11 +26,11 @@ func NodeError(name string, err error) error {
 	return exit.Wrap(err).WithNode(name)
 }
 
-// ErrUnfit matches the errors that [Unfit] returns.
+// ErrUnfit matches the errors that [UnfitError] returns.
 var ErrUnfit = errors.New("a machine is unfit")
 
-// Unfit returns an error with code [exit.Machine] for a failed check that stops the command. It matches [ErrUnfit].
+// UnfitError returns an error with code [exit.Machine] for a failed check that stops the command. It matches [ErrUnfit].
 // name is the node, or "" if the check is about the whole cluster.
-func Unfit(name, what, remedy string) error {
+func UnfitError(name, what, remedy string) error {
 	return exit.New(exit.Machine, strings.TrimPrefix(name+": "+what, ": "), remedy).WithNode(name).WithKind(ErrUnfit)
 }

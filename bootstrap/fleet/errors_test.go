@@ -31,7 +31,7 @@ func TestNodeErrorNamesTheMachineOnce(t *testing.T) {
 }
 
 func TestUnfitError(t *testing.T) {
-	err := fleet.Unfit("w-1", "the disk is full", "buy another")
+	err := fleet.UnfitError("w-1", "the disk is full", "buy another")
 	if err.Error() != "w-1: the disk is full" || exit.Node(err) != "w-1" || exit.Remedy(err) != "buy another" {
 		t.Errorf("%q of %q: %q", err, exit.Node(err), exit.Remedy(err))
 	}
@@ -42,7 +42,7 @@ func TestEach(t *testing.T) {
 	r := fleettest.New(t)
 	var ran atomic.Int32
 	broken := errors.New("broken")
-	err := fleet.Each(r.Machines, func(m *fleet.Machine) error {
+	err := fleet.ForEach(r.Machines, func(m *fleet.Machine) error {
 		ran.Add(1)
 		if m.Node.Name == "cp-1" {
 			return nil
@@ -52,7 +52,7 @@ func TestEach(t *testing.T) {
 	if ran.Load() != 3 || !errors.Is(err, broken) || err.Error() != "lb-1: broken\nw-1: broken" {
 		t.Errorf("%d ran: %v", ran.Load(), err)
 	}
-	if err := fleet.Each(r.Machines, func(*fleet.Machine) error { return nil }); err != nil {
+	if err := fleet.ForEach(r.Machines, func(*fleet.Machine) error { return nil }); err != nil {
 		t.Errorf("without a failure: %v", err)
 	}
 }
@@ -61,7 +61,7 @@ func TestEach(t *testing.T) {
 func TestStagesTellTheirEnds(t *testing.T) {
 	r, seen := fleettest.New(t), &fleettest.Log{}
 	r.Sink = seen
-	err := r.EachStage("payload", r.Machines, func(m *fleet.Machine, sink event.Sink) error {
+	err := r.RunParallelStage("payload", r.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		sink.Emit(event.Event{Kind: event.Progress, Subject: "payload"})
 		if m.Node.Name == "w-1" {
 			return errors.New("broken")
@@ -87,7 +87,7 @@ func TestStagesTellTheirEnds(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	seen.Events = nil
-	if err := r.EachStage("payload", nil, nil); err != nil || len(seen.Events) > 0 {
+	if err := r.RunParallelStage("payload", nil, nil); err != nil || len(seen.Events) > 0 {
 		t.Errorf("a stage over nothing: %v, %v", err, seen.Events)
 	}
 }

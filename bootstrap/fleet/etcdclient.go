@@ -12,9 +12,9 @@ import (
 // The caller closes it.
 func (m *Machine) Etcd() (*etcd.Client, error) {
 	if m.IsRemote() {
-		return m.fleet.EtcdAt(m.fleet.LocalNode, ClientURL(m.Node.Address))
+		return m.fleet.EtcdAt(m.fleet.LocalNode, EtcdClientURL(m.Node.Address))
 	}
-	return m.fleet.ConnectEtcd(m.MemberAccess())
+	return m.fleet.ConnectEtcd(m.EtcdAccess())
 }
 
 // EtcdAt returns a direct client of the etcd member at url, with the client certificate of the control plane named
@@ -23,9 +23,9 @@ func (f *Fleet) EtcdAt(self, url string) (*etcd.Client, error) {
 	return f.ConnectEtcd(f.EtcdAccess(url, self))
 }
 
-// MemberAccess returns the URL and the credentials of the etcd member on m, with a dialer that connects through m.Host.
-func (m *Machine) MemberAccess() etcd.Access {
-	a := m.fleet.EtcdAccess(ClientURL(m.Node.Address), m.Node.Name)
+// EtcdAccess returns the URL and the credentials of the etcd member on m, with a dialer that connects through m.Host.
+func (m *Machine) EtcdAccess() etcd.Access {
+	a := m.fleet.EtcdAccess(EtcdClientURL(m.Node.Address), m.Node.Name)
 	if a.Cert == nil { // m is no longer declared and has no certificates; those of any control plane work
 		a = m.fleet.EtcdAccess(a.Endpoint, m.fleet.Cluster.ControlPlanes()[0].Name)
 	}
@@ -41,7 +41,7 @@ func (f *Fleet) EtcdAccess(url, name string) etcd.Access {
 	return etcd.Access{Endpoint: url, CA: f.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key}
 }
 
-// ClientURL returns the URL at which the etcd member with address a serves clients.
-func ClientURL(a netip.Addr) string {
+// EtcdClientURL returns the URL at which the etcd member with address a serves clients.
+func EtcdClientURL(a netip.Addr) string {
 	return "https://" + netip.AddrPortFrom(a, layout.EtcdClientPort).String()
 }

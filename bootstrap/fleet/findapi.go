@@ -11,13 +11,13 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// QuickestAPI asks all connected control planes in parallel, and returns the client of the first API server that serves
+// FindFastestAPI asks all connected control planes in parallel, and returns the client of the first API server that serves
 // a read. A server that hangs causes no delay. connect makes the client for one machine.
-func QuickestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Client, error)) (*kube.Client, error) {
+func FindFastestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Client, error)) (*kube.Client, error) {
 	ctx, found := context.WithCancel(ctx)
 	defer found()
 	var first atomic.Pointer[kube.Client]
-	err := Each(f.connectedControlPlanes(), func(m *Machine) error {
+	err := ForEach(f.connectedControlPlanes(), func(m *Machine) error {
 		client, err := connect(m)
 		if err != nil {
 			return err
@@ -35,18 +35,18 @@ func QuickestAPI(ctx context.Context, f *Fleet, connect func(*Machine) (*kube.Cl
 }
 
 // ReadyAPI returns a client of an API server that serves reads: the result of the one search after [PinAPI], or else
-// that of a new [QuickestAPI].
+// that of a new [FindFastestAPI].
 func ReadyAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
 	if f.pinned != nil {
 		return f.pinned()
 	}
-	return QuickestAPI(ctx, f, (*Machine).API)
+	return FindFastestAPI(ctx, f, (*Machine).API)
 }
 
 // PinAPI makes [Fleet.AnyAPI] and [ReadyAPI] search only once, and reuse the client or the error. Read-only commands
 // use it, because in a broken cluster each search waits for its timeout.
 func PinAPI(ctx context.Context, f *Fleet) {
-	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return QuickestAPI(ctx, f, (*Machine).API) })
+	f.pinned = sync.OnceValues(func() (*kube.Client, error) { return FindFastestAPI(ctx, f, (*Machine).API) })
 }
 
 // AnyAPI asks the connected control planes in turn, and returns a client of the first API server that is ready. It
@@ -85,7 +85,7 @@ func ReachAPI(ctx context.Context, f *Fleet) (*kube.Client, error) {
 	}
 	client, err := f.AnyAPI(ctx)
 	if err != nil { // why some do not answer matters only if none does
-		return nil, cmp.Or(Unreached(f), err)
+		return nil, cmp.Or(ConnectErrors(f), err)
 	}
 	return client, nil
 }

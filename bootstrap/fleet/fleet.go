@@ -102,9 +102,9 @@ func Open(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 // OnClose registers a function that [Fleet.Disconnect] calls. Its error is ignored.
 func (f *Fleet) OnClose(end func() error) { f.closers = append(f.closers, end) }
 
-// StoredCerts reads the cluster's keys and certificates from the state directory. The error is [statedir.ErrEmpty] if
+// ReadStoredCerts reads the cluster's keys and certificates from the state directory. The error is [statedir.ErrEmpty] if
 // there are none.
-func (f *Fleet) StoredCerts() (*pki.Set, error) {
+func (f *Fleet) ReadStoredCerts() (*pki.Set, error) {
 	if f.Dir == nil {
 		return nil, fmt.Errorf("%s: %w", f.Cluster.StateDir, statedir.ErrEmpty)
 	}

@@ -7,16 +7,16 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// List joins names for a sentence, as in "a, b and c".
-func List(names []string) string {
+// JoinWithAnd joins names for a sentence, as in "a, b and c".
+func JoinWithAnd(names []string) string {
 	if len(names) < 2 {
 		return strings.Join(names, "")
 	}
 	return strings.Join(names[:len(names)-1], ", ") + " and " + names[len(names)-1]
 }
 
-// NodeNames returns the names of nodes, sorted and separated by commas.
-func NodeNames(nodes []config.Node) string {
+// JoinNodeNames returns the names of nodes, sorted and separated by commas.
+func JoinNodeNames(nodes []config.Node) string {
 	var out []string
 	for _, n := range nodes {
 		out = append(out, n.Name)

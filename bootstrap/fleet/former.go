@@ -18,12 +18,12 @@ func (f *Fleet) UndeclaredNodes() (nodes []config.Node, left []statedir.RemovedN
 	return slices.DeleteFunc(nodes, func(n config.Node) bool { return f.Declares(n.Name) }), left, err
 }
 
-// ReachFormer calls [FindFormer], and connects to the machines that it finds with [ReachSome].
+// ReachFormer calls [FindFormer], and connects to the machines that it finds with [ReachAndGatherFacts].
 func ReachFormer(ctx context.Context, f *Fleet) error {
 	if err := FindFormer(f); err != nil {
 		return err
 	}
-	return ReachSome(ctx, f, f.Former)
+	return ReachAndGatherFacts(ctx, f, f.Former)
 }
 
 // FindFormer sets f.Former to the control planes that were applied and are no longer declared. It connects to none.

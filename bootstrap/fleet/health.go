@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// APIReady returns nil if the API server on m is ready.
-func (m *Machine) APIReady(ctx context.Context) error {
+// CheckAPIReady returns nil if the API server on m is ready.
+func (m *Machine) CheckAPIReady(ctx context.Context) error {
 	client, err := m.API()
 	if err != nil {
 		return err
@@ -20,8 +20,8 @@ func (m *Machine) APIReady(ctx context.Context) error {
 	return client.CheckReady(ctx)
 }
 
-// Voting returns nil if the etcd member on m is healthy, which needs a quorum.
-func (m *Machine) Voting(ctx context.Context) error {
+// CheckEtcdHealthy returns nil if the etcd member on m is healthy, which needs a quorum.
+func (m *Machine) CheckEtcdHealthy(ctx context.Context) error {
 	client, err := m.Etcd()
 	if err != nil {
 		return err
@@ -30,29 +30,29 @@ func (m *Machine) Voting(ctx context.Context) error {
 	return errors.Join(err, client.Close())
 }
 
-// Serves reports whether m is a control plane of this cluster whose API server is ready or whose etcd member is
+// IsServing reports whether m is a control plane of this cluster whose API server is ready or whose etcd member is
 // healthy. Two such machines must not be disrupted at the same time.
-func (m *Machine) Serves(ctx context.Context) bool {
+func (m *Machine) IsServing(ctx context.Context) bool {
 	return (m.FromKubeadm || m.Facts.Cluster == m.fleet.Certs.ClusterID()) &&
-		(m.APIReady(ctx) == nil || m.Voting(ctx) == nil)
+		(m.CheckAPIReady(ctx) == nil || m.CheckEtcdHealthy(ctx) == nil)
 }
 
 // ReadyConditions returns the conditions for a healthy control plane: m's etcd member votes, and its API server is
 // ready.
 func (m *Machine) ReadyConditions() []wait.Condition {
 	return []wait.Condition{
-		{Name: "etcd member votes", Node: m.Node.Name, Test: m.Voting},
-		{Name: "API server is ready", Node: m.Node.Name, Test: m.APIReady},
+		{Name: "etcd member votes", Node: m.Node.Name, Test: m.CheckEtcdHealthy},
+		{Name: "API server is ready", Node: m.Node.Name, Test: m.CheckAPIReady},
 	}
 }
 
-// NodesReady returns nil if the Nodes of all control planes and workers are Ready. Skipped machines do not count.
-func (f *Fleet) NodesReady(ctx context.Context) error {
+// CheckNodesReady returns nil if the Nodes of all control planes and workers are Ready. Skipped machines do not count.
+func (f *Fleet) CheckNodesReady(ctx context.Context) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	SkipLost(f)
+	SkipDisconnected(f)
 	var names []string
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
 		names = append(names, m.Node.Name)
@@ -68,11 +68,11 @@ func HasServed(f *Fleet) bool {
 	})
 }
 
-// AnyServes reports whether [Machine.Serves] is true for any control plane. It asks them in parallel.
-func (f *Fleet) AnyServes(ctx context.Context) bool {
+// AnyServing reports whether [Machine.IsServing] is true for any control plane. It asks them in parallel.
+func (f *Fleet) AnyServing(ctx context.Context) bool {
 	var serving atomic.Bool
-	_ = Each(f.ControlPlanes(), func(m *Machine) error {
-		if m.Serves(ctx) {
+	_ = ForEach(f.ControlPlanes(), func(m *Machine) error {
+		if m.IsServing(ctx) {
 			serving.Store(true)
 		}
 		return nil
@@ -80,8 +80,8 @@ func (f *Fleet) AnyServes(ctx context.Context) bool {
 	return serving.Load()
 }
 
-// NodeReady returns nil if m's Node is Ready.
-func (m *Machine) NodeReady(ctx context.Context) error {
+// CheckNodeReady returns nil if m's Node is Ready.
+func (m *Machine) CheckNodeReady(ctx context.Context) error {
 	client, err := m.fleet.AnyAPI(ctx)
 	if err != nil {
 		return err
@@ -89,8 +89,8 @@ func (m *Machine) NodeReady(ctx context.Context) error {
 	return client.CheckNodeReady(ctx, m.Node.Name)
 }
 
-// FollowsLeader returns nil if the etcd member on m knows a leader. The member may be a learner.
-func (m *Machine) FollowsLeader(ctx context.Context) error {
+// CheckEtcdHasLeader returns nil if the etcd member on m knows a leader. The member may be a learner.
+func (m *Machine) CheckEtcdHasLeader(ctx context.Context) error {
 	client, err := m.Etcd()
 	if err != nil {
 		return err
@@ -102,9 +102,9 @@ func (m *Machine) FollowsLeader(ctx context.Context) error {
 	return errors.Join(err, client.Close())
 }
 
-// Bare reports whether the cluster is new: none of its control planes belongs to a cluster, Slipway's or kubeadm's. It
+// IsNewCluster reports whether the cluster is new: none of its control planes belongs to a cluster, Slipway's or kubeadm's. It
 // needs their facts.
-func (f *Fleet) Bare() bool {
+func (f *Fleet) IsNewCluster() bool {
 	for _, m := range f.ControlPlanes() {
 		if m.Facts.Cluster != "" || m.FromKubeadm {
 			return false

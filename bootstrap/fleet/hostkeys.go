@@ -8,16 +8,16 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// HostKeys scans the SSH host keys of all declared machines and their bastions, and returns each key once. It logs in
+// ScanHostKeys scans the SSH host keys of all declared machines and their bastions, and returns each key once. It logs in
 // only to bastions. A machine is left out while the key of its bastion is unknown. The error lists all machines that do
 // not answer, or whose keys known_hosts refuses.
-func HostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
+func ScanHostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error) {
 	machines := make([]*Machine, len(c.Nodes))
 	for i, n := range c.Nodes {
 		machines[i] = &Machine{Node: n}
 	}
 	found := make([][]host.HostKey, len(machines))
-	err := Each(machines, func(m *Machine) (err error) {
+	err := ForEach(machines, func(m *Machine) (err error) {
 		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, sshRoute(m.Node))
 		return err
 	})

@@ -22,7 +22,7 @@ import (
 // LoadCerts sets f.Certs to the keys in the state directory. It issues the client certificates that a command needs
 // if they are missing or have expired, and saves nothing. The error is [statedir.ErrEmpty] if there are no keys.
 func (f *Fleet) LoadCerts() (err error) {
-	if f.Certs, err = f.StoredCerts(); err != nil {
+	if f.Certs, err = f.ReadStoredCerts(); err != nil {
 		return err
 	}
 	return f.ensureClients()
@@ -41,10 +41,10 @@ func FetchKeys(ctx context.Context, f *Fleet, takeOver bool) (*pki.Set, error) {
 	var mu sync.Mutex
 	found := map[string]map[string][]byte{}
 	planes := f.connectedControlPlanes()
-	err := Each(planes, func(m *Machine) error {
-		files, err := Fetch(ctx, m, pki.RebuildPaths(m.Node.Role))
+	err := ForEach(planes, func(m *Machine) error {
+		files, err := ReadFiles(ctx, m, pki.RebuildPaths(m.Node.Role))
 		if name := clusterNameIn(files[layout.AdminConf]); name != "" && name != f.Cluster.Name {
-			return Unfit(m.Node.Name, fmt.Sprintf("belongs to the cluster %q, not %q", name, f.Cluster.Name),
+			return UnfitError(m.Node.Name, fmt.Sprintf("belongs to the cluster %q, not %q", name, f.Cluster.Name),
 				"check the node's address in the cluster file")
 		}
 		mu.Lock()
@@ -93,7 +93,7 @@ func TakeOverError(nodes []string) error {
 // saves f.Certs. If that is nil, it first fetches the keys with [FetchKeys], or creates them for a new cluster. The
 // machines must be connected.
 func EnsureKeys(ctx context.Context, f *Fleet, takeOver bool) (err error) {
-	if _, err := f.StoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
+	if _, err := f.ReadStoredCerts(); !errors.Is(err, statedir.ErrEmpty) {
 		return err
 	}
 	message := "the state directory was empty: its certificates and keys were fetched back from the machines"
@@ -113,8 +113,8 @@ func EnsureKeys(ctx context.Context, f *Fleet, takeOver bool) (err error) {
 	return f.Dir.Save(f.Certs)
 }
 
-// Roots returns a pool with the certificates of the named CAs of the cluster, such as [pki.KubernetesCA].
-func (f *Fleet) Roots(authorities ...string) *x509.CertPool {
+// CertPool returns a pool with the certificates of the named CAs of the cluster, such as [pki.KubernetesCA].
+func (f *Fleet) CertPool(authorities ...string) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, a := range authorities {
 		pool.AppendCertsFromPEM(f.Certs.CA(a).Cert)

@@ -29,7 +29,7 @@ func (m *Machine) KubeletClient() (*kube.Client, error) {
 // refuses a worker whose kubelet certificates slipway apply manages.
 func (f *Fleet) UseKubeletCredentials(ctx context.Context, m *Machine) error {
 	const caPath = layout.PKI + "/ca.crt"
-	files, err := Fetch(ctx, m, []string{caPath, layout.KubeletConf})
+	files, err := ReadFiles(ctx, m, []string{caPath, layout.KubeletConf})
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,7 @@ func (f *Fleet) AdoptStateDir(path string) (ok bool, err error) {
 			return false, err
 		}
 	}
-	stored, err := f.StoredCerts()
+	stored, err := f.ReadStoredCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
 		return true, nil
 	}

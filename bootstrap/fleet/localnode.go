@@ -39,9 +39,9 @@ func (f *Fleet) DeclareLocalControlPlanes() (self *Machine) {
 	return self
 }
 
-// ReachHere makes the node f.LocalNode the fleet's only machine, connects to it without SSH, and checks its owner. It
+// ReachLocal makes the node f.LocalNode the fleet's only machine, connects to it without SSH, and checks its owner. It
 // fails if f.Cluster has no such node.
-func ReachHere(ctx context.Context, f *Fleet) (*Machine, error) {
+func ReachLocal(ctx context.Context, f *Fleet) (*Machine, error) {
 	i := slices.IndexFunc(f.Cluster.Nodes, func(n config.Node) bool { return n.Name == f.LocalNode })
 	if i < 0 {
 		return nil, fmt.Errorf("%s does not know %s", f.Cluster.File, f.LocalNode)

@@ -18,11 +18,11 @@ type Machine struct {
 	fleet *Fleet
 	Node  config.Node
 
-	Host      host.Host    // nil while there is no connection
-	Agent     *agent.Agent // sends requests over Host; nil until the machine is connected
-	Unreached error        // why the connection failed; nil if it succeeded or was not tried
-	Kube      *kube.Client // the client that [Machine.API] has cached; nil makes it connect again
-	kubeMu    sync.Mutex   // guards Kube
+	Host       host.Host    // nil while there is no connection
+	Agent      *agent.Agent // sends requests over Host; nil until the machine is connected
+	ConnectErr error        // why the connection failed; nil if it succeeded or was not tried
+	Kube       *kube.Client // the client that [Machine.API] has cached; nil makes it connect again
+	kubeMu     sync.Mutex   // guards Kube
 
 	Facts     node.Facts
 	Skew      time.Duration   // how far the machine's clock is ahead of this process's; negative if it is behind

@@ -20,10 +20,10 @@ func (m *Machine) Diff(ctx context.Context, wanted node.State) error {
 	return err
 }
 
-// Look sets m.Facts and m.Skew. It gathers the facts that an apply needs: those for the preflight checks, and the
+// GatherFacts sets m.Facts and m.Skew. It gathers the facts that an apply needs: those for the preflight checks, and the
 // certificates.
-func (m *Machine) Look(ctx context.Context) error {
-	return m.Ask(ctx, m.factsRequest())
+func (m *Machine) GatherFacts(ctx context.Context) error {
+	return m.GatherSelectedFacts(ctx, m.factsRequest())
 }
 
 func (m *Machine) factsRequest() node.FactsRequest {
@@ -32,8 +32,8 @@ func (m *Machine) factsRequest() node.FactsRequest {
 	return ask
 }
 
-// Ask sets m.Facts to the facts that the request selects, and m.Skew to the offset of the machine's clock.
-func (m *Machine) Ask(ctx context.Context, request node.FactsRequest) (err error) {
+// GatherSelectedFacts sets m.Facts to the facts that the request selects, and m.Skew to the offset of the machine's clock.
+func (m *Machine) GatherSelectedFacts(ctx context.Context, request node.FactsRequest) (err error) {
 	asked := time.Now()
 	if m.Facts, err = m.Agent.GatherFacts(ctx, request); err != nil {
 		return err
@@ -42,7 +42,7 @@ func (m *Machine) Ask(ctx context.Context, request node.FactsRequest) (err error
 	return nil
 }
 
-// Observe gathers facts like [Machine.Look], and also has the machine check itself against its last state. If nothing
+// Observe gathers facts like [Machine.GatherFacts], and also has the machine check itself against its last state. If nothing
 // has changed, the next [Machine.Diff] needs no request.
 func (m *Machine) Observe(ctx context.Context) error {
 	asked := time.Now()

@@ -21,8 +21,8 @@ type Operation struct {
 	Unfinished bool
 }
 
-// Now returns a copy of the operation with the name of the stage that is running.
-func (o *Operation) Now() node.Operation {
+// Current returns a copy of the operation with the name of the stage that is running.
+func (o *Operation) Current() node.Operation {
 	out := o.Operation
 	if step := o.step.Load(); step != nil {
 		out.Step = *step
@@ -30,9 +30,9 @@ func (o *Operation) Now() node.Operation {
 	return out
 }
 
-// Note returns [Operation.Now] as JSON, for the annotation of the Lease.
-func (o *Operation) Note() string {
-	text, err := json.Marshal(o.Now())
+// JSON returns [Operation.Current] as JSON, for the annotation of the Lease.
+func (o *Operation) JSON() string {
+	text, err := json.Marshal(o.Current())
 	if err != nil {
 		return "" // strings and a time always marshal
 	}
@@ -51,7 +51,7 @@ func (f *Fleet) BeginOperation(o *Operation) (end func()) {
 // operationFor returns the operation to send with a request that changes m. It is zero if the command holds no lock.
 func operationFor(f *Fleet, m *Machine) (o node.Operation) {
 	if f.operation != nil {
-		o = f.operation.Now()
+		o = f.operation.Current()
 		o.Claimed = m.HoldsLock
 	}
 	return o

@@ -9,9 +9,9 @@ import (
 // a busy machine.
 const outageTime = 10 * time.Second
 
-// Outage repeats test until it passes, and then returns nil. It returns the last error if test fails for ten
+// ConfirmOutage repeats test until it passes, and then returns nil. It returns the last error if test fails for ten
 // seconds. Use it wherever a failure leads to a less careful path.
-func Outage(ctx context.Context, test func(context.Context) error) error {
+func ConfirmOutage(ctx context.Context, test func(context.Context) error) error {
 	for end := time.Now().Add(outageTime); ; {
 		err := test(ctx)
 		if err == nil || time.Now().After(end) {

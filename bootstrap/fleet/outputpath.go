@@ -10,10 +10,10 @@ import (
 	"github.com/slipway/slipway/internal/base/safefile"
 )
 
-// KeptPath returns the path at which to save a snapshot or a backup. If path is "", that is folder/name in the state
+// PrepareOutputPath returns the path at which to save a snapshot or a backup. If path is "", that is folder/name in the state
 // directory, and the folder is created. Otherwise it is path made absolute, with name appended if path is a directory;
 // an existing file is then an error unless force is set.
-func KeptPath(f *Fleet, path, folder, name string, force bool) (string, error) {
+func PrepareOutputPath(f *Fleet, path, folder, name string, force bool) (string, error) {
 	if path == "" {
 		dir := filepath.Join(f.Dir.Path(), folder)
 		return filepath.Join(dir, name), durable.MkdirAll(dir, 0o700)

@@ -15,7 +15,7 @@ func TestKeptPathFollowsNoPlantedLink(t *testing.T) {
 	if err := os.Symlink(t.TempDir(), link); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := KeptPath(nil, link, "backups", "a.tar", false); err != nil {
+	if _, err := PrepareOutputPath(nil, link, "backups", "a.tar", false); err != nil {
 		t.Errorf("the user's own link: %v", err)
 	}
 	if err := os.Lchown(link, 4242, 4242); err != nil {
@@ -24,7 +24,7 @@ func TestKeptPathFollowsNoPlantedLink(t *testing.T) {
 	if err := os.Chmod(shared, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if path, err := KeptPath(nil, link, "backups", "a.tar", false); err == nil {
+	if path, err := PrepareOutputPath(nil, link, "backups", "a.tar", false); err == nil {
 		t.Errorf("another user's link leads to %s", path)
 	}
 }

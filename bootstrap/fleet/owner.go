@@ -38,7 +38,7 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	timeout := min(ownerTimeout, m.fleet.WaitTimeout())
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	files, err := Fetch(within, m, []string{node.InventoryFile, layout.Copy})
+	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand,
 			Err: fmt.Errorf("no progress for %s", timeout)}
@@ -55,7 +55,7 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	}
 	m.Facts.Copy = files[layout.Copy] != nil
 	if o.Cluster != "" && o.ClusterName == "" { // early releases did not store it
-		if files, err = Fetch(ctx, m, []string{layout.AdminConf}); err != nil {
+		if files, err = ReadFiles(ctx, m, []string{layout.AdminConf}); err != nil {
 			return err
 		}
 		o.ClusterName = clusterNameIn(files[layout.AdminConf])
@@ -82,12 +82,12 @@ func (m *Machine) CheckOwner() error {
 	if owner.Admit(request) == nil {
 		return nil
 	}
-	return Foreign(m)
+	return ForeignError(m)
 }
 
-// Foreign returns a [node.ErrForeign] for m, which belongs to another cluster or is another node. The error names both
+// ForeignError returns a [node.ErrForeign] for m, which belongs to another cluster or is another node. The error names both
 // owners and has a remedy.
-func Foreign(m *Machine) error {
+func ForeignError(m *Machine) error {
 	stateDir := ""
 	if c := m.fleet.Cluster; c != nil {
 		stateDir = c.StateDir
@@ -98,7 +98,7 @@ func Foreign(m *Machine) error {
 
 // GuardOwners returns the errors of [Machine.CheckOwner] for all machines that are connected.
 func GuardOwners(machines []*Machine) error {
-	return Each(machines, func(m *Machine) error {
+	return ForEach(machines, func(m *Machine) error {
 		if m.Host == nil {
 			return nil
 		}

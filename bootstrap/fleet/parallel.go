@@ -10,9 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 )
 
-// Each calls do for all machines in parallel, and waits for all calls. A failure does not stop the others. The result
+// ForEach calls do for all machines in parallel, and waits for all calls. A failure does not stop the others. The result
 // joins the errors, each with the name of its node, in sorted order.
-func Each(machines []*Machine, do func(*Machine) error) error {
+func ForEach(machines []*Machine, do func(*Machine) error) error {
 	failures := make([]error, len(machines))
 	var g errgroup.Group
 	for i, m := range machines {

@@ -11,8 +11,8 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// DraftName is the file name in errors about a cluster that was described by flags, without a cluster file.
-const DraftName = "flags"
+// FlagsFileName is the file name in errors about a cluster that was described by flags, without a cluster file.
+const FlagsFileName = "flags"
 
 // FlagWarnings returns a warning for each deprecated component flag or feature gate in the cluster file, with its line.
 // It also warns if the bundle has another etcd release than the flags were checked for.
@@ -50,18 +50,18 @@ func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 	var machines []preflight.Machine
 	for _, m := range observed {
 		machines = append(machines, preflight.Machine{Node: m.Node, Facts: m.Facts, Skew: m.Skew,
-			PayloadBytes: Needs(f, m), FromKubeadm: m.FromKubeadm})
+			PayloadBytes: PayloadBytes(f, m), FromKubeadm: m.FromKubeadm})
 	}
 	var unfit []error
 	var warnings []string
 	about := map[string][]string{}
 	judged := *f.Cluster
-	if f.LocalNode != "" || f.Cluster.File == DraftName {
+	if f.LocalNode != "" || f.Cluster.File == FlagsFileName {
 		judged.Etcd.AllowSlowDisk = true // there is no cluster file that could allow it; the user sees a warning
 	}
 	for _, p := range preflight.Check(&judged, f.Certs.ClusterID(), machines) {
 		if !p.Warning {
-			unfit = append(unfit, Unfit(p.Node, p.What, p.Remedy))
+			unfit = append(unfit, UnfitError(p.Node, p.What, p.Remedy))
 			continue
 		}
 		text := p.What + " (" + p.Remedy + ")"
@@ -77,9 +77,9 @@ func Preflight(f *Fleet, observed []*Machine) (texts []string, err error) {
 	return append(texts, old...), errors.Join(append(unfit, err)...)
 }
 
-// Needs returns the size in bytes of the programs and images that m's role gets from the bundle. It returns 0 if m
+// PayloadBytes returns the size in bytes of the programs and images that m's role gets from the bundle. It returns 0 if m
 // belongs to a cluster already.
-func Needs(f *Fleet, m *Machine) (bytes int64) {
+func PayloadBytes(f *Fleet, m *Machine) (bytes int64) {
 	if m.Facts.Cluster != "" {
 		return 0
 	}

@@ -41,11 +41,11 @@ func TestPreflight(t *testing.T) {
 func TestNeeds(t *testing.T) {
 	r := fleettest.New(t)
 	want := bundletest.Blob(t, "one").Size + bundletest.Blob(t, "two").Size
-	if got := fleet.Needs(r, r.Machines[1]); got != want {
+	if got := fleet.PayloadBytes(r, r.Machines[1]); got != want {
 		t.Errorf("a bare machine needs %d, want %d", got, want)
 	}
 	r.Machines[1].Facts.Cluster = r.Certs.ClusterID()
-	if got := fleet.Needs(r, r.Machines[1]); got != 0 {
+	if got := fleet.PayloadBytes(r, r.Machines[1]); got != 0 {
 		t.Errorf("an applied machine needs %d", got)
 	}
 }

@@ -14,9 +14,9 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Listens returns a port of etcd or the API server that accepts TCP connections at address, or 0 if none does within
+// ProbeControlPlanePorts returns a port of etcd or the API server that accepts TCP connections at address, or 0 if none does within
 // three seconds. It tries from this process and from each connected machine.
-func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
+func ProbeControlPlanePorts(ctx context.Context, f *Fleet, address netip.Addr) int {
 	dials := []func(context.Context, string, string) (net.Conn, error){(&net.Dialer{}).DialContext}
 	for _, m := range f.Machines {
 		dials = append(dials, m.dialer())
@@ -53,14 +53,14 @@ func Listens(ctx context.Context, f *Fleet, address netip.Addr) int {
 	return 0
 }
 
-// Lives returns a port at which etcd or the API server still listens on m, which the command cannot log in to; 0 if
+// ProbeUnreachable returns a port at which etcd or the API server still listens on m, which the command cannot log in to; 0 if
 // there is none. saidDead means that the operator has declared m dead: a server with another cluster's certificate then
 // does not count.
-func Lives(ctx context.Context, f *Fleet, m *Machine, saidDead bool) int {
-	if IsForeign(m.Unreached) { // the machine itself says so
+func ProbeUnreachable(ctx context.Context, f *Fleet, m *Machine, saidDead bool) int {
+	if IsForeign(m.ConnectErr) { // the machine itself says so
 		return 0
 	}
-	port := Listens(ctx, f, m.Node.Address)
+	port := ProbeControlPlanePorts(ctx, f, m.Node.Address)
 	if port != 0 && saidDead && hasForeignCertificate(ctx, f, m.Node.Address, port) {
 		return 0
 	}
@@ -76,7 +76,7 @@ func hasForeignCertificate(ctx context.Context, f *Fleet, address netip.Addr, po
 	verify := func(s tls.ConnectionState) error {
 		shown := s.PeerCertificates[0]
 		_, err := shown.Verify(x509.VerifyOptions{
-			Roots:       f.Roots(pki.KubernetesCA, pki.EtcdCA),
+			Roots:       f.CertPool(pki.KubernetesCA, pki.EtcdCA),
 			KeyUsages:   []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 			CurrentTime: shown.NotAfter.Add(-time.Second),
 		})

@@ -101,7 +101,7 @@ func proveOff(ctx context.Context, m *Machine) error {
 	switch {
 	case err == nil, stalledAfterHandshake(err):
 		return &AliveError{sign: "the machine answers over SSH", remedy: "start its kubelet, or switch the machine off"}
-	case Silent(err), probe.Err() != nil, wrongKey && key.Known != "": // with another key, it is another machine
+	case IsUnreachable(err), probe.Err() != nil, wrongKey && key.Known != "": // with another key, it is another machine
 		return ctx.Err()
 	}
 	return &AliveError{sign: fmt.Sprintf("the machine may be running (%v)", err),
@@ -120,7 +120,7 @@ func stalledAfterHandshake(err error) bool {
 // a BMC that cannot be asked gives only a warning.
 func bmcReportsOn(ctx context.Context, m *Machine) bool {
 	var state bmc.Machine
-	b, err := BMCOf(m.Node)
+	b, err := ReadBMCLogin(m.Node)
 	if err == nil {
 		state, err = b.Read(ctx)
 	}

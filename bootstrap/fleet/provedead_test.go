@@ -19,7 +19,7 @@ import (
 
 // TestAbandonNeedsProof: a node is taken out of service only without any sign of life.
 func TestAbandonNeedsProof(t *testing.T) {
-	up, down := fleettest.Reachable(t)
+	up, down := fleettest.StartSSHServer(t)
 	refusing := up
 	refusing.PrivateKey, _ = hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
 	t.Setenv("SSH_AUTH_SOCK", "")
@@ -41,12 +41,12 @@ func TestAbandonNeedsProof(t *testing.T) {
 			}
 			m := f.Machines[1]
 			m.Node.SSHAddress, m.Node.SSH = "127.0.0.1", c.ssh
-			n := fleettest.Registered("w-1", "worker", "10.0.0.21")
+			n := fleettest.NewAPINode("w-1", "worker", "10.0.0.21")
 			n.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: c.ready}}
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: corev1.PodSpec{NodeName: "w-1"}}
 			api := fake.NewClientset(&n, pod)
 
-			err := fleet.Abandon(t.Context(), f, &kube.Client{Typed: api}, m, event.Discard)
+			err := fleet.RemoveDeadNode(t.Context(), f, &kube.Client{Typed: api}, m, event.Discard)
 			var writes []string
 			for _, a := range api.Actions() {
 				if a.GetVerb() != "get" && a.GetVerb() != "list" {
@@ -54,7 +54,7 @@ func TestAbandonNeedsProof(t *testing.T) {
 				}
 			}
 			if c.sign != "" {
-				if fleettest.Says(t, err, c.sign); len(writes) > 0 {
+				if fleettest.WantErrorContains(t, err, c.sign); len(writes) > 0 {
 					t.Errorf("a living node got %q", writes)
 				}
 				return
@@ -62,7 +62,7 @@ func TestAbandonNeedsProof(t *testing.T) {
 			if want := []string{"update nodes", "delete pods", "delete nodes"}; err != nil || !slices.Equal(writes, want) {
 				t.Errorf("got %q and %v, want %q", writes, err, want)
 			}
-			if err := fleet.Abandon(t.Context(), f, &kube.Client{Typed: api}, m, event.Discard); err != nil {
+			if err := fleet.RemoveDeadNode(t.Context(), f, &kube.Client{Typed: api}, m, event.Discard); err != nil {
 				t.Errorf("the second time: %v", err)
 			}
 		})

@@ -22,9 +22,9 @@ func HasEtcdData(ctx context.Context, m *Machine) (bool, error) {
 	return len(found.Bytes()) > 0, err
 }
 
-// Fetch reads files on m as root, in one round trip, and returns their contents by path. Missing and empty files are
+// ReadFiles reads files on m as root, in one round trip, and returns their contents by path. Missing and empty files are
 // left out. Nothing is written to the local disk.
-func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
+func ReadFiles(ctx context.Context, m *Machine, paths []string) (map[string][]byte, error) {
 	const script = `i=0; for f; do test ! -e "$f" || { printf '%d ' $i; base64 -w0 -- "$f" || exit; echo; }; i=$((i + 1)); done`
 	var text host.LimitedBuffer
 	args := append([]string{"sh", "-c", script, "slipway-fetch"}, paths...)
@@ -50,8 +50,8 @@ func Fetch(ctx context.Context, m *Machine, paths []string) (map[string][]byte, 
 	return files, nil
 }
 
-// Exists reports whether path exists on the machine that this process runs on. Any error counts as false.
-func Exists(path string) bool {
+// FileExists reports whether path exists on the machine that this process runs on. Any error counts as false.
+func FileExists(path string) bool {
 	_, err := os.Stat(path)
 	return err == nil
 }

@@ -22,7 +22,7 @@ func TestFetch(t *testing.T) {
 	for _, name := range []string{"ca.crt", "it's; $(odd)", "empty", "gone"} {
 		paths = append(paths, filepath.Join(dir, name))
 	}
-	got, err := fleet.Fetch(t.Context(), &fleet.Machine{Host: fleettest.Unprivileged{Local: host.NewLocal()}}, paths)
+	got, err := fleet.ReadFiles(t.Context(), &fleet.Machine{Host: fleettest.Unprivileged{Local: host.NewLocal()}}, paths)
 	if err != nil || len(got) != 2 || string(got[paths[0]]) != "one\n" || string(got[paths[1]]) != "two" {
 		t.Errorf("%q, %v", got, err)
 	}

@@ -15,10 +15,10 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// Abandon removes the node of a dead machine from the cluster. It waits until the heartbeats have ended, calls
+// RemoveDeadNode removes the node of a dead machine from the cluster. It waits until the heartbeats have ended, calls
 // [DeclareDead], waits for the volumes, and deletes the Node. The error is an [*AliveError] at any sign of life.
 // Idempotent.
-func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
+func RemoveDeadNode(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sink event.Sink) error {
 	name := m.Node.Name
 	if err := waitUntilDead(ctx, f, client, m, sink); err != nil {
 		return err
@@ -32,7 +32,7 @@ func Abandon(ctx context.Context, f *Fleet, client *kube.Client, m *Machine, sin
 	// DaemonSets have recreated their pods for as long as the Node existed.
 	within, cancel := f.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(within, sink, PodsDropped(client, name))
+	return wait.Wait(within, sink, PodsDeletedCondition(client, name))
 }
 
 // heartbeatTimeout limits the wait until the API sees that a machine is dead. That takes about 50 s.
@@ -87,8 +87,8 @@ func waitForDetach(ctx context.Context, client *kube.Client, m *Machine, sink ev
 	return err
 }
 
-// PodsDropped returns the condition that the named node has no pods. Each test force-deletes the pods that it finds.
-func PodsDropped(client *kube.Client, name string) wait.Condition {
+// PodsDeletedCondition returns the condition that the named node has no pods. Each test force-deletes the pods that it finds.
+func PodsDeletedCondition(client *kube.Client, name string) wait.Condition {
 	return wait.Condition{Name: "its pods are given up", Node: name, Test: func(ctx context.Context) error {
 		n, err := client.ForceDeletePods(ctx, name)
 		if err == nil && n > 0 {

@@ -12,9 +12,9 @@ func IsCopy(f *Fleet) bool {
 	return !f.ReplacesOriginal && slices.ContainsFunc(f.Machines, func(m *Machine) bool { return m.Facts.Copy })
 }
 
-// OfOriginal reports whether the cluster ID left, which a removed machine has, is that of the cluster from which this
+// IsOriginalID reports whether the cluster ID left, which a removed machine has, is that of the cluster from which this
 // one was copied. A copy never changes such a machine. OfOriginal needs the facts of the control planes.
-func OfOriginal(f *Fleet, left string) bool {
+func IsOriginalID(f *Fleet, left string) bool {
 	id := f.Certs.ClusterID()
 	if left == "" || node.OriginalID(left) != node.OriginalID(id) {
 		return false

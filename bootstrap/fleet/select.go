@@ -38,8 +38,8 @@ func Names(machines []*Machine) (out []string) {
 	return out
 }
 
-// Changed returns the machines for which the last [Machine.Diff] has found changes.
-func Changed(machines []*Machine) []*Machine {
+// WithChanges returns the machines for which the last [Machine.Diff] has found changes.
+func WithChanges(machines []*Machine) []*Machine {
 	var out []*Machine
 	for _, m := range machines {
 		if len(m.Changes) > 0 {

@@ -27,9 +27,9 @@ func (f *Fleet) RequireAllWorkers() { f.skipped.allowed = false }
 // SkipsWorkers reports whether [Fleet.SkipSilentWorkers] is in effect.
 func (f *Fleet) SkipsWorkers() bool { return f.skipped.allowed }
 
-// Silent reports whether err says that a machine does not answer. It is false for a wrong host key and for a refused
+// IsUnreachable reports whether err says that a machine does not answer. It is false for a wrong host key and for a refused
 // login.
-func Silent(err error) bool {
+func IsUnreachable(err error) bool {
 	_, is := errors.AsType[*host.UnreachableError](err)
 	return is
 }
@@ -66,9 +66,9 @@ func (m *Machine) skipIfSilent(err error) bool {
 	return true
 }
 
-// SkipLost skips the workers whose SSH connections have broken, if [Fleet.SkipSilentWorkers] is in effect. It returns
+// SkipDisconnected skips the workers whose SSH connections have broken, if [Fleet.SkipSilentWorkers] is in effect. It returns
 // the sorted names of all skipped machines, including earlier ones.
-func SkipLost(f *Fleet) []string {
+func SkipDisconnected(f *Fleet) []string {
 	for _, m := range f.Machines {
 		if r, ok := m.Host.(loggingHost); ok {
 			if connection, ok := r.Host.(*host.SSH); ok {
@@ -85,10 +85,10 @@ func (s *skipped) names() []string {
 	return slices.Sorted(maps.Keys(s.why))
 }
 
-// WhySkipped calls [SkipLost], and returns the joined errors for which machines were skipped, or nil if none was.
-func WhySkipped(f *Fleet) error {
+// SkipErrors calls [SkipDisconnected], and returns the joined errors for which machines were skipped, or nil if none was.
+func SkipErrors(f *Fleet) error {
 	var all []error
-	for _, name := range SkipLost(f) {
+	for _, name := range SkipDisconnected(f) {
 		f.skipped.mu.Lock()
 		all = append(all, NodeError(name, f.skipped.why[name]))
 		f.skipped.mu.Unlock()

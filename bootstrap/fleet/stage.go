@@ -6,22 +6,22 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 )
 
-// Stage calls do, and reports its beginning and its end as events of the named stage.
-func (f *Fleet) Stage(name string, do func(event.Sink) error) error {
+// RunStage calls do, and reports its beginning and its end as events of the named stage.
+func (f *Fleet) RunStage(name string, do func(event.Sink) error) error {
 	if f.operation != nil {
 		f.operation.step.Store(&name)
 	}
 	return report(event.On(f.Sink, "", name), do)
 }
 
-// EachStage calls do for all machines in parallel, as one stage. It leaves out skipped machines, and does nothing if
+// RunParallelStage calls do for all machines in parallel, as one stage. It leaves out skipped machines, and does nothing if
 // none is left. After [Fleet.SkipSilentWorkers], a worker that stops answering is skipped and causes no error.
-func (f *Fleet) EachStage(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
+func (f *Fleet) RunParallelStage(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
 	return f.runParallelStage(name, machines, true, do)
 }
 
-// EachStageStrict is like [Fleet.EachStage], but a worker that stops answering is an error.
-func (f *Fleet) EachStageStrict(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
+// RunParallelStageStrict is like [Fleet.RunParallelStage], but a worker that stops answering is an error.
+func (f *Fleet) RunParallelStageStrict(name string, machines []*Machine, do func(*Machine, event.Sink) error) error {
 	return f.runParallelStage(name, machines, false, do)
 }
 
@@ -29,8 +29,8 @@ func (f *Fleet) runParallelStage(name string, machines []*Machine, maySkip bool,
 	if machines = slices.DeleteFunc(slices.Clone(machines), (*Machine).Skipped); len(machines) == 0 {
 		return nil
 	}
-	return f.Stage(name, func(sink event.Sink) error {
-		return Each(machines, func(m *Machine) error {
+	return f.RunStage(name, func(sink event.Sink) error {
+		return ForEach(machines, func(m *Machine) error {
 			err := report(event.On(sink, m.Node.Name, name), func(own event.Sink) error { return do(m, own) })
 			if maySkip && m.skipIfSilent(err) {
 				return nil

@@ -22,9 +22,9 @@ func TestSilentWorker(t *testing.T) {
 			if test.allowed {
 				f.SkipSilentWorkers()
 			}
-			each := f.EachStage
+			each := f.RunParallelStage
 			if test.strict {
-				each = f.EachStageStrict
+				each = f.RunParallelStageStrict
 			}
 			worker := f.Machines[1]
 			worker.Host = host.NewLocal()
@@ -40,7 +40,7 @@ func TestSilentWorker(t *testing.T) {
 				t.Errorf("got %v, skipped: %t", err, worker.Skipped())
 			}
 			// A strict stage, too, leaves out a worker that was skipped before.
-			err := f.EachStageStrict("workers", []*fleet.Machine{worker}, fail)
+			err := f.RunParallelStageStrict("workers", []*fleet.Machine{worker}, fail)
 			if !errors.Is(err, want) || (calls == 1) != test.skipped {
 				t.Errorf("the next stage: %v after %d calls", err, calls)
 			}

@@ -13,9 +13,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Container parses the static pod manifest files[path] and returns its container. It fails if the file is missing, or
+// ParseStaticPodContainer parses the static pod manifest files[path] and returns its container. It fails if the file is missing, or
 // the pod has not exactly one container.
-func Container(files map[string][]byte, path string) (corev1.Container, error) {
+func ParseStaticPodContainer(files map[string][]byte, path string) (corev1.Container, error) {
 	text, ok := files[path]
 	if !ok {
 		return corev1.Container{}, fmt.Errorf("%s is not there", path)
@@ -37,9 +37,9 @@ func staticPod(path string, text []byte) (pod corev1.Pod, err error) {
 	return pod, nil
 }
 
-// Option returns the value of a flag in c's command, or "" if it is absent. name includes the dashes, as in
+// FlagValue returns the value of a flag in c's command, or "" if it is absent. name includes the dashes, as in
 // "--cluster-cidr".
-func Option(c corev1.Container, name string) string {
+func FlagValue(c corev1.Container, name string) string {
 	for _, word := range c.Command {
 		if value, ok := strings.CutPrefix(word, name+"="); ok {
 			return value
@@ -57,9 +57,9 @@ const (
 	KeepalivedManifest = layout.Manifests + "/keepalived.yaml"
 )
 
-// StaticPods returns the static pods of s: for each name, the value of its [components.InputsAnnotation]. A running pod
+// StaticPodDigests returns the static pods of s: for each name, the value of its [components.InputsAnnotation]. A running pod
 // is up to date if it has that value.
-func StaticPods(s node.State) (marks map[string]string, err error) {
+func StaticPodDigests(s node.State) (marks map[string]string, err error) {
 	marks = map[string]string{}
 	for _, r := range s.Resources {
 		if r.File == nil || path.Dir(r.File.Path) != layout.Manifests {

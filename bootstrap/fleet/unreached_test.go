@@ -19,19 +19,19 @@ func TestNeverReached(t *testing.T) {
 	f.SkipSilentWorkers()
 	silent := &host.UnreachableError{Host: "w-1", Phase: host.PhaseConnect, Err: errors.New("no route to host")}
 	plane, worker := f.Machines[0], f.Machines[1]
-	plane.Unreached = silent
+	plane.ConnectErr = silent
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 
-	err := f.EachStage("remove", []*fleet.Machine{worker}, func(*fleet.Machine, event.Sink) error { return silent })
+	err := f.RunParallelStage("remove", []*fleet.Machine{worker}, func(*fleet.Machine, event.Sink) error { return silent })
 	if !errors.Is(err, silent) || worker.Skipped() {
 		t.Errorf("got %v, skipped: %t", err, worker.Skipped())
 	}
-	fleettest.Says(t, plane.APIReady(ctx), "no route to host")
-	_, err = fleet.Fetch(ctx, plane, []string{"/etc/hosts"})
-	fleettest.Says(t, err, "no route to host")
-	if _, err := plane.MemberAccess().Dial(ctx, "tcp", "127.0.0.1:1"); !errors.Is(err, silent) {
+	fleettest.WantErrorContains(t, plane.CheckAPIReady(ctx), "no route to host")
+	_, err = fleet.ReadFiles(ctx, plane, []string{"/etc/hosts"})
+	fleettest.WantErrorContains(t, err, "no route to host")
+	if _, err := plane.EtcdAccess().Dial(ctx, "tcp", "127.0.0.1:1"); !errors.Is(err, silent) {
 		t.Errorf("dial etcd: %v", err)
 	}
-	fleet.Listens(ctx, f, netip.MustParseAddr("127.0.0.1")) // must not panic
+	fleet.ProbeControlPlanePorts(ctx, f, netip.MustParseAddr("127.0.0.1")) // must not panic
 }

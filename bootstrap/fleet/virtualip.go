@@ -9,17 +9,17 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// YieldAddress makes keepalived on m hand the virtual IP to another control plane, for up to [YieldFor]. It does
+// YieldVirtualIP makes keepalived on m hand the virtual IP to another control plane, for up to [YieldDuration]. It does
 // nothing unless the control planes hold a virtual IP.
-func (m *Machine) YieldAddress(ctx context.Context) error {
+func (m *Machine) YieldVirtualIP(ctx context.Context) error {
 	if m.fleet.Cluster.LoadBalancer.Kind != config.VIP ||
 		m.fleet.Cluster.LoadBalancers()[0].Role != config.ControlPlane {
 		return nil
 	}
 	return m.Agent.YieldAddress(ctx, node.YieldRequest{File: components.YieldFile,
-		Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldFor})
+		Address: m.fleet.Cluster.Endpoint.Addr(), For: YieldDuration})
 }
 
-// YieldFor is how long a control plane stays without the virtual IP after yielding it, if the command is interrupted
+// YieldDuration is how long a control plane stays without the virtual IP after yielding it, if the command is interrupted
 // before it ends the yield.
-const YieldFor = 10 * time.Minute
+const YieldDuration = 10 * time.Minute

@@ -19,9 +19,9 @@ func (f *Fleet) WithTimeout(ctx context.Context) (context.Context, context.Cance
 	return context.WithTimeout(ctx, f.WaitTimeout())
 }
 
-// WithinAfter returns a context that ends [Fleet.WaitTimeout] after since is closed. Its cause is then
+// WithTimeoutAfter returns a context that ends [Fleet.WaitTimeout] after since is closed. Its cause is then
 // [context.DeadlineExceeded].
-func WithinAfter(ctx context.Context, f *Fleet, since <-chan struct{}) (context.Context, context.CancelFunc) {
+func WithTimeoutAfter(ctx context.Context, f *Fleet, since <-chan struct{}) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		defer exit.OnPanic()

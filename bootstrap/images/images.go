@@ -69,7 +69,7 @@ func reach(ctx context.Context, f *fleet.Fleet, names []string) error {
 	f.Declare(slices.DeleteFunc(slices.Clone(f.Cluster.Nodes), func(n config.Node) bool {
 		return n.Role == config.LoadBalancer || len(names) > 0 && !slices.Contains(names, n.Name)
 	}))
-	return f.EachStage("connect", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Reach(ctx) })
+	return f.RunParallelStage("connect", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Reach(ctx) })
 }
 
 // Load imports all images in the named archive files on the given nodes, or on all control planes and workers if nodes
@@ -108,7 +108,7 @@ func Load(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []st
 		images, refs = append(images, *resource.Image), append(refs, i.Ref)
 		needed = append(needed, node.Change{ID: resource.ID(), Action: node.Create, Blobs: resource.Blobs()})
 	}
-	return refs, f.EachStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+	return refs, f.RunParallelStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		if err := m.Agent.SendBlobs(ctx, packed, needed, sink); err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func List(ctx context.Context, f *fleet.Fleet, nodes []string) ([]Image, error) 
 	}
 	var lock sync.Mutex
 	found := map[string][]node.ImageInfo{}
-	err := f.EachStage("images", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
+	err := f.RunParallelStage("images", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
 		held, err := m.Agent.ListImages(ctx)
 		lock.Lock()
 		defer lock.Unlock()
@@ -182,7 +182,7 @@ func Remove(ctx context.Context, f *fleet.Fleet, names, nodes []string) (refs []
 	if err := reach(ctx, f, nodes); err != nil {
 		return nil, err
 	}
-	return refs, f.EachStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+	return refs, f.RunParallelStage("images", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.RemoveImages(ctx, refs, sink)
 	})
 }

@@ -46,7 +46,7 @@ func Issue(f *fleet.Fleet, p pki.User, lifetime time.Duration) (*Issued, error) 
 
 // way is to the cluster's API: its certificates and its URL.
 func way(f *fleet.Fleet) (*pki.Set, string, error) {
-	certs, err := f.StoredCerts()
+	certs, err := f.ReadStoredCerts()
 	if err != nil {
 		return nil, "", fmt.Errorf("read the cluster's certificates: %w; apply the cluster first", err)
 	}

@@ -38,7 +38,7 @@ func NodesWithBMC(c *config.Cluster, names ...string) ([]config.Node, error) {
 	}
 	for _, name := range names {
 		if !slices.ContainsFunc(all, func(n config.Node) bool { return n.Name == name }) {
-			return nil, fmt.Errorf("%s declares no BMC for a node %q. These have one: %s", c.File, name, fleet.NodeNames(all))
+			return nil, fmt.Errorf("%s declares no BMC for a node %q. These have one: %s", c.File, name, fleet.JoinNodeNames(all))
 		}
 	}
 	return slices.DeleteFunc(all, func(n config.Node) bool { return len(names) > 0 && !slices.Contains(names, n.Name) }), nil
@@ -62,7 +62,7 @@ func ReadStates(ctx context.Context, nodes ...config.Node) ([]State, error) {
 
 func read(ctx context.Context, n config.Node) (State, error) {
 	s := State{Node: n.Name, BMC: n.BMC.Address, Power: "Unknown"}
-	b, err := fleet.BMCOf(n)
+	b, err := fleet.ReadBMCLogin(n)
 	if err != nil {
 		return s, err
 	}
@@ -75,7 +75,7 @@ func read(ctx context.Context, n config.Node) (State, error) {
 
 func unfit(n config.Node, err error) error {
 	if e, ok := errors.AsType[*bmc.Error](err); ok {
-		return fleet.Unfit(n.Name, e.What, e.Remedy())
+		return fleet.UnfitError(n.Name, e.What, e.Remedy())
 	}
 	return err
 }
@@ -83,7 +83,7 @@ func unfit(n config.Node, err error) error {
 // Switch powers n's machine on or off through its BMC, and waits until the BMC reports the new state. It refuses to
 // power off a machine that belongs to another cluster. It is idempotent.
 func Switch(ctx context.Context, f *fleet.Fleet, n config.Node, to bmc.Power, sink event.Sink) error {
-	b, err := fleet.BMCOf(n)
+	b, err := fleet.ReadBMCLogin(n)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func TestTheBucketReadsNoKeys(t *testing.T) {
 	if err := os.WriteFile(secret, []byte("hunter2 \n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := l.On()
+	r := l.LocalFleet()
 	r.Certs = l.Certs
 	evil, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Manifest.Taken, c.Manifest.Etcd.Cluster = time.Now(), made.Writer

@@ -24,7 +24,7 @@ func statusBackups(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	seen := backupsSeen{block: *f.Cluster.Backup, now: time.Now()}
 	var mu sync.Mutex
 	// Machines and members that do not answer are told of already.
-	_ = fleet.Each(f.ControlPlanes(), func(m *fleet.Machine) error {
+	_ = fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error {
 		units, asked := backupUnits(ctx, f, m)
 		since := settingsWritten(ctx, m)
 		inEtcd, etcdErr := historyInEtcd(ctx, f, m)
@@ -122,7 +122,7 @@ func historyOn(ctx context.Context, m *fleet.Machine) (schedule.History, error) 
 	if m.Host == nil {
 		return schedule.History{}, errUnreached
 	}
-	files, err := fleet.Fetch(ctx, m, []string{schedule.HistoryPath})
+	files, err := fleet.ReadFiles(ctx, m, []string{schedule.HistoryPath})
 	if err != nil {
 		return schedule.History{}, err
 	}

@@ -34,18 +34,18 @@ func replacesArchives(l *fleettest.EtcdLab, m *schedule.Runner, written *archive
 // waitsForTheDead: whoever holds the turn and is not heard from any more loses it to the next.
 func waitsForTheDead(l *fleettest.EtcdLab, m *schedule.Runner) {
 	t, ctx := l.T, context.Background()
-	lease, err := l.Api().Grant(ctx, 4)
+	lease, err := l.RawClient().Grant(ctx, 4)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.Api().Put(ctx, "/slipway/backup/turn/dead", "", clientv3.WithLease(lease.ID)); err != nil {
+	if _, err := l.RawClient().Put(ctx, "/slipway/backup/turn/dead", "", clientv3.WithLease(lease.ID)); err != nil {
 		t.Fatal(err)
 	}
 	m.Due = sinceNow()
 	if turn, err := m.Backup(ctx); err != nil || turn == nil {
 		t.Errorf("%+v, %v", turn, err)
 	}
-	if left, err := l.Api().Get(ctx, "/slipway/backup/turn", clientv3.WithPrefix()); err != nil || len(left.Kvs) != 0 {
+	if left, err := l.RawClient().Get(ctx, "/slipway/backup/turn", clientv3.WithPrefix()); err != nil || len(left.Kvs) != 0 {
 		t.Errorf("%+v, %v", left, err)
 	}
 }
@@ -72,7 +72,7 @@ func starves(l *fleettest.EtcdLab, m *schedule.Runner) {
 // be the one that was proven; from then on it is remembered again.
 func forgets(l *fleettest.EtcdLab, m *schedule.Runner) {
 	t := l.T
-	if _, err := l.Api().Put(context.Background(), "/slipway/backup/last", "{"); err != nil {
+	if _, err := l.RawClient().Put(context.Background(), "/slipway/backup/last", "{"); err != nil {
 		t.Fatal(err)
 	}
 	for _, kept := range []int{2, 0} {

@@ -30,7 +30,7 @@ func maker(l *fleettest.EtcdLab, n config.Node, server *storetest.Server) *sched
 	l.T.Helper()
 	pair, dir := l.Certs.NodeLeaves(n.Name)[pki.EtcdHealthcheckClient], l.T.TempDir()
 	member, err := etcd.Connect(etcd.Access{
-		Endpoint: fleet.ClientURL(n.Address), CA: l.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key,
+		Endpoint: fleet.EtcdClientURL(n.Address), CA: l.Certs.CA(pki.EtcdCA).Cert, Cert: pair.Cert, Key: pair.Key,
 	})
 	if err != nil {
 		l.T.Fatal(err)
@@ -43,7 +43,7 @@ func maker(l *fleettest.EtcdLab, n config.Node, server *storetest.Server) *sched
 			Recipients: []string{fleettest.Recipient}, Directory: filepath.Join(dir, "archives"), Bucket: &server.Bucket,
 			Spec: string(config.Write(l.Cluster)),
 		},
-		Member: member, Files: fleettest.LastingFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test",
+		Member: member, Files: fleettest.IrreplaceableFiles(l.Certs), Kubernetes: "1.30.3", Slipway: "test",
 		Credentials: server.Credentials, History: filepath.Join(dir, "state", "last.json"),
 		Due: schedule.IsDue, Free: scratch.FreeBytes, LeaderDelay: 100 * time.Millisecond,
 	}
@@ -131,24 +131,24 @@ func TestBackupsInTurn(t *testing.T) {
 }
 
 // withoutTimers is a machine on which no unit of systemd is active.
-type withoutTimers struct{ fleettest.Files }
+type withoutTimers struct{ fleettest.DirHost }
 
 func (m withoutTimers) Run(ctx context.Context, c host.Command) error {
 	if c.Args[0] == "systemctl" {
 		c.Args = append([]string{"sh", "-c", "for unit; do echo inactive; done; exit 3"}, c.Args[1:]...)
 	}
-	return m.Files.Run(ctx, c)
+	return m.DirHost.Run(ctx, c)
 }
 
 // toldOfBackups is what status tells of them.
 func toldOfBackups(l *fleettest.EtcdLab) *status.Status {
-	r, s := l.On(), &status.Status{}
+	r, s := l.LocalFleet(), &status.Status{}
 	r.Certs = l.Certs
 	for _, n := range l.Cluster.Nodes {
 		r.Machines = append(r.Machines, r.NewMachine(n))
 	}
 	r.Machines[0].Host = withoutTimers{
-		fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()},
+		fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: l.T.TempDir()},
 	}
 	statusBackups(context.Background(), r, s)
 	stopped := func(p check.Problem) bool { return strings.HasPrefix(p.Message(), "its timer slipway-") }

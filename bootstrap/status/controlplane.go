@@ -86,12 +86,12 @@ func component(err error) *status.Component {
 func statusAPI(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	switch {
 	case m.IsRemote():
-		_, err := f.APIAt(ctx, m.Node.Address)
+		_, err := f.ConnectReadyAPI(ctx, m.Node.Address)
 		return err
 	case m.Host == nil:
 		return errUnreached
 	}
-	return m.APIReady(ctx)
+	return m.CheckAPIReady(ctx)
 }
 
 // keepalived is the program that holds the shared address. It listens nowhere, so its process is looked for.

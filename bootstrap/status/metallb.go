@@ -43,7 +43,7 @@ func statusRouters(f *fleet.Fleet, s *status.Status) {
 		if len(silent) > 0 {
 			s.Problems = append(s.Problems, check.Problem{
 				What: "addresses of Services: no BGP session between the router " + p.Router.String() + " and " +
-					fleet.List(silent),
+					fleet.JoinWithAnd(silent),
 				Remedy: "look at the router's list of neighbours; what the nodes say: kubectl -n " +
 					components.MetalLBNamespace + " logs -l k8s-app=metallb-speaker --prefix",
 			})

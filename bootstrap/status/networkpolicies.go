@@ -25,7 +25,7 @@ func statusPolicies(f *fleet.Fleet, mode mode, o *kube.Overview, s *status.Statu
 	if len(down) > 0 {
 		s.Problems = append(s.Problems, check.Problem{
 			Topic: check.TopicPolicies, Nodes: down,
-			What:     "the enforcer of NetworkPolicies is not ready on " + fleet.List(down),
+			What:     "the enforcer of NetworkPolicies is not ready on " + fleet.JoinWithAnd(down),
 			Evidence: []string{"the rules there do not follow changes, and new pods may wait"},
 			Remedy: "kubectl -n kube-system logs -l k8s-app=" + components.PolicyDaemonSet + " --prefix shows why; " +
 				mode.repairRemedy("installs it if it is missing"),

@@ -33,7 +33,7 @@ func (overSSH) undeclaredNode(n kube.NodeInfo) status.Node {
 }
 
 func (o overSSH) quorumProblems(ctx context.Context, _ []status.Member) []check.Problem {
-	if lost := new(admin.LostError); errors.As(admin.Lost(ctx, o.fleet, admin.Dataless), &lost) {
+	if lost := new(admin.QuorumLostError); errors.As(admin.CheckQuorum(ctx, o.fleet, admin.ExplainMissingData), &lost) {
 		return []check.Problem{fromMessage(check.TopicQuorum, lost.Error(), lost.Remedy())}
 	}
 	return nil

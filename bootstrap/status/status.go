@@ -124,14 +124,14 @@ func (r *Reading) Status(ctx context.Context) *status.Status {
 // reachAll connects to all machines and gathers their facts. It adds a problem to s for each that fails.
 func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 	f.Declare(f.Cluster.Nodes)
-	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told as problems
+	_ = fleet.ForEach(f.Machines, func(m *fleet.Machine) error { // failures are told as problems
 		if m.IsRemote() {
 			return nil
 		}
-		if m.Unreached = m.Reach(ctx); m.Unreached == nil {
+		if m.ConnectErr = m.Reach(ctx); m.ConnectErr == nil {
 			m.Agent.IdleTimeout = cmp.Or(f.Timeout, 30*time.Second)
 			volumes := f.Cluster.VolumesDir(m.Node)
-			m.Unreached = m.Ask(ctx, node.FactsRequest{
+			m.ConnectErr = m.GatherSelectedFacts(ctx, node.FactsRequest{
 				Programs: []string{keepalived}, Disks: []string{volumes}, Volumes: volumes, Servers: bgpServers(f.Cluster),
 				Certificates: pki.CertificatePaths(m.Node.Role),
 			})
@@ -139,13 +139,13 @@ func reachAll(ctx context.Context, f *fleet.Fleet, s *status.Status) {
 		return nil
 	})
 	for _, m := range f.Machines {
-		if m.Unreached != nil {
+		if m.ConnectErr != nil {
 			remedy := "look at the machine: is it on, is sshd up?"
-			if fleet.IsForeign(m.Unreached) {
+			if fleet.IsForeign(m.ConnectErr) {
 				remedy = "check the node's address in the cluster file"
 			}
 			s.Problems = append(s.Problems, check.Problem{
-				Topic: check.TopicMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.Unreached).Error(),
+				Topic: check.TopicMachine, Node: m.Node.Name, What: fleet.NodeError(m.Node.Name, m.ConnectErr).Error(),
 				Remedy: remedy,
 			})
 		}

@@ -42,9 +42,9 @@ func TestHealth(t *testing.T) {
 	} {
 		r := fleettest.New(t)
 		r.Cluster.Nodes = []config.Node{
-			fleettest.Declare("a", config.ControlPlane, "10.0.0.1"),
-			fleettest.Declare("b", config.ControlPlane, "10.0.0.2"),
-			fleettest.Declare("c", config.ControlPlane, "10.0.0.3"),
+			fleettest.NewNode("a", config.ControlPlane, "10.0.0.1"),
+			fleettest.NewNode("b", config.ControlPlane, "10.0.0.2"),
+			fleettest.NewNode("c", config.ControlPlane, "10.0.0.3"),
 		}
 		s := &status.Status{Etcd: test.etcd, ControlPlane: test.serving, Problems: test.problems}
 		if got := health(s); got != test.want {

@@ -14,10 +14,10 @@ import (
 
 // statusOperation reports the operation that is running now, and an unfinished one of another operator.
 func statusOperation(ctx context.Context, f *fleet.Fleet, s *status.Status) error {
-	s.Operation = lock.AtWork(ctx, f)
-	o, err := lock.Others(f)
+	s.Operation = lock.DescribeHolder(ctx, f)
+	o, err := lock.OtherOperation(f)
 	if err == nil && o != nil {
-		half := lock.HalfWayBy(*o)
+		half := lock.UnfinishedError(*o)
 		s.Problems = append([]check.Problem{fromMessage(check.TopicOperation, half.Error(), exit.Remedy(half))}, s.Problems...)
 	}
 	return err
@@ -30,7 +30,7 @@ func statusRestore(f *fleet.Fleet, s *status.Status) error {
 		return err
 	}
 	s.Problems = append([]check.Problem{
-		fromMessage(check.TopicOperation, j.HalfWay(), journal.RestoreRemedy(f, &j)),
+		fromMessage(check.TopicOperation, j.UnfinishedMessage(), journal.RestoreRemedy(f, &j)),
 	}, s.Problems...)
 	return nil
 }

@@ -17,13 +17,13 @@ func New(name, does string, run func(context.Context) error, nodes ...string) []
 	return []plan.Step{{Name: name, Nodes: nodes, Does: does, Run: run}}
 }
 
-// OnMachines returns a list with one step that calls do for all machines in parallel, as [fleet.Fleet.EachStage] does.
+// OnMachines returns a list with one step that calls do for all machines in parallel, as [fleet.Fleet.RunParallelStage] does.
 // The list is empty if there are no machines.
 func OnMachines(
 	f *fleet.Fleet, name, does string, machines []*fleet.Machine, do func(context.Context, *fleet.Machine, event.Sink) error,
 ) []plan.Step {
 	return If(len(machines) > 0, New(name, does, func(ctx context.Context) error {
-		return f.EachStage(name, machines, func(m *fleet.Machine, sink event.Sink) error { return do(ctx, m, sink) })
+		return f.RunParallelStage(name, machines, func(m *fleet.Machine, sink event.Sink) error { return do(ctx, m, sink) })
 	}, fleet.Names(machines)...))
 }
 

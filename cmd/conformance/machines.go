@@ -74,7 +74,7 @@ func (s *suite) withImages(ctx context.Context, path, tests string, do func(vari
 	defer listener.Close()
 	go func() { _ = http.Serve(listener, handler) }() // ends with the listener
 	defer forget(f)
-	if err := fleet.Each(f.Machines, func(m *fleet.Machine) error { return tell(ctx, m, listener.Addr().String()) }); err != nil {
+	if err := fleet.ForEach(f.Machines, func(m *fleet.Machine) error { return tell(ctx, m, listener.Addr().String()) }); err != nil {
 		return err
 	}
 	return do(variable)
@@ -130,7 +130,7 @@ const dropImages = `ctr -n k8s.io images ls -q | grep ^` + registryName + `/ | x
 func forget(f *fleet.Fleet) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	err := fleet.Each(f.Machines, func(m *fleet.Machine) error {
+	err := fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
 		script := dropImages + `rm -f "$0/hosts.toml" && { test ! -d "$0" || rmdir "$0"; }`
 		return m.Host.Run(ctx, host.Command{Root: true, Args: []string{"sh", "-c", script, hosts}})
 	})

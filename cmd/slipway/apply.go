@@ -70,7 +70,7 @@ or a machine has changed since, or if somebody has applied since.`,
 			}
 			options := apply.Options{
 				Forget: forget, TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Overrule: overrule,
-				Manifests: true, SkipSilent: true,
+				Manifests: true, SkipUnreachable: true,
 			}
 			var stored *plan.Plan
 			if len(args) == 1 {
@@ -170,7 +170,7 @@ func applied(ctx context.Context, a *apply.Apply, stored *plan.Plan, may func(ri
 		return false, err
 	}
 	if stored != nil {
-		if err := stored.Stale(p); err != nil {
+		if err := stored.CheckCurrent(p); err != nil {
 			return false, err
 		}
 	}

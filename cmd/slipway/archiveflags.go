@@ -93,7 +93,7 @@ func (f *archiveFlags) read(ctx context.Context, o *ui.Output, place string) (_ 
 			return bundleOf("", trusted, feed)(written)
 		}
 	}
-	if fleet.Exists(file) {
+	if fleet.FileExists(file) {
 		return r.Read(ctx, file)
 	}
 	dir, err := scratch.New(os.TempDir(), "slipway-fetch-")
@@ -112,7 +112,7 @@ func (f *archiveFlags) readLive(ctx context.Context, past *backup.ArchivedObject
 	if err := backup.ConnectControlPlanes(ctx, f.reader.Fleet); err != nil {
 		return nil, nil, err
 	}
-	client, err := fleet.QuickestAPI(ctx, f.reader.Fleet, (*fleet.Machine).API)
+	client, err := fleet.FindFastestAPI(ctx, f.reader.Fleet, (*fleet.Machine).API)
 	if err != nil {
 		return nil, nil, err
 	}

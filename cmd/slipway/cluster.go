@@ -134,7 +134,7 @@ func followNodes(
 		return feed, err
 	}
 	defer r.Close()
-	if _, err := journal.Inherit(r); err != nil {
+	if _, err := journal.InheritDefaults(r); err != nil {
 		return feed, err
 	}
 	return feed, coded(work(r))

@@ -14,7 +14,7 @@ import (
 func newDestroy() *cobra.Command {
 	var flags clusterFlags
 	var yes bool
-	var how apply.Destruction
+	var how apply.DestroyOptions
 	cmd := &cobra.Command{
 		Use:   "destroy",
 		Short: "Remove the cluster from the machines and leave them as they were",

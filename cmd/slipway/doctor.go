@@ -89,7 +89,7 @@ func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
 	if err != nil {
 		return err
 	}
-	if fleet.Exists(f.pack) { // other verbs read the file that --bundle names
+	if fleet.FileExists(f.pack) { // other verbs read the file that --bundle names
 		return wrongFlags(fmt.Errorf("--bundle: %s exists already: name a new file for the support bundle", f.pack))
 	}
 	answer := func(x *doctor.Examination, err error) error {
@@ -116,7 +116,7 @@ func (f *doctorFlags) run(cmd *cobra.Command, object diagnose.Object) error {
 
 // onlyThisMachine reports whether this is a node that has no cluster file to go by.
 func (f *doctorFlags) onlyThisMachine(cmd *cobra.Command) bool {
-	if cmd.Flags().Changed("file") || fleet.Exists(f.file) || !fleet.Exists(layout.Kubelet) {
+	if cmd.Flags().Changed("file") || fleet.FileExists(f.file) || !fleet.FileExists(layout.Kubelet) {
 		return false
 	}
 	_, _, err := f.which(cmd)

@@ -39,7 +39,7 @@ database and at least --least-mib.`,
 			if least < 0 {
 				return &exitError{exit.Input, fmt.Errorf("--least-mib %d is less than nothing", least)}
 			}
-			how.Least = least << 20
+			how.MinFreeBytes = least << 20
 			return etcdFreed(cmd, &flags, "defrag", func(r *fleet.Fleet) ([]status.DefragResult, string, error) {
 				return admin.Defragment(cmd.Context(), r, how)
 			})
@@ -47,7 +47,7 @@ database and at least --least-mib.`,
 	}
 	flags.add(cmd)
 	cmd.Flags().Float64Var(&how.Threshold, "threshold", admin.DefragmentThreshold, "skip databases with a smaller unused share, 0 to 1")
-	cmd.Flags().Int64Var(&least, "least-mib", admin.DefragmentLeastMiB, "skip databases with less unused space, in MiB")
+	cmd.Flags().Int64Var(&least, "least-mib", admin.DefragmentMinFreeMiB, "skip databases with less unused space, in MiB")
 	cmd.Flags().BoolVar(&how.All, "all", false, "defragment every member")
 	addNoSnapshot(cmd, &how.NoSnapshot)
 	cmd.MarkFlagsMutuallyExclusive("all", "threshold")

@@ -55,7 +55,7 @@ and its entry among the control planes, so that other machines can join and leav
 		ValidArgsFunction: controlPlaneNames(&flags),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			how.Member = args[0]
-			how.Agree = func(m status.MembershipChange) error {
+			how.Confirm = func(m status.MembershipChange) error {
 				if yes {
 					return nil
 				}

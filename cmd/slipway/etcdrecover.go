@@ -102,7 +102,7 @@ accepts connections.`,
 					return err
 				}
 			}
-			how.From, how.Shown = p.Survivor, shown
+			how.From, how.LostAt = p.Survivor, shown
 			feed, err := follow(false, func(r *fleet.Fleet) error {
 				now, err := recovery.Plan(cmd.Context(), r, how) // it may be long since it was shown
 				if err != nil {
@@ -185,7 +185,7 @@ func abandonRecovery(cmd *cobra.Command, o *ui.Output, follow func(bool, func(*f
 // sayRecovery shows what would be done.
 func sayRecovery(w io.Writer, p *journal.Recovery) error {
 	var b strings.Builder
-	if p.GoesOn {
+	if p.Resumed {
 		fmt.Fprintf(&b, "A recovery was begun at %s and cut off; it is gone on with.\n", p.Begun.Format("2006-01-02 15:04:05 MST"))
 	}
 	fmt.Fprintf(&b, "%s becomes the only member of etcd, with all that it has, up to revision %d.\n", p.Survivor, p.Revision)

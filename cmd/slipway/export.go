@@ -93,7 +93,7 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 // onKubeadm reports whether this machine is a control plane that Slipway did not make. If cluster.hcl exists, export uses that cluster instead,
 // unless the file is export's own output.
 func onKubeadm(out string) bool {
-	if _, _, err := declaration.Own(); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := declaration.LoadLocal(); !errors.Is(err, fs.ErrNotExist) {
 		return false
 	}
 	file, err := os.Stat("cluster.hcl")

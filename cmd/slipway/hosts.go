@@ -54,7 +54,7 @@ keys: then it asks once for each bastion on the way, and once for the machines.`
 			}
 			cmd.SetIn(bufio.NewReader(cmd.InOrStdin())) // there may be several questions, and one reader takes more than one line
 			for behind := true; behind; {
-				keys, err := fleet.HostKeys(cmd.Context(), c)
+				keys, err := fleet.ScanHostKeys(cmd.Context(), c)
 				if err != nil {
 					return coded(err)
 				}

@@ -113,9 +113,9 @@ func TestWrongIdentity(t *testing.T) {
 	bundle := filepath.Join(t.TempDir(), "test.bundle")
 	bundletest.Write(t, bundle, kubeversion.Default(), "one", "two")
 	text := fmt.Sprintf(identityFile, bundle, fleettest.Recipient)
-	machines, servers := map[string]fleettest.Files{}, map[string]*hosttest.Server{}
+	machines, servers := map[string]fleettest.DirHost{}, map[string]*hosttest.Server{}
 	for i, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
-		m := fleettest.Files{Root: t.TempDir()}
+		m := fleettest.DirHost{Root: t.TempDir()}
 		s := hosttest.ServeInProcess(t, fmt.Sprintf(readOnlyMachine, m.Root))
 		role := map[byte]config.Role{'c': config.ControlPlane, 'w': config.Worker}[name[0]]
 		text += fmt.Sprintf(identityNode, name, role, i+1, s.Key, hosttest.KnownHosts(t, s), s.Port)
@@ -147,7 +147,7 @@ func TestWrongIdentity(t *testing.T) {
 				}
 				m.Write(t, map[string]string{node.InventoryFile: string(inventory)})
 			}
-			folder := fleettest.Files{Root: t.TempDir()}
+			folder := fleettest.DirHost{Root: t.TempDir()}
 			folder.Write(t, map[string]string{"/password": "secret", "/cluster.hcl": strings.Replace(text, "NAME", c.file, 1)})
 			file := filepath.Join(folder.Root, "cluster.hcl")
 			archive, saveState := operatorOf(t, file, c.state)

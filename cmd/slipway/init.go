@@ -70,7 +70,7 @@ run slipway reset.`,
 			if b.Bundle, err = absolute(b.Bundle); err != nil {
 				return err
 			}
-			c, err := join.NewCluster(b)
+			c, err := join.PrepareInit(b)
 			if err != nil {
 				return coded(err)
 			}
@@ -83,7 +83,7 @@ run slipway reset.`,
 				return err
 			})
 			if err != nil {
-				return errors.Join(err, join.Withdraw())
+				return errors.Join(err, join.UndoInit())
 			}
 			o.Times(feed.Times())
 			if unchanged {
@@ -141,7 +141,7 @@ func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout tim
 		return err
 	}
 	defer asked.Close()
-	if opened, err := join.Opened(ctx, asked); err != nil || opened {
+	if opened, err := join.IsOpen(ctx, asked); err != nil || opened {
 		return err
 	}
 	r, err := fleet.Open(c, event.Discard, here)
@@ -150,11 +150,11 @@ func inviteOnce(ctx context.Context, w io.Writer, c *config.Cluster, timeout tim
 	}
 	defer r.Close()
 	several := c.LoadBalancer.Kind != config.Direct
-	t, err := join.CreateToken(ctx, r, join.TicketOptions{Description: "printed by slipway init", Lifetime: join.TokenLifetime, ControlPlane: several})
+	t, err := join.CreateToken(ctx, r, join.TicketOptions{Description: "printed by slipway init", Lifetime: join.DefaultTokenLifetime, ControlPlane: several})
 	if err != nil {
 		return fmt.Errorf("the control plane is up, but no token could be made: %w; slipway join-command tries it again", err)
 	}
-	_, err = fmt.Fprintf(w, "\nAnother worker joins, within a day, with this, run as root beside the bundle:\n\n%s\n", t.Worker().Command())
+	_, err = fmt.Fprintf(w, "\nAnother worker joins, within a day, with this, run as root beside the bundle:\n\n%s\n", t.ForWorker().Command())
 	if err == nil && several {
 		_, err = fmt.Fprintf(w, "\nAnother control plane, within two hours; the key in it is the cluster's authority, so keep it as secret as that:\n\n%s\n", t.Command())
 	}

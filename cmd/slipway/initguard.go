@@ -35,7 +35,7 @@ func guardInit(cmd *cobra.Command) error {
 	if _, err := os.Stat("cluster.hcl"); err != nil {
 		return nil //nolint:nilerr // there is none to be mistaken for
 	}
-	if _, _, err := declaration.Own(); !errors.Is(err, fs.ErrNotExist) {
+	if _, _, err := declaration.LoadLocal(); !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	return errFolderInit

@@ -22,7 +22,7 @@ func TestJoinCommandKeepsSecretsOutOfArguments(t *testing.T) {
 	full := join.Ticket{
 		Endpoint: "10.0.0.100:6443", Token: "abcdef.0123456789abcdef", CAHash: "sha256:1234", CertificateKey: strings.Repeat("5e", 32),
 	}
-	for _, ticket := range []join.Ticket{full, full.Worker()} {
+	for _, ticket := range []join.Ticket{full, full.ForWorker()} {
 		for _, c := range []struct{ shell, prefix string }{{"sh", ""}, {"sh", "sudo "}, {"bash", "sudo "}} {
 			shell := exec.Command(c.shell)
 			shell.Dir, shell.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH")}

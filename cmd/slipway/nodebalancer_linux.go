@@ -35,17 +35,17 @@ func balancer(ctx context.Context, name string) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	state, marks, err := join.Balancer(declaration, name, seen)
+	state, marks, err := join.BalancerState(declaration, name, seen)
 	if err != nil {
 		return nil, err
 	}
 	if err := converge.Amend(ctx, m, state); err != nil {
 		return nil, err
 	}
-	return marks, join.KeepGrown(declaration, name)
+	return marks, join.SaveDeclaration(declaration, name)
 }
 
-func balancerSeen(ctx context.Context, m machine.Machine) (seen join.BalancerSeen, err error) {
+func balancerSeen(ctx context.Context, m machine.Machine) (seen join.BalancerFacts, err error) {
 	inv, err := inventory.Read(m)
 	if err != nil {
 		return seen, err

@@ -41,7 +41,7 @@ this state directory last did, plan says who and when, and what the file would u
 			var skipped error
 			var leaves []byte
 			_, err = follow(o, &flags, "plan", true, flags.options(), func(r *fleet.Fleet) (err error) {
-				a := apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, DryRun: true, SkipSilent: true})
+				a := apply.New(r, apply.Options{TakeOver: takeOver, DataLost: dataLost, AllowReuse: allowReuse, Manifests: true, DryRun: true, SkipUnreachable: true})
 				if p, err = a.Plan(cmd.Context()); err != nil {
 					return err
 				}

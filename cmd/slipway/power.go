@@ -69,7 +69,7 @@ func newPowerSwitch(verb string, to bmc.Power, short, long string) *cobra.Comman
 				}
 			}
 			_, err = followOn(o, c, flags.timeout, "power "+verb, true, fleet.Options{ReadOnly: true}, func(f *fleet.Fleet) error {
-				return f.Stage("power", func(sink event.Sink) error {
+				return f.RunStage("power", func(sink event.Sink) error {
 					if verb == "cycle" {
 						return power.Cycle(cmd.Context(), f, n, sink)
 					}

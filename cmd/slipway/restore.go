@@ -116,7 +116,7 @@ slipway restore and slipway etcd restore are the same command.`,
 				if err := agreed(cmd, c.Name, "Restore cluster %q? Type its name to go on: ", c.Name); err != nil {
 					return err
 				}
-				from.Agreed = p.Sum
+				from.ConfirmedSum = p.Sum
 			}
 			var p *restore.Plan
 			feed, err := followOn(o, c, flags.timeout, "restore", false, open, func(r *fleet.Fleet) (err error) {

@@ -8,7 +8,7 @@ import (
 )
 
 func TestRestoreLoss(t *testing.T) {
-	live := func(revision int64) *restore.Live { return &restore.Live{Revision: revision, Keys: 7} }
+	live := func(revision int64) *restore.LiveData { return &restore.LiveData{Revision: revision, Keys: 7} }
 	for name, c := range map[string]struct {
 		plan restore.Plan
 		want string

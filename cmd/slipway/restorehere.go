@@ -19,7 +19,7 @@ import (
 // hereFlags are those of a restore on this very machine.
 type hereFlags struct {
 	on bool
-	restore.Here
+	restore.LocalOptions
 }
 
 func (h *hereFlags) add(cmd *cobra.Command) {
@@ -35,7 +35,7 @@ func (h *hereFlags) add(cmd *cobra.Command) {
 // target is the cluster of the file, or the one that this machine itself is to be alone, and how it is opened.
 func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore.Options) (*config.Cluster, fleet.Options, error) {
 	if !h.on && !cmd.Flags().Changed("file") {
-		_, _, err := declaration.Own()
+		_, _, err := declaration.LoadLocal()
 		h.on = err == nil || !errors.Is(err, fs.ErrNotExist)
 	}
 	if !h.on {
@@ -62,7 +62,7 @@ func (h *hereFlags) target(cmd *cobra.Command, file *clusterFlags, from *restore
 	if err != nil {
 		return nil, fleet.Options{}, coded(err)
 	}
-	remembered, err := declaration.TrustedBundles()
+	remembered, err := declaration.LoadTrustedBundles()
 	if err != nil {
 		return nil, fleet.Options{}, err
 	}

@@ -36,7 +36,7 @@ finish the upgrade: slipway upgrade plan shows what is left.`,
 				return err
 			}
 			if !cmd.Flags().Changed("file") {
-				if err := declaration.GuardRollbackHere(); err != nil {
+				if err := declaration.GuardLocalRollback(); err != nil {
 					return coded(err)
 				}
 			}

@@ -34,7 +34,7 @@ func newTokenList() *cobra.Command {
 				return err
 			}
 			return onCluster(cmd, &flags, func(r *fleet.Fleet) error {
-				tokens, err := join.Tokens(cmd.Context(), r)
+				tokens, err := join.ListTokens(cmd.Context(), r)
 				if err != nil {
 					return err
 				}

@@ -20,7 +20,7 @@ type ticketFlags struct {
 func (f *ticketFlags) add(cmd *cobra.Command) {
 	f.clusterFlags.add(cmd)
 	cmd.Flags().StringVar(&f.wanted.Description, "description", "", "what the token is for")
-	durationVar(cmd.Flags(), &f.wanted.Lifetime, "ttl", join.TokenLifetime, "how long the token is valid; 0 for ever")
+	durationVar(cmd.Flags(), &f.wanted.Lifetime, "ttl", join.DefaultTokenLifetime, "how long the token is valid; 0 for ever")
 	cmd.Flags().BoolVar(&f.wanted.ControlPlane, "control-plane", false, "also let control planes join, for two hours, and print the certificate key")
 }
 

@@ -134,7 +134,7 @@ func (f *undeleteFlags) apply(ctx context.Context, p *undelete.Plan, client *kub
 	r := f.reader.Fleet
 	f.events.Attach(sink)
 	defer f.events.Detach()
-	if err := fleet.Each(r.Machines, func(m *fleet.Machine) error { return m.Ask(ctx, node.FactsRequest{}) }); err != nil {
+	if err := fleet.ForEach(r.Machines, func(m *fleet.Machine) error { return m.GatherSelectedFacts(ctx, node.FactsRequest{}) }); err != nil {
 		return "", err
 	}
 	err = lock.WithCluster(ctx, r, "undelete", func(ctx context.Context) (err error) {

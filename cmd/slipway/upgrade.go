@@ -62,7 +62,7 @@ func (f *byHand) place(verb string) (c *config.Cluster, here config.Node, err er
 		return nil, here, err
 	}
 	klog.SetLogger(klog.Logger{}) // client-go's elections write to stderr otherwise
-	if c, here, err = declaration.OwnNode(); err != nil {
+	if c, here, err = declaration.LoadLocalNode(); err != nil {
 		return nil, here, coded(err)
 	}
 	c.TrustedBundles = f.trusted.plus(c.TrustedBundles)

@@ -46,7 +46,7 @@ machine is unfit.`,
 			var p *plan.Plan
 			_, err = followOn(o, c, flags.timeout, "upgrade plan", true, viewHere(here.Name), func(r *fleet.Fleet) (err error) {
 				if version == "" {
-					if possible, err = upgrade.New(r).Possible(cmd.Context()); err != nil || possible.UnderWay == "" {
+					if possible, err = upgrade.New(r).ListVersions(cmd.Context()); err != nil || possible.UnderWay == "" {
 						return err
 					}
 				}
@@ -56,7 +56,7 @@ machine is unfit.`,
 			if err != nil {
 				return err
 			}
-			pending := possible.Possible()
+			pending := possible.CanUpgrade()
 			if p == nil {
 				err = showPossible(o, possible)
 			} else {

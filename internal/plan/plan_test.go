@@ -44,7 +44,7 @@ func TestStoredPlanIsTheSame(t *testing.T) {
 	if diff := cmp.Diff(sample(), stored(t, sample())); diff != "" {
 		t.Error(diff)
 	}
-	if err := stored(t, sample()).Stale(sample()); err != nil {
+	if err := stored(t, sample()).CheckCurrent(sample()); err != nil {
 		t.Error(err)
 	}
 }
@@ -55,10 +55,10 @@ func TestNothingIsNothing(t *testing.T) {
 	now.Nodes[1].Changes, now.Objects = []node.Change{}, []Object{}
 	before := stored(t, now)
 	before.Nodes[1].Changes, before.Objects = nil, nil
-	if err := before.Stale(now); err != nil {
+	if err := before.CheckCurrent(now); err != nil {
 		t.Error(err)
 	}
-	if err := now.Stale(before); err != nil {
+	if err := now.CheckCurrent(before); err != nil {
 		t.Error(err)
 	}
 }
@@ -87,7 +87,7 @@ func TestStale(t *testing.T) {
 	} {
 		now := sample()
 		test.change(now)
-		err := stored(t, sample()).Stale(now)
+		err := stored(t, sample()).CheckCurrent(now)
 		if got := message(err); got != test.want {
 			t.Errorf("%s: %q, want %q", name, got, test.want)
 		}

@@ -15,9 +15,9 @@ import (
 // kubeletCommand is the file with the kubelet's command line.
 const kubeletCommand = layout.Units + "/" + layout.KubeletService
 
-// SumUpPrograms sets p.Programs to the changes of images and flags in p.Nodes and p.Objects. A change that is the same
+// SummarizePrograms sets p.Programs to the changes of images and flags in p.Nodes and p.Objects. A change that is the same
 // on several machines becomes one entry.
-func SumUpPrograms(p *Plan) {
+func SummarizePrograms(p *Plan) {
 	p.Programs = nil
 	add := func(node string, changed Program) {
 		if i := slices.IndexFunc(p.Programs, changed.Same); i >= 0 {

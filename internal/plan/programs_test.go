@@ -35,7 +35,7 @@ func TestPrograms(t *testing.T) {
 		{ID: "ConfigMap kube-system/kube-proxy", Action: node.Update, Before: "data: {a: b}", After: "data: {a: c}"},
 		{ID: "ClusterRole system:a", Action: node.Update, Before: "rules: []", After: "rules: [{}]"},
 	}}
-	SumUpPrograms(p)
+	SummarizePrograms(p)
 	want := []Program{
 		{Name: "kube-apiserver", Nodes: []string{"cp-1", "cp-2"}, From: "slipway.local/kube:v1.29.4", To: "slipway.local/kube:v1.30.3", Flags: []Flag{
 			{Name: "new", After: "--new=x=y"}, {Name: "old", Before: "--old"}, {Name: "v", Before: "--v=2", After: "--v=4"},
@@ -47,7 +47,7 @@ func TestPrograms(t *testing.T) {
 	if diff := cmp.Diff(want, p.Programs); diff != "" {
 		t.Error(diff)
 	}
-	SumUpPrograms(p)
+	SummarizePrograms(p)
 	if diff := cmp.Diff(want, p.Programs); diff != "" {
 		t.Errorf("told twice: %s", diff)
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Stale returns an error if the saved plan p differs from the fresh plan now, and so must not be applied.
-func (p *Plan) Stale(now *Plan) error {
+// CheckCurrent returns an error if the saved plan p differs from the fresh plan now, and so must not be applied.
+func (p *Plan) CheckCurrent(now *Plan) error {
 	if p.Cluster != now.Cluster || p.ID != now.ID {
 		return fmt.Errorf("the plan is for another cluster (%s %s, not %s %s)", p.Cluster, p.ID, now.Cluster, now.ID)
 	}

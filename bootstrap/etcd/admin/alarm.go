@@ -94,7 +94,7 @@ func Disarm(ctx context.Context, f *fleet.Fleet, force bool) ([]status.Alarm, er
 			return nil, err
 		}
 	}
-	return were, f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) })
+	return were, f.RunStage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) })
 }
 
 // guardDisarmCorrupt returns an error unless the data of all voters was compared and is equal.
@@ -117,8 +117,8 @@ func guardDisarmCorrupt(ctx context.Context, q *Members) error {
 	case len(left) > 0:
 		return exit.New(exit.Failed,
 			fmt.Sprintf("alarm CORRUPT: the others agree at revision %d, and the data of %s was not compared, "+
-				"since it does not answer", s.Compared.Revision, fleet.List(left)),
-			"bring "+fleet.List(left)+
+				"since it does not answer", s.Compared.Revision, fleet.JoinWithAnd(left)),
+			"bring "+fleet.JoinWithAnd(left)+
 				" back, or replace it if it is gone for good; --force takes the alarm back all the same")
 	}
 	return nil

@@ -10,19 +10,19 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Dataless returns the reason "has no data" if m has no etcd data, and otherwise "". It does not check whether etcd can
+// ExplainMissingData returns the reason "has no data" if m has no etcd data, and otherwise "". It does not check whether etcd can
 // start from the data.
-func Dataless(ctx context.Context, m *fleet.Machine) (why string, err error) {
+func ExplainMissingData(ctx context.Context, m *fleet.Machine) (why string, err error) {
 	if data, err := fleet.HasEtcdData(ctx, m); err != nil || data {
 		return "", err
 	}
 	return "has no data", nil
 }
 
-// Unusable returns why the etcd member on m cannot start again: it has no data, its name is in givenUp, or etcd fails
+// ExplainUnusable returns why the etcd member on m cannot start again: it has no data, its name is in givenUp, or etcd fails
 // to start from a copy of the data. It returns "" if the member runs or can start, and if the copy could not be tested.
-func Unusable(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, givenUp []string) (why string, err error) {
-	if why, err := Dataless(ctx, m); err != nil || why != "" {
+func ExplainUnusable(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, givenUp []string) (why string, err error) {
+	if why, err := ExplainMissingData(ctx, m); err != nil || why != "" {
 		return why, err
 	}
 	if _, _, err := AskMember(ctx, f, m); err == nil {

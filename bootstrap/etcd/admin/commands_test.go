@@ -23,15 +23,15 @@ func TestEtcdVerbs(t *testing.T) {
 	if err := l.Write(40); err != nil {
 		t.Fatal(err)
 	}
-	events, err := l.Api().Grant(ctx, 3600) // as API servers keep Events
+	events, err := l.RawClient().Grant(ctx, 3600) // as API servers keep Events
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := l.Api().Put(ctx, "/registry/events/x", "x", clientv3.WithLease(events.ID)); err != nil {
+	if _, err := l.RawClient().Put(ctx, "/registry/events/x", "x", clientv3.WithLease(events.ID)); err != nil {
 		t.Fatal(err)
 	}
 	stop := l.ServeMetrics()
-	s, err := Status(ctx, l.On(), StatusOptions{Disks: true, Data: true})
+	s, err := Status(ctx, l.LocalFleet(), StatusOptions{Disks: true, Data: true})
 	stop()
 	if err != nil {
 		t.Fatal(err)
@@ -40,7 +40,7 @@ func TestEtcdVerbs(t *testing.T) {
 		t.Errorf("%+v, %+v", s, s.Compared)
 	}
 
-	taken, err := Snapshot(ctx, l.On(), SnapshotOptions{})
+	taken, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,17 +48,17 @@ func TestEtcdVerbs(t *testing.T) {
 	if err != nil || is.Mode().Perm() != 0o600 || is.Size() != taken.Bytes || !taken.Compared || !taken.Quorum || taken.Revision < 40 {
 		t.Errorf("%+v, %v, %v", taken, is, err)
 	}
-	if _, err := Snapshot(ctx, l.On(), SnapshotOptions{Path: taken.Path}); err == nil || !strings.Contains(err.Error(), "is there already") {
+	if _, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{Path: taken.Path}); err == nil || !strings.Contains(err.Error(), "is there already") {
 		t.Errorf("a snapshot replaced another: %v", err)
 	}
-	if again, err := Snapshot(ctx, l.On(), SnapshotOptions{Path: taken.Path, Force: true}); err != nil || !again.Compared {
+	if again, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{Path: taken.Path, Force: true}); err != nil || !again.Compared {
 		t.Errorf("%+v, %v", again, err)
 	}
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(taken.Path), ".*")); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 
-	if done, _, err := Defragment(ctx, l.On(), DefragmentOptions{Threshold: 0.3, Least: 100 << 20}); err != nil || len(done) != 3 || done[0].Skipped == "" {
+	if done, _, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{Threshold: 0.3, MinFreeBytes: 100 << 20}); err != nil || len(done) != 3 || done[0].Skipped == "" {
 		t.Errorf("not worth it, and done: %+v, %v", done, err)
 	}
 	if kept := takenBefore(l, beforeDefrag); len(kept) > 0 {
@@ -76,14 +76,14 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 	if err := l.Write(1000); !errors.Is(err, rpctypes.ErrNoSpace) {
 		t.Fatalf("wrote beyond the quota: %v", err)
 	}
-	s, err := Status(ctx, l.On(), StatusOptions{})
+	s, err := Status(ctx, l.LocalFleet(), StatusOptions{})
 	if err != nil || s.Health != status.Degraded || !strings.Contains(fmt.Sprint(s.Problems), "alarm NOSPACE") {
 		t.Fatalf("%+v, %v", s, err)
 	}
-	if alarms, err := Alarms(ctx, l.On()); err != nil || len(alarms) == 0 || alarms[0].Kind != nospace {
+	if alarms, err := Alarms(ctx, l.LocalFleet()); err != nil || len(alarms) == 0 || alarms[0].Kind != nospace {
 		t.Fatalf("%+v, %v", alarms, err)
 	}
-	done, snapshot, err := RecoverSpace(ctx, l.On(), false)
+	done, snapshot, err := RecoverSpace(ctx, l.LocalFleet(), false)
 	if err != nil || len(done) != 3 {
 		t.Fatalf("%+v, %v", done, err)
 	}
@@ -92,7 +92,7 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 			t.Errorf("%+v", d)
 		}
 	}
-	if alarms, err := Alarms(ctx, l.On()); err != nil || len(alarms) != 0 {
+	if alarms, err := Alarms(ctx, l.LocalFleet()); err != nil || len(alarms) != 0 {
 		t.Errorf("%+v, %v", alarms, err)
 	}
 	if want := keptOne(l, beforeSpace); snapshot != want {
@@ -104,7 +104,7 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 	if err := l.Write(1); err != nil {
 		t.Error(err)
 	}
-	if s, err = Status(ctx, l.On(), StatusOptions{Data: true}); err != nil || s.Health != status.Healthy || !s.Compared.Agree {
+	if s, err = Status(ctx, l.LocalFleet(), StatusOptions{Data: true}); err != nil || s.Health != status.Healthy || !s.Compared.Agree {
 		t.Errorf("%+v, %v", s, err)
 	}
 }
@@ -112,22 +112,22 @@ func fills(ctx context.Context, l *fleettest.EtcdLab) {
 // loses takes members away, one after the other.
 func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	t := l.T
-	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-3"}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "remove cp-3: it is healthy") {
+	if _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-3"}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "remove cp-3: it is healthy") {
 		t.Errorf("a healthy member was removed: %v", err)
 	}
-	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-9"}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "cp-1 (") {
+	if _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-9"}); exit.Code(err) != exit.Input || !strings.Contains(err.Error(), "cp-1 (") {
 		t.Errorf("%v", err)
 	}
 	l.Stop("cp-3")
 	doubtsOf(ctx, l, "cp-3")
-	if _, _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); exit.Node(err) != "cp-3" || !strings.Contains(err.Error(), "member is not healthy") {
+	if _, _, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{All: true}); exit.Node(err) != "cp-3" || !strings.Contains(err.Error(), "member is not healthy") {
 		t.Errorf("defragmented without cp-3: %v", err)
 	}
 	// Those that remain would be two voters of which one is healthy.
-	if _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-2", Force: true}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "voters that remain") {
+	if _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-2", Force: true}); exit.Remedy(err) == "" || !strings.Contains(err.Error(), "voters that remain") {
 		t.Errorf("cp-2 was removed beside a dead one: %v", err)
 	}
-	r := l.On()
+	r := l.LocalFleet()
 	q, err := open(ctx, r)
 	if err != nil {
 		t.Fatal(err)
@@ -136,29 +136,29 @@ func loses(ctx context.Context, l *fleettest.EtcdLab) {
 	if out, err := removeMemberOf(ctx, overSSH{r}, q, RemoveOptions{Member: "cp-3"}); err != nil || out.Snapshot != keptOne(l, beforeRemove) {
 		t.Fatalf("%+v, %v", out, err)
 	}
-	s, err := Status(ctx, l.On(), StatusOptions{})
+	s, err := Status(ctx, l.LocalFleet(), StatusOptions{})
 	if err != nil || s.Voters != 2 || s.Voting != 2 || s.Tolerates != 0 || !strings.Contains(fmt.Sprint(s.Problems), "no member of etcd") {
 		t.Errorf("%+v, %v", s, err)
 	}
 	l.Stop("cp-2")
-	if s, err = Status(ctx, l.On(), StatusOptions{Data: true}); err != nil || s.Health != status.Down || s.Voting != 0 || s.Voters != 2 || s.KnownFrom != "cp-1" {
+	if s, err = Status(ctx, l.LocalFleet(), StatusOptions{Data: true}); err != nil || s.Health != status.Down || s.Voting != 0 || s.Voters != 2 || s.KnownFrom != "cp-1" {
 		t.Errorf("%+v, %v", s, err)
 	}
 	if text := fmt.Sprint(s.Problems); !strings.Contains(text, "bring back cp-2: ") || strings.Contains(text, "slipway etcd remove") {
 		t.Errorf("what to do without quorum: %s", text)
 	}
 	for name, do := range map[string]func() error{
-		"remove":  func() error { _, err := Remove(ctx, l.On(), RemoveOptions{Member: "cp-2"}); return err },
-		"defrag":  func() error { _, _, err := Defragment(ctx, l.On(), DefragmentOptions{All: true}); return err },
-		"recover": func() error { _, _, err := RecoverSpace(ctx, l.On(), false); return err },
-		"alarms":  func() error { _, err := Alarms(ctx, l.On()); return err },
+		"remove":  func() error { _, err := Remove(ctx, l.LocalFleet(), RemoveOptions{Member: "cp-2"}); return err },
+		"defrag":  func() error { _, _, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{All: true}); return err },
+		"recover": func() error { _, _, err := RecoverSpace(ctx, l.LocalFleet(), false); return err },
+		"alarms":  func() error { _, err := Alarms(ctx, l.LocalFleet()); return err },
 	} {
 		if err := do(); exit.Code(err) != exit.Quorum || !strings.Contains(err.Error(), "1 of 2 members answer, and 2 must") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
 	keepsNothing(ctx, l)
-	taken, err := Snapshot(ctx, l.On(), SnapshotOptions{Path: filepath.Join(t.TempDir(), "last.db")})
+	taken, err := Snapshot(ctx, l.LocalFleet(), SnapshotOptions{Path: filepath.Join(t.TempDir(), "last.db")})
 	if err != nil || taken.Quorum || taken.Member != "cp-1" || !taken.Compared {
 		t.Errorf("%+v, %v", taken, err)
 	}

@@ -43,7 +43,7 @@ func open(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 		return nil, err
 	}
 	if f.LocalNode == "" && relay(f) == nil {
-		return nil, fleet.Unreached(f)
+		return nil, fleet.ConnectErrors(f)
 	}
 	return observeMembers(ctx, f)
 }
@@ -96,11 +96,11 @@ func findMembers(ctx context.Context, f *fleet.Fleet) (*Members, error) {
 	known := make([][]etcd.Member, len(f.Machines))
 	var wg sync.WaitGroup
 	for i, m := range f.Machines {
-		client, err := connectMember(f, m, fleet.ClientURL(m.Node.Address))
+		client, err := connectMember(f, m, fleet.EtcdClientURL(m.Node.Address))
 		if err != nil {
 			return nil, err
 		}
-		declared[i] = &Member{Member: etcd.Member{Name: m.Node.Name, Peer: components.PeerURL(m.Node)}, M: m, Conn: client}
+		declared[i] = &Member{Member: etcd.Member{Name: m.Node.Name, Peer: components.PeerURL(m.Node)}, Machine: m, Conn: client}
 		wg.Go(func() {
 			defer exit.OnPanic()
 			e := declared[i]

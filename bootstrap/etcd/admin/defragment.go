@@ -17,15 +17,15 @@ import (
 
 // The default limits of [DefragmentOptions]: a database with less unused space is skipped.
 const (
-	DefragmentThreshold = 0.3 // unused fraction of the database, 0 to 1
-	DefragmentLeastMiB  = 100 // unused space
+	DefragmentThreshold  = 0.3 // unused fraction of the database, 0 to 1
+	DefragmentMinFreeMiB = 100 // unused space
 )
 
 // DefragmentOptions selects the members that [Defragment] works on. A member must reach both limits, unless All is set.
 type DefragmentOptions struct {
-	Threshold float64 // minimum unused fraction of the database, 0 to 1
-	Least     int64   // minimum unused space, in bytes
-	All       bool    // defragment every member, regardless of the limits
+	Threshold    float64 // minimum unused fraction of the database, 0 to 1
+	MinFreeBytes int64   // minimum unused space, in bytes
+	All          bool    // defragment every member, regardless of the limits
 
 	NoSnapshot bool // do not take a snapshot first
 }
@@ -33,7 +33,7 @@ type DefragmentOptions struct {
 // selects reports whether a defragmentation would free enough space.
 func (d DefragmentOptions) selects(size, used int64) bool {
 	free := size - used
-	return d.All || free >= d.Least && float64(free) >= d.Threshold*float64(size)
+	return d.All || free >= d.MinFreeBytes && float64(free) >= d.Threshold*float64(size)
 }
 
 // unhealthyError returns the error about a member that must be healthy and is not.
@@ -77,12 +77,12 @@ func defragmentAll(
 	done = []status.DefragResult{}
 	worth := func(e *Member) bool { return opts.selects(e.seen.DBSize, e.seen.DBSizeInUse) }
 	if !opts.NoSnapshot && slices.ContainsFunc(order, worth) { // it rewrites the only copy that a member has
-		if snapshot, err = SnapshotFirstFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
+		if snapshot, err = SnapshotBeforeChangeFrom(ctx, f, q, beforeDefrag, noSnapshotHint); err != nil {
 			return nil, "", err
 		}
 	}
 	err = lock.WithCluster(ctx, f, "etcd defrag", func(ctx context.Context) error {
-		return f.Stage("defragment", func(sink event.Sink) error {
+		return f.RunStage("defragment", func(sink event.Sink) error {
 			for _, e := range order {
 				one, err := defragmentOne(ctx, f, q, e, opts, event.On(sink, e.name(), "defragment"))
 				if err != nil {

@@ -18,16 +18,16 @@ import (
 // has the ID 0.
 type Member struct {
 	etcd.Member
-	M    *fleet.Machine // the declared machine at the member's address; nil if there is none
-	Conn *etcd.Client   // nil if the member is not declared and has not started yet
-	seen etcd.Status
-	err  error // why it is not healthy
+	Machine *fleet.Machine // the declared machine at the member's address; nil if there is none
+	Conn    *etcd.Client   // nil if the member is not declared and has not started yet
+	seen    etcd.Status
+	err     error // why it is not healthy
 }
 
 // name is the name of the member's node, or else its own name or URL.
 func (e *Member) name() string {
-	if e.M != nil {
-		return e.M.Node.Name
+	if e.Machine != nil {
+		return e.Machine.Node.Name
 	}
 	return cmp.Or(e.Name, e.Peer)
 }

@@ -40,7 +40,7 @@ func Promote(ctx context.Context, f *fleet.Fleet, nameOrID string) (*status.Memb
 		if err := record.Amend(ctx, f, nil, "etcd promote", record.Amendment{}); err != nil {
 			fleet.Warn(f.Sink, err.Error()) // the record is no reason to leave a learner without its vote
 		}
-		return f.Stage("vote", func(sink event.Sink) error {
+		return f.RunStage("vote", func(sink event.Sink) error {
 			within, cancel := f.WithTimeout(ctx)
 			defer cancel()
 			by := q.HealthyVoters()

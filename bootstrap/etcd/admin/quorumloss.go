@@ -15,24 +15,24 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 )
 
-// LostError reports that etcd has lost its quorum permanently: too few voters can start again.
-type LostError struct {
+// QuorumLostError reports that etcd has lost its quorum permanently: too few voters can start again.
+type QuorumLostError struct {
 	File  string   // path of the cluster file, for the remedy
 	Left  []string // names of the voters that can start
 	Gone  []string // the lost voters, each as its name and the reason
 	Total int      // number of voters
 }
 
-func (e *LostError) Error() string {
+func (e *QuorumLostError) Error() string {
 	return fmt.Sprintf("etcd has lost its quorum: of %d voters %s; with %s alone nothing can be decided", e.Total,
-		strings.Join(e.Gone, ", "), fleet.List(e.Left))
+		strings.Join(e.Gone, ", "), fleet.JoinWithAnd(e.Left))
 }
 
 // ExitCode returns [exit.Quorum].
-func (*LostError) ExitCode() int { return exit.Quorum }
+func (*QuorumLostError) ExitCode() int { return exit.Quorum }
 
 // Remedy returns what the user should do next.
-func (e *LostError) Remedy() string {
+func (e *QuorumLostError) Remedy() string {
 	return "if a machine that is away can come back with its disk, bring it back: nothing else is needed. " +
 		"If they are gone for good, slipway etcd recover -f " + e.File + " makes a cluster of what is left"
 }
@@ -41,16 +41,18 @@ func (e *LostError) Remedy() string {
 // two.
 const ElectionTimeout = 10 * time.Second
 
-// Guard returns a [*LostError] if etcd has lost its quorum permanently: too few voters have a reachable machine and
+// GuardQuorum returns a [*QuorumLostError] if etcd has lost its quorum permanently: too few voters have a reachable machine and
 // data that they can start from. A voter that is only stopped does not count as lost. Guard retries until timeout,
 // because an election may be in progress. givenUp names the members that the user has declared lost.
-func Guard(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp ...string) error {
-	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) { return Unusable(ctx, f, m, givenUp) }
+func GuardQuorum(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp ...string) error {
+	unusable := func(ctx context.Context, m *fleet.Machine) (string, error) {
+		return ExplainUnusable(ctx, f, m, givenUp)
+	}
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		err := Lost(ctx, f, unusable)
-		if lost := new(LostError); !errors.As(err, &lost) {
+		err := CheckQuorum(ctx, f, unusable)
+		if lost := new(QuorumLostError); !errors.As(err, &lost) {
 			return err
 		}
 		select {
@@ -61,10 +63,10 @@ func Guard(ctx context.Context, f *fleet.Fleet, timeout time.Duration, givenUp .
 	}
 }
 
-// Lost checks the quorum once, and returns a [*LostError] if etcd has no leader and no majority of its voters can
+// CheckQuorum checks the quorum once, and returns a [*QuorumLostError] if etcd has no leader and no majority of its voters can
 // start. It returns nil if no member answers. It calls unusable for each reachable voter; unusable returns why that
 // member cannot start, or "".
-func Lost(
+func CheckQuorum(
 	ctx context.Context, f *fleet.Fleet, unusable func(context.Context, *fleet.Machine) (why string, err error),
 ) error {
 	machines := f.AllControlPlanes()
@@ -72,7 +74,7 @@ func Lost(
 	if members == nil || err != nil {
 		return err
 	}
-	lost := &LostError{File: f.Cluster.File}
+	lost := &QuorumLostError{File: f.Cluster.File}
 	for _, member := range members {
 		if member.Learner {
 			continue
@@ -137,7 +139,7 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 		members, err = client.KnownMembers(ctx)
 		return members, s.Leader != 0, errors.Join(err, client.Close())
 	}
-	a := m.MemberAccess()
+	a := m.EtcdAccess()
 	a.Endpoint = components.PeerURL(m.Node)
 	members, peerErr := etcd.MembersFromPeer(ctx, a)
 	if peerErr != nil {
@@ -147,17 +149,17 @@ func AskMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members [
 }
 
 // ExplainUnreached takes err, an error about unreachable machines, and checks whether etcd has lost its quorum. If so,
-// it returns a [*LostError] joined with err; otherwise only err. It may wait for [ElectionTimeout].
+// it returns a [*QuorumLostError] joined with err; otherwise only err. It may wait for [ElectionTimeout].
 func ExplainUnreached(ctx context.Context, f *fleet.Fleet, err error) error {
 	if f.Certs == nil || fleet.IsForeign(err) {
 		return err
 	}
-	var lost *LostError
-	found := f.Stage("quorum", func(event.Sink) error {
+	var lost *QuorumLostError
+	found := f.RunStage("quorum", func(event.Sink) error {
 		if err := fleet.ReachFormer(ctx, f); err != nil {
 			return nil // the quorum is unknown, so there is nothing to add
 		}
-		err := Guard(ctx, f, ElectionTimeout)
+		err := GuardQuorum(ctx, f, ElectionTimeout)
 		if errors.As(err, &lost) {
 			return err
 		}

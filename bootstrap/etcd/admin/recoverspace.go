@@ -29,7 +29,7 @@ func RecoverSpace(
 		return nil, "", err
 	}
 	if !noSnapshot {
-		if snapshot, err = SnapshotFirstFrom(ctx, f, q, beforeSpace, noSnapshotHint); err != nil {
+		if snapshot, err = SnapshotBeforeChangeFrom(ctx, f, q, beforeSpace, noSnapshotHint); err != nil {
 			return nil, "", err
 		}
 	}
@@ -42,7 +42,7 @@ func RecoverSpace(
 
 // reclaimSpace compacts and defragments etcd, clears its alarms, and waits until it accepts a write.
 func reclaimSpace(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.DefragResult, error) {
-	err := f.Stage("compact", func(sink event.Sink) error { return q.compact(ctx, sink) })
+	err := f.RunStage("compact", func(sink event.Sink) error { return q.compact(ctx, sink) })
 	if err != nil {
 		return nil, err
 	}
@@ -53,10 +53,10 @@ func reclaimSpace(ctx context.Context, f *fleet.Fleet, q *Members) ([]status.Def
 	if err := q.checkBelowQuota(ctx); err != nil {
 		return done, err
 	}
-	if err := f.Stage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) }); err != nil {
+	if err := f.RunStage("disarm", func(sink event.Sink) error { return q.disarm(ctx, sink) }); err != nil {
 		return done, err
 	}
-	return done, f.Stage("write", func(sink event.Sink) error {
+	return done, f.RunStage("write", func(sink event.Sink) error {
 		within, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(within, sink,

@@ -20,8 +20,8 @@ type RemoveOptions struct {
 	Force  bool   // remove the member even if it is healthy
 	// NoSnapshot skips the snapshot before the removal.
 	NoSnapshot bool
-	// Agree is called before anything changes, with the planned result. An error cancels the removal.
-	Agree func(status.MembershipChange) error
+	// Confirm is called before anything changes, with the planned result. An error cancels the removal.
+	Confirm func(status.MembershipChange) error
 }
 
 // Remove removes a member from etcd. It refuses if the remaining voters would have no quorum. In a cluster made by
@@ -72,8 +72,8 @@ func removeMemberOf(ctx context.Context, mode removeMode, q *Members, opts Remov
 			return nil, err
 		}
 	}
-	if opts.Agree != nil {
-		if err := opts.Agree(*out); err != nil {
+	if opts.Confirm != nil {
+		if err := opts.Confirm(*out); err != nil {
 			return nil, err
 		}
 	}
@@ -85,7 +85,7 @@ func snapshotBeforeRemove(ctx context.Context, f *fleet.Fleet, q *Members, e *Me
 	if e.ID == 0 || opts.NoSnapshot {
 		return "", nil
 	}
-	return SnapshotFirstFrom(ctx, f, q, beforeRemove, noSnapshotHint)
+	return SnapshotBeforeChangeFrom(ctx, f, q, beforeRemove, noSnapshotHint)
 }
 
 // majorityWithout returns the majority that remains if e is removed.
@@ -114,7 +114,7 @@ func guardRemove(mode removeMode, e *Member, after status.Majority, force bool) 
 				fmt.Sprintf("of the %d voters that remain %d are healthy, and %d must be", after.Voters, after.Voting,
 					after.Quorum),
 			"bring another member back first, or remove one that is dead: slipway etcd members shows them")
-	case e.healthy() && e.M != nil && !force:
+	case e.healthy() && e.Machine != nil && !force:
 		return exit.New(exit.Failed, "remove "+e.name()+": it is healthy, and a declared control plane: "+
 			"its machine would be left with an API server that has no etcd",
 			mode.healthyRemedy())
@@ -128,7 +128,7 @@ func removeMember(
 	ctx context.Context, f *fleet.Fleet, q *Members, e *Member, api *kube.Client, change record.Amendment,
 ) error {
 	if e.ID != 0 {
-		err := f.Stage("remove", func(sink event.Sink) error {
+		err := f.RunStage("remove", func(sink event.Sink) error {
 			if e.leads() && q.checkAllHealthy() == nil {
 				if err := e.Conn.MoveLeader(ctx); err != nil {
 					return err

@@ -46,8 +46,8 @@ func (h byHand) remove(ctx context.Context, q *Members, e *Member, opts RemoveOp
 	if out.Snapshot, err = snapshotBeforeRemove(ctx, h.fleet, q, e, opts); err != nil {
 		return err
 	}
-	return lock.InTurn(ctx, h.fleet, peers, h.fleet.LocalNode, func(ctx context.Context) error {
-		if err := removeMember(ctx, h.fleet, q, e, peers[0], record.Amendment{Removed: e.name()}); err != nil || e.M == nil {
+	return lock.WithNodeLease(ctx, h.fleet, peers, h.fleet.LocalNode, func(ctx context.Context) error {
+		if err := removeMember(ctx, h.fleet, q, e, peers[0], record.Amendment{Removed: e.name()}); err != nil || e.Machine == nil {
 			return err
 		}
 		if !e.healthy() {
@@ -62,8 +62,8 @@ func (h byHand) remove(ctx context.Context, q *Members, e *Member, opts RemoveOp
 // otherVoters returns the nodes of the healthy voters without e.
 func (q *Members) otherVoters(e *Member) (out []config.Node) {
 	for _, w := range q.HealthyVoters() {
-		if w.M != nil && w != e {
-			out = append(out, w.M.Node)
+		if w.Machine != nil && w != e {
+			out = append(out, w.Machine.Node)
 		}
 	}
 	return out
@@ -71,8 +71,8 @@ func (q *Members) otherVoters(e *Member) (out []config.Node) {
 
 // removeDeadNode deletes the Node of a dead control plane, and removes it from the declaration.
 func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.Client, out *status.MembershipChange) error {
-	m := e.M
-	err := f.Stage("node", func(sink event.Sink) error { return fleet.Abandon(ctx, f, left, m, sink) })
+	m := e.Machine
+	err := f.RunStage("node", func(sink event.Sink) error { return fleet.RemoveDeadNode(ctx, f, left, m, sink) })
 	if errors.As(err, new(*fleet.AliveError)) {
 		out.Notes = append(out.Notes,
 			fmt.Sprintf("The kubelet of %s is at work, so its Node stays: run slipway reset there, "+
@@ -87,5 +87,5 @@ func removeDeadNode(ctx context.Context, f *fleet.Fleet, e *Member, left *kube.C
 			" ever start again it must not reach the others: it still has its kubelet, "+
 			"and what could hold the cluster's address. Keep it off the network until slipway reset --force has run "+
 			"on it, or install it anew.")
-	return f.Stage("declaration", func(event.Sink) error { return declaration.RemoveNode(ctx, f, left, m.Node.Name) })
+	return f.RunStage("declaration", func(event.Sink) error { return declaration.RemoveNode(ctx, f, left, m.Node.Name) })
 }

@@ -24,7 +24,7 @@ func (s overSSH) remove(
 		return err
 	}
 	return lock.WithCluster(ctx, s.fleet, "etcd remove", func(ctx context.Context) error {
-		if err := removeMember(ctx, s.fleet, q, e, nil, record.Amendment{}); err != nil || e.M == nil {
+		if err := removeMember(ctx, s.fleet, q, e, nil, record.Amendment{}); err != nil || e.Machine == nil {
 			return err
 		}
 		out.Notes = append(out.Notes,

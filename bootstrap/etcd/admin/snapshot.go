@@ -30,12 +30,12 @@ func Snapshot(ctx context.Context, f *fleet.Fleet, opts SnapshotOptions) (*statu
 	if err != nil {
 		return nil, err
 	}
-	path, err := fleet.KeptPath(f, opts.Path, "snapshots", manualSnapshotName(began), opts.Force)
+	path, err := fleet.PrepareOutputPath(f, opts.Path, "snapshots", manualSnapshotName(began), opts.Force)
 	if err != nil {
 		return nil, err
 	}
 	var taken *status.Snapshot
-	err = f.Stage("snapshot", func(sink event.Sink) error {
+	err = f.RunStage("snapshot", func(sink event.Sink) error {
 		if q.hasQuorum() {
 			taken, err = TakeSnapshot(ctx, q.HealthyVoters(), path, sink)
 			return err

@@ -44,10 +44,10 @@ func (e *SnapshotError) Remedy() string {
 	return "slipway etcd snapshot shows what it fails for; in " + e.Dir + " it needs twice the room of the database" + e.Skip
 }
 
-// SnapshotFirst saves a snapshot of etcd in the state directory before a risky change, and returns its path. before
+// SnapshotBeforeChange saves a snapshot of etcd in the state directory before a risky change, and returns its path. before
 // names the change, such as [BeforeRestore]. If no member has a quorum, it emits a warning and returns "" without an
 // error. If the snapshot fails, the error is a [*SnapshotError].
-func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
+func SnapshotBeforeChange(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
 	if ctx.Err() != nil {
 		return "", context.Cause(ctx)
@@ -58,16 +58,16 @@ func SnapshotFirst(ctx context.Context, f *fleet.Fleet, before string) (path str
 				before, why)})
 		return "", nil
 	}
-	return SnapshotFirstFrom(ctx, f, q, before, "")
+	return SnapshotBeforeChangeFrom(ctx, f, q, before, "")
 }
 
-// RequireSnapshot is like [SnapshotFirst], but returns an error if no member has a quorum.
+// RequireSnapshot is like [SnapshotBeforeChange], but returns an error if no member has a quorum.
 func RequireSnapshot(ctx context.Context, f *fleet.Fleet, before string) (path string, err error) {
 	q, why := ConnectMembers(ctx, f, f.AllControlPlanes())
 	if len(q.HealthyVoters()) == 0 {
 		return "", fmt.Errorf("no member of etcd votes, so no snapshot could be taken, and nothing was changed: %w", why)
 	}
-	return SnapshotFirstFrom(ctx, f, q, before, "")
+	return SnapshotBeforeChangeFrom(ctx, f, q, before, "")
 }
 
 // ConnectMembers connects to the etcd members on the given machines, and calls [Member.CheckVote] for each. The result
@@ -84,13 +84,13 @@ func ConnectMembers(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machi
 			return q, fleet.NodeError(m.Node.Name, err)
 		}
 		f.OnClose(client.Close)
-		asked, of[m] = append(asked, m), &Member{M: m, Conn: client}
+		asked, of[m] = append(asked, m), &Member{Machine: m, Conn: client}
 		q.All = append(q.All, of[m])
 	}
 	if len(asked) == 0 {
 		return q, errors.New("no control plane of this cluster answers")
 	}
-	return q, fleet.Each(asked, func(m *fleet.Machine) error { return of[m].CheckVote(ctx) })
+	return q, fleet.ForEach(asked, func(m *fleet.Machine) error { return of[m].CheckVote(ctx) })
 }
 
 // CheckVote asks the member for its status and stores it in e. It returns an error unless the member is a healthy voter
@@ -102,11 +102,11 @@ func (e *Member) CheckVote(ctx context.Context) error {
 	return e.err
 }
 
-// SnapshotFirstFrom is like [SnapshotFirst], but uses the healthy voters of q, which are connected already. It then
+// SnapshotBeforeChangeFrom is like [SnapshotBeforeChange], but uses the healthy voters of q, which are connected already. It then
 // deletes the oldest automatic snapshots. skip becomes [SnapshotError.Skip].
-func SnapshotFirstFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, skip string) (saved string, err error) {
-	err = f.Stage("snapshot", func(sink event.Sink) error {
-		path, err := fleet.KeptPath(f, "", "snapshots", SnapshotName(time.Now(), before), false)
+func SnapshotBeforeChangeFrom(ctx context.Context, f *fleet.Fleet, q *Members, before, skip string) (saved string, err error) {
+	err = f.RunStage("snapshot", func(sink event.Sink) error {
+		path, err := fleet.PrepareOutputPath(f, "", "snapshots", SnapshotName(time.Now(), before), false)
 		if err != nil {
 			return err
 		}

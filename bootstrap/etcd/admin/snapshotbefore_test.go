@@ -39,35 +39,35 @@ func keptOne(l *fleettest.EtcdLab, what string) string {
 // keeps checks that one snapshot is taken before members are rewritten or changed, and that its path is returned.
 func keeps(ctx context.Context, l *fleettest.EtcdLab) {
 	t := l.T
-	_, path, err := Defragment(ctx, l.On(), DefragmentOptions{All: true, NoSnapshot: true})
+	_, path, err := Defragment(ctx, l.LocalFleet(), DefragmentOptions{All: true, NoSnapshot: true})
 	if err != nil || path != "" || len(takenBefore(l, beforeDefrag)) > 0 {
 		t.Errorf("without: %v, %v", err, takenBefore(l, beforeDefrag))
 	}
-	r := l.On()
+	r := l.LocalFleet()
 	if _, path, err = Defragment(ctx, r, DefragmentOptions{All: true}); err != nil || path != keptOne(l, beforeDefrag) {
 		t.Errorf("%q, %v", path, err)
 	}
-	if !fleettest.Told(r.Sink.(*fleettest.Log), event.Changed, path) {
+	if !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Changed, path) {
 		t.Error("nobody was told where it is")
 	}
 
-	r = l.On()
+	r = l.LocalFleet()
 	if _, err := open(ctx, r); err != nil {
 		t.Fatal(err)
 	}
-	if path, err := SnapshotFirst(ctx, r, BeforeMembers); err != nil || path != keptOne(l, BeforeMembers) {
+	if path, err := SnapshotBeforeChange(ctx, r, BeforeMembers); err != nil || path != keptOne(l, BeforeMembers) {
 		t.Errorf("%q, %v", path, err)
 	}
 }
 
 // keepsNothing goes on, and says so, where there is no quorum.
 func keepsNothing(ctx context.Context, l *fleettest.EtcdLab) {
-	r := l.On()
+	r := l.LocalFleet()
 	if _, err := open(ctx, r); err != nil {
 		l.T.Fatal(err)
 	}
-	path, err := SnapshotFirst(ctx, r, BeforeRestore)
-	if err != nil || path != "" || len(takenBefore(l, BeforeRestore)) > 0 || !fleettest.Told(r.Sink.(*fleettest.Log), event.Warning, "no snapshot of etcd is taken before the change (restore), since no member has a quorum: cp-1") {
+	path, err := SnapshotBeforeChange(ctx, r, BeforeRestore)
+	if err != nil || path != "" || len(takenBefore(l, BeforeRestore)) > 0 || !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Warning, "no snapshot of etcd is taken before the change (restore), since no member has a quorum: cp-1") {
 		l.T.Errorf("%q, %v, %+v", path, err, r.Sink.(*fleettest.Log).Events)
 	}
 }
@@ -76,8 +76,8 @@ func keepsNothing(ctx context.Context, l *fleettest.EtcdLab) {
 func TestSnapshotFirstWithoutMachines(t *testing.T) {
 	r := fleettest.New(t)
 	r.Sink = &fleettest.Log{}
-	path, err := SnapshotFirst(t.Context(), r, BeforeRestore)
-	if err != nil || path != "" || !fleettest.Told(r.Sink.(*fleettest.Log), event.Warning, "no control plane of this cluster answers") {
+	path, err := SnapshotBeforeChange(t.Context(), r, BeforeRestore)
+	if err != nil || path != "" || !fleettest.HasEvent(r.Sink.(*fleettest.Log), event.Warning, "no control plane of this cluster answers") {
 		t.Errorf("%q, %v", path, err)
 	}
 }

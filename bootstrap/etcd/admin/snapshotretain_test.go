@@ -68,7 +68,7 @@ func TestOlderSnapshotsGo(t *testing.T) {
 		t.Errorf("left are %v, want %v without %v", left, stay, gone)
 	}
 	for _, name := range gone {
-		if !fleettest.Told(r.Sink.(*fleettest.Log), "changed", fmt.Sprintf("%s is removed: %d newer ones are whole", filepath.Join(dir, name), keepSnapshots)) {
+		if !fleettest.HasEvent(r.Sink.(*fleettest.Log), "changed", fmt.Sprintf("%s is removed: %d newer ones are whole", filepath.Join(dir, name), keepSnapshots)) {
 			t.Errorf("nobody was told of %s", name)
 		}
 	}

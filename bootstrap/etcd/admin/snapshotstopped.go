@@ -22,8 +22,8 @@ func snapshotLatest(
 	ctx context.Context, f *fleet.Fleet, q *Members, path string, sink event.Sink,
 ) (*status.Snapshot, error) {
 	reached := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return m.Host == nil })
-	reasons := []error{fleet.Each(reached, func(m *fleet.Machine) error {
-		if err := m.Look(ctx); err != nil || m.Facts.Cluster != f.Certs.ClusterID() {
+	reasons := []error{fleet.ForEach(reached, func(m *fleet.Machine) error {
+		if err := m.GatherFacts(ctx); err != nil || m.Facts.Cluster != f.Certs.ClusterID() {
 			return err
 		}
 		_, err := CheckData(ctx, m)
@@ -41,9 +41,9 @@ func snapshotLatest(
 		}
 	}
 	if len(members) > 0 {
-		m := Latest(members)
+		m := WithLatestData(members)
 		sink.Emit(event.Event{Kind: event.Progress, Node: m.Node.Name, Subject: "snapshot", Message: "taken from its files"})
-		return SnapshotStopped(ctx, m, path)
+		return SnapshotFromDisk(ctx, m, path)
 	}
 	for _, e := range q.All {
 		if e.answers() && !e.Learner && e.ID != 0 {
@@ -57,9 +57,9 @@ func snapshotLatest(
 	return nil, errors.Join(append([]error{noQuorumError("take a snapshot", q)}, reasons...)...)
 }
 
-// SnapshotStopped writes a snapshot to path that m makes from the data files of its etcd member. It needs neither a
+// SnapshotFromDisk writes a snapshot to path that m makes from the data files of its etcd member. It needs neither a
 // running member nor a quorum. The machine checks the snapshot against what etcd reads from the same files.
-func SnapshotStopped(ctx context.Context, m *fleet.Machine, path string) (*status.Snapshot, error) {
+func SnapshotFromDisk(ctx context.Context, m *fleet.Machine, path string) (*status.Snapshot, error) {
 	out := &status.Snapshot{Path: path, Member: m.Node.Name, Compared: true}
 	var err error
 	out.Bytes, err = etcd.SaveSnapshot(path, func(to io.Writer) error {
@@ -75,9 +75,9 @@ func SnapshotStopped(ctx context.Context, m *fleet.Machine, path string) (*statu
 	return out, nil
 }
 
-// Latest returns the machine whose etcd member has the newest Raft log, by term and then index. members must not be
+// WithLatestData returns the machine whose etcd member has the newest Raft log, by term and then index. members must not be
 // empty, and [CheckData] must have succeeded for each.
-func Latest(members []*fleet.Machine) *fleet.Machine {
+func WithLatestData(members []*fleet.Machine) *fleet.Machine {
 	return slices.MaxFunc(members, func(a, b *fleet.Machine) int {
 		one, other := a.DataCheck.Last, b.DataCheck.Last
 		return cmp.Or(cmp.Compare(one.Term, other.Term), cmp.Compare(one.Index, other.Index),

@@ -37,7 +37,7 @@ const (
 func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Etcd, error) {
 	var q *Members
 	s := &status.Etcd{Cluster: f.Cluster.Name, Time: time.Now()}
-	err := f.Stage("members", func(event.Sink) (err error) {
+	err := f.RunStage("members", func(event.Sink) (err error) {
 		q, err = open(ctx, f)
 		return err
 	})
@@ -53,10 +53,10 @@ func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Et
 		s.Members = append(s.Members, e.status(q))
 	}
 	if opts.Disks {
-		_ = f.Stage("disks", func(event.Sink) error { measureDisks(ctx, q, s); return nil })
+		_ = f.RunStage("disks", func(event.Sink) error { measureDisks(ctx, q, s); return nil })
 	}
 	if opts.Data {
-		_ = f.Stage("data", func(event.Sink) error { compareData(ctx, q, s); return nil })
+		_ = f.RunStage("data", func(event.Sink) error { compareData(ctx, q, s); return nil })
 	}
 	if err := fillAlarms(ctx, q, s); err != nil {
 		return nil, err
@@ -77,8 +77,8 @@ func Status(ctx context.Context, f *fleet.Fleet, opts StatusOptions) (*status.Et
 func (e *Member) status(q *Members) status.EtcdMember {
 	out := status.EtcdMember{Name: e.name(), Peer: e.Peer, Client: e.Client, Learner: e.Learner, Answers: e.answers(),
 		Healthy: e.healthy()}
-	if e.M != nil {
-		out.Node = e.M.Node.Name
+	if e.Machine != nil {
+		out.Node = e.Machine.Node.Name
 	}
 	if e.ID != 0 {
 		out.ID = fmt.Sprintf("%x", e.ID)
@@ -109,12 +109,12 @@ func (e *Member) status(q *Members) status.EtcdMember {
 func measureDisks(ctx context.Context, q *Members, s *status.Etcd) {
 	var wg sync.WaitGroup
 	for i, e := range q.All {
-		if e.M == nil || e.M.Host == nil || !e.answers() {
+		if e.Machine == nil || e.Machine.Host == nil || !e.answers() {
 			continue
 		}
 		wg.Go(func() {
 			defer exit.OnPanic()
-			if l, err := etcd.FetchMetrics(ctx, layout.Loopback(layout.EtcdMetricsPort), e.M.Host.Dial); err == nil {
+			if l, err := etcd.FetchMetrics(ctx, layout.Loopback(layout.EtcdMetricsPort), e.Machine.Host.Dial); err == nil {
 				fsync, commit := l.Fsync.Seconds(), l.Commit.Seconds()
 				s.Members[i].Fsync, s.Members[i].Commit = &fsync, &commit
 			} else {
@@ -156,15 +156,15 @@ func findProblems(q *Members, s *status.Etcd) {
 		case e.ID == 0 && q.from != nil:
 			add(name, "it becomes one when it joins; a control plane that was removed on purpose must leave the file, too",
 				"declared as a control plane, and no member of etcd: %v", e.err)
-		case e.err != nil && e.M != nil && e.M.Unreached != nil:
-			add(name, q.unhealthyRemedy(e), "%v", e.M.Unreached)
+		case e.err != nil && e.Machine != nil && e.Machine.ConnectErr != nil:
+			add(name, q.unhealthyRemedy(e), "%v", e.Machine.ConnectErr)
 		case e.err != nil:
 			add(name, q.unhealthyRemedy(e), "%v", e.err)
 		case e.Learner:
 			add(name, "slipway etcd promote "+name+" gives it its vote once it has caught up",
 				"a learner, which has no vote: a join that has not finished")
 		}
-		if e.ID != 0 && e.M == nil {
+		if e.ID != 0 && e.Machine == nil {
 			add(name, "if nobody knows it, slipway etcd remove "+commandLineName(e),
 				"a member at %s, where no control plane is declared", e.Peer)
 		}
@@ -207,7 +207,7 @@ func findProblems(q *Members, s *status.Etcd) {
 
 // commandLineName returns the name of the member for the command line.
 func commandLineName(e *Member) string {
-	if e.M != nil || e.Name != "" {
+	if e.Machine != nil || e.Name != "" {
 		return e.name()
 	}
 	return fmt.Sprintf("%x", e.ID)

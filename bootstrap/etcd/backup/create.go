@@ -56,7 +56,7 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err er
 	}
 	defer func() { err = errors.Join(err, done()) }()
 	var m archive.Manifest
-	err = f.Stage("backup", func(event.Sink) error {
+	err = f.RunStage("backup", func(event.Sink) error {
 		var reasons []error
 		for _, from := range givers(ctx, f) {
 			if m, err = backupOf(ctx, f, from, path, how); err == nil || ctx.Err() != nil {
@@ -64,7 +64,7 @@ func Create(ctx context.Context, f *fleet.Fleet, how Options) (_ *Result, err er
 			}
 			reasons = append(reasons, fleet.NodeError(from.Node.Name, err))
 		}
-		return fmt.Errorf("no control plane gave a backup: %w", errors.Join(append(reasons, fleet.Unreached(f))...))
+		return fmt.Errorf("no control plane gave a backup: %w", errors.Join(append(reasons, fleet.ConnectErrors(f))...))
 	})
 	if err != nil {
 		return nil, err
@@ -114,7 +114,7 @@ func retain(ctx context.Context, f *fleet.Fleet, in store.Store, name string, ma
 // backupPath returns the file to write. For an object store this is a temporary file, which done deletes after the upload.
 func backupPath(f *fleet.Fleet, how Options, name string) (path string, done func() error, err error) {
 	if how.Store == nil {
-		path, err = fleet.KeptPath(f, how.Path, "backups", name, how.Force)
+		path, err = fleet.PrepareOutputPath(f, how.Path, "backups", name, how.Force)
 		return path, func() error { return nil }, err
 	}
 	parent := filepath.Join(f.Dir.Path(), "backups")
@@ -129,7 +129,7 @@ func backupPath(f *fleet.Fleet, how Options, name string) (path string, done fun
 }
 
 func backupOf(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, path string, how Options) (_ archive.Manifest, err error) {
-	files, err := fleet.Fetch(ctx, m, pki.IrreplaceablePaths())
+	files, err := fleet.ReadFiles(ctx, m, pki.IrreplaceablePaths())
 	if err != nil {
 		return archive.Manifest{}, err
 	}

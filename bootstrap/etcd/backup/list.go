@@ -73,9 +73,9 @@ func List(ctx context.Context, f *fleet.Fleet, whole bool) (*ArchiveList, error)
 	}
 	f.Drop((*fleet.Machine).IsRemote)
 	var mu sync.Mutex
-	_ = fleet.Each(f.Machines, func(m *fleet.Machine) error { // failures are told in the list
+	_ = fleet.ForEach(f.Machines, func(m *fleet.Machine) error { // failures are told in the list
 		var found []schedule.ArchiveInfo
-		err := m.Unreached
+		err := m.ConnectErr
 		if err == nil {
 			err = m.Agent.ListArchives(ctx, b.Directory, &found)
 		}
@@ -110,7 +110,7 @@ func (l *ArchiveList) addObjects(ctx context.Context, f *fleet.Fleet, whole bool
 // bucket is the object store of the backup block.
 func bucket(f *fleet.Fleet) (store.Store, error) {
 	s3 := f.Cluster.Backup.S3
-	known, err := desired.ObjectStore(f.Cluster)
+	known, err := desired.ReadObjectStore(f.Cluster)
 	if err != nil {
 		return nil, err
 	}

@@ -72,7 +72,7 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	if err := ConnectControlPlanes(ctx, r.Fleet); err != nil {
 		return nil, err
 	}
-	return past, r.Fleet.EachStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
+	return past, r.Fleet.RunParallelStage("read", r.Fleet.Machines[:1], func(on *fleet.Machine, _ event.Sink) error {
 		return on.Agent.ReadArchive(ctx, query, file, &past.Contents)
 	})
 }
@@ -108,7 +108,7 @@ func ConnectControlPlanes(ctx context.Context, f *fleet.Fleet) error {
 	if err != nil && !errors.Is(err, statedir.ErrEmpty) {
 		return err
 	}
-	unreached := fleet.Unreached(f)
+	unreached := fleet.ConnectErrors(f)
 	if f.Drop(func(m *fleet.Machine) bool { return m.Host == nil }); len(f.Machines) == 0 {
 		return unreached
 	}

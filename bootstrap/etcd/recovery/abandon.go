@@ -36,7 +36,7 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 		return p, err
 	}
 	back, err := findUsableOthers(ctx, f, p)
-	if err == nil && !p.Needless(back) {
+	if err == nil && !p.HasQuorumWith(back) {
 		err = journal.RecoveryError(exit.Quorum,
 			p.Survivor+" is a cluster of its own already, and the others are no majority that has its data",
 			"finish the recovery: "+f.CommandLine("etcd recover"))
@@ -47,7 +47,7 @@ func PlanAbandon(ctx context.Context, f *fleet.Fleet) (*journal.Recovery, error)
 // isReplaced reports whether another operator has replaced the recovery and finished: the survivor no longer holds the
 // operation, and votes together with other members. It refuses a state directory that is older than the cluster.
 func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (bool, error) {
-	if survivor.Facts.Operation != nil || survivor.Voting(ctx) != nil {
+	if survivor.Facts.Operation != nil || survivor.CheckEtcdHealthy(ctx) != nil {
 		return false, nil
 	}
 	members, _, err := admin.AskMember(ctx, f, survivor)
@@ -58,9 +58,9 @@ func isReplaced(ctx context.Context, f *fleet.Fleet, survivor *fleet.Machine) (b
 	if err != nil {
 		return false, err
 	}
-	old, err := journal.Outdated(ctx, f, api)
+	old, err := journal.DescribeVersionDrift(ctx, f, api)
 	if err == nil && old != "" {
-		err = journal.RecoveryError(exit.Quorum, old, journal.ReadBack(f))
+		err = journal.RecoveryError(exit.Quorum, old, journal.StaleStateRemedy(f))
 	}
 	return err == nil, err
 }
@@ -82,7 +82,7 @@ func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) er
 		}
 		return f.Dir.Delete(journal.RecoveryFile)
 	}
-	err := f.EachStage("abandon", []*fleet.Machine{controlPlaneNamed(f, p.Survivor)},
+	err := f.RunParallelStage("abandon", []*fleet.Machine{controlPlaneNamed(f, p.Survivor)},
 		func(m *fleet.Machine, sink event.Sink) error {
 			// Delete an unused copy of the data first: it is out of date once the member runs again.
 			if err := m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{Abandon: true}, sink); err != nil {
@@ -100,7 +100,7 @@ func cancelRecovery(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) er
 		return err
 	}
 	if p.Forced {
-		if err := f.Stage("quorum", func(sink event.Sink) error { return waitOthersElect(ctx, f, p, sink) }); err != nil {
+		if err := f.RunStage("quorum", func(sink event.Sink) error { return waitOthersElect(ctx, f, p, sink) }); err != nil {
 			return err
 		}
 	}

@@ -38,12 +38,12 @@ func (byHand) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recover
 	if err := f.LoadCerts(); err != nil {
 		return err
 	}
-	return f.Stage("connect", func(event.Sink) error {
-		self, err := fleet.ReachHere(ctx, f)
+	return f.RunStage("connect", func(event.Sink) error {
+		self, err := fleet.ReachLocal(ctx, f)
 		if err != nil {
 			return err
 		}
-		if err := self.Look(ctx); err != nil {
+		if err := self.GatherFacts(ctx); err != nil {
 			return err
 		}
 		others, err := listMemberNodes(ctx, f, self, kept)
@@ -80,8 +80,8 @@ func listMemberNodes(
 func guardOthersGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, gone []string) error {
 	var unsaid []string
 	for _, m := range f.Former {
-		if port := fleet.Lives(ctx, f, m, slices.Contains(gone, m.Node.Name)); port != 0 {
-			return journal.RecoveryError(refusalCode(p.GoesOn),
+		if port := fleet.ProbeUnreachable(ctx, f, m, slices.Contains(gone, m.Node.Name)); port != 0 {
+			return journal.RecoveryError(refusalCode(p.Resumed),
 				fmt.Sprintf("%s takes connections at %s, port %d", m.Node.Name, m.Node.Address, port),
 				"if it can be mended, mend it: nothing else is needed. If not, switch it off, "+
 					"or slipway reset on it, or it would be a second cluster")
@@ -92,14 +92,14 @@ func guardOthersGone(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, g
 	}
 	for _, name := range gone {
 		if !slices.ContainsFunc(f.Former, func(m *fleet.Machine) bool { return m.Node.Name == name }) {
-			return journal.RecoveryError(refusalCode(p.GoesOn), "--gone names "+name+", which is no other member of etcd",
-				"expected of "+fleet.List(fleet.Names(f.Former)))
+			return journal.RecoveryError(refusalCode(p.Resumed), "--gone names "+name+", which is no other member of etcd",
+				"expected of "+fleet.JoinWithAnd(fleet.Names(f.Former)))
 		}
 	}
 	if len(unsaid) > 0 {
-		return journal.RecoveryError(refusalCode(p.GoesOn),
+		return journal.RecoveryError(refusalCode(p.Resumed),
 			fmt.Sprintf("whether %s are dead or this machine is cut off from them cannot be told from here",
-				fleet.List(unsaid)),
+				fleet.JoinWithAnd(unsaid)),
 			"where they go on without this machine, they are the cluster. See to it that they are off for good, "+
 				"and say so with --gone, for each")
 	}

@@ -21,7 +21,7 @@ func Steps(f *fleet.Fleet, p *journal.Recovery) []plan.Step {
 		return m == survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID()
 	})
 	return slices.Concat(
-		step.If(!p.GoesOn, slices.Concat(
+		step.If(!p.Resumed, slices.Concat(
 			step.New("snapshot", "its data is copied to the state directory",
 				func(ctx context.Context) error { return snapshotSurvivor(ctx, f, survivor, p) }, p.Survivor),
 			step.New("quorum", "the lost members are looked for once more",

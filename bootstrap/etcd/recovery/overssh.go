@@ -17,7 +17,7 @@ type overSSH struct{}
 
 // connect connects to all declared and former control planes. It skips those that do not answer.
 func (overSSH) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, gone []string) error {
-	return f.Stage("connect", func(event.Sink) error {
+	return f.RunStage("connect", func(event.Sink) error {
 		if err := fleet.ReachControlPlanes(ctx, f, slices.Concat(gone, kept.GivenUp)...); err != nil {
 			return err
 		}
@@ -31,7 +31,7 @@ func (overSSH) connect(ctx context.Context, f *fleet.Fleet, kept *journal.Recove
 		if err := fleet.FindFormer(f); err != nil {
 			return err
 		}
-		return fleet.ReachSome(ctx, f, f.AllControlPlanes())
+		return fleet.ReachAndGatherFacts(ctx, f, f.AllControlPlanes())
 	})
 }
 
@@ -49,7 +49,7 @@ func guardGoneNames(ctx context.Context, f *fleet.Fleet, names []string) error {
 		m := controlPlaneNamed(f, name)
 		if m == nil {
 			return journal.RecoveryError(exit.Failed, "--gone names "+name+", which is no control plane",
-				"expected of "+fleet.List(fleet.Names(f.AllControlPlanes())))
+				"expected of "+fleet.JoinWithAnd(fleet.Names(f.AllControlPlanes())))
 		}
 		if m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
 			continue
@@ -66,7 +66,7 @@ func guardGoneNames(ctx context.Context, f *fleet.Fleet, names []string) error {
 // guardStillGone tries once more to connect to the control planes that did not answer.
 func (overSSH) guardStillGone(ctx context.Context, f *fleet.Fleet, _ *journal.Recovery) error {
 	silent := slices.DeleteFunc(f.AllControlPlanes(), func(m *fleet.Machine) bool { return m.Host != nil })
-	return fleet.Each(silent, func(m *fleet.Machine) error {
+	return fleet.ForEach(silent, func(m *fleet.Machine) error {
 		if m.Reach(ctx) != nil { // still unreachable
 			return ctx.Err()
 		}

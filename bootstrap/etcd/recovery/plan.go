@@ -21,14 +21,14 @@ import (
 type Options struct {
 	From string   // the control plane whose member survives; "" for the one with the latest data
 	Gone []string // control planes that are lost permanently; in a cluster made by hand, all others
-	// Shown is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does
+	// LostAt is when an earlier call of [Plan] found the quorum lost, or zero. For a minute after that time, Plan does
 	// not wait for an election again.
-	Shown time.Time
+	LostAt time.Time
 }
 
 // electionTimeout returns how long to wait for an election before the quorum counts as lost.
 func (opts Options) electionTimeout() time.Duration {
-	if !opts.Shown.IsZero() && time.Since(opts.Shown) < time.Minute {
+	if !opts.LostAt.IsZero() && time.Since(opts.LostAt) < time.Minute {
 		return 0
 	}
 	return admin.ElectionTimeout
@@ -51,8 +51,8 @@ func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, o
 	if kept != nil {
 		return resume(ctx, f, kept, opts.From, slices.Concat(opts.Gone, kept.GivenUp))
 	}
-	err := f.Stage("quorum", func(event.Sink) error { return admin.Guard(ctx, f, opts.electionTimeout(), opts.Gone...) })
-	lost := new(admin.LostError)
+	err := f.RunStage("quorum", func(event.Sink) error { return admin.GuardQuorum(ctx, f, opts.electionTimeout(), opts.Gone...) })
+	lost := new(admin.QuorumLostError)
 	if err == nil {
 		err = explainNoRecovery(ctx, f)
 	}
@@ -62,7 +62,7 @@ func findSurvivor(ctx context.Context, f *fleet.Fleet, kept *journal.Recovery, o
 	if err := guardMounted(f, opts.Gone, false); err != nil {
 		return nil, err
 	}
-	if err := f.Stage("data", func(event.Sink) error { return checkAllData(ctx, f, "") }); err != nil {
+	if err := f.RunStage("data", func(event.Sink) error { return checkAllData(ctx, f, "") }); err != nil {
 		return nil, err
 	}
 	p, err := chooseSurvivor(f, lost.Left, opts.From)
@@ -154,6 +154,6 @@ func guardMounted(f *fleet.Fleet, givenUp []string, unfinished bool) error {
 		return nil
 	}
 	return journal.RecoveryError(refusalCode(unfinished),
-		"the etcd data of "+fleet.List(missing)+" is missing: is the disk mounted?",
+		"the etcd data of "+fleet.JoinWithAnd(missing)+" is missing: is the disk mounted?",
 		admin.MountHint+"If it is lost for good, say so with --gone "+strings.Join(missing, ","))
 }

@@ -26,7 +26,7 @@ import (
 // After an interruption, a new [Plan] and Recover resume the recovery.
 func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 	return lock.WithCluster(ctx, f, "etcd recover", func(ctx context.Context) error {
-		if err := lock.KeepOnMachines(ctx, f); err != nil {
+		if err := lock.LockMachines(ctx, f); err != nil {
 			return err
 		}
 		return step.Run(ctx, f, Steps(f, p))
@@ -36,7 +36,7 @@ func Recover(ctx context.Context, f *fleet.Fleet, p *journal.Recovery) error {
 // guardLost refuses to go on if the cluster has come back since the recovery was planned. The snapshot may have taken
 // minutes.
 func guardLost(ctx context.Context, f *fleet.Fleet, mode mode, p *journal.Recovery) error {
-	return f.Stage("quorum", func(event.Sink) error {
+	return f.RunStage("quorum", func(event.Sink) error {
 		if _, err := guardLeader(ctx, f); err != nil {
 			return err
 		}
@@ -46,13 +46,13 @@ func guardLost(ctx context.Context, f *fleet.Fleet, mode mode, p *journal.Recove
 
 // beginJournal records the recovery together with the survivor's manifests, before they are removed.
 func beginJournal(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
-	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
+	files, err := fleet.ReadFiles(ctx, m, []string{fleet.EtcdManifest, fleet.APIServerManifest})
 	if err != nil {
 		return fleet.NodeError(m.Node.Name, err)
 	}
 	if p.Etcd, p.APIServer = files[fleet.EtcdManifest], files[fleet.APIServerManifest]; len(p.Etcd) == 0 ||
 		len(p.APIServer) == 0 {
-		return fleet.Unfit(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest,
+		return fleet.UnfitError(m.Node.Name, "it lacks "+fleet.EtcdManifest+" or "+fleet.APIServerManifest,
 			"it was no whole control plane; --from names another")
 	}
 	return f.Dir.Put(journal.RecoveryFile, p)
@@ -68,7 +68,7 @@ func forceSingleMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p 
 	if err := f.Dir.Put(journal.RecoveryFile, p); err != nil {
 		return err
 	}
-	return m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{ID: p.Id(), Member: m.Node.Name, Revision: p.Base}, sink)
+	return m.Agent.RecoverEtcd(ctx, node.EtcdRecoverRequest{ID: p.ID(), Member: m.Node.Name, Revision: p.Base}, sink)
 }
 
 // startSurvivor starts the survivor's etcd with its old manifest, and then its API server.
@@ -82,7 +82,7 @@ func startSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *jou
 	if err := putManifest(ctx, f, m, layout.APIServer, p.APIServer, sink); err != nil {
 		return err
 	}
-	return install.WaitWhole(ctx, f, m, sink)
+	return install.WaitEtcdAndAPIServer(ctx, f, m, sink)
 }
 
 // putManifest writes the old manifest of a static pod back to the survivor.

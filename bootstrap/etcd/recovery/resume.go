@@ -21,17 +21,17 @@ import (
 func resume(
 	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from string, givenUp []string,
 ) (*journal.Recovery, error) {
-	p.GoesOn = true
+	p.Resumed = true
 	if err := guardResume(ctx, f, p, from); err != nil {
 		return nil, err
 	}
 	if err := guardMounted(f, givenUp, true); err != nil {
 		return nil, err
 	}
-	if err := f.Stage("quorum", func(event.Sink) error { return guardMajorityBack(ctx, f, p, givenUp) }); err != nil {
+	if err := f.RunStage("quorum", func(event.Sink) error { return guardMajorityBack(ctx, f, p, givenUp) }); err != nil {
 		return nil, err
 	}
-	if err := f.Stage("data", func(event.Sink) error { return checkAllData(ctx, f, p.Survivor) }); err != nil {
+	if err := f.RunStage("data", func(event.Sink) error { return checkAllData(ctx, f, p.Survivor) }); err != nil {
 		return nil, err
 	}
 	p.Reached, p.Others = highestRevision(f, p.Reached), describeOthers(f, p.Survivor)
@@ -58,7 +58,7 @@ func guardResume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from 
 	if err != nil {
 		return fleet.NodeError(p.Survivor, err)
 	}
-	p.Forced = !has.HasData || has.ID == p.Id()
+	p.Forced = !has.HasData || has.ID == p.ID()
 	return nil
 }
 
@@ -66,15 +66,15 @@ func guardResume(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, from 
 // acknowledged write, and may have accepted more since.
 func guardMajorityBack(ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp []string) error {
 	back, err := findUsableOthers(ctx, f, p, givenUp...)
-	if err != nil || !p.Needless(back) {
+	if err != nil || !p.HasQuorumWith(back) {
 		return err
 	}
-	names := fleet.List(fleet.Names(back))
+	names := fleet.JoinWithAnd(fleet.Names(back))
 	what := fmt.Sprintf("%s came back with data: with %s that is a majority of etcd's %d voters, and nothing needs to be recovered",
-		names, p.Survivor, p.Electorate())
+		names, p.Survivor, p.VoterCount())
 	if p.Forced {
 		what = fmt.Sprintf("%s came back with data and are a majority of etcd's %d voters, while %s is a cluster of its own by now",
-			names, p.Electorate(), p.Survivor)
+			names, p.VoterCount(), p.Survivor)
 	}
 	return journal.RecoveryError(exit.Quorum, what,
 		fmt.Sprintf("%s --abandon calls the recovery off; to go on nevertheless, switch off for good %s",
@@ -86,11 +86,11 @@ func findUsableOthers(
 	ctx context.Context, f *fleet.Fleet, p *journal.Recovery, givenUp ...string,
 ) (back []*fleet.Machine, err error) {
 	var mu sync.Mutex
-	err = fleet.Each(f.AllControlPlanes(), func(m *fleet.Machine) error {
+	err = fleet.ForEach(f.AllControlPlanes(), func(m *fleet.Machine) error {
 		if m.Node.Name == p.Survivor || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
 			return nil
 		}
-		why, err := admin.Unusable(ctx, f, m, givenUp)
+		why, err := admin.ExplainUnusable(ctx, f, m, givenUp)
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}

@@ -57,7 +57,7 @@ func TestGuardLiving(t *testing.T) {
 		"one did, with the survivor 2": {true, "", journal.Recovery{Voters: 3}, "cp-2 came back with data: with cp-1 that is a majority of etcd's 3 voters"},
 		"one did, with broken data":    {true, "checksum error", journal.Recovery{Voters: 3}, ""},
 		"one is given up":              {true, "", journal.Recovery{Voters: 3, GivenUp: []string{"cp-2"}}, ""},
-		"voters are not known":         {true, "", journal.Recovery{Others: make([]journal.Other, 2)}, "3 voters"},
+		"voters are not known":         {true, "", journal.Recovery{Others: make([]journal.OtherControlPlane, 2)}, "3 voters"},
 		"no majority yet":              {true, "", journal.Recovery{Voters: 5}, ""},
 		"one, which is no majority":    {true, "", journal.Recovery{Voters: 3, Forced: true}, ""},
 		"one that was the only voter":  {true, "", journal.Recovery{Voters: 1, Forced: true}, "while cp-1 is a cluster of its own"},
@@ -126,7 +126,7 @@ func TestGuardLost(t *testing.T) {
 	r := threePlanes(t)
 	makeHolder(r.Machines[0], nil)
 	makeHolder(r.Machines[1], nil)
-	reachable, silent := fleettest.Reachable(t)
+	reachable, silent := fleettest.StartSSHServer(t)
 	cp3 := r.Machines[2]
 	cp3.Node.SSHAddress, cp3.Node.SSH = "127.0.0.1", silent
 	if err := guardLost(t.Context(), r, overSSH{}, &journal.Recovery{}); err != nil {
@@ -137,7 +137,7 @@ func TestGuardLost(t *testing.T) {
 		t.Errorf("one is back: %v", err)
 	}
 	l := fleettest.NewEtcdLab(t, 0)
-	r = l.On()
+	r = l.LocalFleet()
 	m := r.NewMachine(l.Cluster.Nodes[0])
 	m.Host = host.NewLocal()
 	r.Certs, r.Machines, m.Facts.Cluster = l.Certs, []*fleet.Machine{m}, l.Certs.ClusterID()

@@ -14,12 +14,12 @@ import (
 // snapshotSurvivor saves a snapshot of the survivor's data in the state directory. If that fails, the recovery goes on:
 // the data itself is kept on the survivor, too.
 func snapshotSurvivor(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, p *journal.Recovery) error {
-	return f.Stage("snapshot", func(sink event.Sink) error {
-		path, err := fleet.KeptPath(f, "", "snapshots", admin.SnapshotName(time.Now(), admin.BeforeRecover), false)
+	return f.RunStage("snapshot", func(sink event.Sink) error {
+		path, err := fleet.PrepareOutputPath(f, "", "snapshots", admin.SnapshotName(time.Now(), admin.BeforeRecover), false)
 		if err != nil {
 			return err
 		}
-		taken, err := admin.SnapshotStopped(ctx, m, path)
+		taken, err := admin.SnapshotFromDisk(ctx, m, path)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -16,7 +16,7 @@ import (
 
 // checkAllData examines the etcd data on all control planes of the cluster that answer, except the named one.
 func checkAllData(ctx context.Context, f *fleet.Fleet, but string) error {
-	return fleet.Each(f.AllControlPlanes(), func(m *fleet.Machine) error {
+	return fleet.ForEach(f.AllControlPlanes(), func(m *fleet.Machine) error {
 		if m.Node.Name == but || m.Host == nil || m.Facts.Cluster != f.Certs.ClusterID() {
 			return nil
 		}
@@ -48,10 +48,10 @@ func chooseSurvivor(f *fleet.Fleet, left []string, from string) (*journal.Recove
 	}
 	if len(members) == 0 {
 		return nil, journal.RecoveryError(exit.Failed, "no member on "+cmp.Or(from, "any control plane")+" can start",
-			"name one of "+fleet.List(left)+
+			"name one of "+fleet.JoinWithAnd(left)+
 				", or leave --from out; slipway restore makes a cluster of a backup where no data is left")
 	}
-	best := admin.Latest(members)
+	best := admin.WithLatestData(members)
 	out := &journal.Recovery{Survivor: best.Node.Name, Revision: best.DataCheck.Revision,
 		Written: best.DataCheck.Written, Begun: time.Now().UTC().Truncate(time.Second)}
 	if !f.Declares(out.Survivor) {
@@ -73,12 +73,12 @@ func highestRevision(f *fleet.Fleet, before int64) int64 {
 }
 
 // describeOthers lists the control planes except the survivor, and says what happens to each.
-func describeOthers(f *fleet.Fleet, survivor string) (out []journal.Other) {
+func describeOthers(f *fleet.Fleet, survivor string) (out []journal.OtherControlPlane) {
 	for _, m := range f.AllControlPlanes() {
 		if m.Node.Name == survivor {
 			continue
 		}
-		other := journal.Other{Name: m.Node.Name, Address: m.Node.Address.String()}
+		other := journal.OtherControlPlane{Name: m.Node.Name, Address: m.Node.Address.String()}
 		switch {
 		case m.Host == nil:
 			other.Is, other.Silent = "does not answer", true

@@ -24,7 +24,7 @@ func threePlanes(t *testing.T) *fleet.Fleet {
 	r := fleettest.New(t)
 	r.Cluster.Nodes, r.Machines = nil, nil
 	for n := 1; n <= 3; n++ {
-		m := r.NewMachine(fleettest.Plane(n).Node)
+		m := r.NewMachine(fleettest.NewControlPlane(n).Node)
 		m.Host = fleettest.Unprivileged{Local: host.NewLocal()}
 		m.Facts.Cluster = r.Certs.ClusterID()
 		r.Cluster.Nodes, r.Machines = append(r.Cluster.Nodes, m.Node), append(r.Machines, m)
@@ -43,7 +43,7 @@ func TestChooseSurvivor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := []journal.Other{
+	want := []journal.OtherControlPlane{
 		{Name: "cp-1", Address: "10.0.0.11", Is: "its data reaches revision 800, last written to at 2026-03-04 05:06:07 UTC: its etcd and API server are stopped, and the data moved aside"},
 		{Name: "cp-3", Address: "10.0.0.13", Is: "does not answer", Silent: true},
 	}

@@ -32,8 +32,8 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	if err := fleet.GuardOwners(f.Machines); err != nil {
 		return err
 	}
-	if err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
-		return m.Look(ctx)
+	if err := f.RunParallelStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error {
+		return m.GatherFacts(ctx)
 	}); err != nil {
 		return err
 	}
@@ -42,11 +42,11 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 	}
 	api, err := f.AnyAPI(ctx)
 	if err != nil {
-		return exit.New(exit.Input, j.HalfWay()+", and the cluster does not serve: "+err.Error(),
+		return exit.New(exit.Input, j.UnfinishedMessage()+", and the cluster does not serve: "+err.Error(),
 			journal.RestoreRemedy(f, &j))
 	}
-	if old, err := journal.Outdated(ctx, f, api); err != nil || old != "" {
-		return cmp.Or(err, error(exit.New(exit.Input, j.HalfWay()+", and "+old, journal.ReadBack(f))))
+	if old, err := journal.DescribeVersionDrift(ctx, f, api); err != nil || old != "" {
+		return cmp.Or(err, error(exit.New(exit.Input, j.UnfinishedMessage()+", and "+old, journal.StaleStateRemedy(f))))
 	}
 	// Keep the journal: a later restore must begin above its revisions.
 	j.Finished = time.Now().UTC().Truncate(time.Second)
@@ -62,7 +62,7 @@ func Abandon(ctx context.Context, f *fleet.Fleet) error {
 // guardReplaced refuses while a control plane holds this operator's restore, or lacks the etcd data of the running
 // cluster.
 func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
-	own, err := lock.Own(f)
+	own, err := lock.OwnOperation(f)
 	if err != nil {
 		return err
 	}
@@ -71,6 +71,6 @@ func guardReplaced(f *fleet.Fleet, j *journal.Restore) error {
 	}) {
 		return nil
 	}
-	return exit.New(exit.Input, j.HalfWay()+", and nobody has taken its place: the cluster may be partly restored",
+	return exit.New(exit.Input, j.UnfinishedMessage()+", and nobody has taken its place: the cluster may be partly restored",
 		journal.RestoreRemedy(f, j))
 }

@@ -14,7 +14,7 @@ import (
 // TestAbandonRefused: only a restore that there is, and that nobody keeps any more, can be forgotten.
 func TestAbandonRefused(t *testing.T) {
 	r, _ := opened(t, nil)
-	fleettest.Says(t, Abandon(t.Context(), r.fleet), "no restore is unfinished")
+	fleettest.WantErrorContains(t, Abandon(t.Context(), r.fleet), "no restore is unfinished")
 
 	j := &journal.Restore{File: "a.slipway", Begun: time.Now()}
 	for _, m := range r.fleet.ControlPlanes() {
@@ -32,12 +32,12 @@ func TestAbandonRefused(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.fleet.Machines[0].Facts.Operation = &node.Operation{Command: "restore", Operator: self}
-	fleettest.Says(t, guardReplaced(r.fleet, j), "the cluster may be partly restored")
+	fleettest.WantErrorContains(t, guardReplaced(r.fleet, j), "the cluster may be partly restored")
 	r.fleet.Machines[0].Facts.Operation, r.fleet.Machines[0].Facts.EtcdData = nil, node.EtcdDataForeign
-	fleettest.Says(t, guardReplaced(r.fleet, j), "the cluster may be partly restored")
+	fleettest.WantErrorContains(t, guardReplaced(r.fleet, j), "the cluster may be partly restored")
 
 	if err := r.fleet.Dir.Put(journal.RestoreFile, &journal.Restore{File: "a.slipway", Begun: time.Now(), Members: "cp-9=https://10.0.0.19:2380"}); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, Abandon(t.Context(), r.fleet), "it exchanged machines")
+	fleettest.WantErrorContains(t, Abandon(t.Context(), r.fleet), "it exchanged machines")
 }

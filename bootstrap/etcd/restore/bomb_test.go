@@ -29,7 +29,7 @@ func TestRestoreRefusesBombs(t *testing.T) {
 	})
 	r.Cluster.Flags = map[string]map[string]string{"etcd": {"quota-backend-bytes": "8388608"}}
 	_, err := New(r, Options{Path: path}).Plan(context.Background())
-	fleettest.Says(t, err, "has 16 MiB", "can have 10 MiB at most")
+	fleettest.WantErrorContains(t, err, "has 16 MiB", "can have 10 MiB at most")
 	if exit.Code(err) != exit.Input || exit.Remedy(err) == "" {
 		t.Errorf("%T", err)
 	}

@@ -19,7 +19,7 @@ import (
 // plane. It cannot reach or stop the other machines; they join again afterwards.
 type byHand struct{}
 
-// guardSettings refuses an archive that was replaced after [Here.Cluster] read it, which was before its signature
+// guardSettings refuses an archive that was replaced after [LocalOptions.Cluster] read it, which was before its signature
 // was checked.
 func (byHand) guardSettings(r *Restore, archived *config.Cluster, _ journal.Applied) error {
 	if archived != nil && sharedSettings(r.fleet.Cluster) != sharedSettings(archived) {
@@ -35,7 +35,7 @@ func (byHand) guardReverts(*Restore) error { return nil }
 // guardServing refuses a running cluster that slipway apply manages from a cluster file. It allows an unfinished
 // upgrade, which may be the reason for the restore.
 func (byHand) guardServing(ctx context.Context, _ *fleet.Fleet, client *kube.Client) error {
-	kept, err := declaration.ConfigMap(ctx, client.Typed)
+	kept, err := declaration.GetConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}
@@ -57,13 +57,13 @@ func (byHand) pastNodes(r *Restore, applied []config.Node) ([]config.Node, error
 
 // judgeFormer can only probe the ports of m, so the user must always confirm that m is dead.
 func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
-	if port := fleet.Lives(ctx, r.fleet, m, confirmed); port != 0 {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
+	if port := fleet.ProbeUnreachable(ctx, r.fleet, m, confirmed); port != 0 {
+		return fleet.UnfitError(m.Node.Name, fmt.Sprintf("it takes connections at %s, port %d", m.Node.Address, port),
 			"it may be the cluster: where it serves, nothing need be restored, "+
 				"and two clusters must not run side by side. Else switch it off, or slipway reset on it")
 	}
 	if !confirmed {
-		return fleet.Unfit(m.Node.Name,
+		return fleet.UnfitError(m.Node.Name,
 			fmt.Sprintf("it was a control plane at %s, and whether it is dead or only out of reach cannot be told from here",
 				m.Node.Address),
 			"see to it that it stays off, or was taken off by slipway reset, and say so: --gone "+m.Node.Name)
@@ -74,10 +74,10 @@ func (byHand) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, con
 // saveDeclaration saves the cluster file on this machine. A machine that was in no cluster saves it before the first
 // step. A machine that was in the cluster keeps its old file until the journal lists the former machines.
 func (byHand) saveDeclaration(f *fleet.Fleet, journaled bool) error {
-	if !journaled && fleet.Exists(declaration.File) {
+	if !journaled && fleet.FileExists(declaration.File) {
 		return nil
 	}
-	return declaration.SaveHere(f)
+	return declaration.SaveLocal(f)
 }
 
 // connectToAbandon connects to this machine only.
@@ -85,7 +85,7 @@ func (byHand) connectToAbandon(ctx context.Context, f *fleet.Fleet, _ *journal.R
 	if err := f.LoadCerts(); err != nil {
 		return err
 	}
-	_, err := fleet.ReachHere(ctx, f)
+	_, err := fleet.ReachLocal(ctx, f)
 	return err
 }
 

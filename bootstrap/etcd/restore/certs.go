@@ -18,7 +18,7 @@ import (
 // yet.
 func (r *Restore) findCerts(ctx context.Context) error {
 	known := true
-	certs, err := r.fleet.StoredCerts()
+	certs, err := r.fleet.ReadStoredCerts()
 	if errors.Is(err, statedir.ErrEmpty) {
 		certs, known, err = r.recoverCerts(ctx)
 	} else if err == nil {
@@ -68,7 +68,7 @@ func (r *Restore) recoverCerts(ctx context.Context) (certs *pki.Set, known bool,
 			"restore another one, and find out who can write to where it lay")
 	}
 	id := s.id
-	if known && !r.fleet.Bare() || id == "" { // the machines may be a copy, or another cluster
+	if known && !r.fleet.IsNewCluster() || id == "" { // the machines may be a copy, or another cluster
 		id = found.ClusterID()
 	}
 	return certs, known, certs.SetClusterID(id)

@@ -14,7 +14,7 @@ func opened(t *testing.T, change func(*archive.Contents)) (*Restore, error) {
 	t.Helper()
 	r := New(fleettest.New(t), Options{})
 	for _, m := range r.fleet.Machines {
-		m.Host = fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+		m.Host = fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 	}
 	path, identity := fleettest.NewArchive(t, r.fleet, change)
 	s, err := openSource(path, []string{identity}, maxSnapshotSize(r.fleet))

@@ -34,7 +34,7 @@ func (r *Restore) findFormer(ctx context.Context) error {
 		return err
 	}
 	r.fleet.DeclareFormer(candidates)
-	if err := r.fleet.EachStage("former", r.fleet.Former, func(m *fleet.Machine, _ event.Sink) error {
+	if err := r.fleet.RunParallelStage("former", r.fleet.Former, func(m *fleet.Machine, _ event.Sink) error {
 		return r.mode.judgeFormer(ctx, r, m, slices.Contains(r.options.Gone, m.Node.Name))
 	}); err != nil {
 		return err
@@ -143,7 +143,7 @@ func (r *Restore) cleanFormer(ctx context.Context) error {
 		})
 		if r.fleet.LocalNode == "" && !r.fleet.Declares(f.Node.Name) && !known {
 			left := r.fleet.NewMachine(f.Node)
-			left.FormerClusterID, left.Unreached = cmp.Or(r.copyOf, r.fleet.Certs.ClusterID()), f.Unreached
+			left.FormerClusterID, left.ConnectErr = cmp.Or(r.copyOf, r.fleet.Certs.ClusterID()), f.ConnectErr
 			r.removal.Gone = append(r.removal.Gone, left)
 		}
 		if r.copyOf != "" {
@@ -153,7 +153,7 @@ func (r *Restore) cleanFormer(ctx context.Context) error {
 			Message: fmt.Sprintf("its machine at %s does not answer and could not be cleaned: "+
 				"it has its certificates still; keep it off the network, or install it anew", f.Node.Address)})
 	}
-	return r.fleet.EachStage("clean", reached, func(m *fleet.Machine, sink event.Sink) error {
+	return r.fleet.RunParallelStage("clean", reached, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Clean(ctx, false, sink)
 	})
 }

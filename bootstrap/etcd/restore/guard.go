@@ -24,7 +24,7 @@ import (
 // made.
 func (r *Restore) guardInputs() error {
 	s := r.source
-	if agreed := r.options.Agreed; agreed != "" && agreed != s.fileSum {
+	if agreed := r.options.ConfirmedSum; agreed != "" && agreed != s.fileSum {
 		return exit.New(exit.Input,
 			s.path+" is not the file any more that you agreed to restore: somebody exchanged it meanwhile",
 			"find out who can write to where it lies, and copy it to where nobody else can")
@@ -73,7 +73,7 @@ func (r *Restore) guardClusterFile() error {
 	if err != nil {
 		return err
 	}
-	objections = append(append(objections, journal.GuardFamily(r.fleet)...), journal.GuardApplied(r.fleet, was)...)
+	objections = append(append(objections, journal.GuardIPFamily(r.fleet)...), journal.GuardApplied(r.fleet, was)...)
 	before, err := r.fleet.Dir.Nodes()
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (r *Restore) guardClusterFile() error {
 		for _, old := range before {
 			if n.Address == old.Address && n.Role != old.Role {
 				objections = append(objections,
-					journal.Objection(n, "Changed role",
+					journal.NodeObjection(n, "Changed role",
 						"The machine at %s was applied as %s, a %s. Restore with role = %q, and change it afterwards.",
 						n.Address, old.Name, old.Role, old.Role))
 			}
@@ -155,7 +155,7 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 	for _, m := range f.ControlPlanes() {
 		if free, known := m.Facts.DiskFree[layout.Etcd]; known && free < need {
 			unfit = append(unfit,
-				fleet.Unfit(m.Node.Name,
+				fleet.UnfitError(m.Node.Name,
 					fmt.Sprintf("%s has %d MiB free, and restoring takes %d MiB beside the data that is there",
 						layout.Etcd, free>>20, need>>20),
 					"free some space there"))
@@ -166,14 +166,14 @@ func guardDiskSpace(f *fleet.Fleet, size int64) error {
 
 // observeLive returns the revision and key count of the running cluster, or nil if no etcd member answers. It refuses a
 // cluster that something else is changing or managing.
-func (r *Restore) observeLive(ctx context.Context) (*Live, error) {
+func (r *Restore) observeLive(ctx context.Context) (*LiveData, error) {
 	// During an unfinished restore, the restored cluster itself may answer.
 	if client, err := r.fleet.AnyAPI(ctx); err == nil && !r.journal.Unfinished() && !r.replaces {
 		if err := r.mode.guardServing(ctx, r.fleet, client); err != nil {
 			return nil, err
 		}
 	}
-	var out *Live
+	var out *LiveData
 	for _, m := range r.fleet.ControlPlanes() {
 		if m.Facts.Cluster != r.fleet.Certs.ClusterID() {
 			continue
@@ -184,7 +184,7 @@ func (r *Restore) observeLive(ctx context.Context) (*Live, error) {
 		}
 		revision, keys, err := client.RevisionAndKeyCount(ctx)
 		if err == nil {
-			out = &Live{revision, keys}
+			out = &LiveData{revision, keys}
 		}
 		if err := client.Close(); err != nil || out != nil {
 			return out, err
@@ -206,6 +206,6 @@ func (r *Restore) findGoneWorkers() error {
 			r.removal.Gone = append(r.removal.Gone, m)
 		}
 	}
-	r.removal.AddLeft(left)
+	r.removal.AddUncleaned(left)
 	return nil
 }

@@ -18,11 +18,11 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Here configures a restore on the local machine, without a cluster file or SSH.
-type Here struct {
+// LocalOptions configures a restore on the local machine, without a cluster file or SSH.
+type LocalOptions struct {
 	Archive    string     // path of the archive
 	Node       string     // node name; "" for the current name, or else the host name
-	Address    netip.Addr // zero for the current address, or else that of [declaration.Suggest]
+	Address    netip.Addr // zero for the current address, or else that of [declaration.CompleteLocalNode]
 	Kubernetes string     // version; "" for that of the machine's cluster or of the archive
 	Bundle     string     // path of the bundle; "" to search for it
 }
@@ -30,19 +30,19 @@ type Here struct {
 // Cluster returns the cluster with the local machine as its only node, and the name of that node. It reads the cluster
 // from the machine, or from the archive if the machine is in no cluster. others are the remaining control planes of
 // that cluster. It saves nothing.
-func (h Here) Cluster() (c *config.Cluster, here string, others []config.Node, err error) {
+func (h LocalOptions) Cluster() (c *config.Cluster, here string, others []config.Node, err error) {
 	return h.cluster(layout.Home)
 }
 
 // cluster is Cluster with another home directory, for tests.
-func (h Here) cluster(home string) (*config.Cluster, string, []config.Node, error) {
-	c, here, err := declaration.Own()
+func (h LocalOptions) cluster(home string) (*config.Cluster, string, []config.Node, error) {
+	c, here, err := declaration.LoadLocal()
 	switch {
 	case err == nil:
 		return h.fromMachine(c, here)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, "", nil, err
-	case fleet.Exists(home + "/inventory.json"):
+	case fleet.FileExists(home + "/inventory.json"):
 		return nil, "", nil, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
 			"where that file is: slipway restore -f FILE ARCHIVE; or slipway reset here, "+
 				"which takes the machine out of its cluster, and then restore on it")
@@ -50,8 +50,8 @@ func (h Here) cluster(home string) (*config.Cluster, string, []config.Node, erro
 	return h.fromArchive()
 }
 
-// fromMachine implements [Here.Cluster] for a machine that is the node called here in c.
-func (h Here) fromMachine(c *config.Cluster, here string) (*config.Cluster, string, []config.Node, error) {
+// fromMachine implements [LocalOptions.Cluster] for a machine that is the node called here in c.
+func (h LocalOptions) fromMachine(c *config.Cluster, here string) (*config.Cluster, string, []config.Node, error) {
 	self := c.Nodes[slices.IndexFunc(c.Nodes, func(n config.Node) bool { return n.Name == here })]
 	switch {
 	case self.Role != config.ControlPlane:
@@ -73,7 +73,7 @@ func (h Here) fromMachine(c *config.Cluster, here string) (*config.Cluster, stri
 // guardSameCluster refuses an archive whose cluster file differs from this machine's in more than nodes and version:
 // then slipway apply has looked after the cluster from elsewhere. A bare snapshot has no cluster file. Plan refuses
 // damaged archives and those of other clusters.
-func (h Here) guardSameCluster(own *config.Cluster) error {
+func (h LocalOptions) guardSameCluster(own *config.Cluster) error {
 	a, err := archive.Open(h.Archive)
 	if err != nil {
 		return nil //nolint:nilerr // see above
@@ -82,7 +82,7 @@ func (h Here) guardSameCluster(own *config.Cluster) error {
 	if err := a.Close(); err != nil {
 		return err
 	}
-	archived, err := declaration.ReadPast(h.Archive, text, own.Kubernetes)
+	archived, err := declaration.ReadStoredAsVersion(h.Archive, text, own.Kubernetes)
 	if err != nil {
 		return err
 	}
@@ -106,8 +106,8 @@ func sharedSettings(c *config.Cluster) string {
 	return string(config.Write(&whole))
 }
 
-// fromArchive implements [Here.Cluster] for a machine that is in no cluster. It reads the cluster from the archive.
-func (h Here) fromArchive() (*config.Cluster, string, []config.Node, error) {
+// fromArchive implements [LocalOptions.Cluster] for a machine that is in no cluster. It reads the cluster from the archive.
+func (h LocalOptions) fromArchive() (*config.Cluster, string, []config.Node, error) {
 	if _, err := os.Stat(h.Archive); err != nil {
 		return nil, "", nil, exit.New(exit.Input, err.Error(), "name an archive")
 	}
@@ -150,8 +150,8 @@ func (h Here) fromArchive() (*config.Cluster, string, []config.Node, error) {
 
 // localNode returns this machine as a node of c, with the labels and taints of the node of the same name. If there is
 // none, it takes the taints of from, the node on which the archive was made.
-func (h Here) localNode(c *config.Cluster, from string) (config.Node, error) {
-	self, err := declaration.Suggest(config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address},
+func (h LocalOptions) localNode(c *config.Cluster, from string) (config.Node, error) {
+	self, err := declaration.CompleteLocalNode(config.Node{Name: h.Node, Role: config.ControlPlane, Address: h.Address},
 		c.EndpointText())
 	if err != nil {
 		return self, err
@@ -172,15 +172,15 @@ func (h Here) localNode(c *config.Cluster, from string) (config.Node, error) {
 
 // readDeclaration reads the cluster file in the archive. If it is of a version that is no longer supported, the user
 // must choose another one.
-func (h Here) readDeclaration(text []byte) (*config.Cluster, error) {
+func (h LocalOptions) readDeclaration(text []byte) (*config.Cluster, error) {
 	if h.Kubernetes != "" {
-		return declaration.ReadPast(h.Archive, text, h.Kubernetes)
+		return declaration.ReadStoredAsVersion(h.Archive, text, h.Kubernetes)
 	}
 	return declaration.ReadStored(h.Archive, text, h.Bundle)
 }
 
 // isBareSnapshot reports whether h.Archive is a plain etcd snapshot and not an archive.
-func (h Here) isBareSnapshot() bool {
+func (h LocalOptions) isBareSnapshot() bool {
 	f, err := os.Open(h.Archive)
 	if err != nil {
 		return false
@@ -190,7 +190,7 @@ func (h Here) isBareSnapshot() bool {
 }
 
 // withOnlyNode returns c with self as its only node.
-func (h Here) withOnlyNode(c *config.Cluster, self config.Node) (*config.Cluster, error) {
+func (h LocalOptions) withOnlyNode(c *config.Cluster, self config.Node) (*config.Cluster, error) {
 	alone := *c
 	alone.Nodes, alone.Kubernetes = []config.Node{self}, cmp.Or(h.Kubernetes, c.Kubernetes)
 	if alone.LoadBalancer.Kind == config.Direct && alone.EndpointName == "" {

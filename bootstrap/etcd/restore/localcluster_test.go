@@ -32,21 +32,21 @@ import (
 func TestRestoreHere(t *testing.T) {
 	r := fleettest.New(t)
 	path, _ := fleettest.NewArchive(t, r, nil)
-	_, _, _, err := Here{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.cluster(t.TempDir())
-	fleettest.Says(t, err, "hold the endpoint (lb-1)")
+	_, _, _, err := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}.cluster(t.TempDir())
+	fleettest.WantErrorContains(t, err, "hold the endpoint (lb-1)")
 	r.Cluster.Nodes = r.Cluster.Nodes[:2]
 	r.Cluster.Nodes[0].Taints = nil // as a file with workers may leave it
 	path, _ = fleettest.NewArchive(t, r, nil)
 	was := r.Cluster.ControlPlanes()
 	for name, c := range map[string]struct {
-		here   Here
+		here   LocalOptions
 		others int
 		labels bool
 	}{
-		"a new machine":                     {Here{Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}, len(was), false},
-		"one of that name, at a new place":  {Here{Node: was[0].Name, Address: netip.MustParseAddr("10.0.0.19")}, len(was), true},
-		"one of that name, where it was":    {Here{Node: was[0].Name, Address: was[0].Address}, len(was) - 1, true},
-		"a new one at the place of another": {Here{Node: "cp-9", Address: was[0].Address}, len(was) - 1, false},
+		"a new machine":                     {LocalOptions{Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}, len(was), false},
+		"one of that name, at a new place":  {LocalOptions{Node: was[0].Name, Address: netip.MustParseAddr("10.0.0.19")}, len(was), true},
+		"one of that name, where it was":    {LocalOptions{Node: was[0].Name, Address: was[0].Address}, len(was) - 1, true},
+		"a new one at the place of another": {LocalOptions{Node: "cp-9", Address: was[0].Address}, len(was) - 1, false},
 	} {
 		c.here.Archive = path
 		got, here, others, err := c.here.cluster(t.TempDir())
@@ -64,7 +64,7 @@ func TestRestoreHere(t *testing.T) {
 		if got.Name != r.Cluster.Name || got.Endpoint != r.Cluster.Endpoint || got.File != declaration.File || got.StateDir != declaration.StateDir {
 			t.Errorf("%s: %s, %s, %s, %s", name, got.Name, got.Endpoint, got.File, got.StateDir)
 		}
-		if fleet.Exists(declaration.File) {
+		if fleet.FileExists(declaration.File) {
 			t.Fatalf("%s: something was kept", name)
 		}
 	}
@@ -76,16 +76,16 @@ func TestRestoreHereWithoutBalancer(t *testing.T) {
 	path, _ := fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"" + kubeversion.Default() + "\"\n  endpoint = \"10.0.0.11:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
-	got, _, others, err := Here{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.cluster(t.TempDir())
+	got, _, others, err := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}.cluster(t.TempDir())
 	if err != nil || got.Endpoint.String() != "10.0.0.12:6443" || len(others) != 1 {
 		t.Errorf("%+v, %+v, %v", got, others, err)
 	}
 	path, _ = fleettest.NewArchive(t, r, func(c *archive.Contents) {
 		c.Spec = []byte("cluster \"prod\" {\n  kubernetes = \"1.20.0\"\n  endpoint = \"api.example.com:6443\"\n}\nnode \"cp-1\" {\n  role = \"control-plane\"\n  address = \"10.0.0.11\"\n}\n")
 	})
-	named := Here{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
+	named := LocalOptions{Archive: path, Node: "cp-2", Address: netip.MustParseAddr("10.0.0.12")}
 	_, _, _, err = named.cluster(t.TempDir())
-	fleettest.Says(t, err, `Unsupported Kubernetes version, expected a patch release of `+kubeversion.Known().String())
+	fleettest.WantErrorContains(t, err, `Unsupported Kubernetes version, expected a patch release of `+kubeversion.Known().String())
 	if told := new(exit.Error); !errors.As(err, &told) || !strings.Contains(told.Error(), " cannot be used: ") || !strings.Contains(told.Remedy(), "--kubernetes") {
 		t.Error(err)
 	}
@@ -101,32 +101,32 @@ func TestRestoreHereRefused(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(home, "inventory.json"), []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, _, _, err := Here{}.cluster(home)
-	fleettest.Says(t, err, "slipway apply made this machine")
-	_, _, _, err = Here{Archive: filepath.Join(home, "inventory.json")}.cluster(t.TempDir())
-	fleettest.Says(t, err, "no archive")
+	_, _, _, err := LocalOptions{}.cluster(home)
+	fleettest.WantErrorContains(t, err, "slipway apply made this machine")
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "inventory.json")}.cluster(t.TempDir())
+	fleettest.WantErrorContains(t, err, "no archive")
 
-	_, _, _, err = Here{Archive: filepath.Join(home, "none")}.cluster(t.TempDir())
-	fleettest.Says(t, err, "none: no such file or directory")
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "none")}.cluster(t.TempDir())
+	fleettest.WantErrorContains(t, err, "none: no such file or directory")
 	page := make([]byte, 4096)
 	copy(page[16:], []byte{0xED, 0xDA, 0x0C, 0xED}) // as bbolt marks it
 	if err := os.WriteFile(filepath.Join(home, "s.db"), page, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	_, _, _, err = Here{Archive: filepath.Join(home, "s.db")}.cluster(t.TempDir())
-	fleettest.Says(t, err, "is a bare snapshot of etcd")
+	_, _, _, err = LocalOptions{Archive: filepath.Join(home, "s.db")}.cluster(t.TempDir())
+	fleettest.WantErrorContains(t, err, "is a bare snapshot of etcd")
 
 	read, err := declaration.Complete(r.Cluster)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := *read
-	for want, h := range map[string]Here{
+	for want, h := range map[string]LocalOptions{
 		"this machine is cp-1 in its cluster":                   {Node: "cp-7"},
 		"this machine has the address 10.0.0.11 in its cluster": {Address: netip.MustParseAddr("10.0.0.99")},
 	} {
 		_, _, _, err := h.fromMachine(&c, "cp-1")
-		fleettest.Says(t, err, want)
+		fleettest.WantErrorContains(t, err, want)
 	}
 	path, _ := fleettest.NewArchive(t, r, nil)
 	other, _ := fleettest.NewArchive(t, r, func(of *archive.Contents) {
@@ -135,16 +135,16 @@ func TestRestoreHereRefused(t *testing.T) {
 		of.Spec = config.Write(&c)
 	})
 	for path, want := range map[string]string{path: "", other: "differ in more than nodes and version", filepath.Join(home, "inventory.json"): ""} {
-		got, here, others, err := Here{Archive: path, Kubernetes: versiontest.Previous()}.fromMachine(&c, "cp-1")
+		got, here, others, err := LocalOptions{Archive: path, Kubernetes: versiontest.Previous()}.fromMachine(&c, "cp-1")
 		if want != "" {
-			fleettest.Says(t, err, want)
+			fleettest.WantErrorContains(t, err, want)
 		} else if err != nil || here != "cp-1" || len(got.Nodes) != 1 || len(others) != 0 || got.Kubernetes != versiontest.Previous() {
 			t.Errorf("%+v, %v", got, err)
 		}
 	}
 	c.Nodes = append([]config.Node{{Name: "w-9", Role: config.Worker, Address: netip.MustParseAddr("10.0.0.29")}}, c.Nodes...)
-	_, _, _, err = Here{}.fromMachine(&c, "w-9")
-	fleettest.Says(t, err, "is a worker")
+	_, _, _, err = LocalOptions{}.fromMachine(&c, "w-9")
+	fleettest.WantErrorContains(t, err, "is a worker")
 }
 
 // TestRestoreHereAgain: what a restore on a machine that was in no cluster has kept of the cluster is what it goes on with.
@@ -152,7 +152,7 @@ func TestRestoreHereAgain(t *testing.T) {
 	r := fleettest.New(t)
 	r.Cluster.Nodes, r.Cluster.LoadBalancer.Interface = r.Cluster.Nodes[:2], "eth-of-another"
 	path, _ := fleettest.NewArchive(t, r, nil)
-	h := Here{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
+	h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
 	kept, here, _, err := h.cluster(t.TempDir())
 	if err != nil || kept.LoadBalancer.Interface != "" {
 		t.Fatalf("%+v, %v", kept, err)
@@ -173,7 +173,7 @@ func TestJudgeHere(t *testing.T) {
 	r := fleettest.New(t)
 	r.LocalNode, r.Machines = "cp-1", nil
 	m := &fleet.Machine{Node: config.Node{Name: "cp-2", Role: config.ControlPlane, Address: netip.MustParseAddr("127.0.0.94")}}
-	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "cannot be told from here")
+	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "cannot be told from here")
 	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Error(err)
 	}
@@ -198,9 +198,9 @@ func TestJudgeHere(t *testing.T) {
 	if err := (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true); err != nil {
 		t.Errorf("by now it is somebody else's: %v", err)
 	}
-	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, false), "it takes connections at 127.0.0.94, port 6443")
 	shows.Store(&tls.Config{Certificates: []tls.Certificate{own}})
-	fleettest.Says(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
+	fleettest.WantErrorContains(t, (byHand{}).judgeFormer(t.Context(), New(r, Options{}), m, true), "it takes connections at 127.0.0.94, port 6443")
 	j := &journal.Restore{File: "/a.slipway", Kubernetes: "1.29.4", Former: []journal.FormerNode{{Name: "cp-2"}, {Name: "cp-3"}}}
 	if got := journal.RestoreRemedy(r, j); got != "slipway restore /a.slipway --kubernetes 1.29.4 --gone cp-2,cp-3 finishes it" {
 		t.Error(got)
@@ -216,7 +216,7 @@ func TestRestoreHereExchanged(t *testing.T) {
 		c.Spec = append(c.Spec, "backup {\n  schedule   = \"daily\"\n  recipients = [\""+fleettest.Recipient+"\"]\n}\n"...)
 	})
 	for archive, want := range map[string]string{path: "", other: "changed while it was read"} {
-		h := Here{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
+		h := LocalOptions{Archive: path, Node: "cp-9", Address: netip.MustParseAddr("10.0.0.19")}
 		c, here, _, err := h.cluster(t.TempDir())
 		if err != nil {
 			t.Fatal(err)
@@ -228,7 +228,7 @@ func TestRestoreHereExchanged(t *testing.T) {
 		on := New(&fleet.Fleet{Cluster: c, Options: fleet.Options{LocalNode: here}, Sink: r.Sink, Dir: r.Dir}, Options{})
 		on.source = s
 		if err := on.guardInputs(); want != "" {
-			fleettest.Says(t, err, want)
+			fleettest.WantErrorContains(t, err, want)
 		} else if err != nil {
 			t.Error(err)
 		}

@@ -196,5 +196,5 @@ func (s *source) cluster(kubernetes string) (*config.Cluster, error) {
 	if s.declared == nil {
 		return nil, nil
 	}
-	return declaration.ReadPast(s.path, s.declared, kubernetes)
+	return declaration.ReadStoredAsVersion(s.path, s.declared, kubernetes)
 }

@@ -28,7 +28,7 @@ func (overSSH) guardSettings(r *Restore, _ *config.Cluster, was journal.Applied)
 // guardReverts refuses a cluster file that undoes the work of other operators, because a restore applies the file to
 // the machines. [Options.Overrule] overrides this check.
 func (overSSH) guardReverts(r *Restore) error {
-	reverts, serial := r.history.log.Reverts(r.history.inputs, true), strconv.FormatInt(r.history.log.Last().Serial, 10)
+	reverts, serial := r.history.log.DescribeReverts(r.history.inputs, true), strconv.FormatInt(r.history.log.Last().Serial, 10)
 	if len(reverts) == 0 || r.options.Overrule == serial {
 		return nil
 	}
@@ -67,12 +67,12 @@ func (overSSH) pastNodes(r *Restore, applied []config.Node) ([]config.Node, erro
 // judgeFormer connects to m, so that the restore can stop it. If that fails, m must have no open port, and the user
 // must confirm that it is dead.
 func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, confirmed bool) error {
-	if m.Unreached = m.ReachAny(ctx); ctx.Err() != nil {
+	if m.ConnectErr = m.ReachAnyOwner(ctx); ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if m.Unreached == nil {
+	if m.ConnectErr == nil {
 		if r.copyOf != "" && node.OriginalID(m.Facts.Cluster) == node.OriginalID(r.copyOf) {
-			return fleet.Unfit(m.Node.Name,
+			return fleet.UnfitError(m.Node.Name,
 				fmt.Sprintf("it answers at %s, and belongs to the original. "+
 					"The file declares no control plane of that cluster, so this restore would make a copy", m.Node.Address),
 				"to move the cluster to the new machines, add --replaces-original: the old ones are then stopped and cleaned. "+
@@ -83,20 +83,20 @@ func (overSSH) judgeFormer(ctx context.Context, r *Restore, m *fleet.Machine, co
 		}
 		m.Node.Name = m.Facts.Node // an archive may know it by an earlier name
 		if confirmed {
-			return fleet.Unfit(m.Node.Name, fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address),
+			return fleet.UnfitError(m.Node.Name, fmt.Sprintf("it answers at %s, although --gone names it", m.Node.Address),
 				"leave it out of --gone: it is stopped first, and cleaned at the end; or power it off")
 		}
 		return nil
 	}
-	if port := fleet.Listens(ctx, r.fleet, m.Node.Address); port != 0 {
-		return fleet.Unfit(m.Node.Name,
+	if port := fleet.ProbeControlPlanePorts(ctx, r.fleet, m.Node.Address); port != 0 {
+		return fleet.UnfitError(m.Node.Name,
 			fmt.Sprintf("it still answers at %s, port %d, and cannot be stopped: %v", m.Node.Address, port,
-				m.Unreached), "two clusters must not run side by side: make it reachable by SSH, or power it off")
+				m.ConnectErr), "two clusters must not run side by side: make it reachable by SSH, or power it off")
 	}
 	if !confirmed {
-		return fleet.Unfit(m.Node.Name,
+		return fleet.UnfitError(m.Node.Name,
 			fmt.Sprintf("it was a control plane at %s, is not declared there any more, and does not answer: %v",
-				m.Node.Address, m.Unreached),
+				m.Node.Address, m.ConnectErr),
 			"if it only cannot be reached, the cluster that it is part of may go on there: bring it back, "+
 				"and it is stopped; if it is dead for good, say so: --gone "+m.Node.Name)
 	}
@@ -109,7 +109,7 @@ func (overSSH) saveDeclaration(*fleet.Fleet, bool) error { return nil }
 // connectToAbandon connects to all declared machines. It refuses a restore that has replaced machines.
 func (overSSH) connectToAbandon(ctx context.Context, f *fleet.Fleet, j *journal.Restore) error {
 	if j.Members != initialCluster(f.Cluster) || len(j.Former) > 0 {
-		return exit.New(exit.Input, j.HalfWay()+", and it exchanged machines", journal.ReadBack(f))
+		return exit.New(exit.Input, j.UnfinishedMessage()+", and it exchanged machines", journal.StaleStateRemedy(f))
 	}
 	if err := f.LoadCerts(); err != nil {
 		return err

@@ -24,14 +24,14 @@ import (
 
 // Options names the archive to restore, and holds what the user has confirmed about it and about unreachable machines.
 type Options struct {
-	Path       string        // an archive, or a snapshot of etcd
-	Name       string        // name for messages and the journal, such as an s3:// URL; "" for Path
-	Identities []string      // age or SSH key files that decrypt the cluster's keys in the archive
-	CAHash     string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
-	Trust      bool          // accept an archive whose origin cannot be verified
-	Agreed     string        // the [Plan.Sum] that the user has confirmed; "" if the user was not asked
-	Gone       []string      // former control planes whose machines are dead for good
-	Others     []config.Node // other control planes that this machine knows of, in a cluster made by hand
+	Path         string        // an archive, or a snapshot of etcd
+	Name         string        // name for messages and the journal, such as an s3:// URL; "" for Path
+	Identities   []string      // age or SSH key files that decrypt the cluster's keys in the archive
+	CAHash       string        // expected hash of the cluster's CA, as "sha256:…"; may be empty
+	Trust        bool          // accept an archive whose origin cannot be verified
+	ConfirmedSum string        // the [Plan.Sum] that the user has confirmed; "" if the user was not asked
+	Gone         []string      // former control planes whose machines are dead for good
+	Others       []config.Node // other control planes that this machine knows of, in a cluster made by hand
 	// The serial number of the cluster's record, if the user agrees to undo other operators' work.
 	Overrule string
 	Anew     bool // start again although the restore of another archive is unfinished
@@ -48,7 +48,7 @@ type Plan struct {
 	Version  string    `json:"kubernetes"`
 	Revision int64     `json:"revision"`       // etcd revision of the snapshot
 	Base     int64     `json:"base"`           // etcd revision that the restored cluster begins with
-	Live     *Live     `json:"live,omitempty"` // nil if no etcd answers
+	Live     *LiveData `json:"live,omitempty"` // nil if no etcd answers
 	Resumes  bool      `json:"resumes,omitempty"`
 	HasData  bool      `json:"seeded,omitempty"`  // all control planes have the data already, from an interrupted restore
 	Data     []string  `json:"data"`              // control planes that get the data
@@ -62,8 +62,8 @@ type Plan struct {
 	Steps []plan.Step `json:"steps"` // what Run does, in this order
 }
 
-// Live is the current revision and number of keys of the running cluster's etcd.
-type Live struct {
+// LiveData is the current revision and number of keys of the running cluster's etcd.
+type LiveData struct {
 	Revision int64 `json:"revision"`
 	Keys     int64 `json:"keys"`
 }
@@ -142,7 +142,7 @@ func (r *Restore) Plan(ctx context.Context) (*Plan, error) {
 // cluster file can set.
 func maxSnapshotSize(f *fleet.Fleet) int64 {
 	largest := etcd.MaxSnapshotSize(f.Cluster.EtcdQuota())
-	if f.LocalNode != "" && !fleet.Exists(declaration.File) {
+	if f.LocalNode != "" && !fleet.FileExists(declaration.File) {
 		largest = min(largest, etcd.MaxSnapshotSize(config.MaxEtcdQuota))
 	}
 	return largest
@@ -151,8 +151,8 @@ func maxSnapshotSize(f *fleet.Fleet) int64 {
 // examine inspects the machines, and works out what changes on them.
 func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	s, j := r.source, &r.journal
-	if err := r.fleet.EachStage("facts", r.fleet.Machines, func(m *fleet.Machine, _ event.Sink) error {
-		return m.Look(ctx)
+	if err := r.fleet.RunParallelStage("facts", r.fleet.Machines, func(m *fleet.Machine, _ event.Sink) error {
+		return m.GatherFacts(ctx)
 	}); err != nil {
 		return nil, err
 	}

@@ -18,7 +18,7 @@ import (
 // preloadSteps returns the steps that copy programs and images to the machines while the cluster still runs. They
 // shorten the outage.
 func preloadSteps(f *fleet.Fleet) []plan.Step {
-	changed := fleet.Changed(f.Machines)
+	changed := fleet.WithChanges(f.Machines)
 	ready := slices.DeleteFunc(slices.Clone(changed), func(m *fleet.Machine) bool {
 		return m.Node.Role == config.Worker && m.Facts.Cluster == ""
 	})
@@ -26,7 +26,7 @@ func preloadSteps(f *fleet.Fleet) []plan.Step {
 		install.SendStep(f, changed),
 		step.If(len(ready) > 0, step.New("images", "images and etcd's tools are installed, which disturbs nothing",
 			func(ctx context.Context) error {
-				return install.TakeImages(ctx, f, ready, preloadState)
+				return install.UnpackImages(ctx, f, ready, preloadState)
 			}, fleet.Names(ready)...)),
 	)
 }
@@ -35,7 +35,7 @@ func preloadSteps(f *fleet.Fleet) []plan.Step {
 // are images and etcd's tools, which restore the data. On a new machine it is everything but the kubelet and its static
 // pods.
 func preloadState(m *fleet.Machine) node.State {
-	s := install.Part(m.State)
+	s := install.Partial(m.State)
 	fresh := slices.ContainsFunc(m.Changes, func(c node.Change) bool {
 		return c.ID == node.KubeletUnitID && c.Action != node.Restart
 	})

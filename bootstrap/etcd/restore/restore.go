@@ -43,7 +43,7 @@ func (r *Restore) Run(ctx context.Context, p *Plan) error {
 // snapshotBefore saves the data of a cluster that still serves. If that fails, the restore goes on: a cluster that
 // gives no snapshot may be the reason for it, and the members' old data is moved aside, not deleted.
 func (r *Restore) snapshotBefore(ctx context.Context) error {
-	path, err := admin.SnapshotFirst(ctx, r.fleet, admin.BeforeRestore)
+	path, err := admin.SnapshotBeforeChange(ctx, r.fleet, admin.BeforeRestore)
 	if failed, ok := errors.AsType[*admin.SnapshotError](err); ok {
 		fleet.Warn(r.fleet.Sink,
 			fmt.Sprintf("no snapshot of the cluster that serves now: %v; its members' data is moved aside", failed.Err))
@@ -57,7 +57,7 @@ func (r *Restore) snapshotBefore(ctx context.Context) error {
 
 // beginJournal notes the restore on the control planes and in the state directory. It must precede the first stop.
 func (r *Restore) beginJournal(ctx context.Context) error {
-	if err := lock.KeepOnMachines(ctx, r.fleet); err != nil || r.journal.HasData {
+	if err := lock.LockMachines(ctx, r.fleet); err != nil || r.journal.HasData {
 		return err
 	}
 	if r.journal.Begun.IsZero() {
@@ -74,7 +74,7 @@ func (r *Restore) beginJournal(ctx context.Context) error {
 
 // replaceData restores the snapshot on every control plane, and notes that in the journal.
 func (r *Restore) replaceData(ctx context.Context) error {
-	err := r.fleet.EachStage("data", r.fleet.ControlPlanes(), func(m *fleet.Machine, sink event.Sink) error {
+	err := r.fleet.RunParallelStage("data", r.fleet.ControlPlanes(), func(m *fleet.Machine, sink event.Sink) error {
 		return r.restoreData(ctx, m, sink)
 	})
 	if err != nil {
@@ -107,8 +107,8 @@ func (r *Restore) start(ctx context.Context) error {
 	if err := desired.CompareAll(ctx, r.fleet, r.desired); err != nil {
 		return err
 	}
-	changed := fleet.Changed(r.fleet.Machines)
-	if err := install.Send(ctx, r.fleet, changed); err != nil {
+	changed := fleet.WithChanges(r.fleet.Machines)
+	if err := install.SendBlobs(ctx, r.fleet, changed); err != nil {
 		return err
 	}
 	return install.Install(ctx, r.fleet, r.desired, changed)
@@ -116,7 +116,7 @@ func (r *Restore) start(ctx context.Context) error {
 
 // finish records the restored cluster, and drops the journals of changes that it has replaced.
 func (r *Restore) finish(ctx context.Context) error {
-	if err := r.removal.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+	if err := r.removal.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		return err
 	}
 	var change journal.VersionChange

@@ -28,15 +28,15 @@ import (
 
 func TestRestoreRefuses(t *testing.T) {
 	_, err := opened(t, func(c *archive.Contents) { c.Manifest.Cluster.Name = "other" })
-	fleettest.Says(t, err, `is of the cluster "other", and the file of "test"`)
+	fleettest.WantErrorContains(t, err, `is of the cluster "other", and the file of "test"`)
 	_, err = opened(t, func(c *archive.Contents) { c.Manifest.Taken = time.Now().Add(time.Hour) })
-	fleettest.Says(t, err, "from now", "clock")
+	fleettest.WantErrorContains(t, err, "from now", "clock")
 
 	r, err := opened(t, func(c *archive.Contents) { c.Manifest.Versions.Kubernetes = versiontest.Previous() })
 	if err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, guardVersions(r.fleet, r.source), "is of Kubernetes "+versiontest.Previous()+", and the file says "+kubeversion.Default())
+	fleettest.WantErrorContains(t, guardVersions(r.fleet, r.source), "is of Kubernetes "+versiontest.Previous()+", and the file says "+kubeversion.Default())
 	r, _ = opened(t, nil)
 	if err := guardVersions(r.fleet, r.source); err != nil { // another patch release
 		t.Error(err)
@@ -46,18 +46,18 @@ func TestRestoreRefuses(t *testing.T) {
 	if err := r.fleet.Dir.Save(r.fleet.Certs); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, r.findCerts(context.Background()), "another cluster of that name")
+	fleettest.WantErrorContains(t, r.findCerts(context.Background()), "another cluster of that name")
 
 	r, _ = opened(t, nil)
 	if err := r.fleet.Dir.Put(journal.VersionChangeFile, journal.VersionChange{From: "1.29.4", To: "1.30.3", Begun: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, r.mode.guardServing(t.Context(), r.fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
+	fleettest.WantErrorContains(t, r.mode.guardServing(t.Context(), r.fleet, nil), "a change from Kubernetes 1.29.4 to 1.30.3 is unfinished")
 
 	r, _ = opened(t, func(c *archive.Contents) {
 		c.Spec = []byte(strings.ReplaceAll(string(c.Spec), "10.244.0.0/16", "10.200.0.0/16"))
 	})
-	fleettest.Says(t, r.guardInputs(), "network.pods")
+	fleettest.WantErrorContains(t, r.guardInputs(), "network.pods")
 }
 
 func TestRestoreKeys(t *testing.T) {
@@ -75,7 +75,7 @@ func TestRestoreKeys(t *testing.T) {
 	}
 	set, secrets := r.fleet.Certs, r.source.secrets
 	r.source.secrets = nil
-	fleettest.Says(t, r.findCerts(context.Background()), "sealed")
+	fleettest.WantErrorContains(t, r.findCerts(context.Background()), "sealed")
 
 	_, identity := fleettest.NewArchive(t, fleettest.New(t), nil)
 	_, err = openSource(r.options.Path, []string{identity}, 1<<20)
@@ -90,7 +90,7 @@ func TestRestoreKeys(t *testing.T) {
 	other := []byte("resources:\n- resources: [secrets]\n  providers:\n  - secretbox: {keys: [{name: a, secret: " + base64.StdEncoding.EncodeToString(make([]byte, 32)) + "}]}\n")
 	r.source.secrets = maps.Clone(secrets)
 	r.source.secrets[pki.EncryptionPath] = other
-	fleettest.Says(t, r.findCerts(context.Background()), "hold different keys of one cluster")
+	fleettest.WantErrorContains(t, r.findCerts(context.Background()), "hold different keys of one cluster")
 }
 
 // TestRestoredMembers: all of them are there from the start, in a membership of its own.
@@ -119,7 +119,7 @@ func TestFormer(t *testing.T) {
 	if got := names(); !slices.Equal(got, []string{"cp-0=10.0.0.10"}) { // by the archive
 		t.Errorf("%q", got)
 	}
-	err := r.fleet.Dir.PutNodes([]config.Node{fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.9"), fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("w-1", config.Worker, "10.0.0.22"), fleettest.Declare("w-2", config.Worker, "10.0.0.23")})
+	err := r.fleet.Dir.PutNodes([]config.Node{fleettest.NewNode("cp-1", config.ControlPlane, "10.0.0.9"), fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.NewNode("w-1", config.Worker, "10.0.0.22"), fleettest.NewNode("w-2", config.Worker, "10.0.0.23")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,9 +136,9 @@ func TestFormer(t *testing.T) {
 		t.Error(err)
 	}
 	r.options.Gone = []string{"cp-7"}
-	fleettest.Says(t, r.guardGone(found), "--gone cp-7: no control plane of that name")
+	fleettest.WantErrorContains(t, r.guardGone(found), "--gone cp-7: no control plane of that name")
 	r.options.Gone = []string{"lb-1"}
-	fleettest.Says(t, r.guardGone(found), "it is in the file")
+	fleettest.WantErrorContains(t, r.guardGone(found), "it is in the file")
 }
 
 // TestAhead: what is sent ahead to a machine at work disturbs nothing there.
@@ -176,7 +176,7 @@ func TestSnapshotAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := openSource(path, nil, 1<<20)
-	fleettest.Says(t, err, path)
+	fleettest.WantErrorContains(t, err, path)
 	if _, err := etcd.InspectSnapshot(path); err == nil {
 		t.Error("no database was taken for one")
 	}
@@ -184,5 +184,5 @@ func TestSnapshotAlone(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = openSource(path, nil, 1<<20)
-	fleettest.Says(t, err, "no database with its sum")
+	fleettest.WantErrorContains(t, err, "no database with its sum")
 }

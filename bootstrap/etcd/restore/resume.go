@@ -32,7 +32,7 @@ func (r *Restore) resume() error {
 		default:
 			return nil
 		}
-		return exit.New(exit.Input, j.HalfWay()+", "+other,
+		return exit.New(exit.Input, j.UnfinishedMessage()+", "+other,
 			journal.RestoreRemedy(r.fleet, j)+
 				", with what was declared as it was; to begin anew with what is given now, add --anew")
 	}
@@ -40,14 +40,14 @@ func (r *Restore) resume() error {
 	now := time.Now().UTC()
 	*j = journal.Restore{ID: now.Format("20060102T150405Z"), SHA256: s.sum, File: s.path, Taken: s.taken,
 		Kubernetes: r.fleet.Cluster.Kubernetes,
-		Members:    members, Former: j.Pending(r.fleet.LocalNode != ""), Base: j.Base}
+		Members:    members, Former: j.PendingFormer(r.fleet.LocalNode != ""), Base: j.Base}
 	return nil
 }
 
 // setRevisions chooses the revision that the restored cluster begins with. It must be higher than any that a client has
 // seen: in the snapshot, in the running cluster, or after an earlier restore. Those are unknown if the machines and the
 // state directory are lost, so the clock sets a minimum, too. An unfinished restore keeps its revisions.
-func setRevisions(j *journal.Restore, snapshot int64, live *Live, now time.Time) {
+func setRevisions(j *journal.Restore, snapshot int64, live *LiveData, now time.Time) {
 	if j.Bump > 0 {
 		return
 	}
@@ -66,7 +66,7 @@ func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) 
 		return nil
 	}
 	var left atomic.Bool
-	err := fleet.Each(f.ControlPlanes(), func(m *fleet.Machine) error {
+	err := fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error {
 		has, err := m.Agent.EtcdOrigin(ctx)
 		if has.ID == j.ID {
 			left.Store(true)
@@ -76,7 +76,7 @@ func guardRestoredData(ctx context.Context, f *fleet.Fleet, j *journal.Restore) 
 	if err != nil || left.Load() {
 		return err
 	}
-	return exit.New(exit.Input, j.HalfWay()+
+	return exit.New(exit.Input, j.UnfinishedMessage()+
 		", and no control plane has its data any more: the cluster was restored or recovered otherwise since",
 		"to replace what it holds now, add --anew")
 }

@@ -16,17 +16,17 @@ func TestRestoreRevisions(t *testing.T) {
 	now := time.Now()
 	for name, c := range map[string]struct {
 		before journal.Restore
-		live   *Live
+		live   *LiveData
 		at     time.Time // the zero time is before all that there is
 		base   int64
 	}{
-		"nothing answers":            {journal.Restore{}, nil, time.Time{}, 4000 + journal.LeastBump},
-		"it went on":                 {journal.Restore{}, &Live{Revision: 9000}, time.Time{}, 9000 + journal.LeastBump},
-		"it is behind":               {journal.Restore{}, &Live{Revision: 100}, time.Time{}, 4000 + journal.LeastBump},
-		"restored once":              {journal.Restore{Begun: time.Now(), Finished: time.Now(), Base: journal.LeastBump}, nil, time.Time{}, 2 * journal.LeastBump},
+		"nothing answers":            {journal.Restore{}, nil, time.Time{}, 4000 + journal.MinRevisionBump},
+		"it went on":                 {journal.Restore{}, &LiveData{Revision: 9000}, time.Time{}, 9000 + journal.MinRevisionBump},
+		"it is behind":               {journal.Restore{}, &LiveData{Revision: 100}, time.Time{}, 4000 + journal.MinRevisionBump},
+		"restored once":              {journal.Restore{Begun: time.Now(), Finished: time.Now(), Base: journal.MinRevisionBump}, nil, time.Time{}, 2 * journal.MinRevisionBump},
 		"nobody knows":               {journal.Restore{}, nil, now, now.UnixMicro()},
-		"it is ahead of the clock":   {journal.Restore{}, &Live{Revision: now.UnixMicro() - 5}, now, now.UnixMicro() - 5 + journal.LeastBump},
-		"restored once, and went on": {journal.Restore{Begun: time.Now(), Finished: time.Now(), Base: journal.LeastBump}, &Live{Revision: journal.LeastBump + 77}, time.Time{}, 2*journal.LeastBump + 77},
+		"it is ahead of the clock":   {journal.Restore{}, &LiveData{Revision: now.UnixMicro() - 5}, now, now.UnixMicro() - 5 + journal.MinRevisionBump},
+		"restored once, and went on": {journal.Restore{Begun: time.Now(), Finished: time.Now(), Base: journal.MinRevisionBump}, &LiveData{Revision: journal.MinRevisionBump + 77}, time.Time{}, 2*journal.MinRevisionBump + 77},
 	} {
 		r, _ := opened(t, nil)
 		if err := errors.Join(r.fleet.Dir.Put(journal.RestoreFile, c.before), r.resume()); err != nil {
@@ -47,19 +47,19 @@ func TestRestoreResumes(t *testing.T) {
 		t.Fatal(err)
 	}
 	err := r.resume()
-	setRevisions(&r.journal, r.source.revision, &Live{Revision: 1 << 40}, time.Now())
+	setRevisions(&r.journal, r.source.revision, &LiveData{Revision: 1 << 40}, time.Now())
 	if err != nil || !cmp.Equal(r.journal, j) {
 		t.Errorf("%v, %+v", err, r.journal)
 	}
-	fleettest.Says(t, journal.GuardRestore(r.fleet), "is unfinished")
+	fleettest.WantErrorContains(t, journal.GuardRestore(r.fleet), "is unfinished")
 	r.source.sum = "another"
-	fleettest.Says(t, r.resume(), "is unfinished, of other data than that of")
+	fleettest.WantErrorContains(t, r.resume(), "is unfinished, of other data than that of")
 	r.source.sum = j.SHA256
 	j.Members = "cp-9=https://10.0.0.19:2380"
 	if err := r.fleet.Dir.Put(journal.RestoreFile, j); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, r.resume(), "the control planes in the file are others")
+	fleettest.WantErrorContains(t, r.resume(), "the control planes in the file are others")
 	r.options.Anew = true
 	if err := r.resume(); err != nil || r.journal.HasData || r.journal.Base != j.Base {
 		t.Errorf("%v, %+v", err, r.journal)

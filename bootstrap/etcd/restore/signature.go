@@ -50,7 +50,7 @@ func (r *Restore) guardSigned(known bool) error {
 // guardMisnamed refuses an archive that was taken at another time than its name says, unless the user has seen that in
 // the plan.
 func (r *Restore) guardMisnamed() error {
-	if r.misnamed == "" || r.options.Agreed != "" {
+	if r.misnamed == "" || r.options.ConfirmedSum != "" {
 		return nil
 	}
 	if !r.options.Trust {

@@ -26,10 +26,10 @@ func TestRestoreBelieves(t *testing.T) {
 	held := func(t *testing.T, r *Restore) { // by a control plane
 		t.Helper()
 		files := map[string]string{}
-		for path, text := range fleettest.LastingFiles(r.fleet.Certs) {
+		for path, text := range fleettest.IrreplaceableFiles(r.fleet.Certs) {
 			files[path] = string(text)
 		}
-		r.fleet.Machines[0].Host.(fleettest.Files).Write(t, files)
+		r.fleet.Machines[0].Host.(fleettest.DirHost).Write(t, files)
 	}
 	unsigned := func(t *testing.T, r *Restore) {
 		t.Helper()
@@ -93,7 +93,7 @@ func TestRestoreBelieves(t *testing.T) {
 			}
 			err = r.findCerts(t.Context())
 			if c.want != "" {
-				fleettest.Says(t, err, c.want)
+				fleettest.WantErrorContains(t, err, c.want)
 			} else if err != nil || r.fleet.Certs.ClusterID() != id {
 				t.Errorf("%s: %v", r.fleet.Certs.ClusterID(), err)
 			}
@@ -108,7 +108,7 @@ func TestRestoreRefusesForged(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.options.Trust = true
-	fleettest.Says(t, r.findCerts(t.Context()), "not by the authority of its cluster")
+	fleettest.WantErrorContains(t, r.findCerts(t.Context()), "not by the authority of its cluster")
 }
 
 // TestRestoreTakesWhatWasShown: between the plan and the restore somebody puts another archive in the place of the one that people agreed to.
@@ -117,14 +117,14 @@ func TestRestoreTakesWhatWasShown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.options.Agreed = r.source.fileSum
+	r.options.ConfirmedSum = r.source.fileSum
 	if err := r.guardInputs(); err != nil {
 		t.Error(err)
 	}
 	agreed := r.options
 	agreed.Path, _ = fleettest.NewArchive(t, r.fleet, nil) // of the same snapshot, with other keys beside it
 	_, err = New(r.fleet, agreed).Plan(t.Context())
-	fleettest.Says(t, err, "not the file any more that you agreed to restore")
+	fleettest.WantErrorContains(t, err, "not the file any more that you agreed to restore")
 }
 
 // TestRestoreOfAnotherTime: an old archive under the name of a newer is restored by those only who have seen that it is one.
@@ -139,12 +139,12 @@ func TestRestoreOfAnotherTime(t *testing.T) {
 	if err := r.findCerts(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.Says(t, r.Run(t.Context(), &Plan{}), "is called as one of another time")
-	r.options.Agreed = r.source.fileSum
+	fleettest.WantErrorContains(t, r.Run(t.Context(), &Plan{}), "is called as one of another time")
+	r.options.ConfirmedSum = r.source.fileSum
 	if err := r.guardMisnamed(); err != nil || len(sink.Events) > 0 {
 		t.Errorf("%v, %v", err, sink.Events)
 	}
-	r.options.Agreed, r.options.Trust = "", true
+	r.options.ConfirmedSum, r.options.Trust = "", true
 	if err := r.guardMisnamed(); err != nil || len(sink.Events) != 1 || sink.Events[0].Kind != event.Warning {
 		t.Errorf("%v, %v", err, sink.Events)
 	}

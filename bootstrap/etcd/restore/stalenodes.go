@@ -53,7 +53,7 @@ func findStale(ctx context.Context, r *Restore, client *kube.Client) (stale []*f
 		switch {
 		case r.fleet.Declares(n.Name):
 		case slices.Contains(n.Roles, string(config.ControlPlane)), gone >= 0 &&
-			fleet.OfOriginal(r.fleet, r.removal.Gone[gone].FormerClusterID):
+			fleet.IsOriginalID(r.fleet, r.removal.Gone[gone].FormerClusterID):
 			isStale = true
 		case r.fleet.LocalNode != "": // such a restore waits for no worker
 		case r.copyOf != "": // every worker belongs to the original
@@ -76,14 +76,14 @@ func deleteStale(ctx context.Context, r *Restore, client *kube.Client) error {
 	if err != nil {
 		return err
 	}
-	return r.fleet.EachStage("stale-nodes", stale, func(m *fleet.Machine, sink event.Sink) error {
+	return r.fleet.RunParallelStage("stale-nodes", stale, func(m *fleet.Machine, sink event.Sink) error {
 		if err := client.DeleteNode(ctx, m.Node.Name); err != nil {
 			return err
 		}
 		ctx, cancel := r.fleet.WithTimeout(ctx)
 		defer cancel()
 		// DaemonSets create pods on it until the Node is gone.
-		return wait.Wait(ctx, sink, fleet.PodsDropped(client, m.Node.Name))
+		return wait.Wait(ctx, sink, fleet.PodsDeletedCondition(client, m.Node.Name))
 	})
 }
 

@@ -17,7 +17,7 @@ import (
 // TestDropStale restores data with undeclared Nodes. apply has made w-2, and w-3 has joined by itself.
 func TestDropStale(t *testing.T) {
 	goneWorker := func(r *Restore, left string) {
-		m := r.fleet.NewMachine(fleettest.Declare("w-2", config.Worker, "10.0.0.22"))
+		m := r.fleet.NewMachine(fleettest.NewNode("w-2", config.Worker, "10.0.0.22"))
 		m.FormerClusterID = left
 		r.removal.Gone = append(r.removal.Gone, m)
 	}
@@ -41,7 +41,7 @@ func TestDropStale(t *testing.T) {
 		r.removal = membership.NewRemoval(membership.NoChanges(r.fleet, nil), nil)
 		test.change(r)
 		for name, role := range map[string]string{"cp-1": "control-plane", "cp-2": "control-plane", "w-1": "worker", "w-2": "worker", "w-3": "worker"} {
-			n := fleettest.Registered(name, role, "")
+			n := fleettest.NewAPINode(name, role, "")
 			if name != "w-3" {
 				n.Annotations = map[string]string{"slipway.dev/owned": "{}"}
 			}

@@ -56,7 +56,7 @@ func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 			}
 			return client.CheckLeasesRenewed(ctx, fleet.Names(nodes), base)
 		}}}
-	return f.Stage("relist", func(sink event.Sink) (err error) {
+	return f.RunStage("relist", func(sink event.Sink) (err error) {
 		client, address, err := createProbe(ctx, f)
 		if err != nil {
 			return err
@@ -74,7 +74,7 @@ func waitRelisted(ctx context.Context, f *fleet.Fleet, base int64) error {
 				conditions = append(conditions,
 					wait.Condition{Name: "Services answer through it", Node: m.Node.Name,
 						Test: func(ctx context.Context) error {
-							return install.ServicesAnswer(ctx, f, m)
+							return install.CheckServices(ctx, f, m)
 						}})
 			}
 		}
@@ -104,7 +104,7 @@ func checkProbe(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, address s
 		DialContext: func(ctx context.Context, network, _ string) (net.Conn, error) {
 			return h.Dial(ctx, network, address)
 		},
-		TLSClientConfig: &tls.Config{RootCAs: f.Roots(pki.KubernetesCA), ServerName: "kubernetes",
+		TLSClientConfig: &tls.Config{RootCAs: f.CertPool(pki.KubernetesCA), ServerName: "kubernetes",
 			MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true,
 	}

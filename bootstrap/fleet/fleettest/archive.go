@@ -21,9 +21,9 @@ import (
 // Recipient is a valid age recipient for tests that never decrypt.
 const Recipient = "age1t7rxyev2z3rw82stdlrrepyc39nvn86l5078zqkf5uasdy86jp6svpy7pa"
 
-// LastingFiles returns the contents of the files at [pki.IrreplaceablePaths] on a control plane with these keys, by
+// IrreplaceableFiles returns the contents of the files at [pki.IrreplaceablePaths] on a control plane with these keys, by
 // path.
-func LastingFiles(certs *pki.Set) map[string][]byte {
+func IrreplaceableFiles(certs *pki.Set) map[string][]byte {
 	files := map[string][]byte{
 		pki.ServiceAccountPath + ".pub": certs.ServiceAccount.Cert,
 		pki.ServiceAccountPath + ".key": certs.ServiceAccount.Key,
@@ -66,7 +66,7 @@ func NewArchive(t *testing.T, r *fleet.Fleet, change func(*archive.Contents)) (p
 				{Name: "cp-0", Peer: "https://10.0.0.10:2380"}, {Name: "cp-1", Peer: "https://10.0.0.11:2380"},
 			}},
 		},
-		Spec: config.Write(r.Cluster), Secrets: LastingFiles(r.Certs), Snapshot: snapshot,
+		Spec: config.Write(r.Cluster), Secrets: IrreplaceableFiles(r.Certs), Snapshot: snapshot,
 		Recipients: []archive.Recipient{recipient},
 	}
 	if c.Signer, err = r.Certs.CASigner(); err != nil {

@@ -15,12 +15,12 @@ import (
 	"github.com/slipway/slipway/internal/config/kubeversion"
 )
 
-// Begun returns a cluster of one control plane, as slipway init makes it. endpoint is its virtual IP with port, or ""
+// NewInitCluster returns a cluster of one control plane, as slipway init makes it. endpoint is its virtual IP with port, or ""
 // for none.
-func Begun(t *testing.T, endpoint string) *config.Cluster {
+func NewInitCluster(t *testing.T, endpoint string) *config.Cluster {
 	t.Helper()
 	c := &config.Cluster{Name: "test", Kubernetes: kubeversion.Default(),
-		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11")}}
+		Nodes: []config.Node{NewNode("cp-1", config.ControlPlane, "10.0.0.11")}}
 	c.LoadBalancer.Kind = config.Direct
 	if endpoint != "" {
 		c.Endpoint, c.LoadBalancer.Kind = netip.MustParseAddrPort(endpoint), config.VIP
@@ -33,11 +33,11 @@ func Begun(t *testing.T, endpoint string) *config.Cluster {
 	return out
 }
 
-// Declaring returns a fake API client that holds these Nodes and the declaration of a cluster with that Kubernetes
+// NewDeclarationAPI returns a fake API client that holds these Nodes and the declaration of a cluster with that Kubernetes
 // version.
-func Declaring(t *testing.T, version string, more ...corev1.Node) *kube.Client {
+func NewDeclarationAPI(t *testing.T, version string, more ...corev1.Node) *kube.Client {
 	t.Helper()
-	declared := Begun(t, "10.0.0.100:6443")
+	declared := NewInitCluster(t, "10.0.0.100:6443")
 	declared.Kubernetes = version
 	m := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: layout.DeclarationConfigMap, Namespace: metav1.NamespaceSystem},

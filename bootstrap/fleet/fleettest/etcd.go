@@ -47,7 +47,7 @@ func NewEtcdLab(t *testing.T, quota int64) *EtcdLab {
 	subnet := reserveSubnet(t)
 	c.Nodes = nil
 	for i := 1; i <= 3; i++ {
-		c.Nodes = append(c.Nodes, Declare(fmt.Sprintf("cp-%d", i), config.ControlPlane,
+		c.Nodes = append(c.Nodes, NewNode(fmt.Sprintf("cp-%d", i), config.ControlPlane,
 			fmt.Sprintf("%s.%d", subnet, 10+i)))
 	}
 	c.StateDir = filepath.Join(t.TempDir(), "state")
@@ -159,8 +159,8 @@ func (l *EtcdLab) Stop(name string) {
 	delete(l.Running, name)
 }
 
-// On returns a fleet for a command that runs on cp-1, without SSH. Commands that need root run as the user of the test.
-func (l *EtcdLab) On() *fleet.Fleet {
+// LocalFleet returns a fleet for a command that runs on cp-1, without SSH. Commands that need root run as the user of the test.
+func (l *EtcdLab) LocalFleet() *fleet.Fleet {
 	if os.Geteuid() != 0 {
 		withoutSudo(l.T)
 	}
@@ -184,8 +184,8 @@ func withoutSudo(t *testing.T) {
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
 }
 
-// Api returns a raw etcd client of the member cp-1. It is closed when the test ends.
-func (l *EtcdLab) Api() *clientv3.Client {
+// RawClient returns a raw etcd client of the member cp-1. It is closed when the test ends.
+func (l *EtcdLab) RawClient() *clientv3.Client {
 	l.T.Helper()
 	pair := l.Certs.NodeLeaves("cp-1")[pki.EtcdHealthcheckClient]
 	own, err := tls.X509KeyPair(pair.Cert, pair.Key)
@@ -195,7 +195,7 @@ func (l *EtcdLab) Api() *clientv3.Client {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(l.Certs.CA(pki.EtcdCA).Cert)
 	c, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{fleet.ClientURL(l.Cluster.Nodes[0].Address)}, Logger: zap.NewNop(),
+		Endpoints: []string{fleet.EtcdClientURL(l.Cluster.Nodes[0].Address)}, Logger: zap.NewNop(),
 		TLS: &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: roots, MinVersion: tls.VersionTLS12},
 	})
 	if err != nil {
@@ -207,7 +207,7 @@ func (l *EtcdLab) Api() *clientv3.Client {
 
 // Write puts a value of 64 KiB that many times, at four keys. The database grows until it is compacted.
 func (l *EtcdLab) Write(times int) error {
-	c, value := l.Api(), strings.Repeat("slipway ", 8<<10)
+	c, value := l.RawClient(), strings.Repeat("slipway ", 8<<10)
 	for i := range times {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 		_, err := c.Put(ctx, fmt.Sprintf("/registry/%d", i%4), value)

@@ -27,8 +27,8 @@ func Objections(t *testing.T, err error) []string {
 	return out
 }
 
-// Says fails the test unless err is not nil and its message contains all parts.
-func Says(t *testing.T, err error, parts ...string) {
+// WantErrorContains fails the test unless err is not nil and its message contains all parts.
+func WantErrorContains(t *testing.T, err error, parts ...string) {
 	t.Helper()
 	for _, p := range parts {
 		if err == nil || !strings.Contains(err.Error(), p) {
@@ -37,8 +37,8 @@ func Says(t *testing.T, err error, parts ...string) {
 	}
 }
 
-// Told reports whether l has an event of that kind whose message contains part.
-func Told(l *Log, kind event.Kind, part string) bool {
+// HasEvent reports whether l has an event of that kind whose message contains part.
+func HasEvent(l *Log, kind event.Kind, part string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, e := range l.Events {

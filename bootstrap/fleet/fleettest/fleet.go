@@ -37,8 +37,8 @@ import (
 	"github.com/slipway/slipway/pki"
 )
 
-// Declare returns a node with that name, role and IP address.
-func Declare(name string, role config.Role, address string) config.Node {
+// NewNode returns a node with that name, role and IP address.
+func NewNode(name string, role config.Role, address string) config.Node {
 	return config.Node{Name: name, Role: role, Address: netip.MustParseAddr(address)}
 }
 
@@ -56,8 +56,8 @@ func New(t *testing.T) *fleet.Fleet {
 			DNS: "cluster.local", NodePorts: "30000-32767",
 		},
 		PKI: config.PKI{Algorithm: "ecdsa-p256", CALifetime: 24 * 365 * time.Hour, Lifetime: 24 * 90 * time.Hour},
-		Nodes: []config.Node{Declare("cp-1", config.ControlPlane, "10.0.0.11"),
-			Declare("w-1", config.Worker, "10.0.0.21"), Declare("lb-1", config.LoadBalancer, "10.0.0.31")},
+		Nodes: []config.Node{NewNode("cp-1", config.ControlPlane, "10.0.0.11"),
+			NewNode("w-1", config.Worker, "10.0.0.21"), NewNode("lb-1", config.LoadBalancer, "10.0.0.31")},
 	}
 	path := filepath.Join(t.TempDir(), "b.bundle")
 	bundletest.Write(t, path, c.Kubernetes, "one", "two")
@@ -110,9 +110,9 @@ func (u Unprivileged) Run(ctx context.Context, c host.Command) error {
 	return u.Local.Run(ctx, c)
 }
 
-// Reachable starts an SSH server in this process. It returns the settings that reach the server, and the same settings
+// StartSSHServer starts an SSH server in this process. It returns the settings that reach the server, and the same settings
 // with a closed port.
-func Reachable(t *testing.T) (reachable, silent config.SSH) {
+func StartSSHServer(t *testing.T) (reachable, silent config.SSH) {
 	t.Helper()
 	server := hosttest.ServeInProcess(t, "")
 	reachable = config.SSH{User: "root", Port: server.Port, PrivateKey: server.Key,
@@ -122,19 +122,19 @@ func Reachable(t *testing.T) (reachable, silent config.SSH) {
 	return reachable, silent
 }
 
-// Dialled is a host whose connections all lead to the address To, and whose commands do nothing.
-type Dialled struct {
+// RedirectHost is a host whose connections all lead to the address To, and whose commands do nothing.
+type RedirectHost struct {
 	Unprivileged
 	To string
 }
 
 // Dial connects to d.To, whatever address is asked for.
-func (d Dialled) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
+func (d RedirectHost) Dial(ctx context.Context, network, _ string) (net.Conn, error) {
 	return (&net.Dialer{}).DialContext(ctx, network, d.To)
 }
 
 // Run succeeds without running the command.
-func (d Dialled) Run(context.Context, host.Command) error { return nil }
+func (d RedirectHost) Run(context.Context, host.Command) error { return nil }
 
 // ServeNodes starts a fake API server that is ready and lists nodes, marked as managed by Slipway. It connects r's
 // first machine, cp-1, to that server.
@@ -159,25 +159,25 @@ func ServeNodes(t *testing.T, r *fleet.Fleet, nodes ...corev1.Node) {
 	server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}, MinVersion: tls.VersionTLS12}
 	server.StartTLS()
 	t.Cleanup(server.Close)
-	r.Machines[0].Host = Dialled{To: server.Listener.Addr().String()}
+	r.Machines[0].Host = RedirectHost{To: server.Listener.Addr().String()}
 }
 
-// Registered returns a Node object with that name, role label and internal IP address.
-func Registered(name, role, address string) corev1.Node {
+// NewAPINode returns a Node object with that name, role label and internal IP address.
+func NewAPINode(name, role, address string) corev1.Node {
 	return corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"node-role.kubernetes.io/" + role: ""}},
 		Status:     corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: address}}},
 	}
 }
 
-// Files is a host whose file system is the local directory Root.
-type Files struct {
+// DirHost is a host whose file system is the local directory Root.
+type DirHost struct {
 	Unprivileged
 	Root string
 }
 
 // Run runs c locally, with Root before each argument that is an absolute path.
-func (f Files) Run(ctx context.Context, c host.Command) error {
+func (f DirHost) Run(ctx context.Context, c host.Command) error {
 	c.Args = slices.Clone(c.Args)
 	for i, arg := range c.Args {
 		if filepath.IsAbs(arg) {
@@ -188,7 +188,7 @@ func (f Files) Run(ctx context.Context, c host.Command) error {
 }
 
 // Write creates files below f.Root, from their contents by path.
-func (f Files) Write(t *testing.T, files map[string]string) {
+func (f DirHost) Write(t *testing.T, files map[string]string) {
 	t.Helper()
 	for path, text := range files {
 		path = filepath.Join(f.Root, path)

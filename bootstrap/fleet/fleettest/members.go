@@ -10,24 +10,24 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Plane returns the control plane cp-n at 10.0.0.(10+n), connected to the local host.
-func Plane(n int) *fleet.Machine {
-	return &fleet.Machine{Node: Declare(fmt.Sprintf("cp-%d", n), config.ControlPlane, fmt.Sprintf("10.0.0.%d", 10+n)),
+// NewControlPlane returns the control plane cp-n at 10.0.0.(10+n), connected to the local host.
+func NewControlPlane(n int) *fleet.Machine {
+	return &fleet.Machine{Node: NewNode(fmt.Sprintf("cp-%d", n), config.ControlPlane, fmt.Sprintf("10.0.0.%d", 10+n)),
 		Host: Unprivileged{host.NewLocal()}}
 }
 
-// Members returns the started etcd members of the control planes with these numbers: see [Plane].
+// Members returns the started etcd members of the control planes with these numbers: see [NewControlPlane].
 func Members(planes ...int) (out []etcd.Member) {
 	for _, n := range planes {
-		m := Plane(n).Node
+		m := NewControlPlane(n).Node
 		out = append(out, etcd.Member{ID: uint64(n), Name: m.Name, Peer: components.PeerURL(m),
 			Client: "https://" + m.Address.String() + ":2379"})
 	}
 	return out
 }
 
-// Voting returns the set of the peer URLs of [Members].
-func Voting(planes ...int) map[string]bool {
+// PeerURLs returns the set of the peer URLs of [Members].
+func PeerURLs(planes ...int) map[string]bool {
 	out := map[string]bool{}
 	for _, m := range Members(planes...) {
 		out[m.Peer] = true

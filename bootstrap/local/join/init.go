@@ -40,19 +40,19 @@ type InitOptions struct {
 	TrustedBundles []string // digests of bundles and fingerprints of keys, besides those in File
 }
 
-// NewCluster saves in [declaration.File] a cluster with this machine as its only node, and returns that cluster. It
+// PrepareInit saves in [declaration.File] a cluster with this machine as its only node, and returns that cluster. It
 // installs nothing. Repeating the call with the same options is safe. Other options replace the saved cluster and its
 // keys if nothing is installed yet, and are refused otherwise.
-func NewCluster(o InitOptions) (*config.Cluster, error) { return o.save(layout.Home) }
+func PrepareInit(o InitOptions) (*config.Cluster, error) { return o.save(layout.Home) }
 
-// save implements [NewCluster] for the given home directory.
+// save implements [PrepareInit] for the given home directory.
 func (o InitOptions) save(home string) (*config.Cluster, error) {
 	c, err := o.load()
 	if err != nil {
 		return nil, err
 	}
 	c.TrustedBundles = append(c.TrustedBundles, o.TrustedBundles...)
-	if c, err = declaration.CompleteAs(fleet.DraftName, c, o.Bundle); err != nil {
+	if c, err = declaration.CompleteAs(fleet.FlagsFileName, c, o.Bundle); err != nil {
 		return nil, err
 	}
 	dir := filepath.Join(home, filepath.Base(declaration.Dir))
@@ -65,8 +65,8 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 	if unreadable == nil {
 		before = config.Write(saved) // another version of the program may have left other lines empty
 	}
-	installed := fleet.Exists(filepath.Join(home, "inventory.json"))
-	hasState := fleet.Exists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
+	installed := fleet.FileExists(filepath.Join(home, "inventory.json"))
+	hasState := fleet.FileExists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
 	protections := &config.Cluster{Network: config.Network{DenyExternalIPs: true},
 		PodSecurity: config.PodSecurity{Enforce: "baseline"}}
 	if installed && unreadable == nil { // an existing cluster stays as it is
@@ -97,9 +97,9 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 	return declaration.Save(file, c, o.Bundle)
 }
 
-// Withdraw undoes [NewCluster] after a refused init: it deletes the saved cluster file and keys. It does nothing if
+// UndoInit undoes [PrepareInit] after a refused init: it deletes the saved cluster file and keys. It does nothing if
 // something is installed on the machine already, or if another init is running.
-func Withdraw() error { return undoInit(layout.Home) }
+func UndoInit() error { return undoInit(layout.Home) }
 
 func undoInit(home string) error {
 	dir := filepath.Join(home, filepath.Base(declaration.Dir))
@@ -108,7 +108,7 @@ func undoInit(home string) error {
 		return nil //nolint:nilerr // another init is at work, which needs it
 	}
 	defer state.Close()
-	if fleet.Exists(filepath.Join(home, "inventory.json")) {
+	if fleet.FileExists(filepath.Join(home, "inventory.json")) {
 		return nil
 	}
 	return rmtree.RemoveAll(dir)

@@ -152,7 +152,7 @@ func TestWithdraw(t *testing.T) {
 	if err := os.WriteFile(inventory, []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := undoInit(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
+	if err := undoInit(home); err != nil || !fleet.FileExists(filepath.Join(home, "cluster", "cluster.hcl")) {
 		t.Errorf("the machine was changed, and its cluster is forgotten: %v", err)
 	}
 	if err := os.Remove(inventory); err != nil {
@@ -162,7 +162,7 @@ func TestWithdraw(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := undoInit(home); err != nil || !fleet.Exists(filepath.Join(home, "cluster", "cluster.hcl")) {
+	if err := undoInit(home); err != nil || !fleet.FileExists(filepath.Join(home, "cluster", "cluster.hcl")) {
 		t.Errorf("another init has lost its cluster: %v", err)
 	}
 	if err := errors.Join(other.Close(), undoInit(home)); err != nil {

@@ -68,7 +68,7 @@ func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 	if !o.Single {
 		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 	}
-	if n, err = declaration.Suggest(n, o.Endpoint); err != nil {
+	if n, err = declaration.CompleteLocalNode(n, o.Endpoint); err != nil {
 		return nil, err
 	}
 	c.Nodes = []config.Node{n}

@@ -48,7 +48,7 @@ func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration
 	}
 	defer probe.Close()
 	var found *kube.Discovery
-	err = probe.Stage("discover", func(sink event.Sink) (err error) {
+	err = probe.RunStage("discover", func(sink event.Sink) (err error) {
 		found, err = discover(ctx, o, probe.WaitTimeout(), sink)
 		return err
 	})
@@ -71,7 +71,7 @@ func Join(ctx context.Context, o Options, sink event.Sink, timeout time.Duration
 	}
 	n, err := o.localNode()
 	if err == nil && o.ControlPlane {
-		err = probe.Stage("certificates", func(event.Sink) (err error) {
+		err = probe.RunStage("certificates", func(event.Sink) (err error) {
 			certs, err = downloadCertificates(ctx, client, certs, o.CertificateKey, time.Now().Add(found.Skew))
 			return err
 		})

@@ -91,7 +91,7 @@ func TestPlaceInTheCluster(t *testing.T) {
 		{name: "w-2", cluster: ours, node: "w-1", want: "in the cluster already, as node w-1"},
 		{name: "other", cluster: "another", node: "other"}, // preflight refuses that
 	} {
-		m := &fleet.Machine{Node: fleettest.Declare(test.name, config.Worker, "10.0.0.21")}
+		m := &fleet.Machine{Node: fleettest.NewNode(test.name, config.Worker, "10.0.0.21")}
 		m.Facts.Cluster, m.Facts.Node = test.cluster, test.node
 		err := guardName(t.Context(), r, m, declared(t))
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
@@ -114,7 +114,7 @@ func TestGuardClock(t *testing.T) {
 
 func TestJoinCommandPassesTrustOn(t *testing.T) {
 	ticket := Ticket{TrustedBundles: []string{"sha256:a", "SHA256:b"}}
-	if got := ticket.Worker().Command(); !strings.Contains(got, " --trust-bundle=sha256:a --trust-bundle=SHA256:b <<EOF") {
+	if got := ticket.ForWorker().Command(); !strings.Contains(got, " --trust-bundle=sha256:a --trust-bundle=SHA256:b <<EOF") {
 		t.Error(got)
 	}
 }
@@ -161,9 +161,12 @@ func TestTheDeclarationReadsNoFiles(t *testing.T) {
 			"slipway etcd remove": func(*fleet.Fleet) error {
 				return declaration.Change(t.Context(), client, func(*config.Cluster) error { return nil })
 			},
-			"slipway node balancer": func(*fleet.Fleet) error { _, _, err := Balancer([]byte(before), "cp-1", BalancerSeen{}); return err },
+			"slipway node balancer": func(*fleet.Fleet) error {
+				_, _, err := BalancerState([]byte(before), "cp-1", BalancerFacts{})
+				return err
+			},
 			"slipway restore, at once": func(*fleet.Fleet) error {
-				_, err := declaration.ReadPast("x.slipway", []byte(before), kubeversion.Default())
+				_, err := declaration.ReadStoredAsVersion("x.slipway", []byte(before), kubeversion.Default())
 				return err
 			},
 		} {

@@ -33,7 +33,7 @@ func joinControlPlane(
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
-	peers, err := lock.PeerAPIs(ctx, f, lock.Peers(f, n.Name))
+	peers, err := lock.PeerAPIs(ctx, f, lock.OtherControlPlanes(f, n.Name))
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func joinControlPlane(
 	if err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}
-	err = f.EachStage("payload", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+	err = f.RunParallelStage("payload", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		if err := claim(ctx, m, sink); err != nil {
 			return err
 		}
@@ -52,7 +52,7 @@ func joinControlPlane(
 	if err != nil {
 		return err
 	}
-	return lock.InTurn(ctx, f, peers, n.Name, func(ctx context.Context) error {
+	return lock.WithNodeLease(ctx, f, peers, n.Name, func(ctx context.Context) error {
 		return addControlPlane(ctx, f, peers[0], m, o)
 	})
 }
@@ -67,11 +67,11 @@ func (o Options) reuseGuard(c *config.Cluster, n config.Node) keys.ReuseGuard {
 func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error) {
 	switch {
 	case c.LoadBalancer.Kind == config.Direct:
-		return nil, fleet.Unfit(n.Name,
+		return nil, fleet.UnfitError(n.Name,
 			"the cluster has no endpoint that outlives its one control plane, so it cannot have a second",
 			"begin it anew with slipway init --endpoint HOST:PORT; workers can join as it is")
 	case c.LoadBalancer.Kind == config.VIP && c.LoadBalancers()[0].Role == config.LoadBalancer:
-		return nil, fleet.Unfit(n.Name,
+		return nil, fleet.UnfitError(n.Name,
 			"the cluster's endpoint is held by load-balancer nodes, which a joining machine cannot tell of a new control plane",
 			"declare the control planes in the cluster's file from the start")
 	}
@@ -94,7 +94,7 @@ func withControlPlane(c *config.Cluster, n config.Node) (*config.Cluster, error)
 
 // guardNotWorker refuses a machine that is a worker of a cluster.
 func guardNotWorker(n config.Node) error {
-	own, here, err := declaration.Own()
+	own, here, err := declaration.LoadLocal()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -103,7 +103,7 @@ func guardNotWorker(n config.Node) error {
 	}
 	for _, other := range own.Nodes {
 		if other.Name == here && other.Role == config.Worker {
-			return fleet.Unfit(n.Name, "this machine has joined as a worker", "slipway reset, then join as a control plane")
+			return fleet.UnfitError(n.Name, "this machine has joined as a worker", "slipway reset, then join as a control plane")
 		}
 	}
 	return nil
@@ -126,7 +126,7 @@ func saveState(f *fleet.Fleet, n config.Node) error {
 	if ok, err := f.AdoptStateDir(declaration.StateDir); err != nil {
 		return err
 	} else if !ok {
-		return fleet.Unfit(n.Name, declaration.StateDir+" holds another cluster", "slipway reset first")
+		return fleet.UnfitError(n.Name, declaration.StateDir+" holds another cluster", "slipway reset first")
 	}
 	if err := EnsureNodeCerts(f, n); err != nil {
 		return err
@@ -134,5 +134,5 @@ func saveState(f *fleet.Fleet, n config.Node) error {
 	if err := f.Dir.Save(f.Certs); err != nil {
 		return err
 	}
-	return declaration.SaveHere(f)
+	return declaration.SaveLocal(f)
 }

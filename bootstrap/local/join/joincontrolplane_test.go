@@ -15,8 +15,8 @@ import (
 )
 
 func TestWithControlPlane(t *testing.T) {
-	c := fleettest.Begun(t, "10.0.0.100:6443")
-	second := fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12")
+	c := fleettest.NewInitCluster(t, "10.0.0.100:6443")
+	second := fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12")
 	grown, err := withControlPlane(c, second)
 	if err != nil || len(grown.ControlPlanes()) != 2 {
 		t.Fatalf("%v: %v", grown, err)
@@ -26,14 +26,14 @@ func TestWithControlPlane(t *testing.T) {
 		t.Errorf("its second try is another cluster: %v", err)
 	}
 	for want, n := range map[string]config.Node{
-		"of this name already":                       fleettest.Declare("cp-1", config.ControlPlane, "10.0.0.13"),
-		"its address 10.0.0.11 is that of node cp-1": fleettest.Declare("cp-3", config.ControlPlane, "10.0.0.11"),
+		"of this name already":                       fleettest.NewNode("cp-1", config.ControlPlane, "10.0.0.13"),
+		"its address 10.0.0.11 is that of node cp-1": fleettest.NewNode("cp-3", config.ControlPlane, "10.0.0.11"),
 	} {
 		if _, err := withControlPlane(grown, n); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: want %q, got %v", n.Name, want, err)
 		}
 	}
-	if _, err := withControlPlane(fleettest.Begun(t, ""), second); err == nil || !strings.Contains(err.Error(), "no endpoint") {
+	if _, err := withControlPlane(fleettest.NewInitCluster(t, ""), second); err == nil || !strings.Contains(err.Error(), "no endpoint") {
 		t.Errorf("without an endpoint: %v", err)
 	}
 }
@@ -41,7 +41,7 @@ func TestWithControlPlane(t *testing.T) {
 // TestBalancer: what a machine makes of the declaration is what whoever made the machine would make of it.
 func TestBalancer(t *testing.T) {
 	r := fleettest.New(t)
-	c, err := withControlPlane(fleettest.Begun(t, "10.0.0.100:6443"), fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"))
+	c, err := withControlPlane(fleettest.NewInitCluster(t, "10.0.0.100:6443"), fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,12 +53,12 @@ func TestBalancer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	seen := BalancerSeen{
+	seen := BalancerFacts{
 		CA: r.Certs.CA("kubernetes").Cert, Images: map[string]string{"example/lb:v1": "sha256:12"},
 		Addresses: map[string]string{"10.0.0.11": "eth0", "127.0.0.1": "lo"},
 		Manifest:  []byte("spec: {containers: [{name: haproxy, image: 'example/lb:v1'}]}"),
 	}
-	got, marks, err := Balancer(config.Write(c), "cp-1", seen)
+	got, marks, err := BalancerState(config.Write(c), "cp-1", seen)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,13 +71,13 @@ func TestBalancer(t *testing.T) {
 		}
 	}
 	seen.Images = nil
-	if _, _, err := Balancer(config.Write(c), "cp-1", seen); err == nil {
+	if _, _, err := BalancerState(config.Write(c), "cp-1", seen); err == nil {
 		t.Error("an image that the machine has not was taken")
 	}
 }
 
 func TestControlPlaneRefusesNameOfWorker(t *testing.T) {
-	client := fleettest.Declaring(t, kubeversion.Default()).Typed
+	client := fleettest.NewDeclarationAPI(t, kubeversion.Default()).Typed
 	stolen := issued.Certificate{Kind: issued.Client, Name: "cp-4", NotAfter: time.Now().Add(time.Hour)}
 	if err := (issued.Record{Client: client}).Add(t.Context(), stolen); err != nil {
 		t.Fatal(err)
@@ -88,8 +88,8 @@ func TestControlPlaneRefusesNameOfWorker(t *testing.T) {
 			t.Errorf("declared: %v, %v; want %d control planes", c, err, want)
 		}
 	}
-	n := fleettest.Declare("cp-4", config.ControlPlane, "10.0.0.14")
-	fleettest.Says(t, declareControlPlane(t.Context(), client, n, Options{}), "client certificate for cp-4")
+	n := fleettest.NewNode("cp-4", config.ControlPlane, "10.0.0.14")
+	fleettest.WantErrorContains(t, declareControlPlane(t.Context(), client, n, Options{}), "client certificate for cp-4")
 	wantDeclared(1)
 	if err := declareControlPlane(t.Context(), client, n, Options{AllowReuse: []string{"cp-4"}}); err != nil {
 		t.Error(err)

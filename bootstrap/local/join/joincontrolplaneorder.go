@@ -28,7 +28,7 @@ func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *f
 		return err
 	}
 	if v := f.Bundle.Manifest().Kubernetes; c.Kubernetes != v {
-		return fleet.Unfit(m.Node.Name,
+		return fleet.UnfitError(m.Node.Name,
 			fmt.Sprintf("the cluster was upgraded to Kubernetes %s while this machine waited, and its bundle is of %s",
 				c.Kubernetes, v), "join again, with the bundle of "+c.Kubernetes)
 	}
@@ -47,7 +47,7 @@ func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *f
 	if err := record.Amend(ctx, f, api, "join", record.Amendment{Joined: &m.Node}); err != nil {
 		return err
 	}
-	err = f.Stage("balancers", func(sink event.Sink) error {
+	err = f.RunStage("balancers", func(sink event.Sink) error {
 		return updateBalancers(ctx, f, api, m, sink)
 	})
 	if err != nil {
@@ -56,10 +56,10 @@ func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *f
 	if err := startMember(ctx, f, m); err != nil {
 		return err
 	}
-	return f.Stage("ready", func(sink event.Sink) error {
+	return f.RunStage("ready", func(sink event.Sink) error {
 		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		all := append(m.ReadyConditions(), install.Joined(f, m.Node.Name, f.NodesReady))
+		all := append(m.ReadyConditions(), install.JoinedCondition(f, m.Node.Name, f.CheckNodesReady))
 		for _, want := range desired.Nodes(f) {
 			all = append(all, wait.Condition{Name: "labels and taints are set", Node: want.Name,
 				Test: func(ctx context.Context) error {

@@ -44,7 +44,7 @@ func publicCerts(ctx context.Context, client kubernetes.Interface, ca []byte) (*
 	if err != nil {
 		return nil, err
 	}
-	cm, err := declaration.ConfigMap(ctx, client)
+	cm, err := declaration.GetConfigMap(ctx, client)
 	if err != nil {
 		return nil, err
 	}

@@ -20,8 +20,8 @@ import (
 // The caller must close the client.
 func quorumClient(ctx context.Context, f *fleet.Fleet, self config.Node) (*etcd.Client, []etcd.Member, error) {
 	var reasons []error
-	for _, n := range append(lock.Peers(f, self.Name), self) {
-		client, err := f.EtcdAt(self.Name, fleet.ClientURL(n.Address))
+	for _, n := range append(lock.OtherControlPlanes(f, self.Name), self) {
+		client, err := f.EtcdAt(self.Name, fleet.EtcdClientURL(n.Address))
 		if err != nil {
 			return nil, nil, err
 		}
@@ -37,16 +37,16 @@ func quorumClient(ctx context.Context, f *fleet.Fleet, self config.Node) (*etcd.
 // snapshotPeers saves a snapshot of etcd on this machine before its own member is added. If no other member votes,
 // there is nothing to save, and guardMember reports the fault.
 func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
-	if fleet.Exists(layout.EtcdWAL) { // this machine is a member already
+	if fleet.FileExists(layout.EtcdWAL) { // this machine is a member already
 		return nil
 	}
 	q := &admin.Members{}
-	for _, n := range lock.Peers(f, m.Node.Name) {
-		client, err := f.EtcdAt(m.Node.Name, fleet.ClientURL(n.Address))
+	for _, n := range lock.OtherControlPlanes(f, m.Node.Name) {
+		client, err := f.EtcdAt(m.Node.Name, fleet.EtcdClientURL(n.Address))
 		if err != nil {
 			return err
 		}
-		e := &admin.Member{M: f.NewMachine(n), Conn: client}
+		e := &admin.Member{Machine: f.NewMachine(n), Conn: client}
 		_ = e.CheckVote(ctx) // a member that fails is no healthy voter
 		f.OnClose(client.Close)
 		q.All = append(q.All, e)
@@ -54,7 +54,7 @@ func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 	if len(q.HealthyVoters()) == 0 {
 		return ctx.Err()
 	}
-	_, err := admin.SnapshotFirstFrom(ctx, f, q, admin.BeforeMembers, "")
+	_, err := admin.SnapshotBeforeChangeFrom(ctx, f, q, admin.BeforeMembers, "")
 	return err
 }
 
@@ -63,7 +63,7 @@ func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	connect := func(ctx context.Context) (*etcd.Client, []etcd.Member, error) { return quorumClient(ctx, f, m.Node) }
 	var id uint64
-	err := f.Stage("etcd", func(sink event.Sink) error {
+	err := f.RunStage("etcd", func(sink event.Sink) error {
 		entries, err := guardMember(ctx, f, m)
 		if err != nil {
 			return err
@@ -77,7 +77,7 @@ func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	if err != nil {
 		return err
 	}
-	return f.EachStage("machines", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+	return f.RunParallelStage("machines", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		_, err := membership.StartAndPromote(ctx, f, m, id, connect, sink)
 		return err
 	})
@@ -96,11 +96,11 @@ func guardMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (members
 	case err != nil:
 		return nil, err
 	case known && member.Client != "" && !data: // it would vote without knowing what it has acknowledged
-		return nil, fleet.Unfit(m.Node.Name, "its etcd member has run before, and the data is missing", admin.MountHint+
+		return nil, fleet.UnfitError(m.Node.Name, "its etcd member has run before, and the data is missing", admin.MountHint+
 			"If it is lost for good, run slipway etcd remove "+m.Node.Name+" on another control plane. "+
 			"Then run slipway reset --force here, and join again")
 	case !known && data:
-		return nil, fleet.Unfit(m.Node.Name,
+		return nil, fleet.UnfitError(m.Node.Name,
 			layout.EtcdMember+" is of a member that was removed from etcd, and cannot be used again",
 			"slipway reset, then join again")
 	case data:

@@ -11,15 +11,15 @@ import (
 // TestAMemberWithoutItsLogDoesNotJoinAgain: the machine would vote as that member, without what it has acknowledged.
 func TestAMemberWithoutItsLogDoesNotJoinAgain(t *testing.T) {
 	lab := fleettest.NewEtcdLab(t, 0)
-	f := lab.On()
+	f := lab.LocalFleet()
 	f.Certs = lab.Certs
 	m := f.NewMachine(lab.Cluster.Nodes[0])
-	disk := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+	disk := fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 	disk.Write(t, map[string]string{layout.EtcdWAL + "/0.tmp": ""})
 	m.Host = disk
 	err := startMember(t.Context(), f, m)
 	if err == nil {
 		t.Fatal("it joins")
 	}
-	fleettest.Says(t, err, "its etcd member has run before")
+	fleettest.WantErrorContains(t, err, "its etcd member has run before")
 }

@@ -98,7 +98,7 @@ func validFor(f *fleet.Fleet, pair *tls.Certificate, user string, minValid time.
 	if pair.Leaf == nil || pair.Leaf.Subject.CommonName != user || time.Until(pair.Leaf.NotAfter) < minValid {
 		return false
 	}
-	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.Roots(pki.KubernetesCA),
+	_, err := pair.Leaf.Verify(x509.VerifyOptions{Roots: f.CertPool(pki.KubernetesCA),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
 	return err == nil
 }

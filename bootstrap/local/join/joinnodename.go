@@ -23,7 +23,7 @@ func (o Options) localNode() (n config.Node, err error) {
 			n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 		}
 	}
-	if n, err = declaration.Suggest(n, o.Endpoint); err != nil {
+	if n, err = declaration.CompleteLocalNode(n, o.Endpoint); err != nil {
 		return n, err
 	}
 	for key := range n.Labels {
@@ -43,7 +43,7 @@ func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kub
 	case m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node == m.Node.Name:
 		return nil // another attempt of this machine
 	case m.Facts.Cluster == f.Certs.ClusterID():
-		return fleet.Unfit(m.Node.Name, "this machine is in the cluster already, as node "+m.Facts.Node,
+		return fleet.UnfitError(m.Node.Name, "this machine is in the cluster already, as node "+m.Facts.Node,
 			"join with --node-name "+m.Facts.Node+" to finish or repair it, or take it out first: slipway reset")
 	case m.Facts.Cluster != "":
 		return nil // preflight says what is wrong
@@ -59,11 +59,11 @@ func guardName(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kub
 }
 
 func addressTaken(n, other config.Node) error {
-	return fleet.Unfit(n.Name, fmt.Sprintf("its address %s is that of node %s", n.Address, other.Name),
+	return fleet.UnfitError(n.Name, fmt.Sprintf("its address %s is that of node %s", n.Address, other.Name),
 		"if this is that machine, it is in the cluster already; if not, join with its own address among the nodes, by --address")
 }
 
 func nameTaken(name string) error {
-	return fleet.Unfit(name, "the cluster has a node of this name already",
+	return fleet.UnfitError(name, "the cluster has a node of this name already",
 		"join by another --node-name; or, if that machine is gone for good, kubectl delete node "+name)
 }

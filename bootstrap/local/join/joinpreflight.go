@@ -14,7 +14,7 @@ import (
 
 // inspect gathers the facts of m, runs the preflight checks, and computes m.State and m.Changes.
 func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kubernetes.Interface) error {
-	err := f.EachStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.Look(ctx) })
+	err := f.RunParallelStage("facts", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return m.GatherFacts(ctx) })
 	if err != nil {
 		return err
 	}

@@ -29,11 +29,11 @@ func joinWorker(
 	if err := inspect(ctx, f, m, client); err != nil {
 		return err
 	}
-	err := f.Stage("certificate", func(sink event.Sink) error {
+	err := f.RunStage("certificate", func(sink event.Sink) error {
 		if err := claim(ctx, m, sink); err != nil {
 			return err
 		}
-		if err := declaration.SaveHere(f); err != nil { // reset needs it, however far this gets
+		if err := declaration.SaveLocal(f); err != nil { // reset needs it, however far this gets
 			return err
 		}
 		return ensureClientCertificate(ctx, f, client, m.Node.Name)
@@ -41,16 +41,16 @@ func joinWorker(
 	if err != nil {
 		return err
 	}
-	if err := install.Send(ctx, f, f.Machines); err != nil {
+	if err := install.SendBlobs(ctx, f, f.Machines); err != nil {
 		return err
 	}
 	if err := install.Converge(ctx, f, f.Machines); err != nil {
 		return err
 	}
-	return f.Stage("ready", func(sink event.Sink) error {
+	return f.RunStage("ready", func(sink event.Sink) error {
 		ready, cancel := f.WithTimeout(ctx)
 		defer cancel()
-		err := wait.Wait(ready, sink, install.Joined(f, m.Node.Name, func(ctx context.Context) error {
+		err := wait.Wait(ready, sink, install.JoinedCondition(f, m.Node.Name, func(ctx context.Context) error {
 			return nodeReady(ctx, found, m.Node.Name)
 		}))
 		if err != nil {

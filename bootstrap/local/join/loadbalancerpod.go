@@ -18,8 +18,8 @@ import (
 // balancer. It holds no secret.
 const DeclarationVariable = "SLIPWAY_DECLARATION"
 
-// BalancerSeen holds the facts that [Balancer] needs from the machine whose load balancer is updated.
-type BalancerSeen struct {
+// BalancerFacts holds the facts that [BalancerState] needs from the machine whose load balancer is updated.
+type BalancerFacts struct {
 	Cluster   string            // cluster ID
 	CA        []byte            // the cluster's CA certificate
 	Manifest  []byte            // HAProxy's static pod manifest
@@ -27,7 +27,7 @@ type BalancerSeen struct {
 	Addresses map[string]string // interfaces by address
 }
 
-// BalancerPaths returns the paths of the files to read into [BalancerSeen.CA] and [BalancerSeen.Manifest].
+// BalancerPaths returns the paths of the files to read into [BalancerFacts.CA] and [BalancerFacts.Manifest].
 func BalancerPaths() (ca, manifest string) {
 	for _, a := range pki.Authorities() {
 		if a.Name == pki.KubernetesCA {
@@ -37,10 +37,10 @@ func BalancerPaths() (ca, manifest string) {
 	return ca, fleet.BalancerManifest
 }
 
-// Balancer computes the desired state of only the load balancer on the named node, from the text of a declaration. It
+// BalancerState computes the desired state of only the load balancer on the named node, from the text of a declaration. It
 // keeps the image that runs now, and changes nothing. marks has, by static pod, the value of
 // [components.InputsAnnotation] that the pod shows once it runs with the new settings.
-func Balancer(declared []byte, name string, seen BalancerSeen) (s node.State, marks map[string]string, err error) {
+func BalancerState(declared []byte, name string, seen BalancerFacts) (s node.State, marks map[string]string, err error) {
 	c, err := declaration.ReadStored(DeclarationVariable, declared, "")
 	if err != nil {
 		return s, nil, err
@@ -52,7 +52,7 @@ func Balancer(declared []byte, name string, seen BalancerSeen) (s node.State, ma
 	if err := certs.SetClusterID(seen.Cluster); err != nil {
 		return s, nil, err
 	}
-	now, err := fleet.Container(map[string][]byte{fleet.BalancerManifest: seen.Manifest}, fleet.BalancerManifest)
+	now, err := fleet.ParseStaticPodContainer(map[string][]byte{fleet.BalancerManifest: seen.Manifest}, fleet.BalancerManifest)
 	if err != nil {
 		return s, nil, err
 	}
@@ -74,16 +74,16 @@ func Balancer(declared []byte, name string, seen BalancerSeen) (s node.State, ma
 	if s, err = in.BalancerState(n); err != nil {
 		return s, nil, err
 	}
-	if marks, err = fleet.StaticPods(s); err != nil {
+	if marks, err = fleet.StaticPodDigests(s); err != nil {
 		return s, nil, err
 	}
 	return s, marks, nil
 }
 
-// KeepGrown replaces this machine's local cluster file by the given declaration. It keeps the entry of the named node,
+// SaveDeclaration replaces this machine's local cluster file by the given declaration. It keeps the entry of the named node,
 // this machine, if the declaration lacks it, as for a worker that joined. It does nothing on a machine that slipway
 // apply made.
-func KeepGrown(declared []byte, name string) error {
+func SaveDeclaration(declared []byte, name string) error {
 	before, err := declaration.LoadLocalCluster()
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // slipway apply made it

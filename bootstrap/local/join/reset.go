@@ -38,7 +38,7 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	op := local.Facts.Operation
 	// An operation that was started on this machine belongs to this operator.
 	if op != nil && !strings.Contains(op.Operator, ":"+declaration.StateDir+" ") && !o.Force {
-		return lock.HalfWayBy(*op)
+		return lock.UnfinishedError(*op)
 	}
 	c, err := identifyCluster(ctx, local)
 	if err != nil {
@@ -63,7 +63,7 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 		m.Agent.Operation = func() node.Operation { return *op }
 	}
 	var peers []*kube.Client
-	err = f.Stage("leave", func(sink event.Sink) (err error) {
+	err = f.RunStage("leave", func(sink event.Sink) (err error) {
 		peers, err = leaveCluster(ctx, f, m, sink)
 		return err
 	})
@@ -75,7 +75,7 @@ func Reset(ctx context.Context, sink event.Sink, o ResetOptions) error {
 	if err != nil {
 		fleet.Warn(f.Sink, "the cluster still counts this machine as its own: "+err.Error())
 	}
-	err = f.EachStage("reset", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
+	err = f.RunParallelStage("reset", f.Machines, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Clean(ctx, o.Purge, sink)
 	})
 	if err == nil && len(peers) > 0 {

@@ -31,7 +31,7 @@ func identifyCluster(ctx context.Context, m *fleet.Machine) (*config.Cluster, er
 	if err != nil || c.LoadBalancer.Kind != "" {
 		return c, err
 	}
-	files, err := fleet.Fetch(ctx, m, []string{components.KeepalivedFile})
+	files, err := fleet.ReadFiles(ctx, m, []string{components.KeepalivedFile})
 	found := sharedAddressLine.FindSubmatch(files[components.KeepalivedFile])
 	if err != nil || found == nil {
 		return c, err
@@ -53,7 +53,7 @@ func identifyRole(ctx context.Context, m *fleet.Machine) (certs *pki.Set, role c
 			return certs, config.ControlPlane, nil
 		}
 	}
-	files, err := fleet.Fetch(ctx, m, pki.RebuildPaths(config.ControlPlane))
+	files, err := fleet.ReadFiles(ctx, m, pki.RebuildPaths(config.ControlPlane))
 	if len(files[layout.PKI+"/ca.key"]) > 0 {
 		role = config.ControlPlane
 		certs, err = pki.Rebuild(map[string]map[string][]byte{m.Facts.Node: files})

@@ -63,7 +63,7 @@ func leaveControlPlane(
 	if err != nil {
 		return nil, err
 	}
-	return peers, lock.InTurn(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
+	return peers, lock.WithNodeLease(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
 		return waitToLeave(ctx, sink, wait.Condition{Name: "node and etcd member have left", Node: m.Node.Name,
 			Test: func(ctx context.Context) error {
 				return removeControlPlane(ctx, f, m, peers[0], voters)
@@ -112,8 +112,8 @@ func removeMember(ctx context.Context, client *etcd.Client, peer string) error {
 // removeFromBalancers removes m from the other nodes' load balancers. It runs after m is cleaned, because the others
 // must list m as long as its keepalived runs. A failure is only a warning: the next join or reset updates them.
 func removeFromBalancers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, peers []*kube.Client) {
-	err := f.Stage("balancers", func(sink event.Sink) error {
-		return lock.InTurn(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
+	err := f.RunStage("balancers", func(sink event.Sink) error {
+		return lock.WithNodeLease(ctx, f, peers, m.Node.Name, func(ctx context.Context) error {
 			if s, err := declaration.Refresh(ctx, f, peers[0]); err != nil || !s.Open {
 				return err
 			}

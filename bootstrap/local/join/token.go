@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// TokenLifetime is how long a bootstrap token is valid by default.
-	TokenLifetime = 24 * time.Hour
+	// DefaultTokenLifetime is how long a bootstrap token is valid by default.
+	DefaultTokenLifetime = 24 * time.Hour
 	// MinTokenLifetime is the shortest --ttl. The cluster needs some seconds to accept a new token.
 	MinTokenLifetime = 10 * time.Second
 )
@@ -45,7 +45,7 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 		return Ticket{}, err
 	}
 	// A machine that joined during a restore would learn of control planes that are gone.
-	if err := errors.Join(journal.GuardRestore(f), lock.GuardKept(ctx, f)); err != nil {
+	if err := errors.Join(journal.GuardRestore(f), lock.GuardMachineLock(ctx, f)); err != nil {
 		return Ticket{}, err
 	}
 	s, err := declaration.Refresh(ctx, f, client)
@@ -95,9 +95,9 @@ func CreateToken(ctx context.Context, f *fleet.Fleet, o TicketOptions) (Ticket, 
 		}})
 }
 
-// Opened reports whether the cluster is open for joining, that is, whether its API has a declaration. It refreshes
+// IsOpen reports whether the cluster is open for joining, that is, whether its API has a declaration. It refreshes
 // f.Cluster.
-func Opened(ctx context.Context, f *fleet.Fleet) (bool, error) {
+func IsOpen(ctx context.Context, f *fleet.Fleet) (bool, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return false, err
@@ -106,8 +106,8 @@ func Opened(ctx context.Context, f *fleet.Fleet) (bool, error) {
 	return s.Open, err
 }
 
-// Tokens lists the cluster's bootstrap tokens, without their secrets.
-func Tokens(ctx context.Context, f *fleet.Fleet) ([]Token, error) {
+// ListTokens lists the cluster's bootstrap tokens, without their secrets.
+func ListTokens(ctx context.Context, f *fleet.Fleet) ([]Token, error) {
 	client, err := fleet.ReachAPI(ctx, f)
 	if err != nil {
 		return nil, err

@@ -32,8 +32,8 @@ func (t Ticket) Command() string {
 	return fmt.Sprintf("slipway join %s --ca-hash %s %s <<EOF\n%s\nEOF", t.Endpoint, t.CAHash, flags, secrets)
 }
 
-// Worker returns a copy of t for joining a worker: it lacks the certificate key.
-func (t Ticket) Worker() Ticket {
+// ForWorker returns a copy of t for joining a worker: it lacks the certificate key.
+func (t Ticket) ForWorker() Ticket {
 	t.CertificateKey = ""
 	return t
 }

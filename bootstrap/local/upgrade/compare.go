@@ -21,14 +21,14 @@ func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, war
 	}
 	self := f.Machines[:1]
 	m := self[0]
-	if err := f.EachStage("facts", self, func(*fleet.Machine, event.Sink) error { return m.Look(ctx) }); err != nil {
+	if err := f.RunParallelStage("facts", self, func(*fleet.Machine, event.Sink) error { return m.GatherFacts(ctx) }); err != nil {
 		return nil, nil, err
 	}
 	if err := lock.GuardFacts(f, false); err != nil {
 		return nil, nil, err
 	}
 	if m.Facts.Cluster != f.Certs.ClusterID() {
-		return nil, nil, fleet.Unfit(m.Node.Name,
+		return nil, nil, fleet.UnfitError(m.Node.Name,
 			"this machine is no longer what it was made: its inventory does not know the cluster",
 			"slipway reset, then join it again")
 	}
@@ -43,7 +43,7 @@ func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, war
 			return nil, nil, err
 		}
 	}
-	return in, warnings, f.EachStage("diff", self, func(*fleet.Machine, event.Sink) error {
+	return in, warnings, f.RunParallelStage("diff", self, func(*fleet.Machine, event.Sink) error {
 		err := desired.Compare(ctx, in, m)
 		spareImages(m)
 		return err

@@ -20,7 +20,7 @@ import (
 // plane. Checks, an etcd snapshot and images come first. Then it takes the join lock, declares the version and changes
 // the machine. Running it again finishes an interrupted upgrade.
 //
-// If the machine fails, Apply reverts it and returns a [*rollout.RolloutError]. If no API server has the new version
+// If the machine fails, Apply reverts it and returns a [*rollout.NodeError]. If no API server has the new version
 // then, it reverts the declaration too.
 func (u *Upgrade) Apply(ctx context.Context, to string) (progress Progress, err error) {
 	apiReady, err := u.refresh(ctx)
@@ -40,7 +40,7 @@ func (u *Upgrade) Apply(ctx context.Context, to string) (progress Progress, err 
 		return progress, err
 	}
 	if u.change.Begun.IsZero() {
-		if err := rollout.Judge(ctx, u.fleet, append(u.rollout().Guards(), u.guardSameVersion)...); err != nil {
+		if err := rollout.RunChecks(ctx, u.fleet, append(u.rollout().Checks(), u.guardSameVersion)...); err != nil {
 			return progress, err
 		}
 	}
@@ -72,7 +72,7 @@ func (u *Upgrade) Node(ctx context.Context) (progress Progress, err error) {
 	resumes := before.Unfinished() && before.To == u.change.To
 	if apiReady && !resumes && len(u.fleet.Machines[0].Changes) > 0 {
 		r := u.rollout()
-		if err := rollout.Judge(ctx, u.fleet, r.GuardMembers, r.GuardSkew, r.GuardCertificates, r.GuardDisk); err != nil {
+		if err := rollout.RunChecks(ctx, u.fleet, r.CheckMembers, r.CheckVersionSkew, r.CheckCertificates, r.CheckDiskSpace); err != nil {
 			return progress, err
 		}
 	}
@@ -107,14 +107,14 @@ func (u *Upgrade) changeControlPlane(ctx context.Context) error {
 		return err
 	}
 	if len(here.Changes) > 0 {
-		err := u.fleet.EachStage("control-planes", []*fleet.Machine{here}, func(m *fleet.Machine, sink event.Sink) error {
+		err := u.fleet.RunParallelStage("control-planes", []*fleet.Machine{here}, func(m *fleet.Machine, sink event.Sink) error {
 			return u.rollout().RollControlPlane(ctx, m, sink)
 		})
 		if err != nil {
 			return err
 		}
 	}
-	return u.fleet.Stage("ready", func(sink event.Sink) error {
+	return u.fleet.RunStage("ready", func(sink event.Sink) error {
 		ctx, cancel := u.fleet.WithTimeout(ctx)
 		defer cancel()
 		all := append(here.ReadyConditions(), gate.Conditions()...)
@@ -130,7 +130,7 @@ func (u *Upgrade) changeControlPlane(ctx context.Context) error {
 func (u *Upgrade) recordChanged(ctx context.Context) (progress Progress, err error) {
 	j := *u.change
 	j.Finished = time.Now().UTC().Truncate(time.Second)
-	if err := declaration.SaveHere(u.fleet); err != nil {
+	if err := declaration.SaveLocal(u.fleet); err != nil {
 		return progress, err
 	}
 	if err := u.fleet.Dir.Put(journal.AppliedFile, journal.AppliedFrom(u.fleet.Cluster)); err != nil {

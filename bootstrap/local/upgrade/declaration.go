@@ -20,7 +20,7 @@ import (
 // readDeclaration reads the cluster's declaration and an unfinished upgrade from the API, if the cluster is open for
 // joining.
 func (u *Upgrade) readDeclaration(ctx context.Context, client kubernetes.Interface) error {
-	cm, err := declaration.ConfigMap(ctx, client)
+	cm, err := declaration.GetConfigMap(ctx, client)
 	if apierrors.IsNotFound(err) { // the cluster is not open for joining
 		return nil
 	}
@@ -101,7 +101,7 @@ func (u *Upgrade) declareLate(ctx context.Context) error {
 
 // declareStage runs declare as a stage, with the first API server that answers.
 func (u *Upgrade) declareStage(ctx context.Context) error {
-	return u.fleet.Stage("declare", func(event.Sink) error {
+	return u.fleet.RunStage("declare", func(event.Sink) error {
 		client, err := u.fleet.AnyAPI(ctx)
 		if err != nil {
 			return err

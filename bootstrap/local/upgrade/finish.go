@@ -55,7 +55,7 @@ func (u *Upgrade) Finish(ctx context.Context) (progress Progress, err error) {
 	}
 	if left := append(slices.Clone(progress.ControlPlanes), progress.Workers...); len(left) > 0 {
 		return progress, exit.New(exit.Input,
-			fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.List(left), progress.Version),
+			fmt.Sprintf("%s: not at Kubernetes %s yet", fleet.JoinWithAnd(left), progress.Version),
 			"slipway upgrade node there, control planes first; a machine that is gone for good: kubectl delete node NAME")
 	}
 	progress.Finished, progress.Changed = true, true
@@ -72,13 +72,13 @@ func (u *Upgrade) finish(ctx context.Context, client *kube.Client) error {
 	if err != nil {
 		return err
 	}
-	objects = slices.DeleteFunc(objects, install.Late)
-	err = u.fleet.Stage("objects", func(sink event.Sink) error {
+	objects = slices.DeleteFunc(objects, install.IsLate)
+	err = u.fleet.RunStage("objects", func(sink event.Sink) error {
 		ctx, cancel := u.fleet.WithTimeout(ctx)
 		defer cancel()
 		return wait.Wait(ctx, sink,
 			wait.Condition{Name: "the API holds the cluster's objects", Test: func(ctx context.Context) error {
-				return install.PutObjects(ctx, client, in, objects)
+				return install.ApplyObjects(ctx, client, in, objects)
 			}})
 	})
 	if err != nil {

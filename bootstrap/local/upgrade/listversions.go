@@ -24,14 +24,14 @@ type Version struct {
 	Bundle  string `json:"bundle,omitempty"` // path of its bundle; "" if none was found
 }
 
-// Possible reports whether an upgrade is unfinished, or one of the versions can be reached directly.
-func (vs Versions) Possible() bool {
+// CanUpgrade reports whether an upgrade is unfinished, or one of the versions can be reached directly.
+func (vs Versions) CanUpgrade() bool {
 	return vs.UnderWay != "" || slices.ContainsFunc(vs.Versions, func(v Version) bool { return v.After == "" })
 }
 
-// Possible returns the newer versions: the latest patch of each known minor version, and each supported version for
+// ListVersions returns the newer versions: the latest patch of each known minor version, and each supported version for
 // which a bundle is found. It changes nothing.
-func (u *Upgrade) Possible(ctx context.Context) (list Versions, err error) {
+func (u *Upgrade) ListVersions(ctx context.Context) (list Versions, err error) {
 	if _, err := u.refresh(ctx); err != nil {
 		return list, err
 	}

@@ -14,12 +14,12 @@ func withJoinLock(ctx context.Context, f *fleet.Fleet, do func(context.Context) 
 	if len(f.Cluster.ControlPlanes()) == 1 {
 		return do(ctx)
 	}
-	peers, err := lock.PeerAPIs(ctx, f, lock.Peers(f, f.LocalNode))
+	peers, err := lock.PeerAPIs(ctx, f, lock.OtherControlPlanes(f, f.LocalNode))
 	if err != nil && len(f.Machines[0].Changes) == 0 {
 		return do(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	return lock.InTurn(ctx, f, peers, f.LocalNode, do)
+	return lock.WithNodeLease(ctx, f, peers, f.LocalNode, do)
 }

@@ -23,7 +23,7 @@ func (u *Upgrade) deleteSparedImages(ctx context.Context, client *kube.Client) e
 		return err
 	}
 	self := u.fleet.Machines[0]
-	return u.fleet.Stage("settle", func(sink event.Sink) error {
+	return u.fleet.RunStage("settle", func(sink event.Sink) error {
 		own := event.On(sink, self.Node.Name, "settle")
 		var g sync.WaitGroup
 		for name := range names {

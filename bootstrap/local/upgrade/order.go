@@ -25,7 +25,7 @@ func (u *Upgrade) applySteps(apiReady bool, progress *Progress) []plan.Step {
 				}
 			}
 			err := u.changeControlPlane(ctx)
-			if failed, ok := errors.AsType[*rollout.RolloutError](err); ok && failed.PutBack() {
+			if failed, ok := errors.AsType[*rollout.NodeError](err); ok && failed.Reverted() {
 				return errors.Join(err, u.cancelUpgrade(ctx))
 			}
 			return err

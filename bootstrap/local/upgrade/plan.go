@@ -37,7 +37,7 @@ func (u *Upgrade) Plan(ctx context.Context, to string) (p *plan.Plan, err error)
 	p.Warnings = warnings
 	p.Nodes[0].Changes = m.Changes
 	if u.change.Begun.IsZero() {
-		if err := rollout.Judge(ctx, u.fleet, append(u.rollout().Guards(), u.guardSameVersion)...); err != nil {
+		if err := rollout.RunChecks(ctx, u.fleet, append(u.rollout().Checks(), u.guardSameVersion)...); err != nil {
 			return nil, err
 		}
 	}
@@ -89,7 +89,7 @@ func (u *Upgrade) addSteps(ctx context.Context, in *components.Input, p *plan.Pl
 		text = "on any control plane: slipway upgrade finish: " + text
 	}
 	add("addons", text)
-	plan.SumUpPrograms(p)
+	plan.SummarizePrograms(p)
 	step.Estimate(u.fleet.Dir, p.Steps)
 	return nil
 }

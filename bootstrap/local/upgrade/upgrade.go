@@ -34,7 +34,7 @@ func (u *Upgrade) rollout() *rollout.Rollout {
 // ready, it returns false and relies on the local journal, which must show an unfinished upgrade. That happens while
 // the only control plane is upgraded.
 func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
-	if u.fleet.Certs, err = u.fleet.StoredCerts(); err != nil {
+	if u.fleet.Certs, err = u.fleet.ReadStoredCerts(); err != nil {
 		return false, fmt.Errorf("read the cluster's certificates: %w", err)
 	}
 	if err := journal.GuardRestore(u.fleet); err != nil {
@@ -42,7 +42,7 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 	}
 	var reasons []error
 	for _, n := range localFirst(u.fleet, u.fleet.Cluster.ControlPlanes()) {
-		client, err := u.fleet.APIAt(ctx, n.Address)
+		client, err := u.fleet.ConnectReadyAPI(ctx, n.Address)
 		if err != nil {
 			reasons = append(reasons, fleet.NodeError(n.Name, err))
 			continue
@@ -66,7 +66,7 @@ func (u *Upgrade) refresh(ctx context.Context) (apiReady bool, err error) {
 // setMachines makes the control planes the fleet's machines, with this one first.
 func setMachines(f *fleet.Fleet) error {
 	if f.DeclareLocalControlPlanes() == nil {
-		return fleet.Unfit(f.LocalNode, "the cluster's declaration does not know this machine among its control planes",
+		return fleet.UnfitError(f.LocalNode, "the cluster's declaration does not know this machine among its control planes",
 			"slipway reset, then join it again")
 	}
 	return nil

@@ -66,14 +66,14 @@ func handRun(t *testing.T, here string) *Upgrade {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = dir.Close() })
-	return New(&fleet.Fleet{Cluster: fleettest.Begun(t, "10.0.0.100:6443"), Options: fleet.Options{LocalNode: here}, Dir: dir})
+	return New(&fleet.Fleet{Cluster: fleettest.NewInitCluster(t, "10.0.0.100:6443"), Options: fleet.Options{LocalNode: here}, Dir: dir})
 }
 
 // TestChange: a change is the cluster's from the first machine on, is declared once, and ends with the version that there is then.
 func TestChange(t *testing.T) {
 	previous, newest := versiontest.Previous(), kubeversion.Default()
 	now := time.Now().UTC().Truncate(time.Second)
-	client := fleettest.Declaring(t, previous)
+	client := fleettest.NewDeclarationAPI(t, previous)
 	begin(t, client, declaration.Upgrade{From: previous, To: newest, By: "cp-1", Begun: now, Snapshot: "/s.db"})
 	r := handRun(t, "cp-1")
 	if err := r.readDeclaration(t.Context(), client.Typed); err != nil {

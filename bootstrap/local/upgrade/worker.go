@@ -67,7 +67,7 @@ func Worker(
 	if progress.Changed, err = u.changeWorker(ctx, m); err != nil {
 		return progress, err
 	}
-	if err := declaration.SaveHere(u.fleet); err != nil {
+	if err := declaration.SaveLocal(u.fleet); err != nil {
 		return progress, err
 	}
 	if live, err = u.fleet.KubeletAPI.Typed.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{}); err == nil {
@@ -107,7 +107,7 @@ func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
 		reasons = append(reasons, fleet.NodeError(name, behind[name]))
 	}
 	return exit.New(exit.Input, fmt.Sprintf("workers come after the control planes, and not all of those are at Kubernetes %s: %v", u.change.To, errors.Join(reasons...)),
-		"slipway upgrade node on "+fleet.List(slices.Sorted(maps.Keys(behind)))+" first")
+		"slipway upgrade node on "+fleet.JoinWithAnd(slices.Sorted(maps.Keys(behind)))+" first")
 }
 
 // changeWorker upgrades m as slipway apply would: it sends images, drains, changes and waits. A worker that fails is
@@ -123,7 +123,7 @@ func (u *Upgrade) changeWorker(ctx context.Context, m *fleet.Machine) (changed b
 	if len(m.Changes) == 0 { // an interrupted upgrade may have left it cordoned
 		return false, u.fleet.KubeletAPI.Uncordon(ctx, m.Node.Name)
 	}
-	if err := rollout.Judge(ctx, u.fleet, u.rollout().GuardDisk, u.rollout().GuardBarePods); err != nil {
+	if err := rollout.RunChecks(ctx, u.fleet, u.rollout().CheckDiskSpace, u.rollout().CheckBarePods); err != nil {
 		return false, err
 	}
 	return true, step.Run(ctx, u.fleet, slices.Concat(

@@ -20,7 +20,7 @@ import (
 // Read gets the declaration from the API and parses it, with bundle as the path of its bundle. The result has the
 // control planes that joined by hand, but not such workers.
 func Read(ctx context.Context, client kubernetes.Interface, bundle string) (*config.Cluster, error) {
-	cm, err := ConfigMap(ctx, client)
+	cm, err := GetConfigMap(ctx, client)
 	if err != nil {
 		return nil, err
 	}
@@ -35,9 +35,9 @@ func FromConfigMap(cm *corev1.ConfigMap, bundle string) (*config.Cluster, error)
 // place names the declaration's ConfigMap in errors.
 const place = "ConfigMap " + metav1.NamespaceSystem + "/" + layout.DeclarationConfigMap
 
-// ConfigMap gets from the API the ConfigMap that holds the declaration and any unfinished [Upgrade]. The error
+// GetConfigMap gets from the API the ConfigMap that holds the declaration and any unfinished [Upgrade]. The error
 // satisfies apierrors.IsNotFound if the cluster is not open for joining.
-func ConfigMap(ctx context.Context, client kubernetes.Interface) (*corev1.ConfigMap, error) {
+func GetConfigMap(ctx context.Context, client kubernetes.Interface) (*corev1.ConfigMap, error) {
 	cm, err := client.CoreV1().ConfigMaps(metav1.NamespaceSystem).Get(ctx, layout.DeclarationConfigMap, metav1.GetOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's declaration: %w", err)

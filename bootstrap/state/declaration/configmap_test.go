@@ -26,12 +26,12 @@ import (
 
 // TestRedeclare: who changes the declaration starts from what it is by then.
 func TestRedeclare(t *testing.T) {
-	c := fleettest.Begun(t, "10.0.0.100:6443")
+	c := fleettest.NewInitCluster(t, "10.0.0.100:6443")
 	client := fake.NewClientset(&corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: layout.DeclarationConfigMap, Namespace: metav1.NamespaceSystem},
 		Data:       map[string]string{components.DeclarationKey: string(config.Write(c))},
 	})
-	for _, n := range []config.Node{fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.Declare("cp-3", config.ControlPlane, "10.0.0.13")} {
+	for _, n := range []config.Node{fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"), fleettest.NewNode("cp-3", config.ControlPlane, "10.0.0.13")} {
 		err := Change(t.Context(), client, func(c *config.Cluster) error {
 			c.Nodes = append(c.Nodes, n)
 			return nil
@@ -55,9 +55,9 @@ func TestRedeclare(t *testing.T) {
 
 // TestApplyMarksTheCluster: what a file says of it elsewhere must not be overtaken here.
 func TestApplyMarksTheCluster(t *testing.T) {
-	client := fleettest.Declaring(t, versiontest.Previous())
-	c := fleettest.Begun(t, "10.0.0.100:6443")
-	c.Nodes = append(c.Nodes, fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"))
+	client := fleettest.NewDeclarationAPI(t, versiontest.Previous())
+	c := fleettest.NewInitCluster(t, "10.0.0.100:6443")
+	c.Nodes = append(c.Nodes, fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"))
 	for range 2 {
 		err := editConfigMap(t.Context(), client.Typed, func(kept *corev1.ConfigMap) error {
 			return setDeclaration(kept, c, true)
@@ -67,7 +67,7 @@ func TestApplyMarksTheCluster(t *testing.T) {
 		}
 	}
 	refused := new(exit.Error)
-	kept, err := ConfigMap(t.Context(), client.Typed)
+	kept, err := GetConfigMap(t.Context(), client.Typed)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,8 +93,8 @@ func TestJoinsWaitForUpgrades(t *testing.T) {
 		n.Status.NodeInfo.KubeletVersion = version
 		return n
 	}
-	c := fleettest.Begun(t, "10.0.0.100:6443")
-	c.Nodes = append(c.Nodes, fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"))
+	c := fleettest.NewInitCluster(t, "10.0.0.100:6443")
+	c.Nodes = append(c.Nodes, fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"))
 	for name, test := range map[string]struct {
 		nodes []corev1.Node
 		want  string
@@ -104,12 +104,12 @@ func TestJoinsWaitForUpgrades(t *testing.T) {
 		"a join that was cut":    {[]corev1.Node{at("cp-1", "v"+now)}, ""},
 		"newer than is declared": {[]corev1.Node{at("cp-1", "v"+later), at("cp-2", "v"+later)}, ""},
 	} {
-		err := GuardJoin(t.Context(), fleettest.Declaring(t, now, test.nodes...).Typed, c, "w-1")
+		err := GuardJoin(t.Context(), fleettest.NewDeclarationAPI(t, now, test.nodes...).Typed, c, "w-1")
 		if test.want == "" && err != nil || test.want != "" && (err == nil || !strings.Contains(err.Error(), test.want)) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if err := GuardJoin(t.Context(), fleettest.Declaring(t, now, at("cp-1", "v"+now), at("cp-2", "v"+before)).Typed, c, "cp-2"); err != nil {
+	if err := GuardJoin(t.Context(), fleettest.NewDeclarationAPI(t, now, at("cp-1", "v"+now), at("cp-2", "v"+before)).Typed, c, "cp-2"); err != nil {
 		t.Errorf("its own second try: %v", err)
 	}
 }

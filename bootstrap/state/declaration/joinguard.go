@@ -34,6 +34,6 @@ func GuardJoin(ctx context.Context, client kubernetes.Interface, c *config.Clust
 		return nil
 	}
 	slices.Sort(behind)
-	return fleet.Unfit(self, fmt.Sprintf("the cluster is on its way to Kubernetes %s, and of its control planes %s are not there yet", c.Kubernetes, fleet.List(behind)),
+	return fleet.UnfitError(self, fmt.Sprintf("the cluster is on its way to Kubernetes %s, and of its control planes %s are not there yet", c.Kubernetes, fleet.JoinWithAnd(behind)),
 		"slipway upgrade node on those first; then join, with the bundle of "+c.Kubernetes)
 }

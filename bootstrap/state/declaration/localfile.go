@@ -38,8 +38,8 @@ func Save(path string, c *config.Cluster, bundle string) (*config.Cluster, error
 		StateDir: filepath.Join(filepath.Dir(path), filepath.Base(StateDir)), Bundle: bundle})
 }
 
-// SaveHere writes f.Cluster to [File] and remembers f.TrustedBundles, for later commands on this machine.
-func SaveHere(f *fleet.Fleet) error {
+// SaveLocal writes f.Cluster to [File] and remembers f.TrustedBundles, for later commands on this machine.
+func SaveLocal(f *fleet.Fleet) error {
 	if err := durable.MkdirAll(Dir, 0o700); err != nil {
 		return err
 	}
@@ -49,9 +49,9 @@ func SaveHere(f *fleet.Fleet) error {
 	return err
 }
 
-// Own reads the local cluster file, [File], and returns the cluster and the name of the node that has one of this
+// LoadLocal reads the local cluster file, [File], and returns the cluster and the name of the node that has one of this
 // machine's addresses. The error is [fs.ErrNotExist] if neither slipway init nor join made this machine.
-func Own() (c *config.Cluster, local string, err error) {
+func LoadLocal() (c *config.Cluster, local string, err error) {
 	if c, err = LoadLocalCluster(); err != nil {
 		return nil, "", err
 	}
@@ -64,7 +64,7 @@ func Own() (c *config.Cluster, local string, err error) {
 	return nil, "", fmt.Errorf("%s names no node with an address of this machine: slipway init makes the cluster anew where nothing came of it, and slipway reset takes it off", File)
 }
 
-// LoadLocalCluster is like [Own], but does not look for this machine's node, so it also works after the address has
+// LoadLocalCluster is like [LoadLocal], but does not look for this machine's node, so it also works after the address has
 // changed.
 func LoadLocalCluster() (*config.Cluster, error) {
 	text, err := os.ReadFile(File)
@@ -75,18 +75,20 @@ func LoadLocalCluster() (*config.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.TrustedBundles, err = TrustedBundles()
+	c.TrustedBundles, err = LoadTrustedBundles()
 	return c, err
 }
 
-// OwnNode is like [Own], but returns the whole node, for slipway upgrade. If there is no local cluster file, the error
+// LoadLocalNode is like [LoadLocal], but returns the whole node, for slipway upgrade. If there is no local cluster file, the error
 // says how to upgrade instead.
-func OwnNode() (c *config.Cluster, local config.Node, err error) { return loadLocalNode(layout.Home) }
+func LoadLocalNode() (c *config.Cluster, local config.Node, err error) {
+	return loadLocalNode(layout.Home)
+}
 
 func loadLocalNode(home string) (c *config.Cluster, local config.Node, err error) {
-	c, name, err := Own()
+	c, name, err := LoadLocal()
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && fleet.Exists(filepath.Join(home, "inventory.json")):
+	case errors.Is(err, fs.ErrNotExist) && fleet.FileExists(filepath.Join(home, "inventory.json")):
 		return nil, local, exit.New(exit.Input, "slipway apply made this machine, from a cluster's file elsewhere",
 			`where that file is: write kubernetes = "…" into it, and slipway apply -f FILE`)
 	case errors.Is(err, fs.ErrNotExist):

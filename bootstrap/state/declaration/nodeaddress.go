@@ -9,14 +9,14 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// Suggest returns this machine's node n with a missing name or address filled in. It prefers the values in the local
+// CompleteLocalNode returns this machine's node n with a missing name or address filled in. It prefers the values in the local
 // cluster file. Otherwise it uses the host name, and the source address of the route to endpoint, or of the default
 // route if endpoint is "". That address is wrong if the default route goes through a virtual machine's NAT.
-func Suggest(n config.Node, endpoint string) (_ config.Node, err error) {
+func CompleteLocalNode(n config.Node, endpoint string) (_ config.Node, err error) {
 	if n.Name != "" && n.Address.IsValid() {
 		return n, nil
 	}
-	if c, local, err := Own(); err == nil && (n.Name == "" || n.Name == local) {
+	if c, local, err := LoadLocal(); err == nil && (n.Name == "" || n.Name == local) {
 		for _, own := range c.Nodes {
 			if own.Name == local && !n.Address.IsValid() {
 				n.Address = own.Address

@@ -20,7 +20,7 @@ func TestAddressBeside(t *testing.T) {
 		t.Errorf("beside the machine's own address: %v, want none", got)
 	}
 	for _, a := range OtherAddresses(netip.Addr{}) {
-		got, err := Suggest(config.Node{Name: "n"}, a.Next().String()+":6443")
+		got, err := CompleteLocalNode(config.Node{Name: "n"}, a.Next().String()+":6443")
 		if err != nil || got.Address != a {
 			t.Errorf("beside %s: %v, %v, want %s", a.Next(), got.Address, err, a)
 		}
@@ -29,12 +29,12 @@ func TestAddressBeside(t *testing.T) {
 
 func TestSuggested(t *testing.T) {
 	loopback := netip.MustParseAddr("127.0.0.1")
-	got, err := Suggest(config.Node{Name: "n"}, "localhost:6443") // a name is looked up
+	got, err := CompleteLocalNode(config.Node{Name: "n"}, "localhost:6443") // a name is looked up
 	if err != nil || got.Address != loopback {
 		t.Errorf("towards localhost: %v, %v, want 127.0.0.1", got.Address, err)
 	}
 	given := netip.MustParseAddr("10.0.0.11")
-	if got, err = Suggest(config.Node{Address: given}, "192.0.2.1:6443"); err != nil || got.Address != given || got.Name == "" {
+	if got, err = CompleteLocalNode(config.Node{Address: given}, "192.0.2.1:6443"); err != nil || got.Address != given || got.Name == "" {
 		t.Errorf("given: %+v, %v", got, err)
 	}
 }

@@ -18,14 +18,14 @@ func ReadStored(where string, text []byte, bundle string) (*config.Cluster, erro
 		config.LoadOptions{Growing: true, StateDir: StateDir, Bundle: bundle})
 }
 
-// ReadPast is like [ReadStored], but replaces the declaration's Kubernetes version, which may no longer be supported,
+// ReadStoredAsVersion is like [ReadStored], but replaces the declaration's Kubernetes version, which may no longer be supported,
 // by the given one.
-func ReadPast(where string, text []byte, kubernetes string) (*config.Cluster, error) {
+func ReadStoredAsVersion(where string, text []byte, kubernetes string) (*config.Cluster, error) {
 	return config.ReadStored("the declaration in "+where, text,
 		config.LoadOptions{Growing: true, StateDir: StateDir, Kubernetes: kubernetes, AllowUnsupported: true})
 }
 
 // Complete validates a cluster that the program has modified, and returns a copy with defaults filled in.
 func Complete(c *config.Cluster) (*config.Cluster, error) {
-	return CompleteAs(fleet.DraftName, c, c.Bundle)
+	return CompleteAs(fleet.FlagsFileName, c, c.Bundle)
 }

@@ -23,7 +23,7 @@ type Status struct {
 // replaces f.Cluster, because the local file may be outdated. Otherwise Refresh only adds the control planes that
 // joined by hand. It returns the zero [Status] if the cluster is not open for joining.
 func Refresh(ctx context.Context, f *fleet.Fleet, client *kube.Client) (s Status, err error) {
-	cm, err := ConfigMap(ctx, client.Typed)
+	cm, err := GetConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) {
 		return s, nil
 	}
@@ -88,7 +88,7 @@ func TryRefresh(ctx context.Context, f *fleet.Fleet) *Upgrade {
 		return nil
 	}
 	for _, n := range f.Cluster.ControlPlanes() {
-		client, err := f.APIAt(ctx, n.Address)
+		client, err := f.ConnectReadyAPI(ctx, n.Address)
 		if err != nil {
 			continue
 		}

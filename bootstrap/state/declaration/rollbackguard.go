@@ -9,10 +9,10 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// GuardRollbackHere returns an error if slipway init or join made this machine, because slipway rollback cannot revert
+// GuardLocalRollback returns an error if slipway init or join made this machine, because slipway rollback cannot revert
 // an upgrade by hand. It returns nil on any other machine.
-func GuardRollbackHere() error {
-	_, local, err := OwnNode()
+func GuardLocalRollback() error {
+	_, local, err := LoadLocalNode()
 	if err != nil {
 		return nil //nolint:nilerr // on other machines, a cluster file says which cluster is meant
 	}

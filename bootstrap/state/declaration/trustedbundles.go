@@ -17,9 +17,9 @@ import (
 // its own because the declaration beside it is copied from the API and from archives.
 const trustFile = "trusted-bundles"
 
-// TrustedBundles reads the bundle digests and key fingerprints that earlier commands on this machine were asked to
+// LoadTrustedBundles reads the bundle digests and key fingerprints that earlier commands on this machine were asked to
 // trust. It returns nil if there are none.
-func TrustedBundles() ([]string, error) { return readTrusted(Dir) }
+func LoadTrustedBundles() ([]string, error) { return readTrusted(Dir) }
 
 func readTrusted(dir string) ([]string, error) {
 	path := filepath.Join(dir, trustFile)

@@ -27,7 +27,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	}
 	var whole *config.Cluster
 	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
-		declared, err := ReadPast(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
+		declared, err := ReadStoredAsVersion(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
 		if err != nil {
 			return err
 		}
@@ -49,7 +49,7 @@ func Update(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	if err != nil {
 		return err
 	}
-	if err := install.PutObjects(ctx, client, in, objects); err != nil {
+	if err := install.ApplyObjects(ctx, client, in, objects); err != nil {
 		return fmt.Errorf("open the cluster for joining: %w", err)
 	}
 	return nil
@@ -64,7 +64,7 @@ func AnnounceNodes(ctx context.Context, f *fleet.Fleet) error {
 		return nil // without an API server, nobody gets a certificate
 	}
 	err = editConfigMap(ctx, client.Typed, func(cm *corev1.ConfigMap) error {
-		declared, err := ReadPast(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
+		declared, err := ReadStoredAsVersion(place, []byte(cm.Data[components.DeclarationKey]), f.Cluster.Kubernetes)
 		if err != nil {
 			return err
 		}

@@ -62,7 +62,7 @@ func GuardNotManagedByFile(cm *corev1.ConfigMap) error {
 
 // GuardUpgrade returns an error if the API records an unfinished upgrade by hand.
 func GuardUpgrade(ctx context.Context, client *kube.Client) error {
-	cm, err := ConfigMap(ctx, client.Typed)
+	cm, err := GetConfigMap(ctx, client.Typed)
 	if apierrors.IsNotFound(err) {
 		return nil
 	}

@@ -16,10 +16,10 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// ObjectStore reads the credentials and the CA certificate of the S3 store for backups from the files that c names. If
+// ReadObjectStore reads the credentials and the CA certificate of the S3 store for backups from the files that c names. If
 // c names none, as on a node of the cluster, it reads those that an apply has installed locally. The result is zero if
 // c has no such store.
-func ObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
+func ReadObjectStore(c *config.Cluster) (o components.ObjectStore, err error) {
 	b := c.Backup
 	if b == nil || b.S3 == nil {
 		return o, nil
@@ -85,17 +85,17 @@ func readBMCs(f *fleet.Fleet) (all map[string]bmc.BMC, err error) {
 		if n.BMC == nil || n.Role == config.LoadBalancer || f.LocalNode != "" {
 			continue
 		}
-		if all[n.Name], err = fleet.BMCOf(n); err != nil {
+		if all[n.Name], err = fleet.ReadBMCLogin(n); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-// Credentials reads the passwords and other secrets that the cluster file refers to. The keys of the result are
+// ReadCredentials reads the passwords and other secrets that the cluster file refers to. The keys of the result are
 // descriptions that may be shown. The result is empty on a node of the cluster, which does not have the operator's
 // files.
-func Credentials(f *fleet.Fleet) (map[string][]byte, error) {
+func ReadCredentials(f *fleet.Fleet) (map[string][]byte, error) {
 	all := map[string][]byte{}
 	if f.LocalNode != "" {
 		return all, nil

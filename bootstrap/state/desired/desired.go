@@ -20,7 +20,7 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 	planes := f.ControlPlanes()
 	in := &components.Input{
 		Cluster: f.Cluster, Certs: f.Certs, Payload: Payload(f.Bundle.Manifest()), Members: entries,
-		Facts: map[string]node.Facts{}, Copy: fleet.IsCopy(f), Unreachable: fleet.SkipLost(f),
+		Facts: map[string]node.Facts{}, Copy: fleet.IsCopy(f), Unreachable: fleet.SkipDisconnected(f),
 		// API servers that kubeadm still manages could not read encrypted Secrets.
 		WritesPlaintext: len(planes) > 1 &&
 			slices.ContainsFunc(planes, func(m *fleet.Machine) bool { return m.FromKubeadm }),
@@ -28,7 +28,7 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 	in.Payload.CRDs = f.Bundle.CRDs()
 	for _, m := range f.Machines {
 		in.Facts[m.Node.Name] = m.Facts
-		if m.Unreached != nil {
+		if m.ConnectErr != nil {
 			in.Unreachable = append(in.Unreachable, m.Node.Name)
 		}
 	}
@@ -42,7 +42,7 @@ func Read(f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *component
 	if in.ProgramPath, err = f.Binary.InstallPath(); err != nil {
 		return nil, err
 	}
-	if in.ObjectStore, err = ObjectStore(f.Cluster); err != nil {
+	if in.ObjectStore, err = ReadObjectStore(f.Cluster); err != nil {
 		return nil, err
 	}
 	if in.Logins.Registries, err = registryPasswords(f.Cluster); err != nil {
@@ -79,5 +79,5 @@ func Compare(ctx context.Context, in *components.Input, m *fleet.Machine) error 
 
 // CompareAll calls [Compare] for all of f's machines in parallel, as the stage "diff".
 func CompareAll(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
-	return f.EachStage("diff", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return Compare(ctx, in, m) })
+	return f.RunParallelStage("diff", f.Machines, func(m *fleet.Machine, _ event.Sink) error { return Compare(ctx, in, m) })
 }

@@ -23,7 +23,7 @@ import (
 // TestObjectStore: what the operator's files say is read when it is needed, and a file that is gone is told of by its name.
 func TestObjectStore(t *testing.T) {
 	r, dir := fleettest.New(t), t.TempDir()
-	if o, err := desired.ObjectStore(r.Cluster); err != nil || o.Credentials != nil {
+	if o, err := desired.ReadObjectStore(r.Cluster); err != nil || o.Credentials != nil {
 		t.Errorf("without a block: %+v, %v", o, err)
 	}
 	credentials, ca := filepath.Join(dir, "credentials"), filepath.Join(dir, "ca.crt")
@@ -31,11 +31,11 @@ func TestObjectStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	r.Cluster.Backup = &config.Backup{S3: &config.S3{Bucket: "archives", Credentials: credentials, CA: ca}}
-	if o, err := desired.ObjectStore(r.Cluster); err != nil || string(o.Credentials) != "hunter2" || string(o.CA) != "PEM" {
+	if o, err := desired.ReadObjectStore(r.Cluster); err != nil || string(o.Credentials) != "hunter2" || string(o.CA) != "PEM" {
 		t.Errorf("%v", err)
 	}
 	r.Cluster.Backup.S3.Credentials = credentials + ".gone"
-	if _, err := desired.ObjectStore(r.Cluster); err == nil || !strings.Contains(err.Error(), "credentials.gone") {
+	if _, err := desired.ReadObjectStore(r.Cluster); err == nil || !strings.Contains(err.Error(), "credentials.gone") {
 		t.Error(err)
 	}
 }
@@ -119,7 +119,7 @@ func TestNodes(t *testing.T) {
 // TestDNSForwardsWhileAControlPlaneLeaves: pods must resolve outside names in the interim state, too.
 func TestDNSForwardsWhileAControlPlaneLeaves(t *testing.T) {
 	in := desired.Input(fleettest.New(t), nil)
-	objects, err := desired.WithNodes(in, []config.Node{fleettest.Plane(3).Node}).Objects()
+	objects, err := desired.WithNodes(in, []config.Node{fleettest.NewControlPlane(3).Node}).Objects()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -24,7 +24,7 @@ type Applied struct {
 	DNS        string `json:"dns,omitempty"`    // "" if an early release wrote the file
 	Plugin     string `json:"plugin,omitempty"` // "" means flannel; may be UnknownPlugin
 	NoProxy    bool   `json:"noProxy,omitempty"`
-	// DenyExternalIPs is the default for files without external_ips: see [Inherit].
+	// DenyExternalIPs is the default for files without external_ips: see [InheritDefaults].
 	DenyExternalIPs bool `json:"denyExternalIPs,omitempty"`
 }
 
@@ -37,10 +37,10 @@ func AppliedFrom(c *config.Cluster) Applied {
 	}
 }
 
-// Inherit gives f.Cluster the applied value of each setting that the file omits and whose default depends on the
+// InheritDefaults gives f.Cluster the applied value of each setting that the file omits and whose default depends on the
 // cluster. It reads the state directory, and reports whether that knows an applied cluster. A cluster that was made by
 // hand has these settings in its declaration, and is left alone.
-func Inherit(f *fleet.Fleet) (found bool, err error) {
+func InheritDefaults(f *fleet.Fleet) (found bool, err error) {
 	if f.LocalNode != "" || f.Dir == nil {
 		return false, nil
 	}
@@ -51,10 +51,10 @@ func Inherit(f *fleet.Fleet) (found bool, err error) {
 	return found, err
 }
 
-// Outdated returns a sentence if the cluster runs another Kubernetes version than this state directory last applied,
+// DescribeVersionDrift returns a sentence if the cluster runs another Kubernetes version than this state directory last applied,
 // and otherwise "". The next apply would silently revert that version. The result is always "" on a node of the
 // cluster, where nothing is applied.
-func Outdated(ctx context.Context, f *fleet.Fleet, api *kube.Client) (string, error) {
+func DescribeVersionDrift(ctx context.Context, f *fleet.Fleet, api *kube.Client) (string, error) {
 	var was Applied
 	if found, err := f.Dir.Get(AppliedFile, &was); err != nil || !found || f.LocalNode != "" {
 		return "", err
@@ -66,9 +66,9 @@ func Outdated(ctx context.Context, f *fleet.Fleet, api *kube.Client) (string, er
 	return fmt.Sprintf("the cluster runs Kubernetes %s by now, and %s was applied from here", runs, was.Kubernetes), nil
 }
 
-// ReadBack returns the remedy for a state directory that no longer matches the cluster: move it aside, and let slipway
+// StaleStateRemedy returns the remedy for a state directory that no longer matches the cluster: move it aside, and let slipway
 // plan rebuild it.
-func ReadBack(f *fleet.Fleet) string {
+func StaleStateRemedy(f *fleet.Fleet) string {
 	return "if the cluster serves as it should, move " + f.Cluster.StateDir +
 		" aside: slipway plan reads back from the cluster what it needs"
 }

@@ -7,9 +7,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// GuardFamily returns an objection if the cluster's pod range is IPv6, which is not supported. Without a pod range it
+// GuardIPFamily returns an objection if the cluster's pod range is IPv6, which is not supported. Without a pod range it
 // checks the service range.
-func GuardFamily(f *fleet.Fleet) []config.Objection {
+func GuardIPFamily(f *fleet.Fleet) []config.Objection {
 	first := f.Cluster.Network.Ranges()[0] // that of services, if pods have none
 	if !first.Addr().Is6() {
 		return nil

@@ -21,7 +21,7 @@ func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
 	}
 	certs := f.Certs
 	if certs == nil {
-		if certs, err = f.StoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
+		if certs, err = f.ReadStoredCerts(); err != nil && !errors.Is(err, statedir.ErrEmpty) {
 			return nil, err
 		}
 	}
@@ -29,7 +29,7 @@ func GuardSkipped(f *fleet.Fleet) (out []config.Objection, err error) {
 		for _, l := range left {
 			if node.OriginalID(l.Cluster) != node.OriginalID(certs.ClusterID()) &&
 				(l.Name == n.Name || l.Address == n.Address) {
-				out = append(out, Objection(n, "Left by destroy",
+				out = append(out, NodeObjection(n, "Left by destroy",
 					"%s (%s) did not answer when the cluster before was destroyed, and may still be part of it. "+
 						"When it answers, run slipway destroy -f %s; if a new cluster was made since, take the block "+
 						"out of the file, apply, and put it back.",
@@ -46,7 +46,7 @@ func GuardMachines(f *fleet.Fleet) error {
 	var out []config.Objection
 	for _, m := range f.Machines {
 		if m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.Node != m.Node.Name {
-			out = append(out, Objection(m.Node, "Another node's machine",
+			out = append(out, NodeObjection(m.Node, "Another node's machine",
 				"The machine at %s is %s of this cluster, and a node cannot be renamed in place. Write node %q, "+
 					"or take the block out of the file, apply, and put it back with its new name.", m.Node.Address,
 				m.Facts.Node, m.Facts.Node))
@@ -55,8 +55,8 @@ func GuardMachines(f *fleet.Fleet) error {
 	return cmp.Or(f.Cluster.Refuse(out...), fleet.GuardOwners(f.Machines))
 }
 
-// Objection returns an error message about n's block in the cluster file. detail is a format for args.
-func Objection(n config.Node, summary, detail string, args ...any) config.Objection {
+// NodeObjection returns an error message about n's block in the cluster file. detail is a format for args.
+func NodeObjection(n config.Node, summary, detail string, args ...any) config.Objection {
 	return config.Objection{At: n.Range, Summary: summary, Detail: fmt.Sprintf(detail, args...)}
 }
 
@@ -77,21 +77,21 @@ func GuardNodes(f *fleet.Fleet, before []config.Node) (out []config.Objection) {
 		other := at[n.Address.String()]
 		switch {
 		case known && old.Role != n.Role:
-			out = append(out, Objection(n, "Changed role",
+			out = append(out, NodeObjection(n, "Changed role",
 				"%s was applied as a %s. Write role = %q, or take the block out of the file, apply, and put it "+
 					"back with its new role.", n.Name, old.Role, old.Role))
 		case known && old.Role == config.ControlPlane && old.Address != n.Address:
-			out = append(out, Objection(n, "Changed address",
+			out = append(out, NodeObjection(n, "Changed address",
 				"The address of a control plane cannot be changed in place: %s was applied as %s. Write address "+
 					"= %q, or replace the node by one of another name, which joins etcd anew.", n.Name, old.Address,
 				old.Address))
 		case known && old.Address != n.Address:
-			out = append(out, Objection(n, "Changed address",
+			out = append(out, NodeObjection(n, "Changed address",
 				"%s was applied as %s, and a node's address cannot be changed in place. Write address = %q, or "+
 					"take the block out of the file, apply, and put it back with its new address.", n.Name, old.Address,
 				old.Address))
 		case other.Name != "" && other.Name != n.Name && !known:
-			out = append(out, Objection(n, "Changed name",
+			out = append(out, NodeObjection(n, "Changed name",
 				"The machine at %s was applied as %s, and a node cannot be renamed in place. Write node %q, or "+
 					"take the block out of the file, apply, and put it back with its new name.", n.Address, other.Name,
 				other.Name))

@@ -12,32 +12,32 @@ import (
 // Recovery is the journal of slipway etcd recover, which rebuilds etcd from one surviving member. The state directory
 // holds it from before the first change until after the last, so an interrupted recovery resumes with the same member.
 type Recovery struct {
-	Survivor string    `json:"survivor"`
-	Begun    time.Time `json:"begun"`
-	Revision int64     `json:"revision"`           // the survivor's last revision
-	Written  time.Time `json:"written,omitzero"`   // approximate time of the survivor's last write; zero if unknown
-	Reached  int64     `json:"reached"`            // the highest revision known of any member
-	Base     int64     `json:"base"`               // the revision that the recovered cluster starts at
-	Others   []Other   `json:"others"`             // the other control planes
-	GivenUp  []string  `json:"givenUp,omitempty"`  // control planes that the operator has declared lost
-	Voters   int       `json:"voters"`             // voting members before the recovery; 0 if an older release began it
-	Snapshot string    `json:"snapshot,omitempty"` // path of the snapshot of the survivor's data
-	Forced   bool      `json:"forced"`             // the survivor may be the only member already
-	GoesOn   bool      `json:"-"`                  // this command resumes an interrupted recovery
-	Replaced bool      `json:"-"`                  // another operator has taken the cluster over since
+	Survivor string              `json:"survivor"`
+	Begun    time.Time           `json:"begun"`
+	Revision int64               `json:"revision"`           // the survivor's last revision
+	Written  time.Time           `json:"written,omitzero"`   // approximate time of the survivor's last write; zero if unknown
+	Reached  int64               `json:"reached"`            // the highest revision known of any member
+	Base     int64               `json:"base"`               // the revision that the recovered cluster starts at
+	Others   []OtherControlPlane `json:"others"`             // the other control planes
+	GivenUp  []string            `json:"givenUp,omitempty"`  // control planes that the operator has declared lost
+	Voters   int                 `json:"voters"`             // voting members before the recovery; 0 if an older release began it
+	Snapshot string              `json:"snapshot,omitempty"` // path of the snapshot of the survivor's data
+	Forced   bool                `json:"forced"`             // the survivor may be the only member already
+	Resumed  bool                `json:"-"`                  // this command resumes an interrupted recovery
+	Replaced bool                `json:"-"`                  // another operator has taken the cluster over since
 
 	Etcd      []byte `json:"etcd"` // the survivor's static pod manifest, as is APIServer
 	APIServer []byte `json:"apiServer"`
 }
 
-// Id returns the identifier with which the survivor's new etcd data is marked.
-func (p *Recovery) Id() string { return p.Begun.Format("20060102T150405Z") + "-recover" }
+// ID returns the identifier with which the survivor's new etcd data is marked.
+func (p *Recovery) ID() string { return p.Begun.Format("20060102T150405Z") + "-recover" }
 
-// Electorate returns how many voting members etcd had before the recovery.
-func (p *Recovery) Electorate() int { return cmp.Or(p.Voters, len(p.Others)+1) }
+// VoterCount returns how many voting members etcd had before the recovery.
+func (p *Recovery) VoterCount() int { return cmp.Or(p.Voters, len(p.Others)+1) }
 
-// Other is a control plane, other than the survivor, that a recovery removes from etcd.
-type Other struct {
+// OtherControlPlane is a control plane, other than the survivor, that a recovery removes from etcd.
+type OtherControlPlane struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
 	Is      string `json:"is"`     // its condition and what the recovery does to it, for the user
@@ -67,11 +67,11 @@ func GuardRecovery(f *fleet.Fleet) error {
 		"finish it: "+f.CommandLine("etcd recover"))
 }
 
-// Needless reports whether etcd has a quorum again without the recovery. back are the other members that have returned.
-func (p *Recovery) Needless(back []*fleet.Machine) bool {
+// HasQuorumWith reports whether etcd has a quorum again without the recovery. back are the other members that have returned.
+func (p *Recovery) HasQuorumWith(back []*fleet.Machine) bool {
 	whole := len(back)
 	if !p.Forced && whole > 0 {
 		whole++ // the survivor is still one of them
 	}
-	return whole > p.Electorate()/2
+	return whole > p.VoterCount()/2
 }

@@ -72,17 +72,17 @@ func GuardRestore(f *fleet.Fleet) error {
 	if _, err := f.Dir.Get(RestoreFile, &j); err != nil || !j.Unfinished() {
 		return err
 	}
-	return exit.New(exit.Input, j.HalfWay(), RestoreRemedy(f, &j))
+	return exit.New(exit.Input, j.UnfinishedMessage(), RestoreRemedy(f, &j))
 }
 
-// HalfWay returns the message that this restore is unfinished, with its file and its start time.
-func (j *Restore) HalfWay() string {
+// UnfinishedMessage returns the message that this restore is unfinished, with its file and its start time.
+func (j *Restore) UnfinishedMessage() string {
 	return fmt.Sprintf("a restore of %s, begun %s, is unfinished", j.File, j.Begun.Local().Format(time.DateTime))
 }
 
-// Pending returns the former control planes that a new restore inherits from j and must also handle. A finished restore
+// PendingFormer returns the former control planes that a new restore inherits from j and must also handle. A finished restore
 // leaves none, unless byHand is set: a restore without SSH never stops or cleans other machines.
-func (j *Restore) Pending(byHand bool) []FormerNode {
+func (j *Restore) PendingFormer(byHand bool) []FormerNode {
 	if !j.Unfinished() && !byHand {
 		return nil
 	}

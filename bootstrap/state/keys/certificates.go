@@ -38,8 +38,8 @@ func keepDeployed(ctx context.Context, f *fleet.Fleet) error {
 		return !ours || !differs(m) && (m.Node.Role != config.ControlPlane || !allPlanes)
 	})
 	found := make([]map[string][]byte, len(machines))
-	err := fleet.Each(machines, func(m *fleet.Machine) (err error) {
-		found[slices.Index(machines, m)], err = fleet.Fetch(ctx, m, pki.RebuildPaths(m.Node.Role))
+	err := fleet.ForEach(machines, func(m *fleet.Machine) (err error) {
+		found[slices.Index(machines, m)], err = fleet.ReadFiles(ctx, m, pki.RebuildPaths(m.Node.Role))
 		return err
 	})
 	for i, m := range machines {

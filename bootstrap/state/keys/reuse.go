@@ -53,7 +53,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	var planes []config.Node
 	var deployed []string
 	for _, n := range f.Cluster.ControlPlanes() {
-		if slices.Contains(fleet.SkipLost(f), n.Name) { // this apply gives it nothing
+		if slices.Contains(fleet.SkipDisconnected(f), n.Name) { // this apply gives it nothing
 			names = without(names, NodeNames(n))
 		}
 	}
@@ -85,7 +85,7 @@ func GuardReuse(ctx context.Context, f *fleet.Fleet, allowed []string) (ReuseGua
 	if names = without(g.names, NodeNames(planes...)); len(names) == 0 || len(deployed) == 0 {
 		return ReuseGuard{}, nil
 	}
-	return ReuseGuard{}, fleet.Unfit("",
+	return ReuseGuard{}, fleet.UnfitError("",
 		fmt.Sprintf("cannot check whether a worker has a certificate for %s: %v", strings.Join(names, ", "), err),
 		"take that change out of the file and apply, which starts the cluster; then put it back. To skip the "+
 			"check, add "+allowFlags(names))
@@ -129,7 +129,7 @@ func (g ReuseGuard) Check(ctx context.Context, client kubernetes.Interface, sink
 		}
 	}
 	if len(taken) > 0 {
-		return fleet.Unfit("",
+		return fleet.UnfitError("",
 			fmt.Sprintf("a worker's certificate could pose as %s: %s",
 				strings.Join(taken, ", "), strings.Join(found[:min(len(found), 10)], "; ")),
 			"choose another name or address, or wait until then. If you are sure that nobody else has the key, add "+allowFlags(taken))

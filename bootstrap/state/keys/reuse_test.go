@@ -43,7 +43,7 @@ func record(t *testing.T, f *fleet.Fleet, certificates ...issued.Certificate) {
 }
 
 func addControlPlane(f *fleet.Fleet, name, address string) *fleet.Machine {
-	m := f.NewMachine(fleettest.Declare(name, config.ControlPlane, address))
+	m := f.NewMachine(fleettest.NewNode(name, config.ControlPlane, address))
 	f.Cluster.Nodes, f.Machines = append(f.Cluster.Nodes, m.Node), append(f.Machines, m)
 	return m
 }
@@ -73,10 +73,10 @@ func TestGuardReuse(t *testing.T) {
 		"address": {func(f *fleet.Fleet) { addControlPlane(f, "cp-5", "10.0.0.15") }, "10.0.0.15",
 			`a serving certificate for api.example.com and 10.0.0.15, requested by "system:node:api.example.com"`},
 		"a new worker": {func(f *fleet.Fleet) {
-			f.Machines = append(f.Machines, f.NewMachine(fleettest.Declare("cp-4", config.Worker, "10.0.0.24")))
+			f.Machines = append(f.Machines, f.NewMachine(fleettest.NewNode("cp-4", config.Worker, "10.0.0.24")))
 		}, "cp-4", "system:bootstrap:abcdef"},
 		"a worker that has joined by hand is declared": {change: func(f *fleet.Fleet) {
-			m := f.NewMachine(fleettest.Declare("cp-4", config.Worker, "10.0.0.24"))
+			m := f.NewMachine(fleettest.NewNode("cp-4", config.Worker, "10.0.0.24"))
 			m.Facts.Cluster, f.Machines = f.Certs.ClusterID(), append(f.Machines, m)
 		}},
 		"endpoint":           {func(f *fleet.Fleet) { f.Cluster.Endpoint = netip.MustParseAddrPort("10.0.0.15:6443") }, "10.0.0.15", "serving"},
@@ -100,7 +100,7 @@ func TestGuardReuse(t *testing.T) {
 			c.change(f)
 			_, err := GuardReuse(t.Context(), f, []string{"another"})
 			if c.taken != "" {
-				fleettest.Says(t, err, c.says)
+				fleettest.WantErrorContains(t, err, c.says)
 				if !errors.Is(err, fleet.ErrUnfit) || !strings.Contains(strings.ReplaceAll(exit.Remedy(err), "'", ""), "--allow-reuse "+c.taken) {
 					t.Fatalf("%#v does not name the flag for %s", err, c.taken)
 				}
@@ -121,7 +121,7 @@ func TestRecheckFindsLaterCertificates(t *testing.T) {
 		t.Fatal(err)
 	}
 	record(t, f, stolen()...)
-	fleettest.Says(t, g.Recheck(t.Context(), f), "client certificate for cp-4")
+	fleettest.WantErrorContains(t, g.Recheck(t.Context(), f), "client certificate for cp-4")
 }
 
 func TestGuardReuseWithoutAPI(t *testing.T) {
@@ -129,7 +129,7 @@ func TestGuardReuseWithoutAPI(t *testing.T) {
 	f.KubeletAPI = nil
 	addControlPlane(f, "cp-2", "10.0.0.12")
 	_, err := GuardReuse(t.Context(), f, nil)
-	fleettest.Says(t, err, "cannot check", "10.0.0.12, cp-2")
+	fleettest.WantErrorContains(t, err, "cannot check", "10.0.0.12, cp-2")
 	if err := f.Dir.PutNodes(f.Cluster.Nodes); err != nil {
 		t.Fatal(err)
 	}

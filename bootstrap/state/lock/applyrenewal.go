@@ -44,7 +44,7 @@ func mayFinishApply(o *fleet.Operation) bool {
 // takeOverApply waits until another operator's note has timed out, and replaces it. It fails if the note is renewed.
 func takeOverApply(ctx context.Context, f *fleet.Fleet, other node.Operation) error {
 	for end := time.Now().Add(node.ApplyTimeout + renewInterval); ; {
-		err := KeepOnMachines(ctx, f)
+		err := LockMachines(ctx, f)
 		if err == nil {
 			f.Operation().Unfinished = true
 		}

@@ -33,9 +33,9 @@ func leaseHeldError(t kube.LockInfo) error {
 	return heldError(what, "one operation at a time changes a cluster: run this again when that has ended")
 }
 
-// HalfWayBy returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is
+// UnfinishedError returns the [ErrHeld] for another operator's operation o, which the control planes store. It says that o is
 // running or was interrupted, and who can finish it.
-func HalfWayBy(o node.Operation) error {
+func UnfinishedError(o node.Operation) error {
 	if o.Command == apply {
 		return heldError(sanitize.Line(o.String())+": it is running, or was interrupted and is unfinished",
 			"wait until it has ended; then any operator can finish it with slipway apply")

@@ -27,7 +27,7 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 	keeping, end := context.WithCancel(ctx)
 	had, full, ended := make(chan struct{}), make(chan struct{}), make(chan struct{})
 	isFull := sync.OnceFunc(func() { close(full) })
-	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.Note,
+	lock := kube.Lock{Lease: layout.OperationLease, Holder: o.Operator, Servers: servers, Note: o.JSON,
 		OnEtcdFull: isFull, OnHeld: func(other kube.LockInfo) error {
 			switch {
 			case o.OnMachines.Load(): // the new holder finds the operation on the control planes, and releases the Lease
@@ -86,7 +86,7 @@ func acquireLease(ctx context.Context, f *fleet.Fleet, o *fleet.Operation, stop 
 // is ready.
 func apiServers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready bool, err error) {
 	var mu sync.Mutex
-	err = fleet.Each(connectedControlPlanes(f), func(m *fleet.Machine) error {
+	err = fleet.ForEach(connectedControlPlanes(f), func(m *fleet.Machine) error {
 		client, err := m.API()
 		if err != nil {
 			return err
@@ -104,9 +104,9 @@ func apiServers(ctx context.Context, f *fleet.Fleet) (out []*kube.Client, ready 
 	return out, ready, err
 }
 
-// AtWork returns a sentence that says who holds the cluster's Lease. It returns "" if nobody does, or if the API does
+// DescribeHolder returns a sentence that says who holds the cluster's Lease. It returns "" if nobody does, or if the API does
 // not answer.
-func AtWork(ctx context.Context, f *fleet.Fleet) string {
+func DescribeHolder(ctx context.Context, f *fleet.Fleet) string {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return "" // the caller reports an API that is down

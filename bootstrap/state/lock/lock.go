@@ -39,7 +39,7 @@ func WithCluster(ctx context.Context, f *fleet.Fleet, command string, do func(co
 	}
 	defer release()
 	defer f.BeginOperation(o)()
-	if err := GuardKept(ctx, f); err != nil {
+	if err := GuardMachineLock(ctx, f); err != nil {
 		return err
 	}
 	err = do(ctx)

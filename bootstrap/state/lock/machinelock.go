@@ -20,18 +20,18 @@ func connectedControlPlanes(f *fleet.Fleet) []*fleet.Machine {
 		func(m *fleet.Machine) bool { return m.Host == nil || m.Agent == nil || m.IsRemote() })
 }
 
-// GuardKept reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
+// GuardMachineLock reads the operation that the control planes store, and returns [ErrHeld] if it is another operator's. It
 // takes the lock over instead if f.BreakLock is set, or if that operation is an apply that has timed out and this
 // command may finish it. It sets [fleet.Machine.HoldsLock].
-func GuardKept(ctx context.Context, f *fleet.Fleet) error {
+func GuardMachineLock(ctx context.Context, f *fleet.Fleet) error {
 	self, err := Operator(f)
 	if err != nil {
 		return err
 	}
 	planes := connectedControlPlanes(f)
 	found := make([]*node.Operation, len(planes))
-	err = fleet.Each(planes, func(m *fleet.Machine) error {
-		files, err := fleet.Fetch(ctx, m, []string{node.OperationFile})
+	err = fleet.ForEach(planes, func(m *fleet.Machine) error {
+		files, err := fleet.ReadFiles(ctx, m, []string{node.OperationFile})
 		if text := files[node.OperationFile]; err == nil && len(text) > 0 {
 			o, err := node.ParseOperation(text)
 			if err != nil {
@@ -55,11 +55,11 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 		case !f.BreakLock && o.Command == apply && mayFinishApply(f.Operation()):
 			return takeOverApply(ctx, f, *o)
 		case !f.BreakLock:
-			return HalfWayBy(*o)
+			return UnfinishedError(*o)
 		default:
 			f.Sink.Emit(event.Event{Kind: event.Warning,
 				Message: "this run takes the place of " + sanitize.Line(o.String())})
-			err := KeepOnMachines(ctx, f)
+			err := LockMachines(ctx, f)
 			if err == nil && f.Operation() != nil {
 				f.Operation().Unfinished = true
 			}
@@ -69,18 +69,18 @@ func GuardKept(ctx context.Context, f *fleet.Fleet) error {
 	return nil
 }
 
-// KeepOnMachines stores this command's operation on the connected control planes, so that the lock holds while the API
+// LockMachines stores this command's operation on the connected control planes, so that the lock holds while the API
 // is down. The error is [ErrHeld] if one of them stores another operator's. It does nothing outside [WithCluster].
-func KeepOnMachines(ctx context.Context, f *fleet.Fleet) error {
+func LockMachines(ctx context.Context, f *fleet.Fleet) error {
 	if f.Operation() == nil {
 		return nil
 	}
-	claim := node.ClaimRequest{Operation: f.Operation().Now(), Break: f.BreakLock}
-	err := fleet.Each(connectedControlPlanes(f), func(m *fleet.Machine) error {
+	claim := node.ClaimRequest{Operation: f.Operation().Current(), Break: f.BreakLock}
+	err := fleet.ForEach(connectedControlPlanes(f), func(m *fleet.Machine) error {
 		claimed, err := m.Agent.ClaimOperation(ctx, claim)
 		m.HoldsLock = m.HoldsLock || claimed.Granted
 		if claimed.Other != nil {
-			err = HalfWayBy(*claimed.Other)
+			err = UnfinishedError(*claimed.Other)
 		}
 		return err
 	})
@@ -107,7 +107,7 @@ func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	kept := slices.DeleteFunc(connectedControlPlanes(f), func(m *fleet.Machine) bool { return !m.HoldsLock })
-	return fleet.Each(kept, func(m *fleet.Machine) error {
+	return fleet.ForEach(kept, func(m *fleet.Machine) error {
 		m.HoldsLock = false
 		return m.Agent.ReleaseOperation(ctx, f.Operation().Operation)
 	})
@@ -117,11 +117,11 @@ func unlockMachines(ctx context.Context, f *fleet.Fleet, done bool) error {
 // set. It only warns if dryRun is set, or if that operation is an apply. Call it before judging the cluster's health,
 // since the other operator may have stopped parts of it.
 func GuardFacts(f *fleet.Fleet, dryRun bool) error {
-	o, err := Others(f)
+	o, err := OtherOperation(f)
 	if err != nil || o == nil || f.BreakLock {
 		return err
 	}
-	held := HalfWayBy(*o)
+	held := UnfinishedError(*o)
 	if dryRun || o.Command == apply { // GuardKept finds out whether an apply still runs
 		f.Sink.Emit(event.Event{Kind: event.Warning, Message: held.Error()})
 		return nil
@@ -129,11 +129,11 @@ func GuardFacts(f *fleet.Fleet, dryRun bool) error {
 	return held
 }
 
-// Others returns another operator's operation from the facts of the control planes, or nil if there is none.
-func Others(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, false) }
+// OtherOperation returns another operator's operation from the facts of the control planes, or nil if there is none.
+func OtherOperation(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, false) }
 
-// Own returns this operator's operation from the facts of the control planes, or nil if there is none.
-func Own(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, true) }
+// OwnOperation returns this operator's operation from the facts of the control planes, or nil if there is none.
+func OwnOperation(f *fleet.Fleet) (*node.Operation, error) { return findOperation(f, true) }
 
 func findOperation(f *fleet.Fleet, own bool) (*node.Operation, error) {
 	for _, m := range f.WithRole(config.ControlPlane) {

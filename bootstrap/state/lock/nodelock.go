@@ -13,9 +13,9 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// InTurn calls do while the named node holds the cluster's Lease, to join, leave or upgrade by hand. It waits while
+// WithNodeLease calls do while the named node holds the cluster's Lease, to join, leave or upgrade by hand. It waits while
 // another node holds the Lease, and returns [ErrHeld] if an operator does. It renews the Lease through any of peers.
-func InTurn(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name string, do func(context.Context) error) error {
+func WithNodeLease(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name string, do func(context.Context) error) error {
 	return kube.Lock{Lease: layout.OperationLease, Holder: name, Servers: peers,
 		OnHeld: func(other kube.LockInfo) error {
 			if other.Released {
@@ -30,8 +30,8 @@ func InTurn(ctx context.Context, f *fleet.Fleet, peers []*kube.Client, name stri
 		}}.Run(ctx, do)
 }
 
-// Peers returns the declared control planes, except for the one named self.
-func Peers(f *fleet.Fleet, self string) []config.Node {
+// OtherControlPlanes returns the declared control planes, except for the one named self.
+func OtherControlPlanes(f *fleet.Fleet, self string) []config.Node {
 	return slices.DeleteFunc(f.Cluster.ControlPlanes(), func(n config.Node) bool { return n.Name == self })
 }
 
@@ -41,7 +41,7 @@ func PeerAPIs(ctx context.Context, f *fleet.Fleet, nodes []config.Node) ([]*kube
 	peers := make([]*kube.Client, len(nodes))
 	for i, n := range nodes {
 		var err error
-		if peers[i], err = fleet.ClientAt(f, n.Address); err != nil {
+		if peers[i], err = fleet.NewAPIClient(f, n.Address); err != nil {
 			return nil, err
 		}
 	}

@@ -28,8 +28,8 @@ func (l *Log) base() (serial int64, known bool) {
 	return own.Serial, true
 }
 
-// Since returns the entries after the last one that this state directory applied, oldest first.
-func (l *Log) Since() []Entry {
+// UnseenEntries returns the entries after the last one that this state directory applied, oldest first.
+func (l *Log) UnseenEntries() []Entry {
 	if l.last == nil {
 		return nil
 	}
@@ -42,13 +42,13 @@ func (l *Log) Matches(in Inputs) bool {
 	return l.HasState() && !l.last.Unfinished && len(in.changed(l.last)) == 0
 }
 
-// Reverts returns, as sentences, what applying in would undo of the entries of [Log.Since]. It does not compare the
+// DescribeReverts returns, as sentences, what applying in would undo of the entries of [Log.UnseenEntries]. It does not compare the
 // Kubernetes version if rollback is set.
 //
 // A setting is undone if in has one of its earlier values. If this state directory has applied before, any other
 // value than the recorded one counts, too: the file may have been edited without the other operator's change.
-func (l *Log) Reverts(in Inputs, rollback bool) (out []string) {
-	since := l.Since()
+func (l *Log) DescribeReverts(in Inputs, rollback bool) (out []string) {
+	since := l.UnseenEntries()
 	if len(since) == 0 {
 		return nil
 	}
@@ -92,8 +92,8 @@ func (l *Log) superseded(field func(Entry) string, value string) (e Entry, found
 	return Entry{}, false
 }
 
-// OlderBundle returns, as a sentence, why m is older than the bundle that was last installed; "" if it is not.
-func (l *Log) OlderBundle(m bundle.Manifest) string {
+// DescribeOlderBundle returns, as a sentence, why m is older than the bundle that was last installed; "" if it is not.
+func (l *Log) DescribeOlderBundle(m bundle.Manifest) string {
 	if l.last == nil {
 		return ""
 	}
@@ -133,7 +133,7 @@ func (l *Log) GuardRelease(this string) error {
 }
 
 func newerSlipway(e Entry, this string) error {
-	return fleet.Unfit("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e,
+	return fleet.UnfitError("", fmt.Sprintf("this slipway is release %s, but %s with the newer release %s", this, e,
 		sanitize.Line(e.Slipway)),
 		"install that release or a later one; nothing was changed")
 }

@@ -38,7 +38,7 @@ type Log struct {
 // It changes nothing in the cluster. A cluster without keys has an empty Log. The errors are those of
 // [fleet.ReachControlPlanes].
 func Sync(ctx context.Context, f *fleet.Fleet) (l *Log, err error) {
-	err = f.Stage("record", func(event.Sink) error {
+	err = f.RunStage("record", func(event.Sink) error {
 		err := fleet.ReachControlPlanes(ctx, f)
 		if err != nil && !errors.Is(err, statedir.ErrEmpty) && !errors.Is(err, fleet.ErrTakeOver) {
 			return err
@@ -105,7 +105,7 @@ func (l *Log) UpdateCache() error {
 	if err := writeState(l.fleet, l.last.State); err != nil {
 		return err
 	}
-	if _, err := journal.Inherit(l.fleet); err != nil {
+	if _, err := journal.InheritDefaults(l.fleet); err != nil {
 		return err
 	}
 	l.cursor.Cached = l.last.version()

@@ -34,7 +34,7 @@ type team struct {
 
 // controlPlane answers the two requests that read and write the record. It has no API server.
 type controlPlane struct {
-	fleettest.Dialled
+	fleettest.RedirectHost
 	record []byte
 }
 
@@ -49,7 +49,7 @@ func (p *controlPlane) Run(_ context.Context, c host.Command) (err error) {
 }
 
 func newTeam(t *testing.T) *team {
-	return &team{t, &controlPlane{Dialled: fleettest.Dialled{To: "127.0.0.1:1"}}, fleettest.New(t)}
+	return &team{t, &controlPlane{RedirectHost: fleettest.RedirectHost{To: "127.0.0.1:1"}}, fleettest.New(t)}
 }
 
 func (tm *team) must(err error) {
@@ -95,7 +95,7 @@ func (o *operator) apply() {
 func (o *operator) reverts() string {
 	o.t.Helper()
 	l, in := o.plan()
-	return strings.Join(l.Reverts(in, false), "\n")
+	return strings.Join(l.DescribeReverts(in, false), "\n")
 }
 
 func addName(name string) func(*operator) {
@@ -113,7 +113,7 @@ func setLifetime(days time.Duration) func(*operator) {
 func setVersion(v string) func(*operator) { return func(o *operator) { o.f.Cluster.Kubernetes = v } }
 
 func addNode(o *operator) {
-	o.f.Cluster.Nodes = append(o.f.Cluster.Nodes, fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12"))
+	o.f.Cluster.Nodes = append(o.f.Cluster.Nodes, fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12"))
 }
 
 func dropWorker(o *operator) { o.f.Cluster.Nodes = slices.Delete(o.f.Cluster.Nodes, 1, 2) }
@@ -237,7 +237,7 @@ func TestStateDirectoryIsACache(t *testing.T) {
 	if _, err := bob.f.Dir.Get(journal.VersionChangeFile, &got); err != nil || !got.Unfinished() || got.To != change.To {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if since := l.Since(); len(since) != 1 || !strings.Contains(since[0].String(), alice.f.Dir.Path()) {
+	if since := l.UnseenEntries(); len(since) != 1 || !strings.Contains(since[0].String(), alice.f.Dir.Path()) {
 		t.Errorf("%v", since)
 	}
 }
@@ -298,7 +298,7 @@ func TestOlderReleaseAndBundle(t *testing.T) {
 	for _, c := range []struct{ digest, etcd, want string }{
 		{"new", "3.6.16", ""}, {"next", "3.6.17", ""}, {"old", "3.6.16", "serial 1"}, {"other", "3.6.9", "etcd from 3.6.16 to 3.6.9"},
 	} {
-		got := l.OlderBundle(bundle.Manifest{Digest: c.digest, Kubernetes: "1.30.3", Versions: map[string]string{"etcd": c.etcd}})
+		got := l.DescribeOlderBundle(bundle.Manifest{Digest: c.digest, Kubernetes: "1.30.3", Versions: map[string]string{"etcd": c.etcd}})
 		if !strings.Contains(got, c.want) || (got == "") != (c.want == "") {
 			t.Errorf("%+v: %q", c, got)
 		}

@@ -46,7 +46,7 @@ func NewInputs(f *fleet.Fleet, digest string, objects map[string][]byte) (Inputs
 	for id, text := range objects {
 		in.add(f.Certs, objectPrefix+id, text)
 	}
-	credentials, err := desired.Credentials(f)
+	credentials, err := desired.ReadCredentials(f)
 	for name, text := range credentials {
 		in.add(f.Certs, name, text)
 	}

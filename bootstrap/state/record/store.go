@@ -29,7 +29,7 @@ const apiTimeout = 10 * time.Second
 // holders returns the connected control planes of this cluster.
 func holders(f *fleet.Fleet) []*fleet.Machine {
 	return slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool {
-		return m.Host == nil || m.Agent == nil || m.Unreached != nil || m.CheckOwner() != nil
+		return m.Host == nil || m.Agent == nil || m.ConnectErr != nil || m.CheckOwner() != nil
 	})
 }
 
@@ -54,8 +54,8 @@ func load(ctx context.Context, f *fleet.Fleet, api *kube.Client) (newest *Record
 			newest = r
 		}
 	}
-	err = fleet.Each(holders(f), func(m *fleet.Machine) error {
-		files, err := fleet.Fetch(ctx, m, []string{node.RecordFile})
+	err = fleet.ForEach(holders(f), func(m *fleet.Machine) error {
+		files, err := fleet.ReadFiles(ctx, m, []string{node.RecordFile})
 		consider(m.Node.Name+":"+node.RecordFile, files[node.RecordFile], false)
 		return err
 	})
@@ -84,7 +84,7 @@ func store(ctx context.Context, f *fleet.Fleet, api *kube.Client, r *Record, api
 		return err
 	}
 	var stored atomic.Bool
-	failed := fleet.Each(holders(f), func(m *fleet.Machine) error {
+	failed := fleet.ForEach(holders(f), func(m *fleet.Machine) error {
 		err := m.Agent.WriteRecord(ctx, text)
 		if err == nil {
 			stored.Store(true)

@@ -52,7 +52,7 @@ func (l *Log) Acknowledge() error {
 // advance moves the last entry to the history, and starts the next one.
 func (l *Log) advance(command string) error {
 	f, serial := l.fleet, l.Last().Serial
-	l.informed = len(l.Since()) == 0
+	l.informed = len(l.UnseenEntries()) == 0
 	operator, err := lock.Operator(f)
 	if err != nil {
 		return err
@@ -79,7 +79,7 @@ func (l *Log) setInputs(in Inputs) {
 	r, bundle := l.last, l.fleet.Bundle.Manifest()
 	r.File, r.Bundle, r.Kubernetes, r.Versions = in.digest, bundle.Digest, l.fleet.Cluster.Kubernetes, bundle.Versions
 	l.informed = l.informed || in.objects
-	isNew := len(r.History) == 0 && l.fleet.Bare()
+	isNew := len(r.History) == 0 && l.fleet.IsNewCluster()
 	for _, key := range in.changed(r) {
 		r.set(key, in.values[key], isNew)
 	}

@@ -38,7 +38,7 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 	defer cancel()
 	var workloads []string
 	tests := []func(context.Context) error{
-		func(ctx context.Context) error { return m.NodeReady(ctx) },
+		func(ctx context.Context) error { return m.CheckNodeReady(ctx) },
 		func(ctx context.Context) error {
 			troubled, err := g.checkSystemPods(ctx)
 			if err == nil || len(troubled) > 0 {
@@ -46,7 +46,7 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 			}
 			return err
 		},
-		func(ctx context.Context) error { return ServicesAnswer(ctx, f, m) },
+		func(ctx context.Context) error { return CheckServices(ctx, f, m) },
 		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
 			g.pods, err = c.RecordReadyPods(ctx, m.Node.Name)
 			return err
@@ -117,7 +117,7 @@ func (g *HealthGate) Conditions() []wait.Condition {
 	}
 	if !g.brokenServices {
 		out = append(out, wait.Condition{Name: "Services answer through it", Node: name,
-			Test: func(ctx context.Context) error { return ServicesAnswer(ctx, g.fleet, g.machine) }})
+			Test: func(ctx context.Context) error { return CheckServices(ctx, g.fleet, g.machine) }})
 	}
 	return out
 }
@@ -168,9 +168,9 @@ func (g *HealthGate) checkSystemPods(ctx context.Context) ([]string, error) {
 	return client.CheckSystemPodsOn(ctx, g.machine.Node.Name, g.brokenWorkloads...)
 }
 
-// ServicesAnswer resolves the API's name from m through the Service of the cluster's DNS, and returns an error if that
+// CheckServices resolves the API's name from m through the Service of the cluster's DNS, and returns an error if that
 // fails. This tests the kubelet, the proxy, the pod network and a workload at once.
-func ServicesAnswer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
+func CheckServices(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	h := m.Host // a cancelled lookup may dial after the fleet is closed
 	resolver := net.Resolver{PreferGo: true, StrictErrors: true,
 		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {

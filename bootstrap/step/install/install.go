@@ -43,7 +43,7 @@ func closed() <-chan struct{} {
 	return c
 }
 
-// Install installs a cluster on machines where nothing serves yet. Call [Send] first. Control planes and load balancers
+// Install installs a cluster on machines where nothing serves yet. Call [SendBlobs] first. Control planes and load balancers
 // start first, while the workers are prepared. The workers' kubelets start when the API has the cluster's objects: an
 // earlier kubelet could not join, and would back off.
 func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) error {
@@ -94,16 +94,16 @@ func Install(ctx context.Context, f *fleet.Fleet, in *components.Input, machines
 	return errors.Join(startFailed, prepareFailed, workersFailed)
 }
 
-// Send copies from the bundle to machines the programs and images that their changes need. It installs nothing.
-func Send(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
-	return f.EachStage("payload", machines, func(m *fleet.Machine, sink event.Sink) error {
+// SendBlobs copies from the bundle to machines the programs and images that their changes need. It installs nothing.
+func SendBlobs(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
+	return f.RunParallelStage("payload", machines, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.SendBlobs(ctx, f.Bundle, m.Changes, sink)
 	})
 }
 
 // Converge applies the desired state of each machine, all in parallel and without health checks.
 func Converge(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) error {
-	return f.EachStage("machines", machines, func(m *fleet.Machine, sink event.Sink) error {
+	return f.RunParallelStage("machines", machines, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.Converge(ctx, m.State, sink)
 	})
 }
@@ -111,7 +111,7 @@ func Converge(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine) er
 // prepareWorkers converges all of workers but their kubelets. It returns those where that succeeded.
 func prepareWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine) (prepared []*fleet.Machine, err error) {
 	var lock sync.Mutex
-	err = f.EachStage("prepare", workers, func(m *fleet.Machine, sink event.Sink) error {
+	err = f.RunParallelStage("prepare", workers, func(m *fleet.Machine, sink event.Sink) error {
 		if err := m.Agent.Converge(ctx, WithoutKubelet(m.State), sink); err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func prepareWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machin
 
 // startWorkers converges prepared workers completely, which starts their kubelets.
 func startWorkers(ctx context.Context, f *fleet.Fleet, workers []*fleet.Machine) error {
-	return f.EachStage("workers", workers, func(m *fleet.Machine, sink event.Sink) error {
+	return f.RunParallelStage("workers", workers, func(m *fleet.Machine, sink event.Sink) error {
 		return m.Agent.Converge(ctx, m.State, sink)
 	})
 }

@@ -11,14 +11,14 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 )
 
-// Late reports whether o must be applied only after Slipway's pods in kube-system run. That is so for an APIService,
+// IsLate reports whether o must be applied only after Slipway's pods in kube-system run. That is so for an APIService,
 // which blocks API discovery until its server answers. It is also so for MetalLB's objects, which the cluster does not
 // depend on and whose kinds must be defined first.
-func Late(o *unstructured.Unstructured) bool {
+func IsLate(o *unstructured.Unstructured) bool {
 	return o.GetKind() == "APIService" || o.GetNamespace() == components.MetalLBNamespace
 }
 
-// applyLate applies the objects for which [Late] is true. It returns an error until Slipway's pods in kube-system run.
+// applyLate applies the objects for which [IsLate] is true. It returns an error until Slipway's pods in kube-system run.
 // If on is not "", only the pods on that node count.
 func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on string) error {
 	client, err := f.AnyAPI(ctx)
@@ -50,7 +50,7 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 		return err
 	}
 	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), func(o *unstructured.Unstructured) bool {
-		return !Late(o)
+		return !IsLate(o)
 	}))
 }
 
@@ -59,9 +59,9 @@ func applyLate(ctx context.Context, f *fleet.Fleet, in *components.Input, on str
 func splitLateObjects(objects []*unstructured.Unstructured) (first, workloads []*unstructured.Unstructured) {
 	for _, o := range objects {
 		switch {
-		case Late(o) && kube.IsWorkload(o):
+		case IsLate(o) && kube.IsWorkload(o):
 			workloads = append(workloads, o)
-		case Late(o), o.GetKind() == "CustomResourceDefinition",
+		case IsLate(o), o.GetKind() == "CustomResourceDefinition",
 			o.GetKind() == "Namespace" && o.GetName() == components.MetalLBNamespace:
 			first = append(first, o)
 		}

@@ -78,12 +78,12 @@ func ToPlanObject(c kube.Change) plan.Object {
 	return plan.Object{ID: c.ID, Action: action, Before: c.Before, After: c.After}
 }
 
-// PutObjects applies objects, and deletes the retired objects of in for which [Late] is false. It is idempotent.
-func PutObjects(ctx context.Context, client *kube.Client, in *components.Input, objects []*unstructured.Unstructured) error {
+// ApplyObjects applies objects, and deletes the retired objects of in for which [IsLate] is false. It is idempotent.
+func ApplyObjects(ctx context.Context, client *kube.Client, in *components.Input, objects []*unstructured.Unstructured) error {
 	if err := client.Apply(ctx, objects); err != nil {
 		return err
 	}
-	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), Late))
+	return client.DeleteRetired(ctx, slices.DeleteFunc(in.RetiredObjects(), IsLate))
 }
 
 // applyEarlyObjects applies the objects that are not late. It retries, because a new API server first creates its own
@@ -93,7 +93,7 @@ func applyEarlyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input
 	if err != nil {
 		return err
 	}
-	objects = slices.DeleteFunc(objects, Late)
+	objects = slices.DeleteFunc(objects, IsLate)
 	return waitStageAfter(ctx, f, "objects", converged, wait.Condition{
 		Name: "the API holds the cluster's objects",
 		Test: func(ctx context.Context) error {
@@ -101,7 +101,7 @@ func applyEarlyObjects(ctx context.Context, f *fleet.Fleet, in *components.Input
 			if err != nil {
 				return err
 			}
-			return PutObjects(ctx, client, in, objects)
+			return ApplyObjects(ctx, client, in, objects)
 		},
 	})
 }
@@ -119,5 +119,5 @@ func checkSystemReady(ctx context.Context, f *fleet.Fleet, in *components.Input,
 			own = append(own, o.GetName())
 		}
 	}
-	return client.CheckSystemReadyExcept(ctx, fleet.SkipLost(f), own...)
+	return client.CheckSystemReadyExcept(ctx, fleet.SkipDisconnected(f), own...)
 }

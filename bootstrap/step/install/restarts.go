@@ -35,9 +35,9 @@ func StartsUnit(changes []node.Change, unit node.ResourceID) bool {
 	})
 }
 
-// Part returns s marked as partial. Converging to a partial state deletes nothing, so the machine can still be
+// Partial returns s marked as partial. Converging to a partial state deletes nothing, so the machine can still be
 // reverted.
-func Part(s node.State) node.State {
+func Partial(s node.State) node.State {
 	s.Partial = true
 	return s
 }

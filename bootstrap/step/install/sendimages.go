@@ -20,7 +20,7 @@ func SendStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
 		return !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return len(c.Blobs) > 0 })
 	})
 	return step.If(len(lacking) > 0, step.New("payload", "programs and images are copied, which disturbs nothing",
-		func(ctx context.Context) error { return Send(ctx, f, lacking) }, fleet.Names(lacking)...))
+		func(ctx context.Context) error { return SendBlobs(ctx, f, lacking) }, fleet.Names(lacking)...))
 }
 
 // ImagesStep returns the step that unpacks new images ahead of a change, on those machines that are in a cluster.
@@ -30,20 +30,20 @@ func ImagesStep(f *fleet.Fleet, machines []*fleet.Machine) []plan.Step {
 		return m.Facts.Cluster == "" || StartsUnit(m.Changes, node.ContainerdUnitID) || !slices.ContainsFunc(m.Changes, IsImage)
 	})
 	imagesOnly := func(m *fleet.Machine) node.State {
-		s := Part(m.State)
+		s := Partial(m.State)
 		s.Resources = slices.DeleteFunc(slices.Clone(s.Resources), func(r node.Resource) bool { return r.Image == nil })
 		return s
 	}
 	return step.If(len(lacking) > 0, step.New("images", "unpacked ahead of time, which disturbs nothing",
-		func(ctx context.Context) error { return TakeImages(ctx, f, lacking, imagesOnly) }, fleet.Names(lacking)...))
+		func(ctx context.Context) error { return UnpackImages(ctx, f, lacking, imagesOnly) }, fleet.Names(lacking)...))
 }
 
-// TakeImages converges each machine to ahead(m), the part of its state that restarts nothing, such as images. Unpacking
+// UnpackImages converges each machine to ahead(m), the part of its state that restarts nothing, such as images. Unpacking
 // loads processors and disks, so control planes and load balancers that serve go one at a time. All other machines go
 // in parallel.
-func TakeImages(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine, ahead func(*fleet.Machine) node.State) error {
+func UnpackImages(ctx context.Context, f *fleet.Fleet, machines []*fleet.Machine, ahead func(*fleet.Machine) node.State) error {
 	var serving sync.Mutex
-	return f.EachStage("images", machines, func(m *fleet.Machine, sink event.Sink) error {
+	return f.RunParallelStage("images", machines, func(m *fleet.Machine, sink event.Sink) error {
 		if m.Node.Role != config.Worker && m.Facts.Cluster != "" {
 			serving.Lock()
 			defer serving.Unlock()

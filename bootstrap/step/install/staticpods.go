@@ -33,7 +33,7 @@ func WaitStaticPods(ctx context.Context, m *fleet.Machine, timeout time.Duration
 func waitWithPods(
 	ctx context.Context, m *fleet.Machine, timeout time.Duration, sink event.Sink, conditions ...wait.Condition,
 ) error {
-	pods, err := fleet.StaticPods(m.State)
+	pods, err := fleet.StaticPodDigests(m.State)
 	if err != nil {
 		return err
 	}

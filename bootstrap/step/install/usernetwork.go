@@ -50,14 +50,14 @@ func WaitRegistered(ctx context.Context, f *fleet.Fleet) error {
 	}
 	conditions := baseConditions(f)
 	for _, m := range f.WithRole(config.ControlPlane, config.Worker) {
-		conditions = append(conditions, Joined(f, m.Node.Name, m.NodeReady))
+		conditions = append(conditions, JoinedCondition(f, m.Node.Name, m.CheckNodeReady))
 	}
 	return WaitStage(ctx, f, "nodes", conditions...)
 }
 
-// Joined returns the condition that the named node has joined: ready returns nil, or reports only that the user's pod
+// JoinedCondition returns the condition that the named node has joined: ready returns nil, or reports only that the user's pod
 // network is missing.
-func Joined(f *fleet.Fleet, name string, ready func(context.Context) error) wait.Condition {
+func JoinedCondition(f *fleet.Fleet, name string, ready func(context.Context) error) wait.Condition {
 	if f.Cluster.Network.HasFlannel() {
 		return wait.Condition{Name: "the node is Ready", Node: name, Test: ready}
 	}

@@ -15,13 +15,13 @@ import (
 )
 
 // WaitReady waits until every node is Ready, Slipway's pods in kube-system run, and the endpoint answers. Meanwhile it
-// sets labels and taints, and applies the late objects (see [Late]). If on is not "", only the pods on that node count.
+// sets labels and taints, and applies the late objects (see [IsLate]). If on is not "", only the pods on that node count.
 func WaitReady(ctx context.Context, f *fleet.Fleet, in *components.Input, on string) error {
 	conditions := []wait.Condition{
-		{Name: "every node is Ready", Test: f.NodesReady},
+		{Name: "every node is Ready", Test: f.CheckNodesReady},
 		{Name: "every pod of kube-system runs", Test: func(ctx context.Context) error { return applyLate(ctx, f, in, on) }},
 	}
-	return f.Stage("ready", func(sink event.Sink) error {
+	return f.RunStage("ready", func(sink event.Sink) error {
 		ctx, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		err := wait.Wait(ctx, sink, append(conditions, baseConditions(f)...)...)
@@ -44,14 +44,14 @@ func baseConditions(f *fleet.Fleet) (conditions []wait.Condition) {
 	return conditions
 }
 
-// Settled checks once that the nodes, the control planes, Slipway's pods in kube-system and the endpoint are ready. It
+// CheckReady checks once that the nodes, the control planes, Slipway's pods in kube-system and the endpoint are ready. It
 // returns an error if any is not, and changes nothing.
-func Settled(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
+func CheckReady(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(f.NodesReady(ctx), checkSystemReady(ctx, f, in, client)); err != nil {
+	if err := errors.Join(f.CheckNodesReady(ctx), checkSystemReady(ctx, f, in, client)); err != nil {
 		return err
 	}
 	for _, m := range f.ControlPlanes() { // the API may still show the pods of a dead member as ready
@@ -85,8 +85,8 @@ func WaitStage(ctx context.Context, f *fleet.Fleet, name string, conditions ...w
 func waitStageAfter(
 	ctx context.Context, f *fleet.Fleet, name string, since <-chan struct{}, conditions ...wait.Condition,
 ) error {
-	return f.Stage(name, func(sink event.Sink) error {
-		ctx, cancel := fleet.WithinAfter(ctx, f, since)
+	return f.RunStage(name, func(sink event.Sink) error {
+		ctx, cancel := fleet.WithTimeoutAfter(ctx, f, since)
 		defer cancel()
 		err := wait.Wait(ctx, sink, conditions...)
 		if err != nil && errors.Is(context.Cause(ctx), errMachineFailed) {
@@ -96,9 +96,9 @@ func waitStageAfter(
 	})
 }
 
-// WaitWhole waits until m's etcd member and API server are ready. Unless the operator has set a timeout, it waits at
+// WaitEtcdAndAPIServer waits until m's etcd member and API server are ready. Unless the operator has set a timeout, it waits at
 // least as long as a health gate, so that a reverted node gets as much time as a changed one.
-func WaitWhole(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
+func WaitEtcdAndAPIServer(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink) error {
 	long := f.WaitTimeout()
 	if f.Timeout == 0 {
 		long = max(long, f.Cluster.Upgrade.GateTimeout)
@@ -113,7 +113,7 @@ func GateTimeout(f *fleet.Fleet) time.Duration {
 	return min(f.Cluster.Upgrade.GateTimeout, cmp.Or(f.Timeout, f.Cluster.Upgrade.GateTimeout))
 }
 
-// WaitSystem waits until Slipway's pods in kube-system run, and then applies the late objects (see [Late]).
+// WaitSystem waits until Slipway's pods in kube-system run, and then applies the late objects (see [IsLate]).
 func WaitSystem(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	return WaitStage(ctx, f, "addons", wait.Condition{
 		Name: "every pod of kube-system runs",

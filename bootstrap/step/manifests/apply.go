@@ -27,7 +27,7 @@ func (m *Manifests) Apply(ctx context.Context) error {
 	if client == nil {
 		return err
 	}
-	return m.fleet.Stage("manifests", func(sink event.Sink) error {
+	return m.fleet.RunStage("manifests", func(sink event.Sink) error {
 		if err := m.applyAndPrune(ctx, client, sink); err != nil && ctx.Err() == nil {
 			return &Error{err}
 		} else if err != nil {

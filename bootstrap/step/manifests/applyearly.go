@@ -17,7 +17,7 @@ func (m *Manifests) ApplyEarly(ctx context.Context) error {
 	if client == nil {
 		return err
 	}
-	return m.fleet.Stage("pod-network", func(sink event.Sink) error {
+	return m.fleet.RunStage("pod-network", func(sink event.Sink) error {
 		failed := m.putWithNetwork(ctx, client, sink)
 		if failed == nil || ctx.Err() != nil || errors.Is(failed, install.ErrNoNetwork) {
 			return failed

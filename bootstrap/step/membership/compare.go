@@ -29,22 +29,22 @@ func (c *Changes) compare(ctx context.Context) error {
 	if err := fleet.ReachFormer(ctx, c.fleet); err != nil {
 		return err
 	}
-	if c.fleet.Bare() && len(c.fleet.Former) > 0 {
-		return fleet.Unfit(c.fleet.Former[0].Node.Name,
+	if c.fleet.IsNewCluster() && len(c.fleet.Former) > 0 {
+		return fleet.UnfitError(c.fleet.Former[0].Node.Name,
 			"it is out of the file, and no control plane that is in it was ever part of this cluster: "+
 				"all of its data would be left behind",
 			"put it back into the file, apply, and take it out when the others have joined")
 	}
-	if c.fleet.Bare() {
+	if c.fleet.IsNewCluster() {
 		return nil
 	}
-	if err := admin.Guard(ctx, c.fleet, admin.ElectionTimeout); err != nil {
+	if err := admin.GuardQuorum(ctx, c.fleet, admin.ElectionTimeout); err != nil {
 		return err
 	}
 	client, members, err := votingClient(ctx, c.fleet)
 	if err != nil {
 		if len(c.fleet.Former) > 0 {
-			return fleet.Unfit(c.fleet.Former[0].Node.Name,
+			return fleet.UnfitError(c.fleet.Former[0].Node.Name,
 				"it is out of the file, and of the control planes that are in it none is at work: "+err.Error(),
 				"put it back into the file and apply, which mends what can be mended")
 		}
@@ -84,7 +84,7 @@ func (c *Changes) guardUnknownVoters() error {
 		}) {
 			continue
 		}
-		unknown = append(unknown, fleet.Unfit(sanitize.Line(member.Name),
+		unknown = append(unknown, fleet.UnfitError(sanitize.Line(member.Name),
 			fmt.Sprintf("it votes in etcd at %s, but neither the cluster file nor the cluster's record knows it",
 				sanitize.Line(member.Peer)),
 			fmt.Sprintf("update the cluster file, or declare it as a control plane. If it is gone for good: "+
@@ -97,7 +97,7 @@ func (c *Changes) guardUnknownVoters() error {
 func (c *Changes) findHealthy(ctx context.Context) error {
 	var mu sync.Mutex
 	healthy := map[string]bool{}
-	err := fleet.Each(c.fleet.AllControlPlanes(), func(m *fleet.Machine) error {
+	err := fleet.ForEach(c.fleet.AllControlPlanes(), func(m *fleet.Machine) error {
 		if m.Host != nil && c.votes(ctx, m) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -113,9 +113,9 @@ func (c *Changes) findHealthy(ctx context.Context) error {
 // hand-over, so one failed request does not decide that.
 func (c *Changes) votes(ctx context.Context, m *fleet.Machine) bool {
 	if _, member := c.memberOf(m.Node); member && slices.Contains(c.fleet.Former, m) {
-		return fleet.Outage(ctx, m.Voting) == nil
+		return fleet.ConfirmOutage(ctx, m.CheckEtcdHealthy) == nil
 	}
-	return m.Voting(ctx) == nil
+	return m.CheckEtcdHealthy(ctx) == nil
 }
 
 // votingClient connects to the first member that votes, and returns the members that it knows. The caller closes the

@@ -29,7 +29,7 @@ func LoadEntries(ctx context.Context, f *fleet.Fleet) (entries Entries, err erro
 	if entries == nil {
 		entries = Entries{}
 	}
-	if err != nil || f.Bare() || found && !fleet.HasServed(f) {
+	if err != nil || f.IsNewCluster() || found && !fleet.HasServed(f) {
 		return entries, err
 	}
 	in := components.Input{Cluster: f.Cluster, Members: entries}
@@ -51,17 +51,17 @@ func LoadEntries(ctx context.Context, f *fleet.Fleet) (entries Entries, err erro
 // ReadEntry reads the entry of m's member from the manifest on the machine. there is false if there is no manifest or
 // it cannot be parsed: then no member has run there.
 func ReadEntry(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) (was components.EtcdEntry, there bool, err error) {
-	files, err := fleet.Fetch(ctx, m, []string{fleet.EtcdManifest})
+	files, err := fleet.ReadFiles(ctx, m, []string{fleet.EtcdManifest})
 	if err != nil {
 		return was, false, err
 	}
-	etcd, err := fleet.Container(files, fleet.EtcdManifest)
+	etcd, err := fleet.ParseStaticPodContainer(files, fleet.EtcdManifest)
 	if err != nil {
 		return was, false, nil
 	}
-	was = components.EtcdEntry{Initial: fleet.Option(etcd, "--initial-cluster"),
-		Existing: fleet.Option(etcd, "--initial-cluster-state") == "existing"}
-	if token := fleet.Option(etcd, "--initial-cluster-token"); token != f.Certs.ClusterID() && !m.FromKubeadm {
+	was = components.EtcdEntry{Initial: fleet.FlagValue(etcd, "--initial-cluster"),
+		Existing: fleet.FlagValue(etcd, "--initial-cluster-state") == "existing"}
+	if token := fleet.FlagValue(etcd, "--initial-cluster-token"); token != f.Certs.ClusterID() && !m.FromKubeadm {
 		was.Token = token
 	}
 	return was, was.Initial != "", nil

@@ -32,7 +32,7 @@ func (c *Changes) joinMember(ctx context.Context, in *components.Input, m *fleet
 	}
 	waiting, cancel := c.fleet.WithTimeout(ctx)
 	defer cancel()
-	return wait.Wait(waiting, sink, append(m.ReadyConditions(), install.Joined(c.fleet, m.Node.Name, m.NodeReady))...)
+	return wait.Wait(waiting, sink, append(m.ReadyConditions(), install.JoinedCondition(c.fleet, m.Node.Name, m.CheckNodeReady))...)
 }
 
 // stuckMemberError returns the error about a control plane that joined etcd, but did not become ready.

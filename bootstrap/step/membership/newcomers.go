@@ -42,6 +42,6 @@ func guardNewcomers(ctx context.Context, f *fleet.Fleet, why error) error {
 	if len(newcomers) == 0 || len(initial)+len(applied) == 0 { // nothing tells who the members are
 		return nil
 	}
-	return fleet.Unfit(fleet.List(fleet.Names(newcomers)), "no control plane can join now: "+why.Error(),
+	return fleet.UnfitError(fleet.JoinWithAnd(fleet.Names(newcomers)), "no control plane can join now: "+why.Error(),
 		"take the new control planes out of the file and apply, which starts the others; then put them back")
 }

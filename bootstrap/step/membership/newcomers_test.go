@@ -23,8 +23,8 @@ func TestNewcomersWaitForAQuorum(t *testing.T) {
 		"joined later, and reinstalled": {initial: first, applied: true},
 	} {
 		f := fleettest.New(t)
-		old, bare := f.Machines[0], f.NewMachine(fleettest.Plane(2).Node)
-		files := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+		old, bare := f.Machines[0], f.NewMachine(fleettest.NewControlPlane(2).Node)
+		files := fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 		files.Write(t, map[string]string{fleet.EtcdManifest: "spec: {containers: [{command: ['--initial-cluster=" + c.initial + "']}]}"})
 		old.Host, old.Facts.Cluster, old.Facts.EtcdData = files, f.Certs.ClusterID(), node.EtcdDataPresent
 		files.Root = t.TempDir()
@@ -36,7 +36,7 @@ func TestNewcomersWaitForAQuorum(t *testing.T) {
 		}
 		err := guardNewcomers(t.Context(), f, errors.New("no etcd member votes"))
 		if c.refused {
-			fleettest.Says(t, err, "cp-2: no control plane can join now")
+			fleettest.WantErrorContains(t, err, "cp-2: no control plane can join now")
 		} else if err != nil {
 			t.Errorf("%s: %v", name, err)
 		}

@@ -20,24 +20,24 @@ func TestMemberSteps(t *testing.T) {
 		want     []string
 		warned   int
 	}{
-		"one grows to three": {Changes{Members: fleettest.Members(1), Healthy: fleettest.Voting(1), joining: map[string]string{"cp-2": "as a learner", "cp-3": "as a learner"}}, []int{1, 2, 3},
+		"one grows to three": {Changes{Members: fleettest.Members(1), Healthy: fleettest.PeerURLs(1), joining: map[string]string{"cp-2": "as a learner", "cp-3": "as a learner"}}, []int{1, 2, 3},
 			[]string{"cp-2 enters 2 voters 0", "cp-3 enters 3 voters 1"}, 0},
-		"three grow to five": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2, 3), joining: map[string]string{"cp-4": "", "cp-5": ""}}, []int{1, 2, 3, 4, 5},
+		"three grow to five": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2, 3), joining: map[string]string{"cp-4": "", "cp-5": ""}}, []int{1, 2, 3, 4, 5},
 			[]string{"cp-4 enters 4 voters 1", "cp-5 enters 5 voters 2"}, 0},
-		"five shrink to three": {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.Voting(1, 2, 3, 4, 5), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(4), fleettest.Plane(5)}}}, []int{1, 2, 3},
+		"five shrink to three": {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.PeerURLs(1, 2, 3, 4, 5), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.NewControlPlane(4), fleettest.NewControlPlane(5)}}}, []int{1, 2, 3},
 			[]string{"cp-4 leaves 4 voters 1", "cp-5 leaves 3 voters 1"}, 1},
-		"a dead one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(3)}}, joining: map[string]string{"cp-4": "as a learner"}}, []int{1, 2, 4},
+		"a dead one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.NewControlPlane(3)}}, joining: map[string]string{"cp-4": "as a learner"}}, []int{1, 2, 4},
 			[]string{"cp-3 drops 2 voters 0", "cp-4 enters 3 voters 1"}, 0},
-		"a live one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(3)}}, joining: map[string]string{"cp-4": "as a learner"}}, []int{1, 2, 4},
+		"a live one is replaced": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.NewControlPlane(3)}}, joining: map[string]string{"cp-4": "as a learner"}}, []int{1, 2, 4},
 			[]string{"cp-4 enters 4 voters 1", "cp-3 leaves 3 voters 1"}, 0},
-		"one comes back empty": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), lostData: fleettest.Members(3), joining: map[string]string{"cp-3": ""}}, []int{1, 2, 3},
+		"one comes back empty": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2), lostData: fleettest.Members(3), joining: map[string]string{"cp-3": ""}}, []int{1, 2, 3},
 			[]string{"cp-3 drops 2 voters 0", "cp-3 enters 3 voters 1"}, 0},
-		"a learner is gone": {Changes{Members: append(fleettest.Members(1, 2, 3), learner), Healthy: fleettest.Voting(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.Plane(4)}}}, []int{1, 2, 3},
+		"a learner is gone": {Changes{Members: append(fleettest.Members(1, 2, 3), learner), Healthy: fleettest.PeerURLs(1, 2, 3), fleet: &fleet.Fleet{Former: []*fleet.Machine{fleettest.NewControlPlane(4)}}}, []int{1, 2, 3},
 			[]string{"cp-4 drops 3 voters 1"}, 0},
 	} {
 		var declared []*fleet.Machine
 		for _, n := range test.declared {
-			declared = append(declared, fleettest.Plane(n))
+			declared = append(declared, fleettest.NewControlPlane(n))
 		}
 		if test.changes.fleet == nil {
 			test.changes.fleet = &fleet.Fleet{}
@@ -63,14 +63,14 @@ func TestRefusal(t *testing.T) {
 		gone    int
 		refused bool
 	}{
-		"a dead one of three":                           {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2)}, 3, false},
-		"a live one of three":                           {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2, 3)}, 3, false},
-		"a live one of three, of which another is dead": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 3)}, 3, true},
-		"one of five, of which two are dead":            {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.Voting(1, 2, 3)}, 5, false},
-		"a live one of five, of which two are dead":     {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.Voting(1, 2, 3)}, 3, true},
-		"the last": {Changes{Members: fleettest.Members(1), Healthy: fleettest.Voting(1)}, 1, true},
+		"a dead one of three":                           {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2)}, 3, false},
+		"a live one of three":                           {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2, 3)}, 3, false},
+		"a live one of three, of which another is dead": {Changes{Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 3)}, 3, true},
+		"one of five, of which two are dead":            {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.PeerURLs(1, 2, 3)}, 5, false},
+		"a live one of five, of which two are dead":     {Changes{Members: fleettest.Members(1, 2, 3, 4, 5), Healthy: fleettest.PeerURLs(1, 2, 3)}, 3, true},
+		"the last": {Changes{Members: fleettest.Members(1), Healthy: fleettest.PeerURLs(1)}, 1, true},
 	} {
-		if got := test.changes.refusal(fleettest.Plane(test.gone)); (got != "") != test.refused {
+		if got := test.changes.refusal(fleettest.NewControlPlane(test.gone)); (got != "") != test.refused {
 			t.Errorf("%s: %q, want refused %t", name, got, test.refused)
 		}
 	}
@@ -78,14 +78,14 @@ func TestRefusal(t *testing.T) {
 
 // TestPlanEntries: a plan shows the entry of a member that will join; a member that runs keeps its own.
 func TestPlanEntries(t *testing.T) {
-	r := &Changes{fleet: fleettest.New(t), Members: fleettest.Members(1, 2, 3), Healthy: fleettest.Voting(1, 2), joining: map[string]string{"cp-4": "as a learner"}}
+	r := &Changes{fleet: fleettest.New(t), Members: fleettest.Members(1, 2, 3), Healthy: fleettest.PeerURLs(1, 2), joining: map[string]string{"cp-4": "as a learner"}}
 	r.fleet.Cluster.Nodes, r.fleet.Machines = nil, nil
 	for _, n := range []int{1, 2, 4} {
-		m := fleettest.Plane(n)
+		m := fleettest.NewControlPlane(n)
 		m.Facts.Cluster = r.fleet.Certs.ClusterID()
 		r.fleet.Cluster.Nodes, r.fleet.Machines = append(r.fleet.Cluster.Nodes, m.Node), append(r.fleet.Machines, m)
 	}
-	r.fleet.Former = []*fleet.Machine{fleettest.Plane(3)}
+	r.fleet.Former = []*fleet.Machine{fleettest.NewControlPlane(3)}
 	r.Entries = map[string]components.EtcdEntry{}
 	r.planEntries()
 	want := map[string]components.EtcdEntry{"cp-4": {Initial: "cp-1=https://10.0.0.11:2380,cp-2=https://10.0.0.12:2380,cp-4=https://10.0.0.14:2380", Existing: true, Token: r.fleet.Certs.ClusterID() + "-0"}}

@@ -89,7 +89,7 @@ func promote(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, id uint64, c
 	defer cancel()
 	err := wait.Wait(ctx, sink,
 		wait.Condition{Name: "etcd member has caught up", Node: m.Node.Name, Test: func(ctx context.Context) error {
-			if err := m.FollowsLeader(ctx); err != nil {
+			if err := m.CheckEtcdHasLeader(ctx); err != nil {
 				return err
 			}
 			client, _, err := connect(ctx)

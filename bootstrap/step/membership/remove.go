@@ -24,7 +24,7 @@ func (r *Removal) removeAll(ctx context.Context, machines []*fleet.Machine) erro
 	if err := recordLeaving(ctx, r.fleet, client, machines); err != nil {
 		return err
 	}
-	err = r.fleet.EachStage("remove", machines, func(m *fleet.Machine, sink event.Sink) error {
+	err = r.fleet.RunParallelStage("remove", machines, func(m *fleet.Machine, sink event.Sink) error {
 		return r.remove(ctx, client, m, sink)
 	})
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool { return m.Cleaned })
@@ -42,7 +42,7 @@ func recordLeaving(ctx context.Context, f *fleet.Fleet, client *kube.Client, gon
 	}
 	err := keys.RecordWorkers(ctx, client.Typed, f.Cluster, leaving)
 	if errors.Is(err, issued.ErrFull) {
-		fleet.Warn(f.Sink, "do not give the names and addresses of "+fleet.NodeNames(leaving)+
+		fleet.Warn(f.Sink, "do not give the names and addresses of "+fleet.JoinNodeNames(leaving)+
 			" to control planes: "+err.Error())
 		return nil
 	}
@@ -51,7 +51,7 @@ func recordLeaving(ctx context.Context, f *fleet.Fleet, client *kube.Client, gon
 
 func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
 	if m.Host == nil {
-		if m.Unreached = m.Reach(ctx); ctx.Err() != nil {
+		if m.ConnectErr = m.Reach(ctx); ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
@@ -65,19 +65,19 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 	}
 	m.FormerClusterID = cmp.Or(m.FormerClusterID, r.fleet.Certs.ClusterID())
 	var err error
-	if m.Unreached == nil && !m.TornDown {
+	if m.ConnectErr == nil && !m.TornDown {
 		err = m.Clean(ctx, false, sink)
 	}
 	switch {
-	case m.Unreached == nil && err == nil:
+	case m.ConnectErr == nil && err == nil:
 		m.Cleaned = true
-	case fleet.IsForeign(m.Unreached):
+	case fleet.IsForeign(m.ConnectErr):
 		m.Cleaned = true
 		fleet.Warn(sink, reusedWarning(m))
 	case r.forgets(m.Node.Name):
 		m.Cleaned = true
 		sink.Emit(event.Event{Kind: event.Warning, Message: forgottenWarning})
-	case m.Unreached != nil:
+	case m.ConnectErr != nil:
 		sink.Emit(event.Event{Kind: event.Warning, Message: uncleanWarning(r.fleet, m)})
 	default:
 		return fmt.Errorf("%w (it is out of the cluster; --forget %s gives the machine up)", err, m.Node.Name)
@@ -87,8 +87,8 @@ func (r *Removal) remove(ctx context.Context, client *kube.Client, m *fleet.Mach
 
 // removeNode removes m's node from the cluster. If the machine answers, the node is drained first.
 func (r *Removal) removeNode(ctx context.Context, client *kube.Client, m *fleet.Machine, sink event.Sink) error {
-	if m.Unreached != nil {
-		return fleet.Abandon(ctx, r.fleet, client, m, sink)
+	if m.ConnectErr != nil {
+		return fleet.RemoveDeadNode(ctx, r.fleet, client, m, sink)
 	}
 	if m.Node.Role == config.ControlPlane {
 		return r.members.removeControlPlane(ctx, client, m, sink)

@@ -16,8 +16,8 @@ import (
 )
 
 func TestRemovalOrder(t *testing.T) {
-	worker := &fleet.Machine{Node: fleettest.Declare("w-1", config.Worker, "10.0.0.21")}
-	alive, dead, left := fleettest.Plane(1), fleettest.Plane(2), fleettest.Plane(3)
+	worker := &fleet.Machine{Node: fleettest.NewNode("w-1", config.Worker, "10.0.0.21")}
+	alive, dead, left := fleettest.NewControlPlane(1), fleettest.NewControlPlane(2), fleettest.NewControlPlane(3)
 	dead.Host, left.FormerClusterID = nil, "a cluster"
 	others, planes := removalOrder([]*fleet.Machine{alive, worker, left, dead})
 	if len(others) != 2 || others[0] != worker || others[1] != left || len(planes) != 2 || planes[0] != dead || planes[1] != alive {
@@ -29,13 +29,13 @@ func TestRemovedWorkerIsRecorded(t *testing.T) {
 	f := fleettest.New(t)
 	client := fake.NewClientset()
 	f.KubeletAPI = &kube.Client{Typed: client}
-	worker := f.NewMachine(fleettest.Declare("w-9", config.Worker, "10.0.0.29"))
-	worker.Host, worker.TornDown = fleettest.Dialled{}, true
+	worker := f.NewMachine(fleettest.NewNode("w-9", config.Worker, "10.0.0.29"))
+	worker.Host, worker.TornDown = fleettest.RedirectHost{}, true
 	r := NewRemoval(NoChanges(f, nil), nil)
 	r.Gone = []*fleet.Machine{worker}
 	if err := step.Run(t.Context(), f, r.Steps(func(context.Context) error { return nil })); err != nil {
 		t.Fatal(err)
 	}
 	err := keys.NewReuseGuard(f.Cluster, nil, keys.NodeNames(worker.Node), nil).Check(t.Context(), client, event.Discard)
-	fleettest.Says(t, err, "client certificate for w-9", "serving certificate for w-9 and 10.0.0.29")
+	fleettest.WantErrorContains(t, err, "client certificate for w-9", "serving certificate for w-9 and 10.0.0.29")
 }

@@ -26,14 +26,14 @@ func (c *Changes) removeMember(ctx context.Context, m *fleet.Machine, sink event
 	}
 	if m.Host == nil && votesUnreached(ctx, c.fleet, m) {
 		return fmt.Errorf("it cannot be reached, but it is not dead either, since its etcd member votes: "+
-			"make it reachable, or power it off, and apply again: %w", m.Unreached)
+			"make it reachable, or power it off, and apply again: %w", m.ConnectErr)
 	}
 	member, there := admin.FindMember(members, m.Node)
 	if !there {
 		return nil
 	}
 	if why := c.refusal(m); why != "" && !member.Learner {
-		return fleet.Unfit(m.Node.Name, why,
+		return fleet.UnfitError(m.Node.Name, why,
 			"wait until slipway status shows the others healthy, or mend them, and apply again; "+
 				"if they are gone for good, too, slipway etcd recover -f "+c.fleet.Cluster.File)
 	}
@@ -79,7 +79,7 @@ func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m
 			return err
 		}
 		m.TornDown = true
-		return fleet.Abandon(ctx, c.fleet, client, m, sink)
+		return fleet.RemoveDeadNode(ctx, c.fleet, client, m, sink)
 	}
 	if c.refusal(m) != "" { // before anything is drained
 		return c.removeMember(ctx, m, sink)
@@ -87,7 +87,7 @@ func (c *Changes) removeControlPlane(ctx context.Context, client *kube.Client, m
 	if err := client.Drain(ctx, m.Node.Name, c.fleet.WaitTimeout()); err != nil {
 		return err
 	}
-	if err := m.YieldAddress(ctx); err != nil {
+	if err := m.YieldVirtualIP(ctx); err != nil {
 		sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // the address moves when the balancer stops
 	}
 	own, err := m.Etcd()

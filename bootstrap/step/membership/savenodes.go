@@ -9,9 +9,9 @@ import (
 	"github.com/slipway/slipway/internal/statedir"
 )
 
-// Remember saves in the state directory what was applied: the nodes, the settings in was, and the entries of etcd's
+// SaveApplied saves in the state directory what was applied: the nodes, the settings in was, and the entries of etcd's
 // members. It does nothing while r.AppliedUnknown is set.
-func (r *Removal) Remember(was journal.Applied) error {
+func (r *Removal) SaveApplied(was journal.Applied) error {
 	if r.AppliedUnknown {
 		return nil
 	}
@@ -34,7 +34,7 @@ func (r *Removal) rememberNodes() error {
 	if err != nil {
 		return err
 	}
-	skipped := fleet.SkipLost(r.fleet)
+	skipped := fleet.SkipDisconnected(r.fleet)
 	nodes = slices.DeleteFunc(nodes, func(n config.Node) bool { // one that was never reached may have a mistyped address
 		return slices.Contains(skipped, n.Name) && !slices.ContainsFunc(known, func(k config.Node) bool {
 			return k.Name == n.Name

@@ -44,12 +44,12 @@ func (r *Removal) FindGone(ctx context.Context, p *plan.Plan) error {
 	for _, n := range nodes {
 		r.Gone = append(r.Gone, r.members.formerMachine(n))
 	}
-	r.AddLeft(left)
-	_ = fleet.Each(r.Gone, func(m *fleet.Machine) error { // each failure is kept in its machine
-		if fleet.OfOriginal(r.fleet, m.FormerClusterID) {
-			m.Unreached = errOfOriginal
-		} else if m.Host == nil && m.Unreached == nil {
-			m.Unreached = m.Reach(ctx)
+	r.AddUncleaned(left)
+	_ = fleet.ForEach(r.Gone, func(m *fleet.Machine) error { // each failure is kept in its machine
+		if fleet.IsOriginalID(r.fleet, m.FormerClusterID) {
+			m.ConnectErr = errOfOriginal
+		} else if m.Host == nil && m.ConnectErr == nil {
+			m.ConnectErr = m.Reach(ctx)
 		}
 		return nil
 	})
@@ -105,8 +105,8 @@ func FindLosses(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	return nil
 }
 
-// AddLeft adds to Gone the machines that left the cluster and were not cleaned, unless they are declared again.
-func (r *Removal) AddLeft(left []statedir.RemovedNode) {
+// AddUncleaned adds to Gone the machines that left the cluster and were not cleaned, unless they are declared again.
+func (r *Removal) AddUncleaned(left []statedir.RemovedNode) {
 	for _, n := range left {
 		if !isDeclaredAgain(r.fleet, n) {
 			m := r.fleet.NewMachine(n.Node)
@@ -125,12 +125,12 @@ func (r *Removal) reviewUncleaned(ctx context.Context, p *plan.Plan) {
 	registered := registered(ctx, r.fleet)
 	r.Gone = slices.DeleteFunc(r.Gone, func(m *fleet.Machine) bool {
 		switch {
-		case m.FormerClusterID == "" || m.Unreached == nil:
+		case m.FormerClusterID == "" || m.ConnectErr == nil:
 			return false
-		case fleet.IsForeign(m.Unreached):
+		case fleet.IsForeign(m.ConnectErr):
 			p.Warnings = append(p.Warnings, m.Node.Name+": "+reusedWarning(m))
 			return true
-		case m.FormerClusterID == r.fleet.Certs.ClusterID() && !errors.Is(m.Unreached, errOfOriginal) &&
+		case m.FormerClusterID == r.fleet.Certs.ClusterID() && !errors.Is(m.ConnectErr, errOfOriginal) &&
 			registered[m.Node.Name] && !r.fleet.Declares(m.Node.Name):
 			m.FormerClusterID = ""
 			return false
@@ -147,23 +147,23 @@ var errOfOriginal = errors.New("it belongs to the original of this restored clus
 
 // reusedWarning is the warning about a removed node whose machine belongs to another cluster or node by now.
 func reusedWarning(m *fleet.Machine) string {
-	return "its machine is left as it is: " + m.Unreached.Error()
+	return "its machine is left as it is: " + m.ConnectErr.Error()
 }
 
 // uncleanWarning is the warning about a machine that left the cluster and could not be cleaned.
 func uncleanWarning(f *fleet.Fleet, m *fleet.Machine) string {
-	if errors.Is(m.Unreached, errOfOriginal) {
+	if errors.Is(m.ConnectErr, errOfOriginal) {
 		return fmt.Sprintf("%v, and is left as it is. If the original is gone for good: "+
 			"slipway apply -f %s --replaces-original", errOfOriginal, f.Cluster.File)
 	}
 	return fmt.Sprintf("it is out of the cluster, but its machine does not answer and could not be cleaned: "+
 		"bring it back and apply again, or give it up with slipway apply -f %s --forget %s (%v)",
-		f.Cluster.File, m.Node.Name, m.Unreached)
+		f.Cluster.File, m.Node.Name, m.ConnectErr)
 }
 
 // registered returns the names of the nodes in the API. There are none if no API server answers.
 func registered(ctx context.Context, f *fleet.Fleet) map[string]bool {
-	names, err := fleet.Registered(ctx, f)
+	names, err := fleet.ListNodeNames(ctx, f)
 	if err != nil {
 		return nil // nothing can be removed then, and the next apply asks again
 	}

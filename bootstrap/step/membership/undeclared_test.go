@@ -44,7 +44,7 @@ func kept(t *testing.T, r *fleet.Fleet) (nodes, left string) {
 	for _, one := range l {
 		leftNodes = append(leftNodes, one.Node)
 	}
-	return fleet.NodeNames(n), fleet.NodeNames(leftNodes)
+	return fleet.JoinNodeNames(n), fleet.JoinNodeNames(leftNodes)
 }
 
 // newRemoval is one on New's cluster.
@@ -57,11 +57,11 @@ func newRemoval(t *testing.T) *Removal {
 // remedy, and is no change; one that joined again unseen has to leave again.
 func TestLeftMachines(t *testing.T) {
 	r := newRemoval(t)
-	up, down := fleettest.Reachable(t)
+	up, down := fleettest.StartSSHServer(t)
 	if err := r.fleet.Dir.PutNodes(r.fleet.Cluster.Nodes, out(r.fleet, "w-5", up), out(r.fleet, "w-6", down), out(r.fleet, "w-7", down)); err != nil {
 		t.Fatal(err)
 	}
-	fleettest.ServeNodes(t, r.fleet, fleettest.Registered("w-7", "worker", "10.0.0.27"))
+	fleettest.ServeNodes(t, r.fleet, fleettest.NewAPINode("w-7", "worker", "10.0.0.27"))
 	p := &plan.Plan{}
 	if err := r.FindGone(t.Context(), p); err != nil {
 		t.Fatal(err)
@@ -73,7 +73,7 @@ func TestLeftMachines(t *testing.T) {
 		!strings.Contains(p.Warnings[0], "bring it back and apply again") || !strings.Contains(p.Warnings[0], "slipway apply -f cluster.hcl --forget w-6") {
 		t.Errorf("%q", p.Warnings)
 	}
-	if err := r.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+	if err := r.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
 	if nodes, left := kept(t, r.fleet); nodes != "cp-1, lb-1, w-1, w-7" || left != "w-5, w-6" {
@@ -84,7 +84,7 @@ func TestLeftMachines(t *testing.T) {
 // TestForget gives up what does not answer, and nothing else.
 func TestForget(t *testing.T) {
 	r := newRemoval(t)
-	up, down := fleettest.Reachable(t)
+	up, down := fleettest.StartSSHServer(t)
 	if err := r.fleet.Dir.PutNodes(append(slices.Clone(r.fleet.Cluster.Nodes), gone("w-4", down)), out(r.fleet, "w-5", up), out(r.fleet, "w-6", down)); err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestForget(t *testing.T) {
 	if err := r.FindGone(t.Context(), p); err != nil || len(p.Warnings) > 0 {
 		t.Fatalf("%v, %q", err, p.Warnings)
 	}
-	if err := r.Remember(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
+	if err := r.SaveApplied(journal.AppliedFrom(r.fleet.Cluster)); err != nil {
 		t.Fatal(err)
 	}
 	// Of w-4 the node is in the cluster yet; w-5 answers and will be cleaned.
@@ -112,7 +112,7 @@ func TestForget(t *testing.T) {
 func TestLeftAndDeclaredAgain(t *testing.T) {
 	r := newRemoval(t)
 	r.fleet.Machines[1].Facts.Cluster, r.fleet.Machines[1].Facts.Node = r.fleet.Certs.ClusterID(), "w-1"
-	_, down := fleettest.Reachable(t)
+	_, down := fleettest.StartSSHServer(t)
 	moved, other := out(r.fleet, "w-1", down), out(r.fleet, "w-8", down)
 	moved.Address, other.Address = netip.MustParseAddr("10.0.0.99"), r.fleet.Machines[2].Node.Address // its disk is new, and so is its name
 	for want, left := range map[string][]statedir.RemovedNode{"": {moved, other}, "w-2": {out(r.fleet, "w-2", down)}} {
@@ -141,7 +141,7 @@ func TestLeftAndDeclaredAgain(t *testing.T) {
 // TestUnreachedKeyIsNoAnswer: a machine whose host key has changed is not the one that was applied.
 func TestUnreachedKeyIsNoAnswer(t *testing.T) {
 	r := newRemoval(t)
-	up, _ := fleettest.Reachable(t)
+	up, _ := fleettest.StartSSHServer(t)
 	_, other := hosttest.NewKey(t, t.TempDir(), "other", "ed25519")
 	up.KnownHosts = filepath.Join(t.TempDir(), "known_hosts")
 	line := knownhosts.Line([]string{knownhosts.Normalize("127.0.0.1:" + strconv.Itoa(up.Port))}, other)

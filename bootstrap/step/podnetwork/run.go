@@ -42,7 +42,7 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 	if err != nil {
 		return err
 	}
-	return f.Stage(Stage, func(sink event.Sink) error {
+	return f.RunStage(Stage, func(sink event.Sink) error {
 		gate := newGate(f, client, nodes)
 		excused := c.excused
 		if !c.unfinished {

@@ -18,7 +18,7 @@ import (
 
 // RollControlPlane changes a serving control plane to m.State. If anything restarts, it first waits until etcd can do
 // without the member, and moves etcd's leadership and the shared address away as needed. If m then fails its health
-// gate, it reverts m and returns a [*RolloutError].
+// gate, it reverts m and returns a [*NodeError].
 func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	if !install.NeedsRollout(m.Changes) {
 		if err := m.Agent.Converge(ctx, m.State, sink); err != nil {
@@ -46,19 +46,19 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 // convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,
 // under the running kubelet. In a rollback they change last, because no kubelet may be newer than its API server.
 func (r *Rollout) convergeInPhases(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
-	steps := []node.State{install.Part(m.State)}
+	steps := []node.State{install.Partial(m.State)}
 	switch {
 	case r.IsRollback():
-		steps = []node.State{install.WithoutPods(m.State), install.Part(m.State)}
+		steps = []node.State{install.WithoutPods(m.State), install.Partial(m.State)}
 	case install.ChangesPods(m.Changes) && install.RestartsKubelet(m.Changes):
-		steps = []node.State{install.WithoutKubelet(m.State), install.Part(m.State)}
+		steps = []node.State{install.WithoutKubelet(m.State), install.Partial(m.State)}
 	}
 	for i, s := range steps {
 		if err := m.Agent.Converge(ctx, s, sink); err != nil {
 			return err
 		}
 		if i == 0 && r.IsRollback() { // its static pods have not changed yet
-			if err := install.WaitWhole(ctx, r.Fleet, m, sink); err != nil {
+			if err := install.WaitEtcdAndAPIServer(ctx, r.Fleet, m, sink); err != nil {
 				return err
 			}
 			if install.RestartsKubelet(m.Changes) {
@@ -96,10 +96,10 @@ func (r *Rollout) rollBalancer(ctx context.Context, m *fleet.Machine, sink event
 	if !install.NeedsRollout(m.Changes) {
 		return m.Agent.Converge(ctx, m.State, sink)
 	}
-	if err := r.yieldAddress(ctx, m, fleet.YieldFor); err != nil {
+	if err := r.yieldAddress(ctx, m, fleet.YieldDuration); err != nil {
 		return err
 	}
-	err := m.Agent.Converge(ctx, install.Part(m.State), sink)
+	err := m.Agent.Converge(ctx, install.Partial(m.State), sink)
 	if err == nil {
 		err = install.WaitStaticPods(ctx, m, install.GateTimeout(r.Fleet), sink)
 	}
@@ -123,7 +123,7 @@ func (r *Rollout) waitQuorumWithout(ctx context.Context, m *fleet.Machine, sink 
 			failures := make([]error, len(others))
 			votes := 0
 			for i, o := range others {
-				if failures[i] = o.Voting(ctx); failures[i] == nil {
+				if failures[i] = o.CheckEtcdHealthy(ctx); failures[i] == nil {
 					votes++
 				}
 			}
@@ -148,11 +148,11 @@ func servesSharedAddress(id node.ResourceID) bool {
 // handOver moves the shared address and etcd's leadership away from m, if its changes would interrupt them.
 func (r *Rollout) handOver(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	if slices.ContainsFunc(m.Changes, func(c node.Change) bool { return servesSharedAddress(c.ID) }) {
-		if err := r.yieldAddress(ctx, m, fleet.YieldFor); err != nil {
+		if err := r.yieldAddress(ctx, m, fleet.YieldDuration); err != nil {
 			sink.Emit(event.Event{Kind: event.Warning, Message: err.Error()}) // it moves when the balancer stops
 		}
 	}
-	if !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) || m.Voting(ctx) != nil {
+	if !slices.ContainsFunc(m.Changes, func(c node.Change) bool { return restartsEtcd(c.ID) }) || m.CheckEtcdHealthy(ctx) != nil {
 		return nil
 	}
 	client, err := m.Etcd()

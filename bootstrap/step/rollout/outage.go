@@ -18,7 +18,7 @@ func FindOutage(ctx context.Context, f *fleet.Fleet) error {
 	if !fleet.HasServed(f) {
 		return nil
 	}
-	return fleet.Outage(ctx, func(ctx context.Context) error {
+	return fleet.ConfirmOutage(ctx, func(ctx context.Context) error {
 		_, err := f.AnyAPI(ctx)
 		return err
 	})
@@ -31,7 +31,7 @@ func (r *Rollout) FindIdle(ctx context.Context, machines []*fleet.Machine, down 
 	others = slices.DeleteFunc(others, r.joins)
 	var mu sync.Mutex
 	serving := map[*fleet.Machine]bool{}
-	err := fleet.Each(others, func(m *fleet.Machine) error {
+	err := fleet.ForEach(others, func(m *fleet.Machine) error {
 		test := func(ctx context.Context) error {
 			if r.serves(ctx, m, down) {
 				return nil
@@ -40,7 +40,7 @@ func (r *Rollout) FindIdle(ctx context.Context, machines []*fleet.Machine, down 
 		}
 		err := test(ctx)
 		if err != nil && !down && m.Facts.Cluster != "" { // in an outage, FindOutage has waited already
-			err = fleet.Outage(ctx, test)
+			err = fleet.ConfirmOutage(ctx, test)
 		}
 		mu.Lock()
 		defer mu.Unlock()
@@ -53,9 +53,9 @@ func (r *Rollout) FindIdle(ctx context.Context, machines []*fleet.Machine, down 
 // serves reports whether clients may depend on a control plane or load balancer at this moment.
 func (r *Rollout) serves(ctx context.Context, m *fleet.Machine, down bool) bool {
 	if m.Node.Role == config.LoadBalancer {
-		return m.Facts.Cluster != "" && (!down || r.Fleet.AnyServes(ctx))
+		return m.Facts.Cluster != "" && (!down || r.Fleet.AnyServing(ctx))
 	}
-	return m.Serves(ctx)
+	return m.IsServing(ctx)
 }
 
 // startIdle changes machines at once. Those that have begun to serve since the plan was made follow one by one.

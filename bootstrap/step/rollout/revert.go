@@ -11,15 +11,15 @@ import (
 	"github.com/slipway/slipway/internal/config"
 )
 
-// RolloutError is the error about a node that failed during its change, and that Slipway has tried to revert.
-type RolloutError struct {
+// NodeError is the error about a node that failed during its change, and that Slipway has tried to revert.
+type NodeError struct {
 	name      string
 	err       error
 	RevertErr error // why the revert failed; nil if it succeeded
 	local     bool  // the change is made on the machine itself
 }
 
-func (e *RolloutError) Error() string {
+func (e *NodeError) Error() string {
 	if e.RevertErr != nil {
 		return fmt.Sprintf("%s: %v; and it could not be put back: %v", e.name, e.err, e.RevertErr)
 	}
@@ -27,23 +27,23 @@ func (e *RolloutError) Error() string {
 }
 
 // ExitCode returns [exit.Reverted] if the node was reverted, and otherwise 0.
-func (e *RolloutError) ExitCode() int {
-	if e.PutBack() {
+func (e *NodeError) ExitCode() int {
+	if e.Reverted() {
 		return exit.Reverted
 	}
 	return 0
 }
 
-// PutBack reports whether the node was reverted successfully.
-func (e *RolloutError) PutBack() bool { return e.RevertErr == nil }
+// Reverted reports whether the node was reverted successfully.
+func (e *NodeError) Reverted() bool { return e.RevertErr == nil }
 
 // Node returns the name of the node.
-func (e *RolloutError) Node() string { return e.name }
+func (e *NodeError) Node() string { return e.name }
 
-func (e *RolloutError) Unwrap() []error { return []error{e.err, e.RevertErr} }
+func (e *NodeError) Unwrap() []error { return []error{e.err, e.RevertErr} }
 
 // Remedy returns what the user should do next.
-func (e *RolloutError) Remedy() string {
+func (e *NodeError) Remedy() string {
 	switch {
 	case e.local && e.RevertErr != nil:
 		return "journalctl -u kubelet and /var/log/pods show what it does; " +
@@ -70,12 +70,12 @@ func commitOrRevert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink 
 	return revert(ctx, f, m, sink, err)
 }
 
-// revert returns m to its last complete state. The result is always a [*RolloutError] that wraps why.
+// revert returns m to its last complete state. The result is always a [*NodeError] that wraps why.
 func revert(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink event.Sink, why error) error {
 	sink.Emit(event.Event{Kind: event.Warning, Message: "it did not come through, and is put back: " + why.Error()})
 	back := m.Agent.Revert(ctx, sink)
 	if back == nil && m.Node.Role == config.ControlPlane {
-		back = install.WaitWhole(ctx, f, m, sink)
+		back = install.WaitEtcdAndAPIServer(ctx, f, m, sink)
 	}
-	return &RolloutError{m.Node.Name, why, back, f.LocalNode != ""}
+	return &NodeError{m.Node.Name, why, back, f.LocalNode != ""}
 }

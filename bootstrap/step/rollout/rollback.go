@@ -12,7 +12,7 @@ import (
 
 // checkRollback refuses a rollback if the API servers of the previous version could not read what is stored by now.
 func (r *Rollout) checkRollback(ctx context.Context) error {
-	return r.Fleet.Stage("guards", func(event.Sink) error {
+	return r.Fleet.RunStage("guards", func(event.Sink) error {
 		var found []error
 		answered := false
 		for _, m := range r.Fleet.ControlPlanes() {
@@ -29,7 +29,7 @@ func (r *Rollout) checkRollback(ctx context.Context) error {
 				return fleet.NodeError(m.Node.Name, err)
 			}
 			for _, kind := range unknown {
-				found = append(found, fleet.Unfit(m.Node.Name,
+				found = append(found, fleet.UnfitError(m.Node.Name,
 					fmt.Sprintf("its API server stores %s, which Kubernetes %s cannot read", kind, r.Change.From),
 					"the cluster cannot go back with its data; what it held before is in "+r.Change.Snapshot))
 			}
@@ -52,13 +52,13 @@ func checkEtcdServes(ctx context.Context, r *Rollout) error {
 	}
 	var silent []error
 	for _, m := range r.Fleet.ControlPlanes() {
-		err := m.Voting(ctx)
+		err := m.CheckEtcdHealthy(ctx)
 		if err == nil {
 			return nil
 		}
 		silent = append(silent, fleet.NodeError(m.Node.Name, err))
 	}
-	return fleet.Unfit("", fmt.Sprintf("etcd does not serve, so nothing tells whether Kubernetes %s can read what "+
+	return fleet.UnfitError("", fmt.Sprintf("etcd does not serve, so nothing tells whether Kubernetes %s can read what "+
 		"is stored: %v", r.Change.From, errors.Join(silent...)),
 		"bring the cluster back with the version that it has, as slipway status says, and then roll back")
 }

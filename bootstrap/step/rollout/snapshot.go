@@ -33,7 +33,7 @@ func (r *Rollout) snapshotVersion(ctx context.Context) error {
 	if r.Change.Begun.IsZero() {
 		r.Change.Begun = time.Now().UTC().Truncate(time.Second)
 	}
-	return r.Fleet.Stage("snapshot", func(sink event.Sink) error {
+	return r.Fleet.RunStage("snapshot", func(sink event.Sink) error {
 		client, err := r.Fleet.AnyAPI(ctx)
 		if err != nil {
 			return err

@@ -11,7 +11,7 @@ import (
 func TestNoSnapshotForNothing(t *testing.T) {
 	r := &Rollout{Fleet: fleettest.New(t)}
 	members := membership.NoChanges(r.Fleet, nil)
-	members.Members, members.Healthy = fleettest.Members(1, 2, 3), fleettest.Voting(1, 2, 3)
+	members.Members, members.Healthy = fleettest.Members(1, 2, 3), fleettest.PeerURLs(1, 2, 3)
 	if steps := r.SnapshotStep(members.ChangesMembers()); len(steps) > 0 {
 		t.Errorf("%+v", steps)
 	}

@@ -22,9 +22,9 @@ const (
 	mib           = 1 << 20
 )
 
-// GuardDisk is a [Guard] that refuses machines without enough disk space for both versions, which they hold until they
+// CheckDiskSpace is a [Check] that refuses machines without enough disk space for both versions, which they hold until they
 // pass the health gate.
-func (r *Rollout) GuardDisk(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) CheckDiskSpace(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, m := range r.Fleet.Machines {
 		seen := map[string]bool{}
 		var need int64

@@ -30,30 +30,30 @@ func (r *Rollout) Preflight(ctx context.Context, down error) error {
 	case down != nil: // even if it is back by now: this run would restart the control planes before the snapshot
 		return fmt.Errorf("a change of version needs a cluster that serves: %w", down)
 	}
-	return Judge(ctx, r.Fleet, r.Guards()...)
+	return RunChecks(ctx, r.Fleet, r.Checks()...)
 }
 
-// Guards returns the checks that must pass before a change of version begins.
-func (r *Rollout) Guards() []Guard {
-	return []Guard{r.GuardMembers, r.checkNodesReady, r.GuardSkew, r.GuardCertificates, r.GuardDisk,
-		r.checkDisruptionBudgets, r.GuardBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
+// Checks returns the checks that must pass before a change of version begins.
+func (r *Rollout) Checks() []Check {
+	return []Check{r.CheckMembers, r.checkNodesReady, r.CheckVersionSkew, r.CheckCertificates, r.CheckDiskSpace,
+		r.checkDisruptionBudgets, r.CheckBarePods, r.checkRemovedAPIs, r.checkStoredVersions}
 }
 
-// Guard is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
+// Check is a check before a change of version. It calls refuse for each obstacle, with the name of the node or object.
 // It returns an error only if it could not check.
-type Guard func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error
+type Check func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error
 
-// Judge runs the given checks as one stage, and returns one error with all obstacles that they find. It needs an API
+// RunChecks runs the given checks as one stage, and returns one error with all obstacles that they find. It needs an API
 // server.
-func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
-	return f.Stage("guards", func(event.Sink) error {
+func RunChecks(ctx context.Context, f *fleet.Fleet, guards ...Check) error {
+	return f.RunStage("guards", func(event.Sink) error {
 		client, err := f.AnyAPI(ctx)
 		if err != nil {
 			return fmt.Errorf("a change of version needs a cluster that serves: %w", err)
 		}
 		var found []error
 		refuse := func(name, what, remedy string) {
-			found = append(found, fleet.Unfit(name, what, remedy))
+			found = append(found, fleet.UnfitError(name, what, remedy))
 		}
 		for _, guard := range guards {
 			if err := guard(ctx, client, refuse); err != nil {
@@ -64,11 +64,11 @@ func Judge(ctx context.Context, f *fleet.Fleet, guards ...Guard) error {
 	})
 }
 
-// GuardMembers is a [Guard] that refuses control planes whose etcd members do not vote. The others must keep the quorum
+// CheckMembers is a [Check] that refuses control planes whose etcd members do not vote. The others must keep the quorum
 // while each restarts.
-func (r *Rollout) GuardMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, m := range r.Fleet.ControlPlanes() {
-		if err := m.Voting(ctx); err != nil {
+		if err := m.CheckEtcdHealthy(ctx); err != nil {
 			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(),
 				"slipway status shows more; mend it, or apply with the version that runs")
 		}
@@ -86,9 +86,9 @@ func (r *Rollout) checkNodesReady(ctx context.Context, client *kube.Client, refu
 	return err
 }
 
-// GuardSkew is a [Guard] that refuses kubelets which are newer than the target's minor version, or more than three
+// CheckVersionSkew is a [Check] that refuses kubelets which are newer than the target's minor version, or more than three
 // minor versions older. See https://kubernetes.io/releases/version-skew-policy/#kubelet
-func (r *Rollout) GuardSkew(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) CheckVersionSkew(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 	kubelets, err := client.KubeletVersions(ctx)
 	if err != nil {
 		return err
@@ -129,9 +129,9 @@ func (r *Rollout) checkDisruptionBudgets(
 	return err
 }
 
-// GuardBarePods is a [Guard] that refuses pods without a controller on the workers that are drained, unless the cluster
+// CheckBarePods is a [Check] that refuses pods without a controller on the workers that are drained, unless the cluster
 // file allows their deletion.
-func (r *Rollout) GuardBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) CheckBarePods(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
 	if r.Fleet.Cluster.Upgrade.DeleteBarePods {
 		return nil
 	}
@@ -165,7 +165,7 @@ func workersToDrain(ctx context.Context, f *fleet.Fleet, client *kube.Client) (m
 	return nodes, err
 }
 
-// checkRemovedAPIs is a [Guard] that refuses if clients still use an API that the new version has removed.
+// checkRemovedAPIs is a [Check] that refuses if clients still use an API that the new version has removed.
 func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, m := range r.Fleet.ControlPlanes() {
 		client, err := m.API()
@@ -185,9 +185,9 @@ func (r *Rollout) checkRemovedAPIs(ctx context.Context, _ *kube.Client, refuse f
 	return nil
 }
 
-// GuardCertificates is a [Guard] that refuses certificates and authorities which expire within a day, and so possibly
+// CheckCertificates is a [Check] that refuses certificates and authorities which expire within a day, and so possibly
 // during the rollout.
-func (r *Rollout) GuardCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+func (r *Rollout) CheckCertificates(_ context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
 	for _, e := range r.Fleet.Certs.Expiries() {
 		if left := time.Until(e.NotAfter); left < minCertificateLifetime {
 			refuse(e.Node, fmt.Sprintf("its certificate %s ends at %s", e.Name, e.NotAfter.Format(time.DateTime)),

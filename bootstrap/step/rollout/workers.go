@@ -27,9 +27,9 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 	if err != nil {
 		return err
 	}
-	fleet.SkipLost(r.Fleet)
+	fleet.SkipDisconnected(r.Fleet)
 	// A worker that dies of its change is not skipped, or the next batch would get that change, too.
-	return r.Fleet.EachStageStrict("workers", batch, func(m *fleet.Machine, sink event.Sink) error {
+	return r.Fleet.RunParallelStageStrict("workers", batch, func(m *fleet.Machine, sink event.Sink) error {
 		if !registered[m.Node.Name] { // it has no Node to drain or to check
 			return m.Agent.Converge(ctx, m.State, sink)
 		}
@@ -37,7 +37,7 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 	})
 }
 
-// RollWorker changes one worker to m.State. If m fails its health gate, it reverts m and returns a [*RolloutError]. For
+// RollWorker changes one worker to m.State. If m fails its health gate, it reverts m and returns a [*NodeError]. For
 // a change of version it drains the node first, because a kubelet of another minor version may not take over running
 // pods: https://kubernetes.io/releases/version-skew-policy/#kubelet
 func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.Sink) (err error) {
@@ -57,7 +57,7 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 			return errors.Join(err, client.Uncordon(context.WithoutCancel(ctx), m.Node.Name))
 		}
 	}
-	err = m.Agent.Converge(ctx, install.Part(m.State), sink)
+	err = m.Agent.Converge(ctx, install.Partial(m.State), sink)
 	if err == nil {
 		err = r.pass(ctx, gate, m, sink)
 	}
@@ -65,7 +65,7 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 	if ctx.Err() != nil { // the next run uncordons it
 		return err
 	}
-	if failed, ok := errors.AsType[*RolloutError](err); ok && !failed.PutBack() { // it is broken, and stays cordoned
+	if failed, ok := errors.AsType[*NodeError](err); ok && !failed.Reverted() { // it is broken, and stays cordoned
 		return err
 	}
 	return errors.Join(err, client.Uncordon(ctx, m.Node.Name))

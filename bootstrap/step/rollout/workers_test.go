@@ -28,7 +28,7 @@ func TestBatchesOfWorkers(t *testing.T) {
 	var all []*fleet.Machine
 	r.Cluster.Nodes = nil
 	for _, name := range []string{"w-1", "w-2", "w-3", "w-4", "w-5"} {
-		n := fleettest.Declare(name, config.Worker, "10.0.0.1")
+		n := fleettest.NewNode(name, config.Worker, "10.0.0.1")
 		r.Cluster.Nodes = append(r.Cluster.Nodes, n)
 		all = append(all, &fleet.Machine{Node: n})
 	}

@@ -27,7 +27,7 @@ func BeginStep(f *fleet.Fleet, in *components.Input) []plan.Step {
 
 func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 	announce(f)
-	if err := fleet.Each(f.ControlPlanes(), func(m *fleet.Machine) error { return restoreEtcd(ctx, m) }); err != nil {
+	if err := fleet.ForEach(f.ControlPlanes(), func(m *fleet.Machine) error { return restoreEtcd(ctx, m) }); err != nil {
 		return err
 	}
 	// After an interruption, the only API server may still be restarting.
@@ -74,7 +74,7 @@ func begin(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 // manifest is kubeadm's, which runs etcd as root: root can read the data in either state.
 func restoreEtcd(ctx context.Context, m *fleet.Machine) error {
 	if m.Host == nil {
-		return cmp.Or(m.Unreached, errors.New("there is no connection to the machine"))
+		return cmp.Or(m.ConnectErr, errors.New("there is no connection to the machine"))
 	}
 	return m.Agent.RestoreEtcdManifest(ctx)
 }

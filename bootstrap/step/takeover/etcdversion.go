@@ -26,7 +26,7 @@ func guardEtcd(ctx context.Context, m *fleet.Machine, bundled string) error {
 	if kubeversion.SameMinor(status.Storage, bundled) || !kubeversion.Older(bundled, status.Storage) {
 		return nil
 	}
-	return fleet.Unfit(m.Node.Name,
+	return fleet.UnfitError(m.Node.Name,
 		fmt.Sprintf("its etcd keeps data in the format of %s, which the bundle's etcd %s cannot read",
 			kubeversion.MinorOf(status.Storage), bundled),
 		fmt.Sprintf("let etcd convert its data while it runs, once for the cluster: "+

@@ -65,7 +65,7 @@ func finish(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
 // encryptSecrets converges the control planes once more, now with encryption of Secrets.
 func encryptSecrets(ctx context.Context, f *fleet.Fleet, entries map[string]components.EtcdEntry) error {
 	planes := f.ControlPlanes()
-	err := fleet.Each(planes, func(m *fleet.Machine) (err error) {
+	err := fleet.ForEach(planes, func(m *fleet.Machine) (err error) {
 		m.FromKubeadm = false
 		m.Facts, err = m.Agent.GatherFacts(ctx, preflight.FactsRequest(f.Cluster, m.Node))
 		return err
@@ -78,12 +78,12 @@ func encryptSecrets(ctx context.Context, f *fleet.Fleet, entries map[string]comp
 		return err
 	}
 	in.TakingOver = true
-	if err := fleet.Each(planes, func(m *fleet.Machine) error { return desired.Compare(ctx, in, m) }); err != nil {
+	if err := fleet.ForEach(planes, func(m *fleet.Machine) error { return desired.Compare(ctx, in, m) }); err != nil {
 		return err
 	}
 	converge := func(m *fleet.Machine, sink event.Sink) error { return convergeControlPlane(ctx, f, m, sink) }
-	for _, m := range fleet.Changed(planes) {
-		if err := f.EachStage("machines", []*fleet.Machine{m}, converge); err != nil {
+	for _, m := range fleet.WithChanges(planes) {
+		if err := f.RunParallelStage("machines", []*fleet.Machine{m}, converge); err != nil {
 			return err
 		}
 	}

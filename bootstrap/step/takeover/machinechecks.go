@@ -22,12 +22,12 @@ var kubeletFlagFiles = [...]string{layout.Kubelet + "/kubeadm-flags.env", "/etc/
 // guardMachine refuses a machine whose running containers Slipway's kubelet and containerd would not find. It warns of
 // kubelet flags that Slipway drops.
 func guardMachine(ctx context.Context, m *fleet.Machine, c *config.Cluster, p *plan.Plan) error {
-	files, err := fleet.Fetch(ctx, m, append([]string{layout.KubeletConfig, layout.ContainerdConf}, kubeletFlagFiles[:]...))
+	files, err := fleet.ReadFiles(ctx, m, append([]string{layout.KubeletConfig, layout.ContainerdConf}, kubeletFlagFiles[:]...))
 	if err != nil {
 		return err
 	}
 	unfit := func(remedy, what string, args ...any) error {
-		return fleet.Unfit(m.Node.Name, fmt.Sprintf(what, args...), remedy)
+		return fleet.UnfitError(m.Node.Name, fmt.Sprintf(what, args...), remedy)
 	}
 	is, err := cgroupDriver(files[layout.KubeletConfig])
 	if err != nil {

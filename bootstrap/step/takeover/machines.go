@@ -33,7 +33,7 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 			workers = append(workers, one(m, convergeWorker)...)
 		case m.Node.Role == config.LoadBalancer:
 			balancers = append(balancers, m)
-		case m.Serves(ctx):
+		case m.IsServing(ctx):
 			planes = append(planes, one(m, convergeControlPlane)...)
 		default: // repair one that was interrupted before the next one stops
 			planes = append(one(m, convergeControlPlane), planes...)

@@ -16,7 +16,7 @@ import (
 // adoptObjects makes Slipway the owner of the objects that kubeadm created and Slipway also has. It deletes the old
 // agent of the pod network; what that has set up on the machines stays, and Slipway's agent uses it.
 func adoptObjects(ctx context.Context, f *fleet.Fleet, in *components.Input) error {
-	return f.Stage("take-over", func(sink event.Sink) error {
+	return f.RunStage("take-over", func(sink event.Sink) error {
 		client, objects, err := apiObjects(ctx, f, in)
 		if err != nil {
 			return err

@@ -31,11 +31,11 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	asked = asked || kept.Unfinished
 	ca := bytes.TrimSpace(f.Certs.CA(pki.KubernetesCA).Cert)
 	const caPath, kubeletPath = layout.PKI + "/ca.crt", layout.KubeletConf
-	err = fleet.Each(f.Machines, func(m *fleet.Machine) error {
+	err = fleet.ForEach(f.Machines, func(m *fleet.Machine) error {
 		if m.Facts.Cluster != "" || m.Node.Role == config.LoadBalancer || len(m.Facts.Leftovers) == 0 && !asked {
 			return nil // a bare machine needs no further check
 		}
-		files, err := fleet.Fetch(ctx, m, []string{caPath, kubeletPath})
+		files, err := fleet.ReadFiles(ctx, m, []string{caPath, kubeletPath})
 		m.FromKubeadm = err == nil && bytes.Equal(bytes.TrimSpace(files[caPath]), ca) && len(files[kubeletPath]) > 0
 		return err
 	})
@@ -51,7 +51,7 @@ func Find(ctx context.Context, f *fleet.Fleet, asked bool) (takingOver bool, err
 	var out []config.Objection
 	for _, m := range f.Machines {
 		if m.Node.Role == config.ControlPlane && !m.FromKubeadm && m.Facts.Cluster != f.Certs.ClusterID() {
-			out = append(out, journal.Objection(m.Node, "No control plane of the cluster",
+			out = append(out, journal.NodeObjection(m.Node, "No control plane of the cluster",
 				"%s (%s) is not a control plane of the cluster that is to be taken over. "+
 					"Leave the control planes as slipway export wrote them.", m.Node.Name, m.Node.Address))
 		}
@@ -148,7 +148,7 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 				Detail: fmt.Sprintf("%s (%s) is a node of the cluster, and the file does not declare it. Put it in, "+
 					"as slipway export writes it, or take it out of the cluster first.", n.Name, n.Address)})
 		case f.Cluster.Nodes[i].Address != n.Address || f.Cluster.Nodes[i].Role != n.Role:
-			out = append(out, journal.Objection(f.Cluster.Nodes[i], "Another node",
+			out = append(out, journal.NodeObjection(f.Cluster.Nodes[i], "Another node",
 				"In the cluster %s is a %s at %s. Write that.", n.Name, n.Role, n.Address))
 		}
 	}

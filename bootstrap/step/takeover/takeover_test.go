@@ -30,7 +30,7 @@ func onKubeadm(t *testing.T) *fleet.Fleet {
 	c.Nodes, c.LoadBalancer = c.Nodes[:2], config.LoadBalancing{Kind: config.External}
 	r.Cluster = &c
 	for _, m := range r.Machines {
-		h := fleettest.Files{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
+		h := fleettest.DirHost{Unprivileged: fleettest.Unprivileged{Local: host.NewLocal()}, Root: t.TempDir()}
 		m.Host = h
 		h.Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.KubernetesCA).Cert), "/etc/kubernetes/kubelet.conf": "x"})
 		if m.Node.Role != config.ControlPlane {
@@ -68,19 +68,19 @@ func TestFindTaken(t *testing.T) {
 	if takingOver, err := Find(ctx, r, false); !errors.Is(err, fleet.ErrTakeOver) || takingOver { // as after a plan that was never applied
 		t.Fatalf("without being asked for: %v", err)
 	}
-	if takingOver, err := Find(ctx, r, true); err != nil || !takingOver || !r.Machines[0].FromKubeadm || !r.Machines[1].FromKubeadm || r.Bare() || !NotBegun(r) {
+	if takingOver, err := Find(ctx, r, true); err != nil || !takingOver || !r.Machines[0].FromKubeadm || !r.Machines[1].FromKubeadm || r.IsNewCluster() || !NotBegun(r) {
 		t.Fatalf("%v, %t", err, takingOver)
 	}
 	// The worker is another cluster's: it is not taken, and so preflight refuses what lies there.
 	r.Machines[1].FromKubeadm = false
-	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
+	r.Machines[1].Host.(fleettest.DirHost).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
 	if _, err := Find(ctx, r, true); err != nil || r.Machines[1].FromKubeadm {
 		t.Fatalf("another cluster's worker: %v", err)
 	}
 	// A control plane that is none of the cluster's.
 	r.Machines[0].FromKubeadm = false
-	r.Machines[0].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
-	r.Machines[1].Host.(fleettest.Files).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.KubernetesCA).Cert)})
+	r.Machines[0].Host.(fleettest.DirHost).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": "another"})
+	r.Machines[1].Host.(fleettest.DirHost).Write(t, map[string]string{"/etc/kubernetes/pki/ca.crt": string(r.Certs.CA(pki.KubernetesCA).Cert)})
 	if _, err := Find(ctx, r, true); err == nil || !strings.Contains(err.Error(), "not a control plane of the cluster") {
 		t.Fatalf("another cluster's control plane: %v", err)
 	}
@@ -102,7 +102,7 @@ func TestGuardLive(t *testing.T) {
 		"Changed pod network": func(_ *fleet.Fleet, live *config.Cluster) { live.Network.Backend = "host-gw" },
 		"Shared address":      func(r *fleet.Fleet, _ *config.Cluster) { r.Cluster.LoadBalancer.Kind = config.VIP },
 		"Undeclared node": func(_ *fleet.Fleet, live *config.Cluster) {
-			live.Nodes = append(live.Nodes, fleettest.Declare("w-9", config.Worker, "10.0.0.29"))
+			live.Nodes = append(live.Nodes, fleettest.NewNode("w-9", config.Worker, "10.0.0.29"))
 		},
 		"Changed login": func(_ *fleet.Fleet, live *config.Cluster) {
 			live.OIDC = []config.OIDC{{Issuer: "https://x", ClientIDs: []string{"a"}, UsernameClaim: "sub"}}
@@ -137,7 +137,7 @@ func TestGuardMachine(t *testing.T) {
 		r := onKubeadm(t)
 		m := r.Machines[0]
 		m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("cgroupDriver: systemd")}}}
-		m.Host.(fleettest.Files).Write(t, files)
+		m.Host.(fleettest.DirHost).Write(t, files)
 		err := guardMachine(context.Background(), m, &config.Cluster{}, &plan.Plan{})
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v", want, err)
@@ -149,7 +149,7 @@ func TestGuardMachine(t *testing.T) {
 	r, p := onKubeadm(t), &plan.Plan{}
 	m := r.Machines[0]
 	m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("{}")}}}
-	m.Host.(fleettest.Files).Write(t, map[string]string{
+	m.Host.(fleettest.DirHost).Write(t, map[string]string{
 		"/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--node-ip=10.0.0.11 --pod-infra-container-image=x"`,
 		"/etc/default/kubelet":               "# --commented=1\nKUBELET_EXTRA_ARGS=--v=4 --max-pods=7\n",
 	})
@@ -164,7 +164,7 @@ func TestUnsealed(t *testing.T) {
 	if desired.Input(r, nil).WritesPlaintext {
 		t.Error("the only API server is the one that seals")
 	}
-	r.Machines = append(r.Machines, r.NewMachine(fleettest.Declare("cp-2", config.ControlPlane, "10.0.0.12")))
+	r.Machines = append(r.Machines, r.NewMachine(fleettest.NewNode("cp-2", config.ControlPlane, "10.0.0.12")))
 	if !desired.Input(r, nil).WritesPlaintext {
 		t.Error("cp-2 could not read what cp-1 seals")
 	}
