@@ -79,7 +79,7 @@ func TestWithoutStateDirectory(t *testing.T) {
 		t.Errorf("ran: %t, %v", ran, err)
 	}
 	if Estimate(nil, steps); steps[0].Estimate != 0 {
-		t.Errorf("%+v, %v", steps)
+		t.Errorf("%+v", steps)
 	}
 }
 
