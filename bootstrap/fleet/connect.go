@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -175,7 +174,7 @@ func (m *Machine) setHost(h host.Host) {
 	m.Agent.Peer = agent.Peer{Peers: m.fleet.peers, Name: m.Node.Name, Address: m.Node.Address,
 		Seed: m.Node.Role == config.ControlPlane, Sink: m.fleet.Sink}
 	if m.Node.Role == config.Worker && m.fleet.skipped.allowed { // one that hangs must not hold up the others
-		m.Agent.IdleTimeout = max(m.fleet.WaitTimeout(), time.Minute)
+		m.Agent.IdleTimeout = max(m.fleet.WaitTimeout(), minStallTimeout)
 	}
 	m.Agent.Owner = m.expectedOwner
 	m.Agent.Operation = func() node.Operation { return operationFor(m.fleet, m) }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/host"
@@ -17,6 +18,10 @@ type skipped struct {
 	mu      sync.Mutex
 	why     map[string]error // by name
 }
+
+// minStallTimeout is the least time for which a worker may make no progress before it is skipped. A longer
+// [Fleet.WaitTimeout] applies instead.
+const minStallTimeout = time.Minute
 
 // SkipSilentWorkers lets the command go on without workers that stop answering. Call it before connecting to them.
 func (f *Fleet) SkipSilentWorkers() { f.skipped.allowed = true }

@@ -11,9 +11,6 @@ import (
 	"github.com/slipway/slipway/internal/check/status"
 )
 
-// settling is how long Kubernetes may take to do something before that is a finding.
-const settling = 30 * time.Second
-
 // finding is a problem with its place in the graph of causes. [link] decides whether it is a cause or a consequence.
 type finding struct {
 	check.Problem
@@ -66,9 +63,9 @@ func (f *finding) maybeFrom(parts ...part) *finding {
 	return f
 }
 
-// since suppresses f until the problem, which began at t, has lasted for [settling].
+// since suppresses f until the problem, which began at t, has lasted for [gracePeriod].
 func (f *finding) since(t time.Time) *finding {
-	f.due = t.Add(settling)
+	f.due = t.Add(gracePeriod)
 	return f
 }
 

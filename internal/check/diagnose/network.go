@@ -105,7 +105,7 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 			}
 			routed = routed || r.To == to
 		}
-		if !routed && min(e.Now.Sub(own.CreationTimestamp.Time), e.Now.Sub(other.CreationTimestamp.Time)) > settling {
+		if !routed && min(e.Now.Sub(own.CreationTimestamp.Time), e.Now.Sub(other.CreationTimestamp.Time)) > gracePeriod {
 			return []*finding{f.seen("ip route has no entry for "+to.String(), interfaces(m))}
 		}
 	}
@@ -143,7 +143,7 @@ func checkDaemons(e *Evidence) (out []*finding) {
 		}
 		var without []string
 		for _, n := range e.Nodes.Items {
-			if !has[n.Name] && e.Now.Sub(n.CreationTimestamp.Time) > settling {
+			if !has[n.Name] && e.Now.Sub(n.CreationTimestamp.Time) > gracePeriod {
 				without = append(without, n.Name)
 			}
 		}

@@ -17,22 +17,6 @@ type Stream struct {
 	Look
 }
 
-// NewStream returns a Stream for w, and detects whether w is a terminal that supports colour and Unicode. env looks up
-// environment variables, as [os.Getenv] does.
-func NewStream(w io.Writer, env func(string) string) Stream {
-	s := Stream{W: w}
-	if f, ok := w.(*os.File); ok && term.IsTerminal(int(f.Fd())) && env("TERM") != "dumb" {
-		s.Terminal = f
-	}
-	// https://no-color.org and https://bixense.com/clicolors
-	color := s.Terminal != nil && env("NO_COLOR") == ""
-	if force := env("CLICOLOR_FORCE"); force != "" && force != "0" {
-		color = true
-	}
-	s.Look = New(color, s.Terminal == nil || drawsUnicode(env))
-	return s
-}
-
 // Size returns the terminal's current columns and rows. It returns 100 and 0 if the stream is not a terminal.
 func (s Stream) Size() (width, height int) {
 	if s.Terminal != nil {

@@ -4,7 +4,6 @@ package look
 
 import (
 	"io"
-	"strings"
 
 	"github.com/charmbracelet/lipgloss"
 	"github.com/muesli/termenv"
@@ -24,21 +23,6 @@ type glyphs struct {
 	Dot, Rule, Restart             string
 	BarDone, BarHead, BarRest      string
 	Spinner                        []string
-}
-
-// drawsUnicode reports whether the terminal has the glyphs. A locale that says nothing of its
-// character set, as on most bare machines, is taken to be the operator's UTF-8 terminal.
-func drawsUnicode(env func(string) string) bool {
-	if env("TERM") == "linux" { // the console's font has no braille and no check marks
-		return false
-	}
-	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
-		if locale := strings.ToLower(env(name)); locale != "" {
-			_, charset, found := strings.Cut(locale, ".")
-			return !found || strings.HasPrefix(charset, "utf")
-		}
-	}
-	return true
 }
 
 // New returns a look with colours or without, and with glyphs of Unicode or of ASCII alone.
