@@ -14,8 +14,8 @@ import (
 	"github.com/slipway/slipway/internal/node/vitals"
 )
 
-// ExamineLocalNode collects evidence from the machine that it runs on, which Slipway or kubeadm made a node. On a control plane
-// it also reads the API. It needs root. See [ExamineCluster] for explained.
+// ExamineLocalNode collects evidence from the machine that it runs on, which Slipway or kubeadm made a node. On a
+// control plane it also reads the API. It needs root. explained is an object that the user has asked about, or zero.
 func ExamineLocalNode(ctx context.Context, explained diagnose.Object) (*Examination, error) {
 	v := vitals.Collect(ctx, machine.Machine{}, "")
 	x := &Examination{hosts: map[string]host.Host{v.Name: host.NewLocal()}}

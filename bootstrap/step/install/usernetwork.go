@@ -42,8 +42,9 @@ func RequireNetwork(ctx context.Context, f *fleet.Fleet) error {
 	return noNetworkError(f.LocalNode != "")
 }
 
-// WaitRegistered waits for all that a pod network of the user's may need: the Nodes, their labels and taints, and the
-// endpoint. With flannel it does nothing.
+// WaitRegistered prepares all that a pod network of the user's may need. It sets the labels, taints and provider IDs
+// of the Nodes. It waits until the endpoint answers, and each node is Ready or lacks only the pod network.
+// With flannel it does nothing.
 func WaitRegistered(ctx context.Context, f *fleet.Fleet) error {
 	if f.Cluster.Network.HasFlannel() {
 		return nil

@@ -120,7 +120,7 @@ func (c *Changes) planEntries() {
 		} else if !known {
 			members = append(members, self)
 		}
-		c.Entries[m.Node.Name] = NewEntry(c.fleet, m.Node, members)
+		c.Entries[m.Node.Name] = newEntry(c.fleet, m.Node, members)
 	}
 }
 
@@ -133,9 +133,9 @@ func initialCluster(self config.Node, others map[string]string) string {
 	return strings.Join(append(list, self.Name+"="+components.PeerURL(self)), ",")
 }
 
-// NewEntry returns the settings with which n's member joins the given members. etcd compares their number and URLs with
+// newEntry returns the settings with which n's member joins the given members. etcd compares their number and URLs with
 // its own list. A member that has not started yet has no name there, so it gets one here.
-func NewEntry(f *fleet.Fleet, n config.Node, members []etcd.Member) components.EtcdEntry {
+func newEntry(f *fleet.Fleet, n config.Node, members []etcd.Member) components.EtcdEntry {
 	out, others := components.EtcdEntry{Existing: true}, map[string]string{}
 	for _, member := range members {
 		if member.Peer == components.PeerURL(n) {

@@ -38,7 +38,7 @@ func AddLearner(
 		return 0, err
 	}
 	if _, known := in.Members[m.Node.Name]; !known || !hasRun { // a member keeps the entry that it has started with
-		in.Members[m.Node.Name] = NewEntry(f, m.Node, members)
+		in.Members[m.Node.Name] = newEntry(f, m.Node, members)
 	}
 	if err := SaveEntries(f.Dir, in.Members); err != nil {
 		return 0, err

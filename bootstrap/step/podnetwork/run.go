@@ -20,8 +20,8 @@ import (
 	"github.com/slipway/slipway/internal/plan"
 )
 
-// Stage is the name of the step, and of the stage in events, that changes the network.
-const Stage = "network"
+// stage is the name of the step, and of the stage in events, that changes the network.
+const stage = "network"
 
 // heldAnnotation is on the DaemonSets while a change is unfinished. Its lines are the excused checks.
 const heldAnnotation = "slipway.dev/network-change"
@@ -29,7 +29,7 @@ const heldAnnotation = "slipway.dev/network-change"
 // Step returns the step that changes one node after the other. A nil Change has none. Meanwhile the DaemonSets have
 // the strategy OnDelete, so the change stops if the step does. The next step must apply the cluster's objects.
 func (c *Change) Step(f *fleet.Fleet, in *components.Input) []plan.Step {
-	return step.If(c != nil, step.New(Stage, "changed on one node at a time, each checked with traffic",
+	return step.If(c != nil, step.New(stage, "changed on one node at a time, each checked with traffic",
 		func(ctx context.Context) error { return c.run(ctx, f, in) }))
 }
 
@@ -42,7 +42,7 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 	if err != nil {
 		return err
 	}
-	return f.RunStage(Stage, func(sink event.Sink) error {
+	return f.RunStage(stage, func(sink event.Sink) error {
 		gate := newGate(f, client, nodes)
 		excused := c.excused
 		if !c.unfinished {
@@ -69,7 +69,7 @@ func (c *Change) run(ctx context.Context, f *fleet.Fleet, in *components.Input) 
 						return err
 					}})
 			}
-			if err := waitInOrder(ctx, f, event.On(sink, name, Stage), steps); err != nil {
+			if err := waitInOrder(ctx, f, event.On(sink, name, stage), steps); err != nil {
 				return stoppedError(name, err)
 			}
 		}
