@@ -62,9 +62,9 @@ func TestGoroutinesCatchPanics(t *testing.T) {
 
 // harmless matches the names of functions that may run after another call has failed.
 var harmless = regexp.MustCompile(`(^|\.)(` + strings.Join([]string{
-	`New|Errorf|Join|Unfit|Ignore|Err`, // they make or filter an error
+	`New|Errorf|Join|UnfitError|Ignore|Err`, // they make or filter an error
 	`([gG]uard|check|require|read|unread|status)\w*|Stat|Fstatat|Unmarshal|alive|systemReady|resume|findFormer|compareManifests`, // they only read
-	`Close|Sync|SyncDir|Unlock|Cleanup|kill|end|yield|MkdirAll|Remove|SetNestedField`,                                            // they release something, or lose nothing
+	`Close|Sync|SyncDir|Unlock|Cleanup|kill|end|yieldAddress|MkdirAll|Remove|SetNestedField`,                                     // they release something, or lose nothing
 }, "|") + `)$`)
 
 // independent matches the files whose joined calls write, where no call depends on the success of another.

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -96,5 +97,22 @@ func TestFrameIsHarmless(t *testing.T) {
 		if frame := strings.Join(v.frame(), ""); strings.ContainsAny(frame, "\x1b\x07\r\x00\n\u0085") {
 			t.Errorf("%s: control characters in %q", k, frame)
 		}
+	}
+}
+
+func TestTheRunningStepIsShown(t *testing.T) {
+	step := event.Event{Kind: event.Step, Subject: "workers", Nodes: []string{"w-1", "w-2"}, Message: "drained", Done: 3, Total: 12}
+	var lines bytes.Buffer
+	feed := newLineFeed(plain(&lines), Options{Nodes: machines}, time.Now)
+	feed.Emit(step)
+	if want := "step 3 of 12: workers (w-1, w-2: drained)\n"; !strings.HasSuffix(lines.String(), want) {
+		t.Errorf("the line is %q, want it to end with %q", lines.String(), want)
+	}
+	v := view{Look: look.New(false, true), tracker: feed.track, title: "apply prod", now: time.Now(), width: 79, height: 23}
+	if got := v.frame()[0]; !strings.Contains(got, "apply prod  step 3 of 12: workers") {
+		t.Errorf("the heading is %q", got)
+	}
+	if times := feed.Times(); len(times) > 0 {
+		t.Errorf("a step counts as a stage: %v", times)
 	}
 }

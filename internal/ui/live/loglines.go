@@ -72,7 +72,7 @@ func (f *lineFeed) text(e event.Event, s *stage, now time.Time) string {
 	f.failed[key] = e.Kind == event.Failed
 	switch e.Kind {
 	case event.Step:
-		return f.Bold.Render(f.track.planStep) + " " + look.OneLine(joined(strings.Join(e.Nodes, ", "), e.Message))
+		return f.Bold.Render(f.track.planStep) + " (" + look.OneLine(joined(strings.Join(e.Nodes, ", "), e.Message)) + ")"
 	case event.Started:
 		if subject != "" {
 			f.subject[key+subject] = now
