@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/bundle"
 	"github.com/slipway/slipway/internal/bundle/bundletest"
 	"github.com/slipway/slipway/internal/client/agent"
@@ -145,6 +146,7 @@ func TestThePlanShowsWhatLeavingTakes(t *testing.T) {
 	if err := f.Dir.PutTimings([]statedir.Timing{{Stage: "members", Took: 4 * time.Second}, {Stage: "remove", Took: time.Minute}}); err != nil {
 		t.Fatal(err)
 	}
+	r.members.Entries["cp-1"] = components.EtcdEntry{Initial: "as it has started"}
 	compareUnchanged(t, r)
 	steps := stepsOf(t, r)
 	for _, s := range steps {

@@ -57,7 +57,7 @@ func (a *Apply) guardVersion() error {
 	known := kubeversion.Known()
 	minor, _ := known.Find(a.fleet.Cluster.Kubernetes)
 	switch {
-	case a.options.TakeOver && a.change != nil && !(a.takingOver && takeover.NotBegun(a.fleet)) &&
+	case a.options.TakeOver && a.change != nil && (!a.takingOver || !takeover.NotBegun(a.fleet)) &&
 		kubeversion.Older(a.change.To, a.change.From):
 		at.Summary, at.Detail = "Changed version", preflight.UpgradeObstacle(a.change.From, a.change.To)
 	case a.takingOver && a.change != nil && !takeover.NotBegun(a.fleet) && !kubeversion.SameMinor(a.change.From, a.change.To):

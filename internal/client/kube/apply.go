@@ -22,7 +22,7 @@ type Change struct {
 	Delete        bool
 	Before, After string // YAML, with the values of Secrets hidden
 	// ConflictingManagers names the other tools that also apply this object of a user's manifest, with different values.
-	ConflictingManagers []string
+	ConflictingManagers []string `json:"HandedOver"`
 }
 
 // ID returns the kind, namespace and name of o for messages, such as "DaemonSet kube-system/kube-proxy".

@@ -17,7 +17,7 @@ import (
 
 // Metrics holds what one API server has counted since it started: requests to removed APIs, and the latency of webhooks.
 type Metrics struct {
-	RemovedAPIs []string                 // used APIs that the target version lacks, as "group/version resource"
+	RemovedAPIs []string                 `json:"Removed"` // used APIs that the target version lacks, as "group/version resource"
 	Webhooks    map[string]time.Duration // mean duration of a call, by webhook name
 }
 

@@ -60,7 +60,7 @@ func TestReplacement(t *testing.T) {
 func TestTakeOwnershipContinues(t *testing.T) {
 	first, second := managed(), managed(metav1.ManagedFieldsEntry{
 		Manager: "kubeadm", Operation: metav1.ManagedFieldsOperationUpdate, APIVersion: "apps/v1",
-		FieldsType: "FieldsV1", FieldsV1: &metav1.FieldsV1{Raw: []byte(`{"f:spec":{"f:paused":{}}}`)},
+		FieldsType: "FieldsV1", FieldsV1: metav1.NewFieldsV1(`{"f:spec":{"f:paused":{}}}`),
 	})
 	first.SetName("a")
 	second.SetName("b")
