@@ -14,6 +14,9 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
+// stallTimeout is how long a sender may take for one chunk.
+const stallTimeout = 3 * time.Second
+
 // FetchRequest asks a machine to download blobs from another machine's relay server.
 type FetchRequest struct {
 	Keys  Keys           `json:"keys"`

@@ -14,10 +14,8 @@ import (
 
 const (
 	// Port is the TCP port of a relay server. If it is taken, the server uses a random one.
-	Port = layout.RelayPort
-	// stallTimeout is how long a sender may take for one chunk.
-	stallTimeout = 3 * time.Second
-	chunk        = 1 << 20
+	Port  = layout.RelayPort
+	chunk = 1 << 20
 )
 
 // Keys holds the credentials with which both ends of a relay connection authenticate. They are generated for one
