@@ -65,6 +65,10 @@ func (c *cluster) writes(machine, address string, revisions int) (last int64) {
 		c.t.Fatal(err)
 	}
 	defer client.Close()
+	eventually(c.t, time.Minute, "a leader", func() error { // the machine that has just died may have led
+		_, err := client.Put(c.t.Context(), "slipway-test/x", "")
+		return err
+	})
 	var g errgroup.Group
 	g.SetLimit(256)
 	began := time.Now()
