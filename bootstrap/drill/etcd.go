@@ -31,7 +31,7 @@ func drillEtcd(ctx context.Context, f *fleet.Fleet, name string, least int, o Op
 }
 
 // breakCluster runs a drill that breaks something. All control planes must be healthy. Before and after the drill it
-// mends what drills do to them, also when this one fails or is interrupted.
+// ends all faults that drills have caused on them, also if this drill fails or is interrupted.
 func breakCluster(ctx context.Context, f *fleet.Fleet, name string, o Options, s scenario) (rep *report.Report, err error) {
 	if err := errors.Join(journal.GuardRestore(f), journal.GuardRecovery(f), guardVersionChange(f)); err != nil {
 		return nil, err
@@ -83,9 +83,9 @@ func etcdLeader(ctx context.Context, f *fleet.Fleet) (*fleet.Machine, error) {
 // is the error of the scenario so far: it is returned after mending.
 func (d *drilling) mendVictims(ctx context.Context, stage string, fault error) error {
 	after := context.WithoutCancel(ctx)
-	mended := d.fleet.RunParallelStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(after) })
+	ended := d.fleet.RunParallelStage(stage, d.victims, func(m *fleet.Machine, _ event.Sink) error { return m.Agent.EndFaults(after) })
 	d.rec.RecordReverted()
-	if err := errors.Join(fault, mended); err != nil {
+	if err := errors.Join(fault, ended); err != nil {
 		return err
 	}
 	return d.waitHealthy(ctx, d.victims)

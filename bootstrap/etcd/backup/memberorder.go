@@ -14,7 +14,7 @@ func givers(ctx context.Context, f *fleet.Fleet) []*fleet.Machine {
 	var mu sync.Mutex
 	leads := map[*fleet.Machine]int{}
 	reached := slices.DeleteFunc(f.ControlPlanes(), func(m *fleet.Machine) bool { return m.Host == nil })
-	_ = fleet.ForEach(reached, func(m *fleet.Machine) error { // one that does not answer is told of when it is asked for a backup
+	_ = fleet.ForEach(reached, func(m *fleet.Machine) error { // the backup itself reports a member that does not answer
 		client, err := m.Etcd()
 		if err != nil {
 			return err

@@ -77,7 +77,8 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 	})
 }
 
-// trusted refuses what the cluster's authority has not signed: whoever can write to the store could bring his own RoleBindings.
+// trusted refuses an archive that the cluster's CA has not signed. An attacker who can write to the store could add
+// RoleBindings to it.
 func (r Reader) trusted(m archive.Manifest, name string) error {
 	called, dated := schedule.ParseArchiveTime(name)
 	switch by := m.SignedBy(); {
