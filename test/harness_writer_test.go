@@ -5,10 +5,12 @@ package test
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -36,6 +38,7 @@ type write struct {
 func (c *cluster) startWriter(pause time.Duration) *writer {
 	config := c.config()
 	config.QPS = -1
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return retryLogger{c.t, next} })
 	configMaps := kubernetes.NewForConfigOrDie(config).CoreV1().ConfigMaps("default")
 	stopped, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
@@ -58,7 +61,7 @@ func (w *writer) record(created *corev1.ConfigMap, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err != nil {
-		w.failed = append(w.failed, err)
+		w.failed = append(w.failed, fmt.Errorf("%s: %w", time.Now().Format("15:04:05.000"), err))
 		return
 	}
 	w.acknowledged = append(w.acknowledged, write{created.Name, revision})
@@ -126,4 +129,18 @@ func (c *cluster) keepWriting() (stop func() (failed []error)) {
 		_, failed := w.soFar()
 		return failed
 	}
+}
+
+// retryLogger logs the answers that make a client wait. A timeout does not say that it was caused by one.
+type retryLogger struct {
+	t    *testing.T
+	next http.RoundTripper
+}
+
+func (l retryLogger) RoundTrip(r *http.Request) (*http.Response, error) {
+	response, err := l.next.RoundTrip(r)
+	if err == nil && response.Header.Get("Retry-After") != "" {
+		l.t.Logf("%s: %s, retry after %s s", time.Now().Format("15:04:05.000"), response.Status, response.Header.Get("Retry-After"))
+	}
+	return response, err
 }

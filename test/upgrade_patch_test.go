@@ -53,7 +53,7 @@ func TestPatchRelease(t *testing.T) {
 	c.says(back, 0)
 	t.Logf("rolled back in %.0f s", back.took.Seconds())
 	if len(failed) > 0 {
-		t.Errorf("requests failed during the rollback: %v", failed)
+		t.Errorf("requests failed during the rollback: %v\n%s", failed, back.stderr)
 	}
 	c.runs(patch)
 	c.want(0, "plan", "-f", c.to(patch, ""))
