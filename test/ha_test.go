@@ -17,10 +17,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// TestHighlyAvailableCluster installs five machines, uses the cluster, breaks machines in it, and destroys it.
+// TestHighlyAvailableCluster installs five machines with Debian 12 and 13, uses the cluster, breaks machines in it, and destroys it.
 // A part that fails does not end the test.
 func TestHighlyAvailableCluster(t *testing.T) {
-	c := newCluster(t, "ha", "10.81.0", highlyAvailableMachines()...)
+	c := newCluster(t, "ha", "10.81.0", "cp-1=11", "cp-2=12/debian13", "cp-3=13", "w-1=21", "w-2=22/debian13")
 	file := c.write(highlyAvailable())
 	all := []string{"cp-1", "cp-2", "cp-3", "w-1", "w-2"}
 	before := map[string]string{}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -48,18 +49,24 @@ func (c *cluster) explainFailure() {
 
 func (c *cluster) labDir() string { return filepath.Join(c.dir, "lab") }
 
-// labUp starts machines, "cp-1=11" being cp-1 at the subnet's .11. Those that run already stay as they are.
+// labUp starts machines, "cp-1=11" being cp-1 at the subnet's .11, and "cp-1=11/minimal" the same of another kind
+// than Debian 12 (see [lab.KindNames]). Those that run already stay as they are.
 func (c *cluster) labUp(nodes ...string) {
 	c.t.Helper()
 	var list []string
+	flags := slices.Clone(c.labFlags)
 	for _, n := range nodes {
+		n, kind, hasKind := strings.Cut(n, "/")
 		name, last, _ := strings.Cut(n, "=")
+		if hasKind {
+			flags = append(flags, "--kinds", name+"="+kind)
+		}
 		list = append(list, name+"="+c.net+"."+last)
 	}
 	there := *c
 	there.dir = c.root // in the source tree lab up finds the base system that others have made, and keeps it
 	up := []string{"lab", "up", "--name", c.name, "--dir", c.labDir(), "--subnet", c.net + ".0/24", "--nodes", strings.Join(list, ",")}
-	there.must(append(up, c.labFlags...)...)
+	there.must(append(up, flags...)...)
 }
 
 // lab runs a lab verb on a machine.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -58,7 +59,7 @@ func openLab(cmd *cobra.Command) (*lab.Lab, error) {
 
 func newLabUp() *cobra.Command {
 	var c lab.Config
-	var nodes map[string]string
+	var nodes, kinds map[string]string
 	var subnet string
 	var controlPlanes, workers int
 	var cpus float64
@@ -67,6 +68,7 @@ func newLabUp() *cobra.Command {
 		Use:   "up",
 		Short: "Create the lab, start machines that are off, and add new ones",
 		Example: `  slipway lab up --control-planes 3 --workers 2
+  slipway lab up --control-planes 1 --workers 2 --kinds cp-1=like-ubuntu,w-1=like-rocky,w-2=minimal
   slipway lab up --name two --subnet 10.78.0.0/24 --nodes a=10.78.0.5,b=10.78.0.6`,
 		Args: asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -75,6 +77,9 @@ func newLabUp() *cobra.Command {
 				return &exitError{exit.Input, fmt.Errorf("--subnet: %w", err)}
 			}
 			if c.Nodes, err = labMachines(c.Subnet, nodes, controlPlanes, workers); err != nil {
+				return &exitError{exit.Input, err}
+			}
+			if err := setLabKinds(c.Nodes, kinds); err != nil {
 				return &exitError{exit.Input, err}
 			}
 			if cpus < 0 {
@@ -89,13 +94,15 @@ func newLabUp() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringToStringVar(&nodes, "nodes", nil, "machines to create, as name=address,…")
+	f.StringToStringVar(&kinds, "kinds", nil,
+		"kinds of machines, as name=kind,…: "+strings.Join(lab.KindNames(), ", ")+" (default "+lab.DefaultKind+")")
 	f.IntVar(&controlPlanes, "control-planes", 0, "number of control planes: cp-1, cp-2, … at .11, .12, … of the subnet")
 	f.IntVar(&workers, "workers", 0, "number of workers: w-1, w-2, … at .21, .22, … of the subnet")
 	f.StringVar(&subnet, "subnet", "10.77.0.0/24", "the lab's network, outside the cluster's pod and service ranges")
 	f.Float64Var(&cpus, "cpus", 0, "processors that each machine may use, such as 0.5 (default no limit)")
 	f.BoolVar(&loopDisks, "loop-disks", false, "keep each machine's disk in a file, so that lab kill loses what was not synced")
 	f.BoolVar(&c.NAT, "nat", false, "two interfaces per machine, as Vagrant makes them: eth0 is 10.0.2.15 everywhere, eth1 has the address")
-	f.StringVar(&c.Cache, "cache", "", "folder of the base system (default build/cache/lab-base-HASH)")
+	f.StringVar(&c.Cache, "cache", "", "folder that holds the base systems (default build/cache)")
 	f.StringVar(&c.Mirror, "mirror", "", "Debian mirror to build the base system from (default mmdebstrap's own)")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) (err error) {
 		if c.Name, err = cmd.Flags().GetString("name"); err != nil {

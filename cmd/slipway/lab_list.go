@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -47,6 +48,21 @@ func labMachines(subnet netip.Prefix, nodes map[string]string, controlPlanes, wo
 		faults = append(faults, errors.New("no machines: say --control-planes 3 --workers 2, or --nodes name=address,…"))
 	}
 	return machines, errors.Join(faults...)
+}
+
+// setLabKinds gives the machines the kinds that --kinds names.
+func setLabKinds(machines []lab.Machine, kinds map[string]string) error {
+	for name, kind := range kinds {
+		i := slices.IndexFunc(machines, func(m lab.Machine) bool { return m.Name == name })
+		if i < 0 {
+			return fmt.Errorf("--kinds %s=%s: --nodes, --control-planes and --workers give no machine %s", name, kind, name)
+		}
+		if !slices.Contains(lab.KindNames(), kind) {
+			return fmt.Errorf("--kinds %s=%s: want one of %s", name, kind, strings.Join(lab.KindNames(), ", "))
+		}
+		machines[i].Kind = kind
+	}
+	return nil
 }
 
 func newLabList() *cobra.Command {

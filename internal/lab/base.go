@@ -18,81 +18,99 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
+	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
 )
 
-const suite = "bookworm"
-
-// recipe is everything that decides what the base system holds, apart from Debian's own updates.
+// recipe holds the files that the kinds are built from.
 //
 //go:embed base
 var recipe embed.FS
 
-// recipeHash names the base system that this version of the recipe makes.
-func recipeHash() string {
+// recipeHash identifies the kind's base system, apart from Debian's own updates.
+func (k kind) recipeHash() string {
 	sum := sha256.New()
-	fmt.Fprintln(sum, suite, runtime.GOARCH)
-	_ = fs.WalkDir(recipe, ".", func(path string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
-		}
-		raw, err := recipe.ReadFile(path)
-		fmt.Fprintln(sum, path, len(raw))
+	fmt.Fprintln(sum, k.suite, runtime.GOARCH, k.packageList())
+	for _, name := range append(k.scripts(), "prepare.sh", "lab-prepare.service") {
+		raw, _ := recipe.ReadFile("base/" + name) // buildBase reports a missing file
+		fmt.Fprintln(sum, name, len(raw))
 		sum.Write(raw)
-		return err
-	})
+	}
 	return hex.EncodeToString(sum.Sum(nil))[:12]
 }
 
-func defaultCache() string { return filepath.Join("build", "cache", "lab-base-"+recipeHash()) }
+// scripts returns the files in base/ that set the kind up, in the order in which they run.
+func (k kind) scripts() []string {
+	if k.setup == "" {
+		return []string{"setup.sh"}
+	}
+	return []string{"setup.sh", k.setup}
+}
 
-// ensureBase returns the root of the base system in cache, building it when it is not there. A
-// build that is interrupted leaves nothing that a later one would take for whole.
-func ensureBase(ctx context.Context, cache, mirror string, sink event.Sink) (string, error) {
+// ensureBases returns the root of the base system of each kind that c uses, by the kind's name. It builds those that
+// c.Cache lacks, all at once.
+func ensureBases(ctx context.Context, c Config, sink event.Sink) (map[string]string, error) {
+	roots := map[string]string{}
+	var builds errgroup.Group
+	for _, m := range c.Nodes {
+		k := m.kind()
+		if roots[k.name] != "" {
+			continue
+		}
+		cache := filepath.Join(c.Cache, "lab-"+k.name+"-"+k.recipeHash())
+		roots[k.name] = filepath.Join(cache, "root")
+		builds.Go(func() error {
+			defer exit.OnPanic()
+			return ensureBase(ctx, k, cache, c.Mirror, sink)
+		})
+	}
+	return roots, builds.Wait()
+}
+
+// ensureBase builds the base system in cache/root, unless it is there. A build that is interrupted leaves nothing that
+// a later one would take for whole.
+func ensureBase(ctx context.Context, k kind, cache, mirror string, sink event.Sink) error {
 	root := filepath.Join(cache, "root")
 	if err := makeFolder(cache, 0o755); err != nil {
-		return "", err
+		return err
 	}
 	lock := flock.New(filepath.Join(cache, "lock"))
 	if err := lock.Lock(); err != nil {
-		return "", fmt.Errorf("lock %s: %w", cache, err)
+		return fmt.Errorf("lock %s: %w", cache, err)
 	}
 	defer lock.Close()
 	if _, err := os.Stat(root); err == nil {
-		return root, nil
+		return nil
 	}
-	if err := requireTools(toolMmdebstrap); err != nil {
-		return "", err
-	}
-	sink.Emit(event.Event{Kind: event.Started, Subject: "base system", Message: "building Debian " + suite + ", once; takes about a minute"})
-	building := filepath.Join(cache, "building")
-	if err := removeTree(building); err != nil {
-		return "", err
-	}
-	if err := buildBase(ctx, building, mirror); err != nil {
-		return "", fmt.Errorf("build base system in %s: %w", cache, errors.Join(err, removeTree(building)))
-	}
-	if err := durable.SyncFS(building); err != nil {
-		return "", err
-	}
-	if err := durable.Rename(building, root); err != nil {
-		return "", err
-	}
-	sink.Emit(event.Event{Kind: event.Done, Subject: "base system", Message: root})
-	return root, nil
-}
-
-func buildBase(ctx context.Context, root, mirror string) error {
-	list, err := recipe.ReadFile("base/packages.txt")
-	if err != nil {
+	if err := requireTools(toolMmdebstrap, toolUnshare); err != nil {
 		return err
 	}
+	sink.Emit(event.Event{Kind: event.Started, Subject: "base system", Message: "building " + k.name + ", once; takes about a minute"})
+	building := filepath.Join(cache, "building")
+	if err := removeTree(building); err != nil {
+		return err
+	}
+	if err := buildBase(ctx, k, building, mirror); err != nil {
+		return fmt.Errorf("build base system in %s: %w", cache, errors.Join(err, removeTree(building)))
+	}
+	if err := durable.SyncFS(building); err != nil {
+		return err
+	}
+	if err := durable.Rename(building, root); err != nil {
+		return err
+	}
+	sink.Emit(event.Event{Kind: event.Done, Subject: "base system", Message: root})
+	return nil
+}
+
+func buildBase(ctx context.Context, k kind, root, mirror string) error {
 	args := []string{
 		"--quiet", "--mode=root", "--variant=apt",
-		"--include=" + strings.Join(strings.Fields(string(list)), ","), suite, root,
+		"--include=" + k.packageList(), k.suite, root,
 	}
 	if mirror != "" {
 		args = append(args, mirror)
@@ -115,11 +133,19 @@ func buildBase(ctx context.Context, root, mirror string) error {
 			return err
 		}
 	}
-	setup, err := recipe.ReadFile("base/setup.sh")
-	if err != nil {
-		return err
+	for _, name := range k.scripts() {
+		script, err := recipe.ReadFile("base/" + name)
+		if err != nil {
+			return err
+		}
+		// The namespaces keep a script away from the host's firewall, and take /proc away again.
+		err = run(ctx, "", "unshare", "--net", "--mount-proc="+filepath.Join(root, "proc"),
+			"chroot", root, "/bin/sh", "-c", string(script))
+		if err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
 	}
-	return run(ctx, string(setup), "chroot", root, "/bin/sh", "-s")
+	return nil
 }
 
 // run runs a tool of the host to its end; its output shows in the error only.

@@ -19,7 +19,7 @@ const DefaultName = "default"
 // Config describes the lab that [Up] creates. A zero field takes its default.
 type Config struct {
 	Dir    string       // not on overlayfs; default "build/lab" or "build/lab-NAME"
-	Cache  string       // directory of the base system; default "build/cache/lab-base-HASH"
+	Cache  string       // directory that holds the base systems; default "build/cache"
 	Mirror string       // Debian mirror for the base system; default is mmdebstrap's
 	Name   string       // unique on the host, 1 to 9 of a-z and 0-9; default "default"
 	Subnet netip.Prefix // default 10.77.0.0/24; the host gets the first address
@@ -41,6 +41,7 @@ type Config struct {
 type Machine struct {
 	Name    string     `json:"name"`
 	Address netip.Addr `json:"address"`
+	Kind    string     `json:"kind,omitempty"`   // one of [KindNames]; default [DefaultKind]
 	Memory  int64      `json:"memory,omitempty"` // limit in bytes; 0 for none
 	CPUs    float64    `json:"cpus,omitempty"`   // limit in processors, such as 0.5; 0 for none
 
@@ -65,7 +66,7 @@ func (c Config) complete() (Config, error) {
 		c.Dir = DefaultDir(c.Name)
 	}
 	if c.Cache == "" {
-		c.Cache = defaultCache()
+		c.Cache = filepath.Join("build", "cache")
 	}
 	if !c.Subnet.IsValid() {
 		c.Subnet = netip.MustParsePrefix("10.77.0.0/24")
@@ -112,6 +113,9 @@ func (c Config) checkNodes() error {
 		switch holder, taken := addresses[m.Address]; {
 		case !machineName.MatchString(m.Name):
 			faults = append(faults, fmt.Errorf("machine name %q: want 1 to 40 of a-z, 0-9 and inner hyphens", m.Name))
+		case m.kind().name == "":
+			faults = append(faults, fmt.Errorf("machine %s: unknown kind %q: want one of %s",
+				m.Name, m.Kind, strings.Join(KindNames(), ", ")))
 		case names[m.Name]:
 			faults = append(faults, fmt.Errorf("machine %s is declared twice", m.Name))
 		case !c.Subnet.Contains(m.Address):

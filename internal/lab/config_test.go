@@ -28,6 +28,7 @@ func TestConfigFaults(t *testing.T) {
 			"machine a is declared twice", "machine b: address 10.77.0.11 belongs to a", "10.77.0.1 belongs to the bridge",
 			"machine d: address 10.78.0.1 lies outside the lab's subnet 10.77.0.0/24", `"E"`, `"f;g"`,
 		}},
+		{"kind", Config{Nodes: []Machine{{Name: "a", Kind: "ubuntu"}}}, []string{`unknown kind "ubuntu"`, "like-ubuntu"}},
 		{"quote", Config{Nodes: []Machine{node("a", "10.77.0.11")}, Restart: []string{"/tmp/it's"}}, []string{"restart command"}},
 	} {
 		_, err := c.config.complete()
@@ -68,8 +69,31 @@ func TestMemberships(t *testing.T) {
 	}
 }
 
-func TestRecipeNamesItsBase(t *testing.T) {
-	if a, b := recipeHash(), recipeHash(); a != b || len(a) != 12 {
-		t.Errorf("hashes %q and %q", a, b)
+func TestEachKindHasItsOwnRecipe(t *testing.T) {
+	seen := map[string]string{}
+	for _, k := range kinds() {
+		if other, taken := seen[k.recipeHash()]; taken {
+			t.Errorf("%s has the recipe of %s", k.name, other)
+		}
+		seen[k.recipeHash()] = k.name
+		for _, name := range k.scripts() {
+			if _, err := recipe.ReadFile("base/" + name); err != nil {
+				t.Error(err)
+			}
+		}
+	}
+}
+
+func TestMachineKeepsItsKind(t *testing.T) {
+	address := netip.MustParseAddr("10.77.0.11")
+	l := &Lab{state: state{Subnet: netip.MustParsePrefix("10.77.0.0/24")}}
+	for _, kind := range []string{"minimal", "minimal", ""} {
+		if err := l.add([]Machine{{Name: "a", Address: address, Kind: kind}}); err != nil || l.Machines()[0].Kind != "minimal" {
+			t.Fatalf("kind %q: %v, %v", kind, l.Machines(), err)
+		}
+	}
+	err := l.add([]Machine{{Name: "a", Address: address, Kind: DefaultKind}})
+	if err == nil || !strings.Contains(err.Error(), "exists as minimal, not as debian12") {
+		t.Errorf("another kind: %v", err)
 	}
 }

@@ -53,7 +53,7 @@ func testConfig(name, dir, subnet string) Config {
 	first := prefix.Addr().Next().Next()
 	return Config{
 		Name: name, Dir: dir, Subnet: prefix,
-		Cache:   filepath.Join("..", "..", defaultCache()),
+		Cache:   filepath.Join("..", "..", "build", "cache"),
 		Nodes:   []Machine{{Name: "a", Address: first}, {Name: "b", Address: first.Next(), LoopDisk: name == "live"}},
 		Restart: []string{os.Args[0], "lab-restart", dir},
 		NAT:     name == "nat",

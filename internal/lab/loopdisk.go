@@ -22,14 +22,14 @@ const loopDiskSize = 20 << 30
 type drive struct{ instance }
 
 func (d drive) path() string {
-	if d.LoopDisk {
+	if d.hasLoopDisk() {
 		return filepath.Join(d.dir(), "disk")
 	}
 	return d.dir()
 }
 
 func (d drive) loopDisk() loopdisk.Disk {
-	return loopdisk.Disk{Image: filepath.Join(d.dir(), "disk.img"), Dir: d.path()}
+	return loopdisk.Disk{Image: filepath.Join(d.dir(), "disk.img"), Dir: d.path(), XFS: d.kind().xfs}
 }
 
 // cutMark exists from the start of a power cut until the disk is copied. The next command finishes a cut that was killed.
@@ -37,7 +37,7 @@ func (d drive) cutMark() string { return filepath.Join(d.dir(), "cut") }
 
 // mount mounts the machine's loop disk, if it has one that is not mounted.
 func (d drive) mount() error {
-	if !d.LoopDisk {
+	if !d.hasLoopDisk() {
 		return nil
 	}
 	if err := d.finishCut(); err != nil {
@@ -57,7 +57,7 @@ func (d drive) mount() error {
 
 // flush runs before a boot. No later cut may lose the installation, or what was written before a clean shutdown.
 func (d drive) flush() error {
-	if !d.LoopDisk {
+	if !d.hasLoopDisk() {
 		return nil
 	}
 	return durable.SyncFS(d.path())
@@ -65,7 +65,7 @@ func (d drive) flush() error {
 
 // cutPower switches the machine off at once. A loop disk loses all that was not synced. It is idempotent.
 func (d drive) cutPower() error {
-	if !d.LoopDisk {
+	if !d.hasLoopDisk() {
 		return d.powerOff()
 	}
 	if err := d.finishCut(); err != nil {

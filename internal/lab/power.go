@@ -36,6 +36,10 @@ func (m instance) nspawnArgs() []string {
 	for _, dir := range sortedKeys(disks) {
 		args = append(args, "--bind="+dir+":"+disks[dir])
 	}
+	if len(m.lab.state.Parents) > 0 {
+		// The host has cgroup v1, which systemd accepts since version 256 only with these arguments.
+		args = append(args, "systemd.unified_cgroup_hierarchy=0", "SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1")
+	}
 	return args
 }
 

@@ -19,6 +19,8 @@ type tool struct{ name, apt string }
 var (
 	toolMmdebstrap = tool{"mmdebstrap", "mmdebstrap"}
 	toolMkfs       = tool{"mkfs.ext4", "e2fsprogs"}
+	toolMkfsXFS    = tool{"mkfs.xfs", "xfsprogs"}
+	toolUnshare    = tool{"unshare", "util-linux"}
 	toolMount      = tool{"mount", "mount"}
 	toolNspawn     = tool{"systemd-nspawn", "systemd-container"}
 	toolNsenter    = tool{"nsenter", "util-linux"}

@@ -60,7 +60,7 @@ func (m instance) mountRoot() error {
 	if err != nil || len(mounts) > 0 {
 		return err
 	}
-	options := "lowerdir=" + m.lab.state.Base + ",upperdir=" + m.upper() + ",workdir=" + m.work()
+	options := "lowerdir=" + m.base() + ",upperdir=" + m.upper() + ",workdir=" + m.work()
 	err = unix.Mount("lab-"+m.lab.state.Name, m.root(), "overlay", 0, options)
 	if errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("mount overlay for %s: %w: %s must not itself lie on an overlay (such as a container's root); use another --dir", m.Name, err, m.lab.dir)
@@ -108,6 +108,11 @@ func (m instance) install(ctx context.Context) error {
 	const own = `for u in root ops admin; do h=$(getent passwd $u | cut -d: -f6); chmod 0700 $h/.ssh; chown -R $u: $h/.ssh; done`
 	if err := run(ctx, "", "chroot", m.root(), "/bin/sh", "-c", own); err != nil {
 		return err
+	}
+	if m.kind().xfs {
+		if err := run(ctx, "", "cp", "--archive", filepath.Join(m.base(), "var")+"/.", m.varDisk()); err != nil {
+			return err
+		}
 	}
 	return run(ctx, "ops:"+password+"\n", "chroot", m.root(), "chpasswd")
 }

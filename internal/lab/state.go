@@ -26,15 +26,15 @@ const (
 // state is what a lab's folder keeps of it. It is written before anything is made on the host;
 // whether a machine runs is never stored but asked of the kernel.
 type state struct {
-	Version  int           `json:"version"`
-	Name     string        `json:"name"`
-	Subnet   netip.Prefix  `json:"subnet"`
-	NAT      bool          `json:"nat,omitempty"`
-	Base     string        `json:"base"` // root of the base system
-	Parents  cgroupParents `json:"cgroups,omitempty"`
-	Restart  []string      `json:"restart,omitempty"` // Config.Restart
-	BMC      []string      `json:"bmc,omitempty"`     // Config.BMC
-	Machines []Machine     `json:"machines"`
+	Version  int               `json:"version"`
+	Name     string            `json:"name"`
+	Subnet   netip.Prefix      `json:"subnet"`
+	NAT      bool              `json:"nat,omitempty"`
+	Bases    map[string]string `json:"bases"` // root of the base system, by kind
+	Parents  cgroupParents     `json:"cgroups,omitempty"`
+	Restart  []string          `json:"restart,omitempty"` // Config.Restart
+	BMC      []string          `json:"bmc,omitempty"`     // Config.BMC
+	Machines []Machine         `json:"machines"`
 
 	// Numbers name the machines' cables. While no machine was removed, they are the places in Machines, from 1.
 	Numbers map[string]int `json:"numbers,omitempty"`

@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"maps"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,17 +27,22 @@ func Up(ctx context.Context, c Config, sink event.Sink) (*Lab, error) {
 	if err := errors.Join(requireRoot(), requireTools(toolNspawn, toolNsenter)); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(c.Nodes, func(m Machine) bool { return m.LoopDisk }) {
-		if err := requireTools(toolMkfs, toolMount); err != nil {
+	for _, m := range c.Nodes {
+		if m.kind().xfs {
+			err = requireTools(toolMkfsXFS, toolMount)
+		} else if m.LoopDisk {
+			err = requireTools(toolMkfs, toolMount)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
 	sink = event.On(sink, "", "lab")
-	base, err := ensureBase(ctx, c.Cache, c.Mirror, sink)
+	bases, err := ensureBases(ctx, c, sink)
 	if err != nil {
 		return nil, err
 	}
-	l, err := declare(c, base)
+	l, err := declare(c, bases)
 	if err != nil {
 		return nil, err
 	}
@@ -52,11 +57,11 @@ func Up(ctx context.Context, c Config, sink event.Sink) (*Lab, error) {
 }
 
 // declare writes down what is about to be made, so that Down can undo whatever part gets done.
-func declare(c Config, base string) (*Lab, error) {
+func declare(c Config, bases map[string]string) (*Lab, error) {
 	if err := makeFolder(c.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	l := &Lab{dir: c.Dir, state: state{Version: stateVersion, Name: c.Name, Subnet: c.Subnet, NAT: c.NAT, Base: base}}
+	l := &Lab{dir: c.Dir, state: state{Version: stateVersion, Name: c.Name, Subnet: c.Subnet, NAT: c.NAT}}
 	unlock, err := l.lock()
 	if err != nil {
 		return nil, err
@@ -75,6 +80,8 @@ func declare(c Config, base string) (*Lab, error) {
 	default:
 		l.state = former.state
 	}
+	maps.Copy(bases, l.state.Bases) // a machine keeps the base system that it was made from
+	l.state.Bases = bases
 	l.state.Restart, l.state.BMC = c.Restart, c.BMC
 	if err := l.add(c.Nodes); err != nil {
 		return nil, err
@@ -86,9 +93,15 @@ func declare(c Config, base string) (*Lab, error) {
 func (l *Lab) add(machines []Machine) error {
 	for _, m := range machines {
 		have, err := l.machine(m.Name)
+		if m.Kind == "" || m.kind() == have.kind() {
+			m.Kind = have.Kind
+		}
 		switch {
 		case err != nil:
 			l.state.include(m)
+		case have.Kind != m.Kind:
+			return fmt.Errorf("machine %s exists as %s, not as %s: remove it first with slipway lab down %[1]s",
+				m.Name, have.kind().name, m.Kind)
 		case have.LoopDisk != m.LoopDisk:
 			return fmt.Errorf("machine %s exists with --loop-disks=%t: use the same, or take the lab down first",
 				m.Name, have.LoopDisk)

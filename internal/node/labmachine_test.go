@@ -11,7 +11,6 @@ import (
 	"net/netip"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -46,15 +45,9 @@ func newLabMachine(t *testing.T) *machine {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	bases, err := filepath.Glob(root + "/build/cache/lab-base-*")
-	if err != nil {
-		t.Fatal(err)
-	}
 	c := lab.Config{Dir: labtest.Dir(t, lab.Remove), Name: "nodetest", Subnet: netip.MustParsePrefix("10.80.0.0/24"),
 		Nodes: []lab.Machine{{Name: "n1", Address: netip.MustParseAddr("10.80.0.5")}}}
-	if len(bases) > 0 {
-		c.Cache = slices.Max(bases)
-	}
+	c.Cache = filepath.Join(root, "build", "cache")
 	l, err := lab.Up(context.Background(), c, event.Discard)
 	if err != nil {
 		t.Fatal(err)

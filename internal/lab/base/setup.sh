@@ -21,6 +21,7 @@ printf 'HostKey /etc/ssh/ssh_host_ed25519_key\n' >/etc/ssh/sshd_config.d/lab.con
 # Two users for what SSH tools must cope with: sudo with a password, and without.
 useradd --create-home --shell /bin/bash --groups sudo ops
 useradd --create-home --shell /bin/bash admin
+mkdir -p /etc/sudoers.d
 printf 'admin ALL=(ALL:ALL) NOPASSWD: ALL\n' >/etc/sudoers.d/admin
 chmod 0440 /etc/sudoers.d/admin
 

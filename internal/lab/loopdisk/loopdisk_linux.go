@@ -1,5 +1,5 @@
-// Package loopdisk keeps an ext4 file system in a file, and simulates power loss on it. It needs root, mount and
-// e2fsprogs.
+// Package loopdisk keeps an ext4 or XFS file system in a file, and simulates power loss on it. It needs root, mount and
+// e2fsprogs or xfsprogs.
 package loopdisk
 
 import (
@@ -15,10 +15,11 @@ import (
 	"github.com/slipway/slipway/internal/base/durable"
 )
 
-// Disk is an ext4 file system in an image file, which is mounted through a loop device.
+// Disk is a file system in an image file, which is mounted through a loop device.
 type Disk struct {
 	Image string // the file
 	Dir   string // the mount point; it must exist
+	XFS   bool   // the file system is XFS, not ext4
 }
 
 // mountOptions make a cut lose as much as it may on any file system. The journal is committed when a program asks for
@@ -27,17 +28,24 @@ const mountOptions = "loop,commit=600,noauto_da_alloc,noinit_itable"
 
 // Mount mounts the disk. If the image does not exist, Mount creates a sparse one of size bytes.
 func (d Disk) Mount(size int64) error {
+	fsType, options := "ext4", mountOptions
+	mkfs := []string{
+		"mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1",
+		d.newImage(), fmt.Sprintf("%dk", size>>10),
+	}
+	if d.XFS {
+		fsType, options = "xfs", "loop,nouuid" // a copy has the UUID of its original, which may still be mounted
+		mkfs = []string{"mkfs.xfs", "-q", "-d", fmt.Sprintf("file,size=%d", size), d.newImage()}
+	}
 	if _, err := os.Stat(d.Image); errors.Is(err, fs.ErrNotExist) {
-		err := d.replaceImage("mkfs.ext4", "-q", "-F", "-m", "0", "-E", "lazy_itable_init=1,lazy_journal_init=1",
-			d.newImage(), fmt.Sprintf("%dk", size>>10))
-		if err != nil {
+		if err := d.replaceImage(mkfs...); err != nil {
 			return err
 		}
 	}
-	return run("mount", "-t", "ext4", "-o", mountOptions, d.Image, d.Dir)
+	return run("mount", "-t", fsType, "-o", options, d.Image, d.Dir)
 }
 
-// The request and its flag, from the kernel's include/uapi/linux/ext4.h.
+// The request and its flag, from the kernel's include/uapi/linux/ext4.h. XFS uses the same numbers.
 const (
 	ext4Shutdown   = 0x8004587d // EXT4_IOC_SHUTDOWN
 	ext4NoLogFlush = 2          // EXT4_GOING_FLAGS_NOLOGFLUSH
