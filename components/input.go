@@ -24,6 +24,9 @@ type Input struct {
 	// Certs holds only the CA certificate.
 	Joined bool
 
+	// ByHand is set for a command that runs on the machine itself. No apply tells that machine of later members.
+	ByHand bool
+
 	// WritesPlaintext makes API servers write Secrets unencrypted, while other API servers do not have the key yet. They can
 	// still read encrypted Secrets.
 	WritesPlaintext bool

@@ -2,6 +2,7 @@ package components
 
 import (
 	"fmt"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -56,7 +57,7 @@ func (in *Input) JoinObjects() ([]*unstructured.Unstructured, error) {
 	typed = append(typed, readable(metav1.NamespacePublic, "kubeadm:bootstrap-signer-clusterinfo", "configmaps", bootstrapapi.ConfigMapClusterInfo, anonymous)...)
 	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:declaration", "configmaps", layout.DeclarationConfigMap, joiners, members)...)
 	typed = append(typed, readable(metav1.NamespaceSystem, "slipway:certificates", "secrets", layout.CertificatesSecret, joiners)...)
-	return allUnstructured(append(typed, in.approver()...))
+	return allUnstructured(slices.Concat(typed, memberReaders(), in.approver())) // any machine that joins may have a firewall
 }
 
 // DeclarationData returns the data of the ConfigMap that describes the cluster to joining machines: the cluster file, and

@@ -7,6 +7,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/components"
@@ -21,9 +22,10 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 	ready := step.New("ready", "every node, kube-system and the endpoint are waited for",
 		func(ctx context.Context) error { return install.WaitReady(ctx, f, a.desired, "") })
 	if a.onlyWaits(p) {
-		return ready, nil
+		return append(ready, connectivity.Step(f)...), nil
 	}
-	if a.isIdle(p) && a.history.log.Matches(a.history.inputs) && install.CheckReady(ctx, f, a.desired) == nil {
+	if a.isIdle(p) && a.history.log.Matches(a.history.inputs) && install.CheckReady(ctx, f, a.desired) == nil &&
+		connectivity.Check(ctx, f) == nil {
 		return nil, nil
 	}
 
@@ -59,7 +61,8 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		ready,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
 		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish),
-		a.manifestsStep(p), // last, because they may fail without harm to the cluster
+		a.manifestsStep(p), // late, because they may fail without harm to the cluster
+		connectivity.Step(f),
 	), nil
 }
 
@@ -86,6 +89,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		mayHaveNode := m.Facts.Cluster != "" && (registered == nil || !install.StartsUnit(m.Changes, node.KubeletUnitID))
 		return install.NeedsRollout(m.Changes) && (registered[m.Node.Name] || mayHaveNode)
 	})
+	firewall := install.FirewallStep(f, changed)
 	var outage []plan.Step
 	if a.down != nil { // the control planes start before anything else
 		later := func(m *fleet.Machine) bool { return m.Node.Role == config.Worker || a.members.Joins(m) }
@@ -100,6 +104,7 @@ func (a *Apply) machineSteps(ctx context.Context, in *components.Input, register
 		planes, changed = nil, slices.DeleteFunc(changed, func(m *fleet.Machine) bool { return !later(m) })
 	}
 	return slices.Concat(
+		firewall,
 		outage,
 		install.SendStep(f, changed),
 		install.ImagesStep(f, changed),

@@ -113,7 +113,7 @@ func TestThePlanOfAnOutage(t *testing.T) {
 	r.fleet.Machines[0].Host, r.down = fleettest.RedirectHost{To: "127.0.0.1:1"}, errors.New("no API server is ready")
 	r.change = &journal.VersionChange{From: "1.29.4", To: "1.30.3", Snapshot: "/s.db", Back: true}
 	checkOrder(t, stepsOf(t, r),
-		"record", "machines cp-1,lb-1", "control-plane", "workers w-1", "objects", "addons", "ready", "finish")
+		"record", "machines cp-1,lb-1", "control-plane", "workers w-1", "objects", "addons", "ready", "finish", "test")
 }
 
 // TestNewWorkersAreNotBatched: a new worker of a node-local cluster gets a static pod and starts units, but has no
@@ -132,7 +132,7 @@ func TestNewWorkersAreNotBatched(t *testing.T) {
 		f.Cluster.Nodes, f.Machines = append(f.Cluster.Nodes, m.Node), append(f.Machines, m)
 	}
 	checkOrder(t, stepsOf(t, r),
-		"record", "objects", "machines w-4,w-5,w-6", "workers w-1,w-2", "workers w-3", "ready", "finish")
+		"record", "objects", "machines w-4,w-5,w-6", "workers w-1,w-2", "workers w-3", "ready", "finish", "test")
 }
 
 // TestThePlanShowsWhatLeavingTakes: a control plane that leaves is drained and cleaned, which takes longer than to
@@ -154,7 +154,7 @@ func TestThePlanShowsWhatLeavingTakes(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 	}
-	checkOrder(t, steps, "snapshot", "record", "objects", "remove cp-3", "diff", "balancers lb-1", "objects", "ready", "finish")
+	checkOrder(t, steps, "snapshot", "record", "objects", "remove cp-3", "diff", "balancers lb-1", "objects", "ready", "finish", "test")
 }
 
 // compareUnchanged gives r a complete bundle, and compares its machines, which report no difference.

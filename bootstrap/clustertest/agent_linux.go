@@ -127,6 +127,8 @@ func (s *session) runAgent(ctx context.Context, args []string, in []byte) ([]byt
 		answer, err = decode(in, func(s node.State) (any, error) { return m.diff(s), nil })
 	case "await":
 		answer, err = decode(in, m.await)
+	case "probe": // the network works
+		answer = node.ProbeResult{}
 	case "missing": // every machine has all blobs
 		answer = []string{}
 	case "yield": // the endpoint answers while any balancer runs

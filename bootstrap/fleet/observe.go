@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
@@ -29,6 +30,12 @@ func (m *Machine) GatherFacts(ctx context.Context) error {
 func (m *Machine) factsRequest() node.FactsRequest {
 	ask := preflight.FactsRequest(m.fleet.Cluster, m.Node)
 	ask.Certificates = pki.CertificatePaths(m.Node.Role)
+	ask.Firewall = &node.FirewallRequest{
+		Rules: components.FirewallRules(m.fleet.Cluster, m.Node), Unmanaged: m.fleet.Cluster.Firewall.Unmanaged,
+	}
+	if m.fleet.Cluster.Network.HasFlannel() {
+		ask.Firewall.PodBridge = "cni0"
+	}
 	return ask
 }
 

@@ -53,3 +53,13 @@ func WithChanges(machines []*Machine) []*Machine {
 func (f *Fleet) connectedControlPlanes() []*Machine {
 	return slices.DeleteFunc(f.ControlPlanes(), func(m *Machine) bool { return m.Host == nil })
 }
+
+// Observed returns the machine of the named node, or nil if it is not declared or its facts were not gathered.
+func (f *Fleet) Observed(name string) *Machine {
+	for _, m := range f.Machines {
+		if m.Node.Name == name && m.Agent != nil && m.Facts.Hostname != "" {
+			return m
+		}
+	}
+	return nil
+}

@@ -27,7 +27,7 @@ func statusMTU(ctx context.Context, f *fleet.Fleet, mode mode, o *kube.Overview,
 	for i, from := range nodes {
 		s.Network.MTU = min(s.Network.MTU, from.MTU)
 		to := nodes[(i+1)%len(nodes)]
-		m := reached(f, from.Name)
+		m := f.Observed(from.Name)
 		if m == nil || to == from {
 			continue
 		}

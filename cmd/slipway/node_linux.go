@@ -32,7 +32,7 @@ func agentVerbs() []*cobra.Command {
 			newNodeEtcdOrigin(), newNodeDisk(), newNodeImages(), newNodeMissing(), newNodeServe(), newNodeArchives(),
 		},
 		// The machine's own timers and pods start these.
-		[]*cobra.Command{newNodeBackup(), newNodeVerify(), newNodeBalancer(), newNodeDeleteImagesInPod()},
+		[]*cobra.Command{newNodeBackup(), newNodeVerify(), newNodeFirewall(), newNodeBalancer(), newNodeDeleteImagesInPod()},
 		requireOwner(machine.Machine{},
 			newNodeConverge(), newNodeRevert(), newNodeClean(), newNodeHalt(), newNodeYield(), newNodeNetwork(),
 			newNodeRestartKubelet(), newNodeEtcdMoveAside(), newNodeEtcdRestoreManifest(),

@@ -56,6 +56,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.readNodes()
 	d.readRuntimes(top)
 	d.readNetwork(top.Sub("network"))
+	d.readFirewall(top.Sub("firewall"))
 	d.readAddressPools(top)
 	d.Forwards = readForwards(top.Sub("dns"), d.Network)
 	d.readOIDC(top)

@@ -25,6 +25,7 @@ type Cluster struct {
 	Bundle       string         // absolute path of the bundle; "" to search beside the file and the binary
 	LoadBalancer LoadBalancing
 	Network      Network
+	Firewall     Firewall
 	Forwards     []Forward // DNS forwarding rules, in the file's order
 	SSH          SSH
 	PKI          PKI

@@ -53,6 +53,10 @@ func fileType() *hclfile.BlockType {
 			optional("policies", cty.Bool),
 			optional("external_ips", cty.Bool),
 		}},
+		{Name: "firewall", Once: true, Attrs: []hclfile.Attribute{
+			optional("manage", cty.Bool),
+			optional("restrict", cty.Bool),
+		}},
 		{Name: "dns", Once: true, Blocks: []*hclfile.BlockType{
 			{Name: "forward", Label: `a domain, such as "corp.example.com"`, Attrs: []hclfile.Attribute{
 				required("servers", cty.List(cty.String)),

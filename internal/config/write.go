@@ -25,6 +25,7 @@ func Write(c *Cluster) []byte {
 	cluster.text("endpoint", c.EndpointText())
 	w.loadBalancer(c.LoadBalancer)
 	w.network(c.Network)
+	w.firewall(c.Firewall)
 	w.dns(c.Forwards)
 	w.pki(c.PKI)
 	w.etcd(c.Etcd)

@@ -240,6 +240,10 @@ runtime "gvisor" {
   shim   = "io.containerd.runsc.v1"
   config = "/etc/containerd/runsc.toml"
 }
+firewall {
+  manage   = false
+  restrict = true
+}
 pod_security {
   enforce           = "baseline"
   warn              = "restricted"

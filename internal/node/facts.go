@@ -50,6 +50,8 @@ type Facts struct {
 
 	Operation *Operation `json:"operation,omitempty"` // the operation that has claimed the machine; nil for none
 
+	Firewall FirewallFacts `json:"firewall,omitzero"`
+
 	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left
 	// out.
 	Certificates map[string][]byte `json:"certificates,omitempty"`
@@ -80,7 +82,9 @@ type FactsRequest struct {
 	// Servers are IPv4 addresses and ports to check for an established TCP connection from the machine.
 	Servers []netip.AddrPort `json:"servers,omitempty"`
 	// Certificates are paths of PEM files and of kubeconfigs, whose names end in .conf.
-	Certificates []string `json:"certificates,omitempty"`
+	Certificates []string         `json:"certificates,omitempty"`
+	Firewall     *FirewallRequest `json:"firewall,omitempty"` // nil asks only for FirewallFacts.Tools
+
 	// Schedules are systemd calendar expressions to validate.
 	Schedules []string `json:"schedules,omitempty"`
 	Sync      bool     `json:"sync,omitempty"` // measure Facts.SyncTime, which takes up to a second

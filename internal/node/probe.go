@@ -9,6 +9,8 @@ type ProbeRequest struct {
 	DNS     netip.AddrPort `json:"dns,omitzero"` // must resolve Name to Service's address; zero to skip
 	Name    string         `json:"name"`
 	Peers   []netip.Addr   `json:"peers"` // must answer pings
+
+	NoHostDNS bool `json:"noHostDNS,omitempty"` // only Pod must reach DNS, and its machine need not
 }
 
 // ProbeResult is the response to a [ProbeRequest]. It is zero if everything works.

@@ -11,7 +11,8 @@ type Resource struct {
 	Module *Module `json:"module,omitempty"`
 	Swap   *Swap   `json:"swap,omitempty"`
 
-	Account *Account `json:"account,omitempty"`
+	Account  *Account  `json:"account,omitempty"`
+	Firewall *Firewall `json:"firewall,omitempty"`
 }
 
 // Dir is a directory that must exist with this mode and owner.
@@ -133,6 +134,8 @@ func (r Resource) ID() ResourceID {
 		return ResourceID(KindSwap)
 	case r.Account != nil:
 		return KindAccount.ID(r.Account.Name)
+	case r.Firewall != nil:
+		return KindFirewall.ID(string(r.Firewall.Tool))
 	}
 	return "empty"
 }

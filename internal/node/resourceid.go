@@ -16,15 +16,16 @@ type ResourceKind string
 
 // There is one kind for each field of [Resource].
 const (
-	KindDir     ResourceKind = "dir"
-	KindFile    ResourceKind = "file"
-	KindBinary  ResourceKind = "binary"
-	KindImage   ResourceKind = "image"
-	KindUnit    ResourceKind = "unit"
-	KindSysctl  ResourceKind = "sysctl"
-	KindModule  ResourceKind = "module"
-	KindSwap    ResourceKind = "swap" // its ID has no name
-	KindAccount ResourceKind = "account"
+	KindDir      ResourceKind = "dir"
+	KindFile     ResourceKind = "file"
+	KindBinary   ResourceKind = "binary"
+	KindImage    ResourceKind = "image"
+	KindUnit     ResourceKind = "unit"
+	KindSysctl   ResourceKind = "sysctl"
+	KindModule   ResourceKind = "module"
+	KindSwap     ResourceKind = "swap" // its ID has no name
+	KindAccount  ResourceKind = "account"
+	KindFirewall ResourceKind = "firewall"
 )
 
 // The IDs of the systemd units that run pods.

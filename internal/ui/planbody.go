@@ -76,7 +76,7 @@ func (w *planWriter) change(of string, c node.Change) {
 	if c.Reason != "" {
 		w.printf("      %s\n", w.Dim.Render(look.OneLine(c.Reason)))
 	}
-	if !multiline || c.Action != node.Update && !w.full {
+	if !multiline || c.Action != node.Update && !w.full && kind != node.KindFirewall {
 		return
 	}
 	if words, ok := pemWords(c.Before, c.After, w.To); ok {

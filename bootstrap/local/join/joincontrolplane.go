@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/declaration"
 	"github.com/slipway/slipway/bootstrap/state/keys"
 	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/config"
@@ -52,9 +53,13 @@ func joinControlPlane(
 	if err != nil {
 		return err
 	}
-	return lock.WithNodeLease(ctx, f, peers, n.Name, func(ctx context.Context) error {
+	err = lock.WithNodeLease(ctx, f, peers, n.Name, func(ctx context.Context) error {
 		return addControlPlane(ctx, f, peers[0], m, o)
 	})
+	if err != nil {
+		return err
+	}
+	return connectivity.WaitJoined(ctx, f, peers[0], n.Name)
 }
 
 // reuseGuard returns the guard for the name and the address of n, which joins c as a control plane.

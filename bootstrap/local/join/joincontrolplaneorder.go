@@ -38,10 +38,10 @@ func addControlPlane(ctx context.Context, f *fleet.Fleet, api *kube.Client, m *f
 	if err := saveState(f, m.Node); err != nil {
 		return err
 	}
-	if err := snapshotPeers(ctx, f, m); err != nil {
+	if err := declareControlPlane(ctx, api.Typed, m.Node, o); err != nil {
 		return err
 	}
-	if err := declareControlPlane(ctx, api.Typed, m.Node, o); err != nil {
+	if err := snapshotPeers(ctx, f, m); err != nil { // the others' firewalls admit only a declared control plane to etcd
 		return err
 	}
 	if err := record.Amend(ctx, f, api, "join", record.Amendment{Joined: &m.Node}); err != nil {

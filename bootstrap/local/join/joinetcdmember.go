@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/slipway/slipway/bootstrap/etcd/admin"
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -12,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/wait"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -34,6 +36,9 @@ func quorumClient(ctx context.Context, f *fleet.Fleet, self config.Node) (*etcd.
 	return nil, nil, fmt.Errorf("no etcd member answers: %w", errors.Join(reasons...))
 }
 
+// admissionTimeout is how long the firewalls of the other control planes may take to admit a declared one.
+const admissionTimeout = 30 * time.Second
+
 // snapshotPeers saves a snapshot of etcd on this machine before its own member is added. If no other member votes,
 // there is nothing to save, and guardMember reports the fault.
 func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
@@ -47,12 +52,23 @@ func snapshotPeers(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error 
 			return err
 		}
 		e := &admin.Member{Machine: f.NewMachine(n), Conn: client}
-		_ = e.CheckVote(ctx) // a member that fails is no healthy voter
 		f.OnClose(client.Close)
 		q.All = append(q.All, e)
 	}
-	if len(q.HealthyVoters()) == 0 {
-		return ctx.Err()
+	admitted, cancel := context.WithTimeout(ctx, admissionTimeout)
+	defer cancel()
+	if wait.Wait(admitted, f.Sink, wait.Condition{Name: "the others' etcd answers", Node: m.Node.Name,
+		Test: func(ctx context.Context) error {
+			var reasons []error
+			for _, e := range q.All {
+				reasons = append(reasons, e.CheckVote(ctx))
+			}
+			if len(q.HealthyVoters()) > 0 {
+				return nil
+			}
+			return errors.Join(reasons...)
+		}}) != nil {
+		return ctx.Err() // no member can be added either, and that step says why
 	}
 	_, err := admin.SnapshotBeforeChangeFrom(ctx, f, q, admin.BeforeMembers, "")
 	return err

@@ -11,6 +11,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/event"
@@ -47,7 +48,7 @@ func joinWorker(
 	if err := install.Converge(ctx, f, f.Machines); err != nil {
 		return err
 	}
-	return f.RunStage("ready", func(sink event.Sink) error {
+	err = f.RunStage("ready", func(sink event.Sink) error {
 		ready, cancel := f.WithTimeout(ctx)
 		defer cancel()
 		err := wait.Wait(ready, sink, install.JoinedCondition(f, m.Node.Name, func(ctx context.Context) error {
@@ -58,6 +59,14 @@ func joinWorker(
 		}
 		return renewClientCertificate(ctx, f, m)
 	})
+	if err != nil {
+		return err
+	}
+	kubelet, err := m.KubeletClient()
+	if err != nil {
+		return err
+	}
+	return connectivity.WaitJoined(ctx, f, kubelet, m.Node.Name)
 }
 
 // nodeReady returns nil if the named Node is Ready. It uses the kubelet's certificate, which may read its own Node.

@@ -48,8 +48,11 @@ func leaveControlPlane(
 			})
 			return client.Close()
 		}})
-	if err != nil || len(voters) == 0 {
-		return nil, err
+	if err != nil {
+		return leaveUndeclared(ctx, f, m, err)
+	}
+	if len(voters) == 0 {
+		return nil, nil
 	}
 	err = waitToLeave(ctx, sink,
 		wait.Condition{Name: "another control plane answers", Node: m.Node.Name, Test: func(ctx context.Context) error {
@@ -69,6 +72,27 @@ func leaveControlPlane(
 				return removeControlPlane(ctx, f, m, peers[0], voters)
 			}})
 	})
+}
+
+// leaveUndeclared handles a control plane that reaches no etcd, for the reason why. If it is not in the declaration,
+// it is no member, and the others' firewalls rightly keep it out. It has nothing to leave then. Otherwise the result
+// is why.
+func leaveUndeclared(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, why error) ([]*kube.Client, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	others := lock.OtherControlPlanes(f, m.Node.Name)
+	if len(others) == 0 {
+		return nil, why
+	}
+	peers, err := lock.PeerAPIs(ctx, f, others)
+	if err != nil {
+		return nil, why
+	}
+	c, err := declaration.Read(ctx, peers[0].Typed, "")
+	if err != nil || slices.ContainsFunc(c.Nodes, func(n config.Node) bool { return n.Name == m.Node.Name }) {
+		return nil, why
+	}
+	return peers, nil
 }
 
 // removeControlPlane does the deletions of leaveControlPlane. The caller must hold the join lock.

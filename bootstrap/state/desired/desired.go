@@ -21,6 +21,7 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 	in := &components.Input{
 		Cluster: f.Cluster, Certs: f.Certs, Payload: Payload(f.Bundle.Manifest()), Members: entries,
 		Facts: map[string]node.Facts{}, Copy: fleet.IsCopy(f), Unreachable: fleet.SkipDisconnected(f),
+		ByHand: f.LocalNode != "",
 		// API servers that kubeadm still manages could not read encrypted Secrets.
 		WritesPlaintext: len(planes) > 1 &&
 			slices.ContainsFunc(planes, func(m *fleet.Machine) bool { return m.FromKubeadm }),

@@ -23,6 +23,7 @@ var errMachineFailed = errors.New("no longer waited for, since a machine failed"
 // Steps returns the steps that install a new cluster on machines.
 func Steps(f *fleet.Fleet, in *components.Input, machines []*fleet.Machine) []plan.Step {
 	return slices.Concat(
+		FirewallStep(f, machines),
 		SendStep(f, machines), // to all first: a machine can pass files on only until it has used them
 		step.New("install", "control planes and load balancers start at once; then the cluster's objects, then workers",
 			func(ctx context.Context) error { return Install(ctx, f, in, machines) }, fleet.Names(machines)...),

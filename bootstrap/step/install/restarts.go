@@ -9,15 +9,17 @@ import (
 	"github.com/slipway/slipway/internal/node"
 )
 
-// RestartsWorkloads reports whether changes change a static pod, or start or restart a systemd unit other than a timer.
+// RestartsWorkloads reports whether changes change a static pod, or start or restart a systemd unit that pods depend on.
 func RestartsWorkloads(changes []node.Change) bool {
 	return ChangesPods(changes) || slices.ContainsFunc(changes, func(c node.Change) bool {
-		return c.ID.Kind() == node.KindUnit && !isTimer(c) && (c.Action == node.Restart || c.Action == node.Start)
+		return c.ID.Kind() == node.KindUnit && !isBackground(c) && (c.Action == node.Restart || c.Action == node.Start)
 	})
 }
 
-// isTimer reports whether c is about a systemd timer. Restarting a timer disturbs nothing.
-func isTimer(c node.Change) bool { return strings.HasSuffix(c.ID.Name(), ".timer") }
+// isBackground reports whether c is about a timer or the firewall service. Restarting those disturbs nothing.
+func isBackground(c node.Change) bool {
+	return strings.HasSuffix(c.ID.Name(), ".timer") || c.ID.Name() == layout.FirewallService
+}
 
 // NeedsRollout reports whether a machine must pass a health gate after changes: they restart something, or an
 // interrupted run has begun them.
@@ -86,7 +88,7 @@ func DescribeRestarts(changes []node.Change) string {
 		switch {
 		case c.ID.StaticPod() != "":
 			what = append(what, c.ID.StaticPod())
-		case c.ID.Kind() == node.KindUnit && !isTimer(c) && (c.Action == node.Restart || c.Action == node.Start):
+		case c.ID.Kind() == node.KindUnit && !isBackground(c) && (c.Action == node.Restart || c.Action == node.Start):
 			what = append(what, strings.TrimSuffix(c.ID.Name(), ".service"))
 		}
 	}

@@ -11,6 +11,9 @@ const (
 const (
 	KubeletService    = "kubelet.service"
 	ContainerdService = "containerd.service"
+
+	// FirewallService keeps the cluster's firewall rules in place, and adds the machines that join.
+	FirewallService = "slipway-firewall.service"
 	// BackupUnit and VerifyUnit each name a service and its timer, without the suffix.
 	BackupUnit = "slipway-backup"
 	VerifyUnit = "slipway-verify"

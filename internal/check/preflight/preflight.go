@@ -28,8 +28,9 @@ type Machine struct {
 // ports and leftovers.
 func Check(c *config.Cluster, clusterID string, machines []Machine) []check.Problem {
 	var out []check.Problem
+	filtered := filtersBySource(c, machines)
 	for _, m := range machines {
-		j := judge{machine: m, cluster: c, ours: m.Facts.Cluster == clusterID && clusterID != ""}
+		j := judge{machine: m, cluster: c, othersFilter: filtered, ours: m.Facts.Cluster == clusterID && clusterID != ""}
 		j.all()
 		out = append(out, j.findings...)
 	}
@@ -77,6 +78,8 @@ type judge struct {
 	cluster  *config.Cluster
 	ours     bool
 	findings []check.Problem
+
+	othersFilter bool // see filtersBySource
 }
 
 func (j *judge) fail(remedy, what string, args ...any) {

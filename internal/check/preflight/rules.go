@@ -26,6 +26,7 @@ func (j *judge) all() {
 	j.clock()
 	j.addresses()
 	j.paths()
+	j.firewall()
 	j.schedules()
 	j.roots()
 	j.occupied()

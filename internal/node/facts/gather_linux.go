@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/etcddata"
+	"github.com/slipway/slipway/internal/node/firewall"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/kernel"
 	"github.com/slipway/slipway/internal/node/lock"
@@ -68,6 +69,9 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	}
 	resolver(m, &f)
 	if err := gatherNetwork(&f, ask.Routes); err != nil {
+		return f, err
+	}
+	if f.Firewall, err = firewall.Inspect(ctx, m, ask.Firewall); err != nil {
 		return f, err
 	}
 	if f.Ports, err = listeners(m, ask.Ports); err != nil {

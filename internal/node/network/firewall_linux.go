@@ -3,6 +3,8 @@ package network
 import (
 	"slices"
 	"strings"
+
+	"github.com/slipway/slipway/internal/node"
 )
 
 // IsClusterChain reports whether name is that of a firewall chain which kube-proxy, the kubelet or a network plugin
@@ -13,8 +15,9 @@ func IsClusterChain(name string) bool {
 }
 
 // IsClusterTable reports whether name is that of an nftables table which belongs entirely to kube-proxy, the pod
-// network or a CNI plugin.
+// network, a CNI plugin or Slipway.
 func IsClusterTable(name string) bool {
 	return strings.HasPrefix(name, "flannel-") ||
-		slices.Contains([]string{"kube-proxy", "slipway-policies", "cni_hostport", "cni_plugins_masquerade"}, name)
+		slices.Contains([]string{"kube-proxy", "slipway-policies", "cni_hostport", "cni_plugins_masquerade"}, name) ||
+		name == string(node.RestrictTable)
 }

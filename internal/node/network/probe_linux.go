@@ -1,6 +1,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,15 +19,40 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// Probe tests in parallel whether a Service, DNS and other pods can be reached from the machine, or from the network
-// namespace of ask.Pod. Failed tests are in the result. It only opens sockets, and changes nothing.
-func Probe(ctx context.Context, m machine.Machine, ask node.ProbeRequest) (found node.ProbeResult, err error) {
-	var from namespace
-	if ask.Pod.IsValid() {
-		if from, err = namespaceOf(m, ask.Pod); err != nil {
-			return found, err
-		}
+// Probe tests in parallel whether a Service, DNS and other pods can be reached from the network namespace of ask.Pod,
+// or from the machine if there is none. It always tries the Service and DNS from the machine, too, as a pod on the
+// host network would. Failed tests are in the result. It only opens sockets, and changes nothing.
+func Probe(ctx context.Context, m machine.Machine, ask node.ProbeRequest) (node.ProbeResult, error) {
+	if !ask.Pod.IsValid() {
+		return probeFrom(ctx, m, "", ask)
 	}
+	pod, err := namespaceOf(m, ask.Pod)
+	if err != nil {
+		return node.ProbeResult{}, err
+	}
+	var onHost node.ProbeResult
+	var host errgroup.Group
+	host.Go(func() (err error) {
+		defer exit.OnPanic()
+		same := node.ProbeRequest{Service: ask.Service, Name: ask.Name}
+		if !ask.NoHostDNS {
+			same.DNS = ask.DNS
+		}
+		onHost, err = probeFrom(ctx, m, "", same)
+		return err
+	})
+	found, err := probeFrom(ctx, m, pod, ask)
+	err = cmp.Or(host.Wait(), err)
+	if found.Service == "" && onHost.Service != "" {
+		found.Service = "from the host network: " + onHost.Service
+	}
+	if found.DNS == "" && onHost.DNS != "" {
+		found.DNS = "from the host network: " + onHost.DNS
+	}
+	return found, err
+}
+
+func probeFrom(ctx context.Context, m machine.Machine, from namespace, ask node.ProbeRequest) (found node.ProbeResult, err error) {
 	var all errgroup.Group
 	all.Go(func() error {
 		defer exit.OnPanic()

@@ -44,6 +44,8 @@ func kindOf(r node.Resource) kind {
 		return module{r.Module}
 	case r.Account != nil:
 		return account{r.Account}
+	case r.Firewall != nil:
+		return firewallRules{r.Firewall}
 	}
 	return swap{r.Swap}
 }

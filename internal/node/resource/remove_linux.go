@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/firewall"
 	"github.com/slipway/slipway/internal/node/inventory"
 )
 
@@ -27,6 +28,8 @@ func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err e
 		err = p.releaseModule(name)
 	case node.KindAccount:
 		err = p.releaseAccount(ctx, e, name)
+	case node.KindFirewall:
+		err = firewall.Remove(ctx, p.Machine, node.FirewallTool(name))
 	case node.KindSwap:
 		err = p.releaseSwap(e)
 	default:

@@ -1,4 +1,4 @@
-package status
+package connectivity
 
 import (
 	"fmt"

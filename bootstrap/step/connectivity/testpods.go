@@ -1,4 +1,4 @@
-package status
+package connectivity
 
 import (
 	"cmp"
@@ -20,6 +20,8 @@ type vantage struct {
 	pod     netip.Addr // zero for the machine
 	address netip.Addr // what the others ping; zero for nothing
 	noDNS   bool       // a NetworkPolicy may rightly keep it from the cluster's DNS
+
+	noHostDNS bool // the same for its machine, if the vantage is a pod
 }
 
 // findVantages returns a vantage for each of nodes that can be tested. It avoids the pods of used if a node has
@@ -61,7 +63,7 @@ func chooseVantages(nodes []kube.NodeNetwork, pods []corev1.Pod, policies []netw
 				continue
 			}
 			if address, err := netip.ParseAddr(p.Status.PodIP); err == nil {
-				v = vantage{node: n.Name, pod: address, address: address}
+				v = vantage{node: n.Name, pod: address, address: address, noHostDNS: guardedDNS}
 				break
 			}
 		}

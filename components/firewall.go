@@ -1,0 +1,159 @@
+package components
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/templates"
+)
+
+// FirewallRules returns the connections that cluster c needs, for the machine of n. Tool is not set.
+// docs/manual/firewalls.md lists them.
+func FirewallRules(c *config.Cluster, n config.Node) node.Firewall {
+	return node.Firewall{Address: n.Address, Groups: FirewallGroups(c), Flows: flows(c)}
+}
+
+// FirewallGroups returns the addresses of the declared machines of c, of its endpoint and of its pods.
+func FirewallGroups(c *config.Cluster) node.AddressGroups {
+	groups := node.AddressGroups{}
+	for _, n := range c.Nodes {
+		groups.Add(n.Address, node.Machines)
+		if n.Role != config.LoadBalancer {
+			groups.Add(n.Address, node.Nodes)
+		}
+		if n.Role == config.ControlPlane {
+			groups.Add(n.Address, node.ControlPlanes)
+		}
+	}
+	for _, n := range c.LoadBalancers() {
+		groups.Add(n.Address, node.Balancers)
+	}
+	if c.Endpoint.IsValid() {
+		groups.Add(c.Endpoint.Addr(), node.Endpoint)
+	}
+	if c.Network.Pods.IsValid() {
+		groups[node.Pods] = []netip.Prefix{c.Network.Pods}
+	}
+	return groups
+}
+
+func flows(c *config.Cluster) []node.Flow {
+	open := func(name, protocol string, ports []int, to node.Group, from ...node.Group) node.Flow {
+		flow := node.Flow{Name: name, Protocol: protocol, To: to, From: from}
+		for _, port := range ports {
+			flow.Ports = append(flow.Ports, [2]int{port, port})
+		}
+		return flow
+	}
+	restricted := func(name, protocol string, ports []int, to node.Group, from ...node.Group) node.Flow {
+		flow := open(name, protocol, ports, to, from...)
+		flow.Restricted = true
+		return flow
+	}
+	relay := restricted("relay", "tcp", []int{layout.RelayPort}, node.Machines, node.Machines)
+	relay.Optional = true
+	// The API names the machines beside anyone, so that they pass even where the owner closes its port to others.
+	out := []node.Flow{
+		open("API", "tcp", []int{layout.APIServerPort}, node.ControlPlanes, node.Anyone, node.Machines, node.Pods),
+		restricted("etcd", "tcp", []int{layout.EtcdClientPort, layout.EtcdPeerPort}, node.ControlPlanes, node.ControlPlanes),
+		restricted("kubelet", "tcp", []int{layout.KubeletPort}, node.Nodes, node.Nodes, node.Pods),
+		relay,
+		open("pods to their node", "", nil, node.Nodes, node.Pods),
+		open("nodes to pods", "", nil, node.Pods, node.Nodes),
+		{Name: "traffic from pods", From: []node.Group{node.Pods}, To: node.Anyone, Routed: true},
+		{Name: "traffic to pods", From: []node.Group{node.Anyone}, To: node.Pods, Routed: true},
+	}
+	if port := []int{int(c.Endpoint.Port())}; c.Endpoint.IsValid() {
+		out = append(out, open("endpoint", "tcp", port, node.Endpoint, node.Nodes))
+		if c.LoadBalancer.Kind == config.VIP {
+			out = append(out, open("endpoint", "tcp", port, node.Balancers, node.Anyone, node.Nodes),
+				restricted("VRRP", "vrrp", nil, node.Balancers, node.Balancers))
+		}
+	}
+	if c.Network.HasFlannel() {
+		// Also with host-gw: a change of the backend needs the tunnel until the last node has followed.
+		vxlan := restricted("VXLAN", "udp", []int{layout.VXLANPort}, node.Nodes, node.Nodes)
+		vxlan.AnyAddress, vxlan.Optional = true, c.Network.Backend != "vxlan"
+		out = append(out, vxlan)
+	} else { // its ports are unknown
+		out = append(out, open("your pod network", "", nil, node.Nodes, node.Nodes))
+	}
+	if len(c.AddressPools) > 0 {
+		for _, protocol := range []string{"tcp", "udp"} {
+			out = append(out, restricted("MetalLB", protocol, []int{layout.MetalLBMemberlistPort}, node.Nodes, node.Nodes))
+		}
+	}
+	if c.Metrics {
+		ports := []int{layout.EtcdMetricsPort, layout.ControllerManagerPort, layout.SchedulerPort}
+		out = append(out, restricted("metrics", "tcp", ports, node.ControlPlanes, node.Nodes, node.Pods))
+	}
+	if c.Network.Proxy == "ipvs" { // in the other modes these packets are forwarded to pods
+		var ports [2]int
+		_, _ = fmt.Sscanf(c.Network.NodePorts, "%d-%d", &ports[0], &ports[1]) // config has checked the form
+		for _, protocol := range []string{"tcp", "udp"} {
+			out = append(out, node.Flow{Name: "NodePorts", Protocol: protocol, Ports: [][2]int{ports},
+				From: []node.Group{node.Anyone}, To: node.Nodes})
+		}
+	}
+	return out
+}
+
+// firewallTools lists the packet filters that get rules on the machine of n.
+func (in *Input) firewallTools(n config.Node) (tools []node.FirewallTool) {
+	if in.Cluster.Firewall.Restrict { // first, so that no port is open to all for a moment
+		tools = append(tools, node.RestrictTable)
+	}
+	for _, tool := range []node.FirewallTool{node.UFW, node.Firewalld} {
+		if !in.Cluster.Firewall.Unmanaged && slices.Contains(in.Facts[n.Name].Firewall.Tools, tool) {
+			tools = append(tools, tool)
+		}
+	}
+	return tools
+}
+
+// firewall returns the rules for the machine's packet filters, and the service that keeps them up to date. A machine
+// without a firewall gets neither, unless the file asks for restrict.
+func (in *Input) firewall(n config.Node) (out []node.Resource, err error) {
+	for _, tool := range in.firewallTools(n) {
+		rules := FirewallRules(in.Cluster, n)
+		rules.Tool, rules.Provisional = tool, in.ByHand
+		out = append(out, node.Resource{Firewall: &rules})
+	}
+	needsService := len(out) > 0
+	for _, tool := range []node.FirewallTool{node.UFW, node.Firewalld} {
+		if in.Cluster.Firewall.Unmanaged && slices.Contains(in.Facts[n.Name].Firewall.Tools, tool) {
+			out = append(out, node.Resource{Firewall: &node.Firewall{Tool: tool, Unmanaged: true}})
+		}
+	}
+	if !needsService {
+		return out, nil
+	}
+	text, err := templates.Render(layout.FirewallService, map[string]any{"Program": in.ProgramPath})
+	unit := textFile(layout.Units+"/"+layout.FirewallService, 0o644, text)
+	return append(out, unit, node.Resource{Unit: &node.Unit{Name: layout.FirewallService, RestartOn: []node.ResourceID{unit.ID()}}}), err
+}
+
+// firewallAccess lets the firewall services read the members, if any machine runs one.
+func (in *Input) firewallAccess() ([]runtime.Object, error) {
+	if !slices.ContainsFunc(in.Cluster.Nodes, func(n config.Node) bool { return len(in.firewallTools(n)) > 0 }) {
+		return nil, nil
+	}
+	return memberReaders(), nil
+}
+
+// memberReaders lets the kubelets' credentials watch the Nodes and the declaration.
+func memberReaders() []runtime.Object {
+	const name = "slipway:firewall"
+	kubelets := rbacv1.Subject{APIGroup: rbacv1.GroupName, Kind: "Group", Name: "system:nodes"}
+	declaration := []rbacv1.PolicyRule{ruleOn("configmaps", layout.DeclarationConfigMap, "list", "watch")}
+	return append(grant(metav1.NamespaceSystem, name, declaration, kubelets),
+		clusterRole(name, rule("", []string{"nodes"}, "list", "watch")), bind(name, name, kubelets))
+}

@@ -1,0 +1,46 @@
+package components
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+)
+
+func TestFirewallResources(t *testing.T) {
+	const service = "unit slipway-firewall.service"
+	for name, c := range map[string]struct {
+		settings config.Firewall
+		found    []node.FirewallTool
+		want     []string
+	}{
+		"no firewall":  {},
+		"ufw":          {found: []node.FirewallTool{node.UFW}, want: []string{"firewall ufw", service}},
+		"restrict":     {settings: config.Firewall{Restrict: true}, want: []string{"firewall slipway-restrict", service}},
+		"a false name": {found: []node.FirewallTool{"../../etc/passwd", node.RestrictTable}},
+		"unmanaged": {settings: config.Firewall{Unmanaged: true}, found: []node.FirewallTool{node.Firewalld},
+			want: []string{"firewall firewalld unmanaged"}},
+	} {
+		in := load(t, "vip")
+		n := in.Cluster.Nodes[0]
+		facts := in.Facts[n.Name]
+		in.Cluster.Firewall, facts.Firewall.Tools = c.settings, c.found
+		in.Facts[n.Name] = facts
+		resources, err := in.firewall(n)
+		var got []string
+		for _, r := range resources {
+			if r.Firewall != nil && r.Firewall.Unmanaged {
+				got = append(got, string(r.ID())+" unmanaged")
+			} else if r.File == nil {
+				got = append(got, string(r.ID()))
+			}
+		}
+		if err != nil || !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, %v; want %q", name, got, err, c.want)
+		}
+		if access, err := in.firewallAccess(); err != nil || (len(access) > 0) != slices.Contains(c.want, service) {
+			t.Errorf("%s: %d objects let kubelets read the members (%v)", name, len(access), err)
+		}
+	}
+}

@@ -1,0 +1,202 @@
+package firewall
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"net"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/vishvananda/netlink"
+	"go4.org/netipx"
+	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/network"
+)
+
+// Inspect finds the machine's firewalls, and the rules that would drop the cluster's packets. If ask is nil, it only
+// lists the tools. It changes nothing.
+func Inspect(ctx context.Context, m machine.Machine, ask *node.FirewallRequest) (facts node.FirewallFacts, err error) {
+	// A firewall that is turned off for a while keeps its rules.
+	found := slices.DeleteFunc(hostFirewalls(), func(h hostFirewall) bool {
+		return !h.installed(m) || !slices.Contains(applied(m), h.tool) && !h.enabled(ctx, m)
+	})
+	for _, h := range found {
+		facts.Tools = append(facts.Tools, h.tool)
+	}
+	if ask == nil {
+		return facts, nil
+	}
+	f := withMembers(ask.Rules, readMembers(m))
+	for _, h := range found {
+		switch {
+		case ask.Unmanaged:
+			u, err := h.compare(ctx, m, openingsOf(f))
+			if err != nil {
+				return facts, err
+			}
+			facts.Commands = append(facts.Commands, formatCommands(u.commands)...)
+		case h.tool == node.Firewalld && !slices.Contains(applied(m), h.tool) && firewalldRuns(ctx):
+			if facts.Unsaved, err = unsavedInFirewalld(ctx, m); err != nil {
+				return facts, err
+			}
+		}
+	}
+	rules, err := readRuleset(m)
+	if err != nil {
+		return facts, err
+	}
+	for _, b := range append(rules.findBlocks(f, ask.PodBridge), findLegacyBlocks(ctx, m, f)...) {
+		if b.Tool = ownerOf(m, b, facts.Tools); b.Tool == "" || ask.Unmanaged {
+			facts.Blocks = append(facts.Blocks, b)
+		}
+	}
+	facts.Source = otherSource(ask.Rules)
+	return facts, nil
+}
+
+// ownerOf returns which of tools can open what b drops, or "".
+func ownerOf(m machine.Machine, b node.FirewallBlock, tools []node.FirewallTool) node.FirewallTool {
+	words := strings.Fields(b.Chain)
+	// ufw's rules come after those that are in the base chain itself, and after those of before.rules.
+	afterUFW := b.Rule == "" || strings.Contains(b.Rule, " in chain ufw") && !strings.Contains(b.Rule, "-before-")
+	isFilter := words[0] != "inet" && words[1] == "filter"
+	switch {
+	case slices.Contains(tools, node.UFW) && isFilter && afterUFW:
+		return node.UFW
+	case slices.Contains(tools, node.Firewalld) &&
+		(words[1] == "firewalld" || isFilter && m.Field("/etc/firewalld/firewalld.conf", "FirewallBackend=") == "iptables"):
+		return node.Firewalld
+	}
+	return ""
+}
+
+// findBlocks traces samples of each opening through the base chains of others. It returns one block for each chain
+// that drops any.
+func (r *ruleset) findBlocks(f node.Firewall, podBridge string) (blocks []node.FirewallBlock) {
+	hooks := map[direction][]nftables.ChainHook{
+		input:   {*nftables.ChainHookPrerouting, *nftables.ChainHookInput},
+		forward: {*nftables.ChainHookPrerouting, *nftables.ChainHookForward},
+		output:  {*nftables.ChainHookOutput},
+	}
+	openings, link := openingsOf(f), linkOf(f.Address)
+	var bridge *net.Interface
+	if podBridge != "" {
+		bridge = &net.Interface{Name: podBridge, Index: math.MaxInt32}
+	}
+	for _, chain := range r.chains {
+		if chain.Hooknum == nil || chain.Type == nftables.ChainTypeNAT || network.IsClusterTable(chain.Table.Name) {
+			continue
+		}
+		block := node.FirewallBlock{Chain: chainName(chain), Routed: *chain.Hooknum == *nftables.ChainHookForward}
+		for _, o := range openings {
+			if !slices.Contains(hooks[o.direction], *chain.Hooknum) {
+				continue
+			}
+			for _, p := range samples(f, o, link, bridge) {
+				if chain.Table.Family != nftables.TableFamilyINet && chain.Table.Family != p.family() {
+					continue
+				}
+				if rule, dropped := r.drops(chain, &p); dropped {
+					block.Rule = cmp.Or(block.Rule, rule)
+					block.Flows = append(block.Flows, o.flow.Name)
+					block.Remedy = append(block.Remedy, acceptCommand(block.Chain, o, p.to.Is4()))
+					break
+				}
+			}
+		}
+		if block.Flows = slices.Compact(block.Flows); len(block.Flows) > 0 {
+			blocks = append(blocks, block)
+		}
+	}
+	return blocks
+}
+
+// samples returns packets that o must let pass. link has the machine's address, and pods are behind bridge. Either may
+// be nil. There are no samples of what the cluster can do without: an optional flow, connections from any address, and
+// those to any port of a machine.
+func samples(f node.Firewall, o opening, link, bridge *net.Interface) (out []packet) {
+	protocol, ports := protocolNumber(o.flow.Protocol), o.flow.Ports
+	switch {
+	case o.direction == forward:
+		protocol, ports = unix.IPPROTO_TCP, [][2]int{{443, 443}}
+	case protocol == 0 || o.flow.Optional:
+		return nil
+	case len(ports) == 0:
+		ports = [][2]int{{}}
+	}
+	for _, peer := range o.peers[:min(len(o.peers), 2*mostListed)] {
+		isPod := slices.Contains(f.Groups[node.Pods], peer)
+		p := packet{from: peer.Addr(), to: f.Address, protocol: protocol, in: link}
+		switch {
+		case o.direction == output:
+			p = packet{from: f.Address, to: peer.Addr(), protocol: protocol, out: link}
+		case o.direction == forward:
+			p.from, p.to, p.in = peer.Addr().Next().Next(), netipx.PrefixLastIP(peer).Prev(), bridge
+		case isPod:
+			p.from, p.in = peer.Addr().Next().Next(), bridge
+		}
+		if !peer.IsValid() || p.from.Is4() != p.to.Is4() || p.from == p.to {
+			continue
+		}
+		for _, r := range ports {
+			p.port = uint16(r[0])
+			out = append(out, p)
+		}
+	}
+	return out
+}
+
+// linkOf returns the interface that has address, or nil.
+func linkOf(address netip.Addr) *net.Interface {
+	links, _ := net.Interfaces() // without them, rules about interfaces count as unknown
+	for _, link := range links {
+		addresses, _ := link.Addrs()
+		if slices.ContainsFunc(addresses, func(a net.Addr) bool { return strings.HasPrefix(a.String(), address.String()+"/") }) {
+			return &link
+		}
+	}
+	return nil
+}
+
+// otherSource returns the address from which the machine reaches another one of the cluster, unless that is f.Address.
+func otherSource(f node.Firewall) netip.Addr {
+	for _, peer := range f.Groups[node.Machines][:min(len(f.Groups[node.Machines]), mostListed)] {
+		routes, err := netlink.RouteGet(peer.Addr().AsSlice())
+		if err != nil || len(routes) == 0 || peer.Addr() == f.Address { // other facts report a missing route
+			continue
+		}
+		if source, ok := netip.AddrFromSlice(routes[0].Src); ok && source.Unmap() != f.Address {
+			return source.Unmap()
+		}
+	}
+	return netip.Addr{}
+}
+
+// findLegacyBlocks finds the one block that is common with the old iptables: a FORWARD chain that drops by default, and
+// has no rule about pods.
+func findLegacyBlocks(ctx context.Context, m machine.Machine, f node.Firewall) []node.FirewallBlock {
+	if m.FirstLine("/proc/net/ip_tables_names") == "" {
+		return nil
+	}
+	rules, err := machine.Output(ctx, nil, "iptables-legacy", "--wait", "--list-rules")
+	if err != nil || !strings.Contains(rules, "-P FORWARD DROP") || strings.Contains(rules, "cni0") {
+		return nil // without the program, nobody here has made such rules
+	}
+	block := node.FirewallBlock{Chain: "ip filter FORWARD", Routed: true}
+	for _, o := range openingsOf(f) {
+		if o.direction == forward && !strings.Contains(rules, o.peers[0].String()) {
+			block.Flows = append(block.Flows, o.flow.Name)
+			block.Remedy = append(block.Remedy, strings.Replace(acceptCommand(block.Chain, o, true), "iptables", "iptables-legacy", 1))
+		}
+	}
+	if len(block.Flows) == 0 {
+		return nil
+	}
+	return []node.FirewallBlock{block}
+}

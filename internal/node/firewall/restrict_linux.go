@@ -1,0 +1,237 @@
+package firewall
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/google/nftables"
+	"github.com/google/nftables/binaryutil"
+	"github.com/google/nftables/expr"
+	"github.com/google/nftables/userdata"
+	"github.com/mdlayher/netlink"
+	"golang.org/x/sys/unix"
+
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/machine"
+)
+
+// describeTable returns one line for each flow that f restricts.
+func describeTable(f node.Firewall) (out []string) {
+	for _, flow := range restrictedFlows(f) {
+		out = append(out, fmt.Sprintf("%s: %s to %s only from %s", flow.Name,
+			strings.TrimSpace(flow.Protocol+" "+strings.Join(formatPorts(flow.Ports, "-"), ",")),
+			strings.Join(formatPrefixes(f.Groups[flow.To]), " "), strings.Join(formatPrefixes(sourcesOf(f, flow)), " ")))
+	}
+	return out
+}
+
+func restrictedFlows(f node.Firewall) []node.Flow {
+	return slices.DeleteFunc(slices.Clone(f.Flows), func(flow node.Flow) bool { return !flow.Restricted })
+}
+
+func sourcesOf(f node.Firewall, flow node.Flow) (out []netip.Prefix) {
+	for _, g := range flow.From {
+		out = append(out, f.Groups[g]...)
+	}
+	return out
+}
+
+// compareTable returns what the kernel has, if that is wanted or saved, and what is wanted.
+func compareTable(m machine.Machine, saved, wanted node.Firewall) (u update, err error) {
+	u.want = describeTable(wanted)
+	for _, f := range []node.Firewall{wanted, saved} {
+		if loaded, err := newTable(f).isLoaded(m); loaded || err != nil {
+			u.have = describeTable(f)
+			return u, err
+		}
+	}
+	return u, nil
+}
+
+// transactionBytes is enough for the table of a cluster of 5,000 machines, of which no two are neighbors.
+const transactionBytes = 8 << 20
+
+// loadTable replaces [node.RestrictTable] in one transaction, unless it is as wanted. It deletes the table if f
+// restricts nothing. It needs no program of the machine's.
+func loadTable(m machine.Machine, f node.Firewall) error {
+	t := newTable(f)
+	if loaded, err := t.isLoaded(m); loaded || err != nil {
+		return err
+	}
+	c, err := nftables.New(nftables.WithSockOptions(func(c *netlink.Conn) error {
+		if err := c.SetWriteBuffer(transactionBytes); err != nil {
+			return err
+		}
+		return c.SetReadBuffer(transactionBytes)
+	}))
+	if err != nil {
+		return err
+	}
+	c.DelTable(c.AddTable(t.Table)) // only a table that exists can be deleted
+	if len(t.rules) > 0 {
+		if err := t.add(c); err != nil {
+			return err
+		}
+	}
+	if err := c.Flush(); err != nil {
+		return fmt.Errorf("load the nftables table %s: %w", t.Name, err)
+	}
+	return nil
+}
+
+// table is the wanted content of [node.RestrictTable].
+type table struct {
+	*nftables.Table
+	comment []byte // every rule has it; it holds a digest of the whole table
+	chains  []*nftables.Chain
+	sets    map[*nftables.Set][]nftables.SetElement
+	rules   []*nftables.Rule
+}
+
+func newTable(f node.Firewall) *table {
+	digest := sha256.Sum256(fmt.Append(nil, describeTable(f), f.Groups[node.Pods]))
+	t := &table{
+		Table:   &nftables.Table{Family: nftables.TableFamilyINet, Name: string(node.RestrictTable)},
+		comment: userdata.AppendString(nil, userdata.TypeComment, fmt.Sprintf("%x", digest[:4])),
+		sets:    map[*nftables.Set][]nftables.SetElement{},
+	}
+	if len(restrictedFlows(f)) == 0 {
+		return t
+	}
+	// Pods need the forward hook: what they send to another node leaves with the address of their own.
+	in, routed := t.baseChain(input, nftables.ChainHookInput), t.baseChain(forward, nftables.ChainHookForward)
+	for _, flow := range restrictedFlows(f) {
+		t.restrict(in, routed, f, flow)
+	}
+	return t
+}
+
+// baseChain adds a chain on hook that accepts replies and loopback.
+func (t *table) baseChain(name direction, hook *nftables.ChainHook) *nftables.Chain {
+	const reply, loopback = 1, 1
+	c, accept := t.chain(string(name)), &expr.Verdict{Kind: expr.VerdictAccept}
+	c.Type, c.Hooknum, c.Priority = nftables.ChainTypeFilter, hook, nftables.ChainPriorityRef(-10)
+	t.rule(c, &expr.Ct{Key: expr.CtKeyDIRECTION, Register: 1}, equals(reply), accept)
+	t.rule(c, &expr.Meta{Key: expr.MetaKeyIIF, Register: 1}, equals(binaryutil.NativeEndian.PutUint32(loopback)...), accept)
+	return c
+}
+
+// restrict adds a chain that drops all but the flow's sources, and the rules in both base chains that jump to it.
+func (t *table) restrict(in, routed *nftables.Chain, f node.Firewall, flow node.Flow) {
+	own := t.chain(strings.ToLower(flow.Name) + "-" + flow.Protocol)
+	jump := func(from *nftables.Chain, addresses []expr.Any) {
+		match := slices.Concat(addresses, []expr.Any{
+			&expr.Meta{Key: expr.MetaKeyL4PROTO, Register: 1}, equals(protocolNumber(flow.Protocol)),
+		})
+		verdict := &expr.Verdict{Kind: expr.VerdictJump, Chain: own.Name}
+		if len(flow.Ports) == 0 {
+			t.rule(from, append(match, verdict)...)
+		}
+		for _, ports := range flow.Ports {
+			t.rule(from, slices.Concat(match, []expr.Any{
+				&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseTransportHeader, Offset: 2, Len: 2},
+				&expr.Range{Op: expr.CmpOpEq, Register: 1, FromData: binaryutil.BigEndian.PutUint16(uint16(ports[0])),
+					ToData: binaryutil.BigEndian.PutUint16(uint16(ports[1]))},
+				verdict,
+			})...)
+		}
+	}
+	is4 := f.Address.Is4() // all nodes have addresses of one family
+	t.rule(own, append(t.lookup(own.Name+"-from", is4, source, sourcesOf(f, flow), false), &expr.Verdict{Kind: expr.VerdictAccept})...)
+	t.rule(own, &expr.Counter{}, &expr.Verdict{Kind: expr.VerdictDrop})
+	if flow.AnyAddress { // a node has addresses in the range of pods, too
+		jump(in, nil)
+		jump(routed, t.lookup("pods-"+own.Name, is4, destination, f.Groups[node.Pods], true))
+		return
+	}
+	servers := t.lookup(own.Name+"-to", is4, destination, f.Groups[flow.To], false)
+	jump(in, servers)
+	jump(routed, servers)
+}
+
+// The two addresses in an IP header, in their order.
+const (
+	source = iota
+	destination
+)
+
+// lookup adds a set with the prefixes of one family, and returns the expressions that match an address against it.
+func (t *table) lookup(name string, is4 bool, address uint32, prefixes []netip.Prefix, invert bool) []expr.Any {
+	family, offset, key := byte(unix.NFPROTO_IPV6), uint32(8), nftables.TypeIP6Addr
+	if is4 {
+		family, offset, key = unix.NFPROTO_IPV4, 12, nftables.TypeIPAddr
+	}
+	set := &nftables.Set{Table: t.Table, ID: uint32(len(t.sets) + 1), Name: name, KeyType: key, Interval: true}
+	t.sets[set] = nil
+	for _, r := range setOf(prefixes).Ranges() {
+		if r.From().Is4() == is4 {
+			t.sets[set] = append(t.sets[set], nftables.SetElement{Key: r.From().AsSlice()},
+				nftables.SetElement{Key: r.To().Next().AsSlice(), IntervalEnd: true})
+		}
+	}
+	return []expr.Any{
+		&expr.Meta{Key: expr.MetaKeyNFPROTO, Register: 1}, equals(family),
+		&expr.Payload{DestRegister: 1, Base: expr.PayloadBaseNetworkHeader, Offset: offset + address*key.Bytes, Len: key.Bytes},
+		&expr.Lookup{SourceRegister: 1, SetName: set.Name, SetID: set.ID, Invert: invert},
+	}
+}
+
+func equals(data ...byte) expr.Any { return &expr.Cmp{Op: expr.CmpOpEq, Register: 1, Data: data} }
+
+func (t *table) chain(name string) *nftables.Chain {
+	t.chains = append(t.chains, &nftables.Chain{Table: t.Table, Name: name})
+	return t.chains[len(t.chains)-1]
+}
+
+func (t *table) rule(c *nftables.Chain, exprs ...expr.Any) {
+	t.rules = append(t.rules, &nftables.Rule{Table: t.Table, Chain: c, Exprs: exprs, UserData: t.comment})
+}
+
+// elementsPerMessage keeps a message below the 64 KiB that a netlink attribute can hold.
+const elementsPerMessage = 1000
+
+// add queues the creation of the table on c.
+func (t *table) add(c *nftables.Conn) error {
+	c.AddTable(t.Table)
+	for _, chain := range t.chains {
+		c.AddChain(chain)
+	}
+	for set, elements := range t.sets {
+		if err := c.AddSet(set, nil); err != nil {
+			return err
+		}
+		for part := range slices.Chunk(elements, elementsPerMessage) {
+			if err := c.SetAddElements(set, part); err != nil {
+				return err
+			}
+		}
+	}
+	for _, r := range t.rules {
+		c.AddRule(r)
+	}
+	return nil
+}
+
+// isLoaded reports whether the kernel has all rules of t in its table, and no others.
+func (t *table) isLoaded(m machine.Machine) (bool, error) {
+	rules, err := readRuleset(m)
+	if err != nil {
+		return false, err
+	}
+	found := 0
+	for _, chain := range rules.chains {
+		if chain.Table.Name != t.Name {
+			continue
+		}
+		list, err := rules.rulesOf(chain)
+		if err != nil || slices.ContainsFunc(list, func(r *nftables.Rule) bool { return !bytes.Equal(r.UserData, t.comment) }) {
+			return false, err
+		}
+		found += len(list)
+	}
+	return found == len(t.rules), nil
+}
