@@ -19,13 +19,16 @@ GOVULNCHECK_VERSION := v1.10.0
 # The program tells its version and commit, where git knows them.
 VCS        := $(if $(shell git rev-parse HEAD 2>/dev/null),true,false)
 PACKAGES   := curl gcc libc6-dev libseccomp-dev mmdebstrap systemd-container openssh-server openssh-client \
-              debian-archive-keyring e2fsprogs iproute2 iptables mount nftables openssl procps sudo xfsprogs zstd
+              debian-archive-keyring e2fsprogs iproute2 iptables mount nftables openssl procps sudo xfsprogs zstd \
+              fish opendoas tcsh zsh
 LAB_PACKAGES := bird2
 VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iptables \
                mmdebstrap syslinux mtools dosfstools fdisk e2fsprogs
 VM_BOX     := build/vm/bookworm.box
 
 export CGO_ENABLED = 0
+# Tests and labs must not depend on the ~/.ssh/config of whoever runs them.
+export SLIPWAY_SSH_CONFIG = none
 # As in internal/bundle/compile/goenv.go: with the same flags everywhere, Go compiles each package once. With more memory, it compiles faster.
 export GOFLAGS = -trimpath -gcflags=all=-dwarf=false
 ROOMY := GOGC=$(or $(GOGC),400) GOMEMLIMIT=$(or $(GOMEMLIMIT),2GiB)

@@ -95,7 +95,11 @@ func (s *simulator) serve(conn net.Conn, seen *node.Observation) {
 	}
 }
 
-func replay(command string, session io.ReadWriter, seen *node.Observation) error {
+func replay(command string, session ssh.Channel, seen *node.Observation) error {
+	// A real shell prints this marker before the command starts.
+	_, id, _ := strings.Cut(command, "SLIPWAY_RUN=")
+	id, _, _ = strings.Cut(id, " ")
+	fmt.Fprintf(io.MultiWriter(session, session.Stderr()), "<%s>", id)
 	in, err := io.ReadAll(session)
 	switch command = strings.ReplaceAll(command, "'", ""); {
 	case err != nil || strings.Contains(command, "test -x"):

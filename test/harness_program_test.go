@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,15 @@ import (
 	"testing"
 	"time"
 )
+
+// The program must not read the SSH configuration of whoever runs the tests, or ask on their terminal.
+func init() {
+	for name, value := range map[string]string{"SLIPWAY_SSH_CONFIG": "none", "SSH_ASKPASS_REQUIRE": "force", "SSH_ASKPASS": ""} {
+		if err := os.Setenv(name, value); err != nil {
+			panic(err)
+		}
+	}
+}
 
 // cluster is a cluster on machines, a lab's or Vagrant's, with its file.
 type cluster struct {

@@ -3,6 +3,7 @@ package fleet
 import (
 	"context"
 
+	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -24,18 +25,22 @@ func (f *Fleet) connector() Connector {
 	if f.Connector != nil {
 		return f.Connector
 	}
-	return network{&f.ssh}
+	return network{f}
 }
 
 // network is the Connector for real machines.
-type network struct{ ssh *host.Shared }
+type network struct{ fleet *Fleet }
 
 func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) {
 	options, err := sshOptions(node)
 	if err != nil {
 		return nil, err
 	}
-	options.Shared = n.ssh
+	f := n.fleet
+	options.Shared, options.Config, options.Asker = &f.ssh, f.operator.config, f.operator.asker
+	options.TunnelCommand = func(ctx context.Context, h host.Host) ([]string, error) {
+		return agent.New(h, f.Binary).TunnelCommand(ctx)
+	}
 	return host.Connect(ctx, options)
 }
 

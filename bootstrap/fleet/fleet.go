@@ -63,6 +63,7 @@ type Fleet struct {
 	operation *Operation
 	skipped   skipped
 	ssh       host.Shared
+	operator  operatorSSH
 	peers     *agent.Peers
 	pinned    func() (*kube.Client, error) // the result of AnyAPI; nil if it searches
 	made      []*Machine                   // all that NewMachine has returned
@@ -75,10 +76,12 @@ func New(c *config.Cluster, sink event.Sink, o Options) (*Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
+	operator := newOperatorSSH(sink)
 	if o.Observer != nil {
 		sink = event.Tee(o.Observer, sink)
 	}
-	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Options: o, Binary: binary}, nil
+	return &Fleet{Cluster: c, TrustedBundles: c.TrustedBundles, Sink: sink, Options: o, Binary: binary,
+		operator: operator}, nil
 }
 
 // Open is like [New], but also opens the cluster's state directory. Unless o.ReadOnly is set, it fails while
@@ -135,7 +138,7 @@ func (f *Fleet) OpenBundle() (err error) {
 // has no machines, keys or bundle. The caller must call [Fleet.Disconnect] on it before closing f.
 func (f *Fleet) Fork(sink event.Sink) *Fleet {
 	return &Fleet{Cluster: f.Cluster, TrustedBundles: f.TrustedBundles, Sink: sink, Options: f.Options,
-		Binary: f.Binary, Dir: f.Dir}
+		Binary: f.Binary, Dir: f.Dir, operator: f.operator}
 }
 
 // Close calls [Fleet.Disconnect] and unlocks the state directory.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -17,8 +18,12 @@ func ScanHostKeys(ctx context.Context, c *config.Cluster) ([]host.HostKey, error
 		machines[i] = &Machine{Node: n}
 	}
 	found := make([][]host.HostKey, len(machines))
+	operator, shared := newOperatorSSH(event.Discard), new(host.Shared)
+	defer shared.Close()
 	err := ForEach(machines, func(m *Machine) (err error) {
-		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, sshRoute(m.Node))
+		o := sshRoute(m.Node)
+		o.Shared, o.Config, o.Asker = shared, operator.config, operator.asker
+		found[slices.Index(machines, m)], err = host.ScanHostKeys(ctx, o)
 		return err
 	})
 	if err != nil {

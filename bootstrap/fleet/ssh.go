@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/slipway/slipway/internal/base/askpass"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/sshconfig"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -26,6 +29,7 @@ func sshRoute(n config.Node) host.Options {
 	o := host.Options{
 		Name: n.Name, Address: n.Address.String(), Port: n.SSH.Port, User: n.SSH.User,
 		PrivateKey: n.SSH.PrivateKey, KnownHosts: n.SSH.KnownHosts, Timeout: n.SSH.Timeout,
+		Direct: n.SSH.Direct, Alias: n.SSH.Alias, IP: n.Address,
 	}
 	if n.SSHAddress != "" {
 		o.Address = n.SSHAddress
@@ -35,4 +39,21 @@ func sshRoute(n config.Node) host.Options {
 			host.Hop{Address: b.Address, Port: b.Port, User: b.User, PrivateKey: b.PrivateKey})
 	}
 	return o
+}
+
+// operatorSSH is what all SSH connections of one command know of the operator. The zero value has no configuration, and
+// asks no questions.
+type operatorSSH struct {
+	config *sshconfig.Config
+	asker  *askpass.Asker
+}
+
+// newOperatorSSH returns the SSH configuration of this process's user. If sink is a live display, it pauses for
+// questions.
+func newOperatorSSH(sink event.Sink) operatorSSH {
+	pause := func() func() { return func() {} }
+	if display, ok := sink.(interface{ Pause() (resume func()) }); ok {
+		pause = display.Pause
+	}
+	return operatorSSH{new(sshconfig.Config), askpass.New(pause)}
 }

@@ -28,6 +28,10 @@ func TestSSHOptions(t *testing.T) {
 	if o, err := sshOptions(n); err != nil || o.Address != "192.0.2.1" || o.SudoPassword != nil {
 		t.Errorf("%s, %v", o.Address, err)
 	}
+	n.SSHAddress = "from-the-record"
+	if o := sshRoute(n); o.Alias != "" || o.IP != n.Address {
+		t.Errorf("alias %q, IP %s", o.Alias, o.IP)
+	}
 	n.SSH.SudoPasswordFile = password + "-gone"
 	if _, err := sshOptions(n); err == nil || !strings.Contains(err.Error(), password+"-gone") {
 		t.Errorf("%v", err)

@@ -44,12 +44,12 @@ func questions() []question {
 		text: "Endpoint, a free address in their network that the control planes share", none: "none", open: several,
 		set: func(a *scaffold.Answers, answer string) error { a.Endpoint = answer; return nil },
 	}, {
-		flag: "ssh-user", help: "SSH user: root, or one with sudo (default root)",
-		text: "SSH user, root or one with sudo", usual: func() string { return "root" },
+		flag: "ssh-user", help: "SSH user: root, or one with sudo (default: as ~/.ssh/config says, or else root)",
+		text: "SSH user, root or one with sudo", usual: scaffold.DefaultUser, none: "as in ~/.ssh/config",
 		set: func(a *scaffold.Answers, answer string) error { a.User = answer; return nil },
 	}, {
-		flag: "private-key", help: "SSH private key (default: the one in ~/.ssh, or else the ssh-agent's)",
-		text: "SSH private key", usual: scaffold.FindDefaultKey, none: "the ssh-agent's",
+		flag: "private-key", help: "SSH private key (default: the one that ssh would use)",
+		text: "SSH private key", usual: scaffold.FindDefaultKey, none: "the one that ssh uses",
 		set: func(a *scaffold.Answers, answer string) (err error) {
 			if a.PrivateKey = answer; answer != "" {
 				a.PrivateKey, err = scaffold.KeyPath(answer)

@@ -84,6 +84,7 @@ Environment:
   SLIPWAY_LOG             the same for --log
   SLIPWAY_KEYS_IN_MEMORY  the same for --keys-in-memory
   SLIPWAY_VAR_name        value of a variable in the cluster file, unless --var gives one
+  SLIPWAY_SSH_CONFIG      a file to read instead of ~/.ssh/config, or "none"
   NO_COLOR                any value turns colours off`,
 		SilenceUsage:  true,
 		SilenceErrors: true,

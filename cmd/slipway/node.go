@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	corev1 "k8s.io/api/core/v1"
@@ -19,6 +20,11 @@ func newNode() *cobra.Command {
 	cmd.AddCommand(newNodeLost())
 	for _, verb := range agentVerbs() {
 		verb.Hidden = true
+		run := verb.RunE
+		verb.RunE = func(cmd *cobra.Command, args []string) error {
+			syscall.Umask(0o022) // files get the modes that the code asks for
+			return run(cmd, args)
+		}
 		cmd.AddCommand(verb)
 	}
 	return cmd

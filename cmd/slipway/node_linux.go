@@ -30,6 +30,7 @@ func agentVerbs() []*cobra.Command {
 		[]*cobra.Command{
 			newNodeFacts(), newNodeVitals(), newNodeDiff(), newNodeObserve(), newNodeAwait(), newNodePing(), newNodeProbe(),
 			newNodeEtcdOrigin(), newNodeDisk(), newNodeImages(), newNodeMissing(), newNodeServe(), newNodeArchives(),
+			newNodeTunnel(),
 		},
 		// The machine's own timers and pods start these.
 		[]*cobra.Command{newNodeBackup(), newNodeVerify(), newNodeFirewall(), newNodeBalancer(), newNodeDeleteImagesInPod()},

@@ -64,7 +64,6 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.checkCounts()
 	d.checkEndpoint()
 	d.checkRanges()
-	d.checkKnownHosts(top.Sub("ssh"))
 	d.digest, d.sources = r.Digest(), r.Sources()
 	return d.Cluster
 }

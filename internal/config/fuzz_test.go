@@ -86,7 +86,7 @@ func checkCluster(t *testing.T, c *Cluster) {
 		if names[n.Name] || addresses[n.Address.String()] || !validNodeName(n.Name) || !n.Address.IsValid() || n.Role == "" {
 			t.Fatalf("bad node: %+v", n)
 		}
-		if c.Network.Pods.Contains(n.Address) || c.Network.Services.Contains(n.Address) || n.SSH.KnownHosts == "" || n.SSH.User == "" {
+		if c.Network.Pods.Contains(n.Address) || c.Network.Services.Contains(n.Address) || n.SSH.Alias == "" || n.SSH.Timeout == 0 {
 			t.Fatalf("bad node: %+v", n)
 		}
 		names[n.Name], addresses[n.Address.String()] = true, true

@@ -28,6 +28,8 @@ type LoadOptions struct {
 	StateDir, Bundle string
 	// Kubernetes is a supported version that overrides the file's, unless it is "".
 	Kubernetes string
+
+	stored bool // the text is not the operator's own
 	// AllowUnsupported accepts a file with an unsupported version, if Kubernetes overrides that version.
 	AllowUnsupported bool
 }

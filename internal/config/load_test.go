@@ -63,9 +63,9 @@ func diffCluster(want, got *Cluster) string {
 }
 
 func TestDefaults(t *testing.T) {
-	home := operator(t)
+	operator(t)
 	path := source(t, one)
-	ssh := SSH{User: "root", Port: 22, KnownHosts: filepath.Join(home, ".ssh/known_hosts"), Timeout: 10 * time.Second}
+	ssh := SSH{Timeout: 10 * time.Second}
 	want := &Cluster{
 		Name: "prod", Kubernetes: kubeversion.Default(), File: path,
 		Endpoint:     netip.MustParseAddrPort("10.0.0.11:6443"),
@@ -79,7 +79,7 @@ func TestDefaults(t *testing.T) {
 		Volumes: Volumes{Directory: "/var/lib/volumes"},
 		Cloud:   OwnCloud,
 		Upgrade: Upgrade{MaxUnavailable: "1", DrainTimeout: 5 * time.Minute, GateTimeout: 3 * time.Minute},
-		Nodes:   []Node{{Name: "cp-1", Role: ControlPlane, Address: netip.MustParseAddr("10.0.0.11"), SSH: ssh}},
+		Nodes:   []Node{{Name: "cp-1", Role: ControlPlane, Address: netip.MustParseAddr("10.0.0.11"), SSH: withAlias(ssh, "cp-1")}},
 	}
 	if diff := diffCluster(want, load(t, path, LoadOptions{})); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
@@ -162,11 +162,11 @@ node "w" {
 `)
 	write(t, filepath.Join(filepath.Dir(path), "pw"), []byte("x\n"), 0o400)
 	key := filepath.Join(home, ".ssh/id_ed25519")
-	ssh := SSH{User: "debian", Port: 2222, PrivateKey: key, KnownHosts: filepath.Join(home, ".ssh/known_hosts"),
+	ssh := SSH{User: "debian", Port: 2222, PrivateKey: key,
 		SudoPasswordFile: filepath.Join(filepath.Dir(path), "pw"), Timeout: 90 * time.Second,
-		Bastions: []Bastion{{"fd00:9::1", 22, "debian", key}, {"b.example.com", 22022, "jump", key}}}
+		Bastions: []Bastion{{"fd00:9::1", 0, "debian", key}, {"b.example.com", 22022, "jump", key}}}
 	own := ssh
-	own.User, own.Bastions = "root", nil
+	own.User, own.Bastions, own.Direct, own.Alias = "root", nil, true, "cp.example.com"
 	want := &Cluster{
 		Name: "prod", Kubernetes: versiontest.Previous(), File: path,
 		Endpoint: netip.MustParseAddrPort("[fd00:1::100]:8443"), StateDir: filepath.Join(home, "state"), Bundle: "/srv/kube.bundle",
@@ -183,7 +183,7 @@ node "w" {
 		Upgrade: Upgrade{MaxUnavailable: "25%", DrainTimeout: 90 * time.Second, GateTimeout: 4 * time.Minute, DeleteBarePods: true},
 		Nodes: []Node{
 			{Name: "a.cp", Role: ControlPlane, Address: netip.MustParseAddr("fd00:1::11"), SSHAddress: "cp.example.com", SSH: own, Labels: map[string]string{"zone": "a"}, Taints: []Taint{}},
-			{Name: "w", Role: Worker, Address: netip.MustParseAddr("fd00:1::21"), SSH: ssh,
+			{Name: "w", Role: Worker, Address: netip.MustParseAddr("fd00:1::21"), SSH: withAlias(ssh, "w"),
 				Taints: []Taint{{"a", "b", "NoExecute"}, {"example.com/c", "", "NoSchedule"}}},
 		},
 	}
@@ -218,6 +218,11 @@ func TestEndpoints(t *testing.T) {
 	}
 }
 
+func withAlias(s SSH, alias string) SSH {
+	s.Alias = alias
+	return s
+}
+
 // TestNoSSH: on the machine itself the operator's keys need not exist.
 func TestNoSSH(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
@@ -225,7 +230,7 @@ func TestNoSSH(t *testing.T) {
 	if got := load(t, path, LoadOptions{NoSSH: true}).SSH.PrivateKey; got != filepath.Join(filepath.Dir(path), "nowhere") {
 		t.Errorf("private key %s", got)
 	}
-	refused(t, path, LoadOptions{}, "Unusable private key", "~/.ssh/known_hosts counts")
+	refused(t, path, LoadOptions{}, "Unusable private key")
 }
 
 func TestSupportedVersions(t *testing.T) {

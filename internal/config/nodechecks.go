@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -29,10 +30,10 @@ func (d *draft) checkNodes() {
 		if host == "" {
 			host = n.Address.String()
 		}
-		target := fmt.Sprintf("%s:%d via %v", host, n.SSH.Port, n.SSH.Bastions)
+		target := fmt.Sprintf("%s:%d via %v", host, cmp.Or(n.SSH.Port, 22), n.SSH.Bastions)
 		if first, twice := targets[target]; twice {
 			d.Errorf(d.nodes[i].head, "Two nodes, one SSH server", "Node %q would be reached at %s port %d, which leads to node %q (line %d). Give each its own ssh_address or port.",
-				n.Name, host, n.SSH.Port, d.Nodes[first].Name, d.nodes[first].head.Start.Line)
+				n.Name, host, cmp.Or(n.SSH.Port, 22), d.Nodes[first].Name, d.nodes[first].head.Start.Line)
 			continue
 		}
 		targets[target] = i

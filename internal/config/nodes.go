@@ -116,6 +116,7 @@ func (d *draft) readNode(b *hclfile.Block, in instance) {
 		n.SSHAddress = host
 	}
 	n.SSH = d.readSSH(s.Sub("ssh"), d.SSH)
+	n.SSH.Alias = d.sshAlias(n)
 	n.Labels = labels(s, "labels", n.Role)
 	readCloudLabels(s, &n)
 	n.Taints = taints(s, n.Role)

@@ -6,20 +6,23 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/validation"
-
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// SSH is the ssh block: how to connect to a machine. A node's own ssh block overrides single fields.
+// SSH is the ssh block: how to connect to a machine. A node's own ssh block overrides single fields. A field that the
+// file leaves out is zero, and the operator's ~/.ssh/config or a default of package host applies.
 type SSH struct {
 	User             string
 	Port             int
-	PrivateKey       string // absolute path; "" for the agent only
+	PrivateKey       string // absolute path
 	KnownHosts       string // absolute path
-	SudoPasswordFile string // absolute path, 0600; "" for passwordless sudo
+	SudoPasswordFile string // absolute path, 0600
 	Bastions         []Bastion
-	Timeout          time.Duration // for one connection attempt
+	Direct           bool          // use no bastion, not even one of ~/.ssh/config
+	Timeout          time.Duration // for one connection attempt; never zero
+	// Alias is the name to look up in ~/.ssh/config: the node's ssh_address if that is a name, or else the node's name.
+	// It is "" unless the operator's own file has declared the node, because the lookup can run commands.
+	Alias string
 }
 
 // Bastion is an SSH jump host. [SSH.Bastions] lists them in the order of connection.
@@ -31,10 +34,18 @@ type Bastion struct {
 }
 
 // defaultSSH returns the defaults of the ssh block.
-func defaultSSH() SSH { return SSH{User: "root", Port: 22, Timeout: 10 * time.Second} }
+func defaultSSH() SSH { return SSH{Timeout: 10 * time.Second} }
 
-// defaultKnownHosts is the default of known_hosts.
-const defaultKnownHosts = "~/.ssh/known_hosts"
+// sshAlias returns the [SSH.Alias] of n.
+func (d *draft) sshAlias(n Node) string {
+	if d.opts.stored {
+		return ""
+	}
+	if _, notIP := netip.ParseAddr(n.SSHAddress); notIP != nil && n.SSHAddress != "" {
+		return n.SSHAddress
+	}
+	return n.Name
+}
 
 // readSSH reads an ssh block over base: the defaults for the cluster's, the cluster's for a node's.
 func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
@@ -63,7 +74,7 @@ func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
 	}
 	bastions := s.Block.All("bastion")
 	if direct, _ := s.Bool("direct"); direct {
-		out.Bastions = nil
+		out.Bastions, out.Direct = nil, true
 		if len(bastions) > 0 {
 			d.Errorf(s.At("direct"), "Direct through a bastion", "direct = true reaches the node without bastions, and this block declares one. Remove either.")
 		}
@@ -79,7 +90,7 @@ func (d *draft) readSSH(s hclfile.Section, base SSH) SSH {
 
 // readBastion reads one hop; user and key are those of the machines behind it unless it says otherwise.
 func (d *draft) readBastion(s hclfile.Section, of SSH) Bastion {
-	b := Bastion{Address: s.Block.Label, Port: 22, User: of.User, PrivateKey: of.PrivateKey}
+	b := Bastion{Address: s.Block.Label, User: of.User, PrivateKey: of.PrivateKey}
 	if !validHost(b.Address) && !s.Block.Unlabelled() {
 		d.Errorf(s.Block.LabelRange, "Bad bastion address", "%q is neither an IP address nor a DNS name. Port and user are attributes of the block.", b.Address)
 	}
@@ -104,40 +115,13 @@ func userName(s hclfile.Section) (string, bool) {
 	return user, ok
 }
 
-// validHost reports whether host can be dialled: an IP address or a DNS name.
+// hostName matches DNS names and the aliases of ~/.ssh/config. None can pass for an option or for shell syntax.
+var hostName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_.-]{0,252}$`)
+
+// validHost reports whether host can be dialled: an IP address, a DNS name or an alias.
 func validHost(host string) bool {
 	if a, err := netip.ParseAddr(host); err == nil {
-		return !a.IsUnspecified() && !a.IsMulticast()
+		return !a.IsUnspecified() && !a.IsMulticast() && (a.Zone() == "" || hostName.MatchString(a.Zone()))
 	}
-	return !numeric(host) && len(validation.IsDNS1123Subdomain(host)) == 0
-}
-
-// checkKnownHosts finds the default known_hosts where none was named.
-func (d *draft) checkKnownHosts(s hclfile.Section) {
-	if s.Has("known_hosts") && d.SSH.KnownHosts == "" {
-		return // reported
-	}
-	fallback, err := d.Path(defaultKnownHosts)
-	if err != nil {
-		fallback = ""
-	}
-	at := s.Head()
-	if s.Block == nil {
-		at = d.clusterAt
-	}
-	if d.SSH.KnownHosts == "" {
-		d.SSH.KnownHosts = fallback
-	}
-	needed := len(d.Nodes) == 0
-	for i := range d.Nodes {
-		if own := &d.Nodes[i].SSH; own.KnownHosts == "" {
-			own.KnownHosts, needed = fallback, true
-		}
-	}
-	if !needed || d.opts.NoSSH {
-		return
-	}
-	if err := knownHosts(fallback); err != nil {
-		d.Errorf(at, "No known_hosts file", "No known_hosts is set in ssh, so %s counts: %s.", defaultKnownHosts, err)
-	}
+	return !numeric(host) && hostName.MatchString(host)
 }

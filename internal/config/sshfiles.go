@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
@@ -28,6 +27,9 @@ func CheckPrivateKey(path string) error {
 	if _, err = ssh.ParseRawPrivateKey(pem); err == nil || errors.As(err, &locked) {
 		return nil
 	}
+	if strings.Contains(err.Error(), "unhandled key type") { // a security key, which the agent may hold
+		return nil
+	}
 	if _, _, _, _, err := ssh.ParseAuthorizedKey(pem); err == nil {
 		return errors.New("this is a public key. Name the private one: the same path without .pub")
 	}
@@ -39,6 +41,9 @@ func passwordFile(path string) error {
 	if err == nil && len(bytes.TrimSpace(content)) == 0 {
 		err = errors.New("the file is empty. Expected the sudo password on its first line")
 	}
+	if err == nil && bytes.Contains(content, []byte("PRIVATE KEY-----")) {
+		err = errors.New("this is a private key, and it would be sent to the machines. Expected the sudo password")
+	}
 	return err
 }
 
@@ -46,10 +51,6 @@ func knownHosts(path string) error {
 	if _, err := hclfile.ReadFile(path); err != nil {
 		return fmt.Errorf("%s. Every machine's host key is checked against this file. To collect the keys, run "+
 			"slipway hosts scan", hclfile.Reason(err))
-	}
-	if _, err := knownhosts.New(path); err != nil {
-		what := strings.TrimPrefix(err.Error(), "knownhosts: "+path+": ")
-		return fmt.Errorf("%s. Expected lines of ssh's known_hosts form: HOST TYPE KEY", what)
 	}
 	return nil
 }

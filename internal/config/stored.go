@@ -44,7 +44,7 @@ func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 
 // ofData returns the options for a stored declaration: no variables, and no checks of files.
 func (o LoadOptions) ofData() LoadOptions {
-	o.Vars, o.VarFiles, o.NoSSH = nil, nil, true
+	o.Vars, o.VarFiles, o.NoSSH, o.stored = nil, nil, true, true
 	return o
 }
 

@@ -166,3 +166,14 @@ func TestOlderDeclarationsHaveNoCloudController(t *testing.T) {
 		t.Errorf("a new one has %q", c.Cloud)
 	}
 }
+
+// Looking up a name in ~/.ssh/config can run commands.
+func TestStoredNamesAreNoSSHAliases(t *testing.T) {
+	c, err := ReadStored("stored", stored("", ""), LoadOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if alias := c.Nodes[0].SSH.Alias; alias != "" {
+		t.Errorf("the alias is %q", alias)
+	}
+}

@@ -65,7 +65,7 @@ func (r *Restore) formerCandidates(ctx context.Context) ([]config.Node, error) {
 		at := func(o config.Node) bool { return o.Address == n.Address }
 		if (n.Role == config.ControlPlane || r.fleet.Declares(n.Name)) &&
 			!slices.ContainsFunc(r.fleet.Cluster.Nodes, at) && !slices.ContainsFunc(out, at) {
-			if n.SSH.User == "" {
+			if n.SSH.Alias == "" && n.SSH.User == "" { // this operator has never declared it
 				n.SSH = r.fleet.Cluster.SSH
 			}
 			out = append(out, n)

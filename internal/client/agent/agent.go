@@ -15,13 +15,9 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
 )
-
-// Dir is the directory on a machine that holds the installed slipway binaries. Each is named after its digest.
-const Dir = layout.Home + "/bin"
 
 // Agent sends requests to the slipway binary on one machine. The first request installs the binary if it is missing. An
 // Agent is safe for concurrent use.

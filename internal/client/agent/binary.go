@@ -21,6 +21,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/blob"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // EmbeddedPath is the path, relative to this package, of the zstd-compressed linux/amd64 binary that is embedded in builds
@@ -171,11 +172,11 @@ func identify(path string, open func() (io.ReadCloser, error)) (identity, error)
 	return identity{hex.EncodeToString(h.Sum(nil)), size}, nil
 }
 
-// InstallPath returns the path at which the executable is installed on a machine: in [Dir], named after its digest.
+// InstallPath returns the path of the executable on a machine: in [layout.Agents], named after its digest.
 func (b Binary) InstallPath() (string, error) {
 	digest, err := b.SHA256()
 	if err != nil {
 		return "", err
 	}
-	return path.Join(Dir, "slipway-"+digest[:16]), nil
+	return path.Join(layout.Agents, "slipway-"+digest[:16]), nil
 }

@@ -79,9 +79,13 @@ func (a *Agent) share(
 		if run, ok := asRunError(err); ok {
 			why = cmp.Or(run.Stderr, "it is too slow")
 		}
+		kind := event.Warning
+		if program { // it is sent before any firewall has been opened
+			kind = event.Progress
+		}
 		if ctx.Err() == nil {
 			p.Sink.Emit(event.Event{
-				Kind: event.Warning, Node: p.Name,
+				Kind: kind, Node: p.Name,
 				Message: "gets its files from this computer, since " + from + " could not pass them on: " + sanitize.Line(why),
 			})
 		}

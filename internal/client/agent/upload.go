@@ -3,10 +3,8 @@ package agent
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net/netip"
-	"path"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -35,7 +33,7 @@ func (a *Agent) ensureBinary(ctx context.Context) (string, error) {
 		Missing: func() ([]string, error) {
 			err := a.run(ctx, host.Command{Args: []string{"test", "-x", path}, Root: true})
 			if _, lacks := asRunError(err); lacks {
-				return []string{path}, nil
+				return []string{path}, a.checkArchitecture(ctx)
 			}
 			return nil, err
 		},
@@ -60,23 +58,6 @@ func (a *Agent) uploadProgram(ctx context.Context, path string) error {
 	}
 	defer packed.Close()
 	return a.install(ctx, path, "sh", "gzip -dc", packed)
-}
-
-// install writes the output of the shell command source to the file to, if it has the binary's digest. It prefers
-// openssl, which is five times as fast as sha256sum.
-func (a *Agent) install(ctx context.Context, to, shell, source string, stdin io.Reader) error {
-	digest, err := a.binary.SHA256()
-	if err != nil {
-		return err
-	}
-	script := `set -e; umask 077; mkdir -p "$1"; t=$(mktemp "$1/.push.XXXXXX"); trap 'rm -f "$t"' EXIT
-{ ` + source + `; } >"$t"; sum=$(openssl dgst -sha256 -r <"$t" 2>/dev/null) || sum=$(sha256sum <"$t")
-[ "${sum%% *}" = "$2" ] || { echo "the binary arrived damaged" >&2; exit 1; }
-chmod 0755 "$t"; sync "$t"; mv -f "$t" "$3"; sync "$1" "${1%/*}" "${1%/*/*}"`
-	if err := a.run(ctx, host.Command{Args: []string{shell, "-c", script, "slipway-push", path.Dir(to), digest, to}, Stdin: stdin, Root: true}); err != nil {
-		return fmt.Errorf("send the slipway binary: %w", err)
-	}
-	return nil
 }
 
 // SendBlobs transfers the blobs of b that changes need and the machine lacks, by upload or from another machine. It reports

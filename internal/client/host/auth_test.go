@@ -155,7 +155,7 @@ func TestPassphrase(t *testing.T) {
 
 // One connection, one authentication, however many commands.
 func TestReuse(t *testing.T) {
-	server := hosttest.Serve(t, hosttest.Setup{Config: "MaxSessions 2"})
+	server := hosttest.Serve(t, hosttest.Setup{})
 	h := connect(t, server.Options(t, "cp-1"))
 	errs := make(chan error)
 	const n = 20

@@ -51,16 +51,11 @@ func same(a, b io.Writer) bool {
 	return a != nil && a == b
 }
 
-// feed sends head and then Stdin to w and closes it. A Stdin that fails ends the command: closing
+// feed sends Stdin to w and closes it. A Stdin that fails ends the command: closing
 // w would pass half the data off as all of it.
-func (j *job) feed(w io.WriteCloser, head []byte) {
+func (j *job) feed(w io.WriteCloser) {
 	defer close(j.fed)
 	sink := &errorWriter{w: w}
-	if len(head) > 0 {
-		if _, err := sink.Write(head); err != nil {
-			return // the command ended without reading; its status tells
-		}
-	}
 	if j.Stdin != nil {
 		_, err := io.Copy(sink, j.Stdin)
 		if sink.err != nil {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"strings"
 
 	"github.com/slipway/slipway/internal/base/exit"
 )
@@ -51,17 +50,6 @@ func (e *UnreachableError) Error() string {
 func (*UnreachableError) ExitCode() int { return exit.Machine }
 
 func (e *UnreachableError) Unwrap() error { return e.Err }
-
-// authError returns the error about a machine that refused every key, or for which there was no key to offer.
-// tried describes the keys that were offered, in order. err must not be nil.
-func authError(host, user string, tried []string, err error) error {
-	advice := ""
-	if len(tried) > 0 {
-		advice = ": tried " + strings.Join(tried, ", ") +
-			"; add one of these keys to that user's authorized_keys, or name another user or private key"
-	}
-	return exit.Errorf(exit.Machine, "%s: log in as %s: %w%s", host, user, err, advice)
-}
 
 // displayName returns the name of a machine in messages: "cp-1 (10.0.0.11:22)", or the address alone.
 func displayName(node, address string, port int) string {

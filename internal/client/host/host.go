@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"path"
 	"strings"
 )
 
@@ -43,9 +44,34 @@ type RunError struct {
 }
 
 func (e *RunError) Error() string {
-	msg := fmt.Sprintf("%s: %s: exit status %d", e.Host, strings.Join(e.Args, " "), e.Status)
+	msg := fmt.Sprintf("%s: %s: exit status %d", e.Host, commandName(e.Args), e.Status)
 	if s := strings.TrimSpace(e.Stderr); s != "" {
 		msg += ": " + s
 	}
 	return msg
+}
+
+// commandName returns a short name of a command for messages, such as "slipway node facts". It leaves out the
+// environment, scripts and long lists of arguments, which would hide what the machine has said.
+func commandName(args []string) string {
+	for len(args) > 1 && (args[0] == "env" || strings.Contains(args[0], "=")) {
+		args = args[1:]
+	}
+	if len(args) == 0 {
+		return ""
+	}
+	if len(args) > 3 && args[1] == "-c" && strings.HasSuffix(args[0], "sh") { // a script is named by its $0
+		return path.Base(args[3])
+	}
+	words := []string{path.Base(args[0])}
+	if len(args) > 1 && args[1] == "node" { // the agent's file is named after its digest
+		words[0] = "slipway"
+	}
+	for _, a := range args[1:min(len(args), 4)] {
+		if a == "-c" || quote(a) != a {
+			break
+		}
+		words = append(words, a)
+	}
+	return strings.Join(words, " ")
 }

@@ -160,13 +160,8 @@ func TestHostCertificate(t *testing.T) {
 	}
 }
 
-func TestBrokenKnownHosts(t *testing.T) {
+func TestNoKnownHosts(t *testing.T) {
 	o := host.Options{Name: "cp-1", Address: "127.0.0.1", User: "root"}
-	o.KnownHosts = writeFile(t, filepath.Join(t.TempDir(), "known_hosts"), "# fine\nhost ssh-ed25519 nonsense\n")
-	if _, err := host.Connect(t.Context(), o); err == nil || !strings.Contains(err.Error(), o.KnownHosts) || !strings.Contains(err.Error(), "line 2") {
-		t.Errorf("error %v does not tell the line", err)
-	}
-	o.KnownHosts = ""
 	if _, err := host.Connect(t.Context(), o); err == nil || !strings.Contains(err.Error(), "known_hosts") {
 		t.Errorf("error %v does not ask for a known_hosts file", err)
 	}

@@ -20,14 +20,14 @@ type Local struct {
 	sudo *sudo // nil: already root
 }
 
-// NewLocal returns the machine that this process runs on. Root commands go through sudo, without
+// NewLocal returns the machine that this process runs on. Root commands go through sudo or doas, without
 // a password, unless the process is root's.
 func NewLocal() *Local {
 	l := &Local{}
 	if os.Geteuid() == 0 {
 		return l
 	}
-	l.sudo = &sudo{host: l.String(), user: fmt.Sprint(os.Geteuid())}
+	l.sudo = newSudo(l.String(), fmt.Sprint(os.Geteuid()), nil, nil)
 	if u, err := user.Current(); err == nil {
 		l.sudo.user = u.Username
 	}
@@ -49,7 +49,7 @@ func (l *Local) Run(ctx context.Context, c Command) error {
 		return err
 	}
 	id := newRunID()
-	args, _ := l.sudo.wrap(c.Args, id)
+	args := l.sudo.wrap(prelude(id), c.Args, id)
 	return l.run(j, args, func(_ *os.Process, signal string) error { return l.reap(signal, id) })
 }
 
@@ -70,7 +70,7 @@ func (l *Local) run(j *job, args []string, signal func(*os.Process, string) erro
 	}
 	go func() {
 		defer exit.OnPanic()
-		j.feed(stdin, nil)
+		j.feed(stdin)
 	}()
 	done := make(chan error, 1)
 	go func() {
@@ -112,7 +112,8 @@ func signalGroup(p *os.Process, name string) error {
 func (l *Local) reap(signal, id string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killGrace)
 	defer cancel()
-	return l.Run(ctx, Command{Args: append([]string{"sudo", "-n", "--"}, killCommand(signal, id)...)})
+	args := l.sudo.wrap("", killCommand(signal, id), "")
+	return l.Run(ctx, Command{Args: args})
 }
 
 // Dial implements Host.

@@ -1,27 +1,44 @@
 package host
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net"
-	"slices"
+	"net/netip"
+	"sync/atomic"
 	"time"
+
+	"github.com/slipway/slipway/internal/base/askpass"
+	"github.com/slipway/slipway/internal/client/sshconfig"
 )
 
-// Options holds the address, the credentials and the bastions for an SSH connection to one machine. Zero durations and
-// ports select the defaults.
+// Options holds the address, the credentials and the bastions for an SSH connection to one machine. Zero values select
+// what Config says, and then the defaults.
 type Options struct {
-	Name         string  // declared node name, for messages; "" for the address alone
-	Address      string  // IPv4, IPv6 (without brackets) or DNS name
+	Name         string  // node name, for messages; "" for the address alone
+	Address      string  // IPv4, IPv6 (without brackets), DNS name or alias
 	Port         int     // 22 by default
-	User         string  // needs a POSIX login shell, and sudo unless it is root
-	PrivateKey   string  // path; "" to use only the keys of the SSH agent
+	User         string  // root by default; another user needs sudo or doas
+	PrivateKey   string  // path; the keys of the SSH agent are tried after it
 	KnownHosts   string  // path, for the machine and its bastions alike
-	SudoPassword []byte  // nil if sudo needs none; a trailing newline is ignored
+	SudoPassword []byte  // its first line counts; nil if sudo needs none, or to ask
 	Bastions     []Hop   // jump hosts, first to last
-	AgentSocket  string  // of an SSH agent; "" for $SSH_AUTH_SOCK
+	Direct       bool    // use no ProxyJump and no ProxyCommand
+	AgentSocket  string  // of an SSH agent; "" for IdentityAgent or $SSH_AUTH_SOCK
 	Shared       *Shared // nil to share nothing with other connections
+
+	// Config is the operator's SSH configuration, or nil.
+	Config *sshconfig.Config
+	// Alias is a name of the machine that the operator has declared, or "". Its settings in Config apply if it is
+	// Address, or if its HostName is. No other name is looked up, because it may come from a cluster. If Address is such
+	// a name, the settings for IP apply, and a ProxyCommand connects to IP.
+	Alias string
+	IP    netip.Addr
+	// Asker asks for passphrases and passwords. If it is nil, a login that needs one fails.
+	Asker *askpass.Asker
+	// TunnelCommand returns a command that runs [ServeTunnels] on h, as root. It is called when sshd forbids
+	// forwarding. If it is nil, Dial fails then.
+	TunnelCommand func(ctx context.Context, h Host) ([]string, error)
 
 	// Timeout limits connecting and logging in to each hop. The default is 10 seconds.
 	Timeout time.Duration
@@ -41,8 +58,8 @@ type Hop struct {
 // maxSessions leaves two of sshd's default MaxSessions (10) for ending commands.
 const maxSessions = 8
 
-// SSH is the [Host] for a remote machine. All commands share one SSH connection. It does not reconnect: once the
-// connection is lost, every call returns the same [*UnreachableError].
+// SSH is the [Host] for a remote machine. All commands share one SSH connection, unless the server allows too few
+// sessions. It does not reconnect: once the connection is lost, every call returns the same [*UnreachableError].
 type SSH struct {
 	name     string
 	user     string
@@ -51,84 +68,59 @@ type SSH struct {
 	sudo     *sudo   // nil: logs in as root
 	sessions chan struct{}
 	endings  chan struct{}
+	spares   spareLinks
+	tunnels  agentTunnels
+
+	startTimeout time.Duration // for the login shell to start the first command
+	started      atomic.Bool   // a command has started, so the login runs what it is given
+	restricted   atomic.Bool   // the login shell forbids exec
 }
 
 // Connect logs in to the machine that o describes, through its bastions. Errors are
 // *UnreachableError, *HostKeyError, a failed login, or about files that o names.
 // ctx bounds connecting only.
 func Connect(ctx context.Context, o Options) (*SSH, error) {
-	o.setDefaults()
-	s := &SSH{
-		name:     displayName(o.Name, o.Address, o.Port),
-		user:     o.User,
-		sessions: make(chan struct{}, maxSessions),
-		endings:  make(chan struct{}, 2),
-	}
-	if o.User != "root" {
-		s.sudo = &sudo{host: s.name, user: o.User}
-		if pw := bytes.TrimRight(o.SudoPassword, "\r\n"); len(pw) > 0 {
-			s.sudo.password = bytes.Clone(pw)
-		}
-	}
-	group := 0
-	if o.Shared != nil {
-		number, release := o.Shared.admit()
-		defer release()
-		group, s.borrowed = number/machinesPerBastionLogin, len(o.Bastions)
-	}
-	d, err := newDialer(o)
+	d := newDialer(o)
+	number, release := d.shared.admit()
+	defer release()
+	route, err := o.resolve(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer d.keys.close()
-	for i, hop := range o.hops() {
+	last := len(route) - 1
+	machine := route[last]
+	s := &SSH{
+		name: route.name(o.Name, last), user: machine.User, startTimeout: startTimeouts * d.timeout,
+		sessions: make(chan struct{}, maxSessions), endings: make(chan struct{}, 2),
+	}
+	s.tunnels.command, s.tunnels.turn = o.TunnelCommand, make(chan struct{}, 1)
+	if s.user != "root" {
+		s.sudo = newSudo(s.name, s.user, o.SudoPassword, d.askerFor(machine))
+	}
+	if o.Shared != nil {
+		s.borrowed = last
+	}
+	for i, hop := range route {
 		var l *link
-		if d.depth = i; i < s.borrowed {
-			l, err = o.Shared.bastion(fmt.Sprint(group, o.KnownHosts, o.Bastions[:i+1]), func() (*link, error) {
-				return d.dial(ctx, "bastion "+displayName("", hop.Address, hop.Port), s.last(), hop)
+		via := s.last()
+		if i < s.borrowed {
+			l, err = o.Shared.bastion(fmt.Sprint(number/machinesPerBastionLogin, route[:i+1]), func() (*link, error) {
+				return d.dial(ctx, "bastion "+hop.addr(), via, hop)
 			})
 		} else {
-			l, err = d.dial(ctx, o.hopName(i), s.last(), hop)
+			l, err = d.dial(ctx, route.name(o.Name, i), via, hop)
 		}
 		if err != nil {
 			s.Close()
 			return nil, err
 		}
 		s.links = append(s.links, l)
-	}
-	return s, nil
-}
-
-func (o *Options) setDefaults() {
-	if o.Port == 0 {
-		o.Port = 22
-	}
-	if o.Timeout == 0 {
-		o.Timeout = 10 * time.Second
-	}
-	if o.KeepAlive == 0 {
-		o.KeepAlive = defaultKeepAlive
-	}
-	o.Bastions = slices.Clone(o.Bastions) // the caller's are not ours to change
-	for i := range o.Bastions {
-		if o.Bastions[i].Port == 0 {
-			o.Bastions[i].Port = 22
+		if i == last {
+			s.spares.turn = make(chan struct{}, 1)
+			s.spares.dial = func(ctx context.Context) (*link, error) { return d.dial(ctx, s.name, via, hop) }
 		}
 	}
-}
-
-// hops are the machines on the way, first to last: the bastions, and the machine itself.
-func (o *Options) hops() []Hop {
-	return append(slices.Clone(o.Bastions), Hop{o.Address, o.Port, o.User, o.PrivateKey})
-}
-
-// hopName is how messages call one of hops.
-func (o *Options) hopName(i int) string {
-	machine := displayName(o.Name, o.Address, o.Port)
-	if i < len(o.Bastions) {
-		return fmt.Sprintf("%s: bastion %s", machine, displayName("", o.Bastions[i].Address, o.Bastions[i].Port))
-	}
-	return machine
+	return s, nil
 }
 
 // last is the link to the machine itself, or nil before there is any.
@@ -140,9 +132,12 @@ func (s *SSH) last() *link {
 }
 
 // Dial implements Host: sshd on the machine connects to addr and passes the data on.
-// It needs AllowTcpForwarding there.
+// If sshd forbids that, the command of [Options.TunnelCommand] does it.
 func (s *SSH) Dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := s.last().tunnel(ctx, network, addr)
+	if isProhibited(err) {
+		conn, err = s.tunnelThroughAgent(ctx, network, addr)
+	}
 	if err != nil {
 		if lost := s.Err(); lost != nil {
 			return nil, lost

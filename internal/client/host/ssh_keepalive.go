@@ -28,6 +28,7 @@ type link struct {
 	name   string
 	client *ssh.Client
 	pulse  *activityConn
+	depth  int           // hops before this one
 	over   chan struct{} // closed once the connection has ended
 
 	once  sync.Once
@@ -38,6 +39,15 @@ type link struct {
 type activityConn struct {
 	net.Conn
 	received atomic.Bool
+	failed   atomic.Pointer[error]
+}
+
+// readError returns the error with which a Read has failed, or nil.
+func (p *activityConn) readError() error {
+	if err := p.failed.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 func (p *activityConn) Read(b []byte) (int, error) {
@@ -45,12 +55,16 @@ func (p *activityConn) Read(b []byte) (int, error) {
 	if n > 0 {
 		p.received.Store(true)
 	}
+	if err != nil {
+		failure := err
+		p.failed.Store(&failure)
+	}
 	return n, err
 }
 
 // watch starts the goroutines that detect the end of the link. Later hops allow more missed keep-alives, so that a dead
 // bastion is not mistaken for a dead machine behind it.
-func (l *link) watch(every time.Duration, depth int) {
+func (l *link) watch(every time.Duration) {
 	go func() {
 		defer exit.OnPanic()
 		err := l.client.Wait()
@@ -61,7 +75,7 @@ func (l *link) watch(every time.Duration, depth int) {
 	}()
 	go func() {
 		defer exit.OnPanic()
-		l.keepAlive(every, maxMissedKeepAlives+depth)
+		l.keepAlive(every, maxMissedKeepAlives+l.depth)
 	}()
 }
 

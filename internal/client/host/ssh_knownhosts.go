@@ -1,18 +1,16 @@
 package host
 
 import (
-	"bufio"
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/crypto/ssh/knownhosts"
 
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/sshconfig"
 )
 
 // HostKeyError is a machine whose host key known_hosts does not vouch for. No authentication was
@@ -56,121 +54,148 @@ func (e *HostKeyError) unknown() bool { return !e.Revoked && e.Err == nil && e.K
 // ExitCode is for exit.Code.
 func (*HostKeyError) ExitCode() int { return exit.Machine }
 
-// knownHosts is a known_hosts file as read once. Safe for concurrent use.
-type knownHosts struct {
-	file        string
-	match       ssh.HostKeyCallback
-	authorities map[int]bool // lines that are @cert-authority
+// knownKeys is what the known_hosts files say about one server. Safe for concurrent use.
+type knownKeys struct {
+	name      string // as known_hosts spells it
+	principal string // that a host certificate must have
+	file      string // where a new key belongs
+	entries   []knownLine
+	portless  []knownLine // for the name without its port, which OpenSSH accepts if there are no entries
+	revoked   []knownLine
 }
 
-// readKnownHosts reads file. One that does not exist knows no machine: the error about the first
-// unknown key says more than a missing file would.
-func readKnownHosts(file string) (*knownHosts, error) {
-	if file == "" {
+// findKnownKeys collects the lines about t. read returns the lines of a file.
+func findKnownKeys(t target, read func(file string) ([]knownLine, error)) (*knownKeys, error) {
+	if len(t.KnownHosts) == 0 && t.moreKnownHosts == "" {
 		return nil, errors.New("no known_hosts file named: machines' host keys are always checked against one")
 	}
-	data, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		match, err := knownhosts.New()
-		return &knownHosts{file: file, match: match}, err
+	k := &knownKeys{name: t.knownName(), principal: strings.ToLower(cmp.Or(t.HostKeyAlias, t.HostName))}
+	if k.file = t.moreKnownHosts; k.file == "" {
+		k.file = t.KnownHosts[0]
 	}
-	if err != nil {
-		return nil, fmt.Errorf("read known_hosts: %w", err)
+	for _, file := range t.KnownHosts {
+		lines, err := read(file)
+		if err != nil {
+			return nil, err
+		}
+		k.add(lines)
 	}
-	match, err := knownhosts.New(file)
-	if err != nil {
-		return nil, fmt.Errorf("read known_hosts: %w", err)
+	if t.moreKnownHosts != "" && len(k.entries) == 0 {
+		lines, err := read(t.moreKnownHosts)
+		if err != nil {
+			return nil, err
+		}
+		k.add(lines)
 	}
-	k := &knownHosts{file: file, match: match, authorities: map[int]bool{}}
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	for n := 1; lines.Scan(); n++ {
-		if bytes.HasPrefix(bytes.TrimSpace(lines.Bytes()), []byte("@cert-authority")) {
-			k.authorities[n] = true
+	if len(k.entries) == 0 && k.name != k.principal {
+		for _, file := range t.KnownHosts {
+			lines, err := read(file)
+			if err != nil {
+				return nil, err
+			}
+			for _, l := range lines {
+				if l.marker != markerRevoked && l.matches(k.principal) {
+					k.portless = append(k.portless, l)
+				}
+			}
 		}
 	}
-	return k, lines.Err()
+	return k, nil
 }
 
-// entries lists the keys on file for addr ("host:port").
-func (k *knownHosts) entries(addr string) []knownhosts.KnownKey {
-	var e *knownhosts.KeyError
-	if errors.As(k.match(addr, dialled{"tcp", addr}, noKey{}), &e) {
-		return e.Want
+func (k *knownKeys) add(lines []knownLine) {
+	for _, l := range lines {
+		if l.marker == markerRevoked { // for all hosts, whichever it names
+			k.revoked = append(k.revoked, l)
+		} else if l.matches(k.name) {
+			k.entries = append(k.entries, l)
+		}
 	}
-	return nil
 }
 
 // algorithms orders host key algorithms so that a server which has a key of a type on file shows
 // that one. All others follow: a server that has none is to be told apart by its key's fingerprint.
-func (k *knownHosts) algorithms(addr string) []string {
+func (k *knownKeys) algorithms() []string {
 	all := []string{
 		ssh.KeyAlgoED25519, ssh.KeyAlgoECDSA256, ssh.KeyAlgoECDSA384, ssh.KeyAlgoECDSA521,
 		ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256,
 	}
-	var first []string
-	for _, e := range k.entries(addr) {
-		switch t := e.Key.Type(); {
-		case k.authorities[e.Line]:
-			first = append(first, ssh.CertAlgoED25519v01, ssh.CertAlgoECDSA256v01, ssh.CertAlgoECDSA384v01,
-				ssh.CertAlgoECDSA521v01, ssh.CertAlgoRSASHA512v01, ssh.CertAlgoRSASHA256v01)
+	var certificates, onFile []string
+	for _, e := range slices.Concat(k.entries, k.portless) {
+		switch t := e.key.Type(); {
+		case e.marker == markerAuthority:
+			certificates = []string{ssh.CertAlgoED25519v01, ssh.CertAlgoECDSA256v01, ssh.CertAlgoECDSA384v01,
+				ssh.CertAlgoECDSA521v01, ssh.CertAlgoRSASHA512v01, ssh.CertAlgoRSASHA256v01}
 		case t == ssh.KeyAlgoRSA:
-			first = append(first, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256)
-		case slices.Contains(all, t):
-			first = append(first, t)
+			onFile = append(onFile, ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256)
+		default:
+			onFile = append(onFile, t)
 		}
 	}
-	var out []string
-	for _, a := range append(first, all...) {
-		if !slices.Contains(out, a) {
-			out = append(out, a)
-		}
-	}
-	return out
+	// An old file may have a stale key of a weaker type beside the present one.
+	preferred := slices.DeleteFunc(slices.Clone(all), func(a string) bool { return !slices.Contains(onFile, a) })
+	rest := slices.DeleteFunc(all, func(a string) bool { return slices.Contains(onFile, a) })
+	return slices.Concat(certificates, preferred, rest)
 }
 
-// check refuses key with a *HostKeyError unless it is on file for addr.
-func (k *knownHosts) check(host, addr string, key ssh.PublicKey) *HostKeyError {
-	err := k.match(addr, dialled{"tcp", addr}, key)
-	if err == nil {
-		return nil
-	}
+// check returns nil if the files vouch for key: they have the key itself, or the authority of its certificate.
+func (k *knownKeys) check(host string, key ssh.PublicKey) *HostKeyError {
+	cert, _ := key.(*ssh.Certificate)
 	key = plain(key)
-	out := &HostKeyError{
-		Host: host, Address: knownhosts.Normalize(addr), File: k.file,
-		Type: key.Type(), Presented: ssh.FingerprintSHA256(key),
-	}
-	if !errors.As(err, new(*knownhosts.KeyError)) {
-		out.Err = err
-	}
-	var revoked *knownhosts.RevokedError
-	if errors.As(err, &revoked) {
-		out.Revoked, out.Line = true, revoked.Revoked.Line
-		return out
-	}
-	entries := k.entries(addr)
-	for _, e := range entries {
-		if out.Known == "" || e.Key.Type() == key.Type() {
-			out.Known, out.Line = ssh.FingerprintSHA256(e.Key), e.Line
+	out := &HostKeyError{Host: host, Address: k.name, File: k.file, Type: key.Type(), Presented: ssh.FingerprintSHA256(key)}
+	for _, l := range k.revoked {
+		if sameKey(plain(l.key), key) || cert != nil && sameKey(l.key, cert.SignatureKey) {
+			out.Revoked, out.File, out.Line = true, l.file, l.number
+			out.Err = errors.New("it is revoked")
+			return out
 		}
 	}
-	plainKnown := slices.ContainsFunc(entries, func(e knownhosts.KnownKey) bool { return !k.authorities[e.Line] })
-	if out.Err == nil && len(entries) > 0 && !plainKnown {
-		out.Err = errors.New("the machine shows none")
+	for _, l := range slices.Concat(k.entries, k.portless) {
+		if l.marker == "" && sameKey(l.key, key) || l.marker == markerAuthority && k.checkCertificate(cert, l.key) == nil {
+			return nil
+		}
+	}
+	best := -1
+	for _, l := range k.entries { // the error names the line that comes closest
+		rank, err := 0, error(nil)
+		switch {
+		case l.marker == markerAuthority:
+			if err = k.checkCertificate(cert, l.key); cert != nil && sameKey(l.key, cert.SignatureKey) {
+				rank = 3
+			}
+		case l.key.Type() == key.Type():
+			rank = 2
+		default:
+			rank = 1
+		}
+		if rank > best {
+			best, out.Known, out.File, out.Line, out.Err = rank, ssh.FingerprintSHA256(l.key), l.file, l.number, err
+		}
 	}
 	return out
 }
 
-// plain is a host key without the certificate that may come with it.
+// checkCertificate returns nil if cert is a valid certificate of authority for the server. cert may be nil.
+func (k *knownKeys) checkCertificate(cert *ssh.Certificate, authority ssh.PublicKey) error {
+	switch {
+	case cert == nil:
+		return errors.New("the machine shows none")
+	case cert.CertType != ssh.HostCert:
+		return errors.New("the machine shows a user's certificate")
+	case !sameKey(cert.SignatureKey, authority):
+		return errors.New("another authority has signed it")
+	}
+	principal := k.principal
+	if i := slices.IndexFunc(cert.ValidPrincipals, func(p string) bool { return sshconfig.Match(p, principal) }); i >= 0 {
+		principal = cert.ValidPrincipals[i]
+	}
+	return new(ssh.CertChecker).CheckCert(principal, cert)
+}
+
+// plain is a key without the certificate that may come with it.
 func plain(key ssh.PublicKey) ssh.PublicKey {
 	if cert, ok := key.(*ssh.Certificate); ok {
 		return cert.Key
 	}
 	return key
 }
-
-// noKey is on no one's file: asking for it lists what is.
-type noKey struct{}
-
-func (noKey) Type() string                        { return "none" }
-func (noKey) Marshal() []byte                     { return nil }
-func (noKey) Verify([]byte, *ssh.Signature) error { return errors.New("no key") }

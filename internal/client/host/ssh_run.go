@@ -1,11 +1,12 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"time"
+	"strings"
 
 	"golang.org/x/crypto/ssh"
 
@@ -13,7 +14,7 @@ import (
 )
 
 // Run implements [Host]. At most eight commands run at once, and further ones wait. A missing program is a [*RunError]
-// with status 127. A failure of sudo or of the connection is never a RunError.
+// with status 127. A failure of the login, of sudo or of the connection is never a RunError.
 func (s *SSH) Run(ctx context.Context, c Command) error {
 	if err := c.validate(); err != nil {
 		return fmt.Errorf("%s: %w", s, err)
@@ -28,39 +29,63 @@ func (s *SSH) Run(ctx context.Context, c Command) error {
 	defer func() { <-s.sessions }()
 	root := c.Root && s.sudo != nil
 	if root {
-		if err := s.sudo.verify(ctx, func(ctx context.Context, c Command) error { return s.run(ctx, c, false) }); err != nil {
+		if err := s.sudo.verify(ctx, s.runPlain); err != nil {
 			return err
 		}
 	}
 	return s.run(ctx, c, root)
 }
 
+func (s *SSH) runPlain(ctx context.Context, c Command) error { return s.run(ctx, c, false) }
+
 // run runs c in a session of its own.
 func (s *SSH) run(ctx context.Context, c Command, root bool) error {
-	id := newRunID()
-	line, head := s.line(c.Args, root, id)
+	id, restricted := newRunID(), s.restricted.Load()
+	line := s.line(c.Args, root, id)
 	if len(line) >= maxLine {
 		return fmt.Errorf("%s: %s: command line of %d bytes, at most %d are possible: pass data on stdin",
 			s, c.Args[0], len(line), maxLine-1)
 	}
 	j := newJob(ctx, s.name, c)
 	defer j.cancel(nil)
-	session, err := s.open(j)
+	session, l, err := s.newSession(j.ctx)
 	if err != nil {
-		return err
+		if j.ctx.Err() != nil {
+			return j.cause()
+		}
+		return s.explain(j, l, err)
 	}
 	defer session.Close()
-	session.Stdout, session.Stderr = j.stdout, j.stderr
+	login := newLoginOutput(id, j.stdout, j.stderr)
+	session.Stdout, session.Stderr = login.stdout, login.stderr
 	stdin, err := session.StdinPipe()
 	if err != nil {
-		return s.explain(j, err)
+		return s.explain(j, l, err)
 	}
 	done := make(chan error, 1)
 	go func() {
 		defer exit.OnPanic()
-		done <- start(session, line, func() { j.feed(stdin, head) })
+		done <- start(session, line, func() {
+			switch {
+			case !s.awaitStart(j, login):
+				close(j.fed)
+			case root && !s.sendPassword(j.ctx, stdin, login, id):
+				close(j.fed)
+				_ = stdin.Close() // sudo fails, and says why
+			default:
+				j.feed(stdin)
+			}
+		})
 	}()
-	return s.explain(j, j.await(done, func(signal string) error { return s.signal(session, root, signal, id) }))
+	err = s.explain(j, l, j.await(done, func(signal string) error { return s.signal(session, root, signal, id) }))
+	if _, exited := errors.AsType[*RunError](err); login.hasStarted() || err != nil && !exited {
+		return err
+	}
+	if !restricted && !s.started.Load() && strings.Contains(login.said(), "exec: restricted") {
+		s.restricted.Store(true)
+		return s.run(ctx, c, root) // nothing of its stdin was read
+	}
+	return s.loginError(login.said())
 }
 
 // start runs line in session to its end, with feed at work beside it.
@@ -75,37 +100,8 @@ func start(session *ssh.Session, line string, feed func()) error {
 	return session.Wait()
 }
 
-// line is the command line for the login shell, and what must precede the command's stdin.
-func (s *SSH) line(args []string, root bool, id string) (string, []byte) {
-	var head []byte
-	if root {
-		args, head = s.sudo.wrap(args, id)
-	}
-	return "export " + runVariable + "=" + id + "; exec " + quoteAll(args...), head
-}
-
-// open opens a session. A server that allows fewer sessions than we use refuses some: while
-// others of ours are open, one of them will make room.
-func (s *SSH) open(j *job) (*ssh.Session, error) {
-	for {
-		session, err := s.newSession(j.ctx)
-		if err != nil && j.ctx.Err() != nil {
-			return nil, j.cause()
-		}
-		var full *ssh.OpenChannelError
-		if err == nil || !errors.As(err, &full) || len(s.sessions) < 2 {
-			return session, s.explain(j, err)
-		}
-		select {
-		case <-j.ctx.Done():
-			return nil, j.cause()
-		case <-time.After(retryInterval):
-		}
-	}
-}
-
-// newSession opens a session or gives up when ctx is done.
-func (s *SSH) newSession(ctx context.Context) (*ssh.Session, error) {
+// openSession opens a session or gives up when ctx is done.
+func (l *link) openSession(ctx context.Context) (*ssh.Session, error) {
 	type opened struct {
 		session *ssh.Session
 		err     error
@@ -113,7 +109,7 @@ func (s *SSH) newSession(ctx context.Context) (*ssh.Session, error) {
 	result := make(chan opened, 1)
 	go func() {
 		defer exit.OnPanic()
-		session, err := s.last().client.NewSession()
+		session, err := l.client.NewSession()
 		result <- opened{session, err}
 	}()
 	select {
@@ -142,30 +138,30 @@ func (s *SSH) signal(session *ssh.Session, root bool, signal, id string) error {
 		return ctx.Err()
 	}
 	defer func() { <-s.endings }()
-	reaper, err := s.newSession(ctx)
+	reaper, _, err := s.newSession(ctx)
 	if err != nil {
 		return err
 	}
 	defer reaper.Close()
-	line, head := quoteAll(killCommand(signal, id)...), []byte(nil)
-	if root {
-		args, h := s.sudo.wrap(killCommand(signal, id), newRunID())
-		line, head = quoteAll(args...), h
-	}
+	own := newRunID()
+	login := newLoginOutput(own, io.Discard, io.Discard)
+	reaper.Stdout = login.stdout
 	stdin, err := reaper.StdinPipe()
 	if err != nil {
 		return err
 	}
 	stop := context.AfterFunc(ctx, func() { _ = reaper.Close() })
 	defer stop()
-	return start(reaper, line, func() {
-		_, _ = stdin.Write(head) // the reaper's status tells
+	return start(reaper, s.line(killCommand(signal, id), root, own), func() {
+		if root {
+			s.sendPassword(ctx, stdin, login, own) // the reaper's status tells
+		}
 		_ = stdin.Close()
 	})
 }
 
 // explain turns what the SSH library says of a command into this package's errors.
-func (s *SSH) explain(j *job, err error) error {
+func (s *SSH) explain(j *job, l *link, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -180,9 +176,9 @@ func (s *SSH) explain(j *job, err error) error {
 		return err // the caller canceled
 	}
 	var missing *ssh.ExitMissingError
-	if errors.As(err, &missing) || errors.Is(err, io.EOF) || s.last().lost() != nil {
-		_ = s.last().confirmLost()
-		if lost := s.Err(); lost != nil {
+	if errors.As(err, &missing) || errors.Is(err, io.EOF) || l.lost() != nil {
+		own := l.confirmLost()
+		if lost := cmp.Or(s.Err(), own); lost != nil {
 			return lost
 		}
 		return fmt.Errorf("%s: %s: ended without an exit status; it or its session was killed", s, j.Args[0])

@@ -3,10 +3,10 @@ package host
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 
 	"golang.org/x/crypto/ssh"
-	"golang.org/x/crypto/ssh/knownhosts"
 )
 
 // HostKey is the SSH host key of a machine or a bastion, as [ScanHostKeys] found it.
@@ -19,36 +19,39 @@ type HostKey struct {
 	Known       bool   `json:"known"`             // File has this key already
 	Bastion     bool   `json:"bastion,omitempty"` // the key is a bastion's
 
-	host string // as in HostKeyError
-	addr string // "10.0.0.11:22"
-	key  ssh.PublicKey
+	host     string // as in HostKeyError
+	target   target
+	declared bool // the cluster file has named File
+	key      ssh.PublicKey
 }
 
 // ScanHostKeys returns the host keys of the bastions in o and of the machine, in that order. It logs in to bastions only. The
 // result ends early at a bastion whose key is not in known_hosts. A key that conflicts with known_hosts is a
 // [*HostKeyError].
 func ScanHostKeys(ctx context.Context, o Options) ([]HostKey, error) {
-	o.setDefaults()
-	d, err := newDialer(o)
+	d := newDialer(o)
+	_, release := d.shared.admit()
+	defer release()
+	route, err := o.resolve(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer d.keys.close()
 	var shown []HostKey
 	var via *link
-	for i, hop := range o.hops() {
-		k, err := d.hostKey(ctx, o.hopName(i), via, hop)
+	for i, hop := range route {
+		k, err := d.hostKey(ctx, route.name(o.Name, i), via, hop)
 		if err != nil {
 			return nil, err
 		}
-		if k.Bastion = i < len(o.Bastions); !k.Bastion {
+		if k.Bastion = i < len(route)-1; !k.Bastion {
 			k.Name = o.Name
 		}
+		k.declared = k.File == o.KnownHosts
 		shown = append(shown, k)
 		if !k.Bastion || !k.Known {
 			break
 		}
-		if via, err = d.dial(ctx, o.hopName(i), via, hop); err != nil {
+		if via, err = d.dial(ctx, route.name(o.Name, i), via, hop); err != nil {
 			return nil, err
 		}
 		defer via.close(errClosed)
@@ -60,21 +63,25 @@ func ScanHostKeys(ctx context.Context, o Options) ([]HostKey, error) {
 var errSeen = errors.New("the host key was all that was asked for")
 
 // hostKey has hop prove that it holds its key, and hangs up before any login.
-func (d *dialer) hostKey(ctx context.Context, name string, via *link, hop Hop) (k HostKey, err error) {
-	err = d.connect(ctx, name, via, hop, func(limit context.Context, conn *activityConn, addr string) error {
-		key, err := d.readHostKey(limit, conn, addr)
+func (d *dialer) hostKey(ctx context.Context, name string, via *link, hop target) (k HostKey, err error) {
+	known, err := d.shared.knownKeys(hop)
+	if err != nil {
+		return k, fmt.Errorf("%s: %w", name, err)
+	}
+	err = d.connect(ctx, name, via, hop, func(clock *loginClock, conn *activityConn) error {
+		key, err := readHostKey(clock.limit, conn, hop.addr(), known.algorithms())
 		if err != nil {
-			return d.unreachable(ctx, limit, name, PhaseHandshake, err)
+			return d.unreachable(ctx, clock, name, PhaseHandshake, err)
 		}
 		_ = conn.Close() // nothing more is said
-		refused := d.known.check(name, addr, key)
+		refused := known.check(name, key)
 		if refused != nil && !refused.unknown() {
 			return refused
 		}
 		key = plain(key)
 		k = HostKey{
-			Address: knownhosts.Normalize(addr), Type: key.Type(), Fingerprint: ssh.FingerprintSHA256(key),
-			File: d.known.file, Known: refused == nil, host: name, addr: addr, key: key,
+			Address: known.name, Type: key.Type(), Fingerprint: ssh.FingerprintSHA256(key),
+			File: known.file, Known: refused == nil, host: name, target: hop, key: key,
 		}
 		return nil
 	})
@@ -82,12 +89,12 @@ func (d *dialer) hostKey(ctx context.Context, name string, via *link, hop Hop) (
 }
 
 // readHostKey does the part of the SSH handshake in which the server signs with its host key.
-func (d *dialer) readHostKey(limit context.Context, conn net.Conn, addr string) (ssh.PublicKey, error) {
+func readHostKey(limit context.Context, conn net.Conn, addr string, algorithms []string) (ssh.PublicKey, error) {
 	stop := context.AfterFunc(limit, func() { _ = conn.Close() })
 	defer stop()
 	seen := make(chan ssh.PublicKey, 1)
 	_, _, _, err := ssh.NewClientConn(conn, addr, &ssh.ClientConfig{
-		HostKeyAlgorithms: d.known.algorithms(addr),
+		HostKeyAlgorithms: algorithms,
 		HostKeyCallback: func(_ string, _ net.Addr, key ssh.PublicKey) error {
 			seen <- key
 			return errSeen

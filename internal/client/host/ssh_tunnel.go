@@ -15,7 +15,7 @@ type tunnel struct {
 	remote   net.Addr
 }
 
-func newTunnel(ch net.Conn, network, addr string) *tunnel {
+func newTunnel(ch io.ReadWriteCloser, network, addr string) *tunnel {
 	near, far := net.Pipe()
 	go func() {
 		defer exit.OnPanic()

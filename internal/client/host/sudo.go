@@ -5,10 +5,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"io"
 	"strings"
 	"sync"
+	"time"
 
-	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/askpass"
 )
 
 // runVariable is the environment variable that identifies a command and its children, so that they can be found and
@@ -26,67 +28,160 @@ done; exit 0`
 	return []string{"/bin/sh", "-c", script, "sh", signal, runVariable, token}
 }
 
+// prelude returns shell commands that mark a command with id, and give it the same environment whatever the login and
+// sudo have set.
+func prelude(id string) string {
+	return "umask 022; export " + runVariable + "=" + id +
+		` LC_ALL=C PATH="${PATH:+$PATH:}/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"; `
+}
+
 // sudo is how one host's user becomes root. Safe for concurrent use.
 type sudo struct {
 	host, user string
-	password   []byte // nil: sudo asks for none
+	asker      *askpass.Asker
 
 	mu       sync.Mutex
+	program  string // "sudo", "sudo-rs" or "doas"; "" for a user with the ID 0
+	password []byte // nil: none is sent
 	verified bool
 	refused  error // not tried again: wrong passwords lock accounts
 }
 
-// wrap returns args to be run as root, marked, and what must precede their stdin.
-//
-// sudo reads a password from stdin only if its rules ask for one. So that it is never left for the
-// command to read, the command's stdin starts after a line that holds the token: what precedes
-// that line is either consumed by sudo or dropped here. -k keeps a cached login from making it
-// any different from one run to the next.
-func (s *sudo) wrap(args []string, token string) ([]string, []byte) {
-	env := []string{"env", runVariable + "=" + token, "sh", "-c"}
-	if s.password == nil {
-		out := append([]string{"sudo", "-n", "--"}, append(env, `exec "$@"`, "sh")...)
-		return append(out, args...), nil
+// newSudo returns a sudo that sends the first line of password, or asks for one if that is empty and one is needed.
+func newSudo(host, user string, password []byte, asker *askpass.Asker) *sudo {
+	s := &sudo{host: host, user: user, asker: asker}
+	if line, _, _ := bytes.Cut(password, []byte("\n")); len(bytes.TrimRight(line, "\r")) > 0 {
+		s.password = bytes.Clone(bytes.TrimRight(line, "\r"))
 	}
-	const skip = `while IFS= read -r line; do [ "$line" = "$` + runVariable + `" ] && exec "$@"; done; exit 1`
-	out := append([]string{"sudo", "-k", "-S", "-p", "", "--"}, append(env, skip, "sh")...)
-	head := bytes.Join([][]byte{s.password, []byte(token), nil}, []byte("\n"))
-	return append(out, args...), head
+	return s
 }
 
-// verify makes sure, once per host, that sudo works, so that its failures are not mistaken for
-// the command's. run runs a plain command.
+// rootShell returns the arguments that run a shell script as root. -k keeps a cached login from making one run differ
+// from the next.
+func rootShell(program string, password bool, script string) []string {
+	shell := []string{"/bin/sh", "-c", script, "sh"}
+	switch {
+	case program == "":
+		return shell
+	case password:
+		return append([]string{program, "-k", "-S", "-u", "root", "--"}, shell...)
+	}
+	return append([]string{program, "-n", "-u", "root", "--"}, shell...)
+}
+
+// wrap returns the arguments that run the shell commands setup and then args as root. Call it after [sudo.verify] has
+// succeeded. If s has a password, stdin must have that, then a line with the token, and then the command's input.
+//
+// sudo reads a password only if its rules ask for one. So that it is never left for the command to read, whatever
+// precedes the token is dropped.
+func (s *sudo) wrap(setup string, args []string, token string) []string {
+	run := `exec "$@"`
+	if s.password != nil {
+		run = `while IFS= read -r line; do [ "$line" = ` + token + ` ] && exec "$@"; done; exit 1`
+	}
+	return append(rootShell(s.program, s.password != nil, setup+run), args...)
+}
+
+// verify finds the program that makes the user root, once per host, so that its failures are not mistaken for a
+// command's. run runs a command as the user.
 func (s *sudo) verify(ctx context.Context, run func(context.Context, Command) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.verified || s.refused != nil {
 		return s.refused
 	}
-	probe := Command{Args: []string{"sudo", "-n", "--", "true"}}
-	if s.password != nil {
-		probe.Args = []string{"sudo", "-k", "-S", "-p", "", "--", "true"}
-		probe.Stdin = bytes.NewReader(append(bytes.Clone(s.password), '\n'))
+	var first *refusal
+	for _, program := range []string{"sudo", "sudo-rs", "doas", ""} {
+		if program == "sudo-rs" && first != nil { // it has sudo's rules, and each refusal helps to lock the account
+			continue
+		}
+		var password []byte
+		if strings.HasPrefix(program, "sudo") { // doas reads one only from a terminal
+			password = s.password
+		}
+		r, err := probeRoot(ctx, run, program, password)
+		if err == nil && r == nil {
+			s.program, s.password, s.verified = program, password, true
+		}
+		if err != nil || r == nil {
+			return err
+		}
+		if first == nil && program != "" && !r.missing() {
+			first = r
+		}
 	}
-	err := run(ctx, probe)
-	var failed *RunError
-	if errors.As(err, &failed) {
-		s.refused = exit.Errorf(exit.Machine, "%s: become root by sudo as %s: %s (%w)", s.host, s.user, s.reason(failed),
-			failed)
-		return s.refused
+	question := "sudo password of " + s.user + " on " + s.host
+	for first != nil && s.password == nil && first.program != "doas" && (first.wantsPassword() || first.wrongPassword()) {
+		answer, err := s.asker.Password(ctx, question)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		if err != nil {
+			first.askErr = err
+			break
+		}
+		program := first.program
+		if first, err = probeRoot(ctx, run, program, []byte(answer)); err != nil {
+			return err
+		}
+		if first == nil {
+			s.program, s.password, s.verified = program, []byte(answer), true
+			return nil
+		}
+		s.asker.Reject(question)
 	}
-	s.verified = err == nil
-	return err
+	s.refused = s.refusalError(first)
+	return s.refused
 }
 
-func (s *sudo) reason(e *RunError) string {
-	switch {
-	case e.Status == 127:
-		return "sudo is not installed; install it, or connect as root"
-	case strings.Contains(e.Stderr, "not in the sudoers file"), strings.Contains(e.Stderr, "not allowed"):
-		return "this user may not; add a rule to /etc/sudoers.d"
-	case s.password == nil:
-		return "sudo wants a password or refuses this user; give the ssh block a sudo password file, or the user a NOPASSWD rule"
-	default:
-		return "sudo refuses the password; correct the sudo password file"
+// probeRoot runs a shell as root through program. It returns a refusal if that fails, and an error if it could not try.
+// The shell starts a program, which sudo's noexec would forbid. LC_ALL keeps the messages in English.
+func probeRoot(
+	ctx context.Context, run func(context.Context, Command) error, program string, password []byte,
+) (*refusal, error) {
+	var out, said tail
+	script := `echo slipway-shell; PATH=$PATH:/usr/bin:/bin; echo "slipway-uid=$(id -u)."`
+	probe := Command{
+		Args:   append([]string{"env", "LC_ALL=C"}, rootShell(program, password != nil, script)...),
+		Stdout: &outputWriter{keep: &out}, Stderr: &outputWriter{keep: &said},
 	}
+	if password != nil {
+		// At the end of its input, sudo-rs tries empty passwords, and those lock accounts. So the input stays open, and
+		// a second question ends the probe.
+		open, end := io.Pipe()
+		defer end.Close()
+		defer time.AfterFunc(passwordTimeout, func() { _ = end.Close() }).Stop()
+		probe.Stdin = io.MultiReader(bytes.NewReader(append(bytes.Clone(password), '\n')), open)
+		probe.Stderr = retryDetector{&said}
+	}
+	r := &refusal{program: program, sentPassword: password != nil}
+	err := run(ctx, probe)
+	if failed, ok := errors.AsType[*RunError](err); ok {
+		r.status = failed.Status
+	} else if errors.Is(err, errAskedAgain) {
+		r.status = 1
+	} else if err != nil || strings.Contains(out.String(), "slipway-uid=0.") {
+		return nil, err
+	}
+	r.noExec = strings.Contains(out.String(), "slipway-uid=.")
+	r.said = said.String()
+	if !strings.Contains(out.String(), "slipway-shell") {
+		r.said += out.String()
+	}
+	return r, nil
+}
+
+// passwordTimeout is how long the input of sudo stays open after the password. It may be waiting for a second factor.
+const passwordTimeout = 10 * time.Second
+
+var errAskedAgain = errors.New("sudo asks for the password again")
+
+// retryDetector keeps what sudo says, and fails when sudo has refused the password.
+type retryDetector struct{ said *tail }
+
+func (d retryDetector) Write(p []byte) (int, error) {
+	if d.said.add(p); strings.Contains(d.said.String(), "try again") {
+		return len(p), errAskedAgain
+	}
+	return len(p), nil
 }

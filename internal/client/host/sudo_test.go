@@ -133,7 +133,7 @@ func TestSudoRefused(t *testing.T) {
 				if exit.Code(err) != exit.Machine || !strings.Contains(err.Error(), ": become root by sudo as ") {
 					t.Fatalf("error %v, expected that sudo fails", err)
 				}
-				if msg := err.Error(); !strings.Contains(msg, c.want) || !strings.Contains(msg, "cp-1 (") || !strings.Contains(msg, o.User) {
+				if msg := err.Error() + exit.Remedy(err); !strings.Contains(msg, c.want) || !strings.Contains(msg, "cp-1 (") || !strings.Contains(msg, o.User) {
 					t.Errorf("error %q, expected the machine, the user and %q", msg, c.want)
 				}
 				if strings.Contains(err.Error(), c.password) && c.password != "" {

@@ -31,12 +31,31 @@ func KeyPath(path string) (string, error) {
 }
 
 // FindDefaultKey returns the path of the first usable key among id_ed25519, id_ecdsa and id_rsa in ~/.ssh, or "" if there is
-// none.
+// none. It also returns "" if ~/.ssh/config exists, because a key in the cluster file would override that.
 func FindDefaultKey() string {
+	if hasSSHConfig() {
+		return ""
+	}
 	for _, name := range []string{"id_ed25519", "id_ecdsa", "id_rsa"} {
 		if path, err := KeyPath("~/.ssh/" + name); err == nil {
 			return path
 		}
 	}
 	return ""
+}
+
+// DefaultUser returns "root", or "" if ~/.ssh/config exists and may name the user.
+func DefaultUser() string {
+	if hasSSHConfig() {
+		return ""
+	}
+	return "root"
+}
+
+func hasSSHConfig() bool {
+	home, err := os.UserHomeDir()
+	if err == nil {
+		_, err = os.Stat(filepath.Join(home, ".ssh", "config"))
+	}
+	return err == nil
 }

@@ -22,7 +22,7 @@ type Answers struct {
 	ControlPlanes []string // addresses
 	Workers       []string // addresses
 	Endpoint      string   // a free address that the control planes share; "" for none
-	User          string   // for SSH
+	User          string   // for SSH; "" to leave it to ~/.ssh/config
 	PrivateKey    string   // as KeyPath gives it; "" if the ssh-agent has the key
 }
 

@@ -63,6 +63,9 @@ func Clean(ctx context.Context, m machine.Machine, c node.CleanRequest) error {
 	if err := syncPlaces(m, layout.Home); err != nil {
 		return err
 	}
+	if err := removeFallbackAgents(m); err != nil {
+		return err
+	}
 	if c.Binary != "" {
 		return durable.Remove(m.Path(c.Binary))
 	}

@@ -29,7 +29,11 @@ func TestCleanLeavesTheMachineAsItWas(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	nodetest.Write(t, m, "/usr/local/lib/slipway-agent/theirs", "theirs")
 	before := nodetest.Tree(t, m)
+	for _, agent := range []string{"/etc/slipway-agent/slipway-0123", "/usr/local/lib/slipway-agent/.push.x"} {
+		nodetest.Write(t, m, agent, "installed here because /var is noexec")
+	}
 	s := nodetest.State(nodetest.Dir("/etc/kubernetes"), nodetest.File("/etc/kubernetes/admin.conf", "x"), nodetest.Dir("/var/lib/etcd"), nodetest.File("/etc/theirs", "ours"),
 		nodetest.Sysctl("net.ipv4.ip_forward", "1"), node.Resource{Swap: &node.Swap{}}, nodetest.StoreBinary(t, m, "/opt/cni/bin/bridge", "bridge"))
 	convergetest.Converge(t, m, s)

@@ -17,11 +17,13 @@ const frameEvery = 100 * time.Millisecond
 type liveFeed struct {
 	*record
 	look.Stream
-	course Options
-	screen screen
-	stop   chan struct{}
-	done   chan struct{}
-	once   sync.Once
+	course  Options
+	screen  screen
+	paused  bool // guarded by drawing, as screen is
+	drawing sync.Mutex
+	stop    chan struct{}
+	done    chan struct{}
+	once    sync.Once
 }
 
 func newLiveFeed(s look.Stream, c Options) *liveFeed {
@@ -49,7 +51,11 @@ func (f *liveFeed) draw() {
 			width: width - 1, height: height - 1, step: step}
 		lines := v.frame()
 		f.mu.Unlock()
-		f.screen.show(lines, width)
+		f.drawing.Lock()
+		if !f.paused {
+			f.screen.show(lines, width)
+		}
+		f.drawing.Unlock()
 		select {
 		case <-tick.C:
 		case <-f.stop:
@@ -59,8 +65,24 @@ func (f *liveFeed) draw() {
 	}
 }
 
+// Pause erases the display. After resume it is drawn below whatever was written in between.
+func (f *liveFeed) Pause() (resume func()) {
+	f.drawing.Lock()
+	defer f.drawing.Unlock()
+	width, _ := f.Size()
+	f.screen.show(nil, width)
+	f.paused = true
+	return func() {
+		f.drawing.Lock()
+		defer f.drawing.Unlock()
+		f.paused = false
+	}
+}
+
 // settle replaces the moving picture by what is worth keeping.
 func (f *liveFeed) settle(width int) {
+	f.drawing.Lock()
+	defer f.drawing.Unlock()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	v := view{Look: f.Look, tracker: f.track, title: f.course.Title, now: time.Now(), width: width - 1, over: true}

@@ -25,6 +25,8 @@ type Feed interface {
 	event.Sink
 	// Close draws the final state and stops the display. No event may be emitted afterwards. Close is idempotent.
 	Close()
+	// Pause stops drawing until resume is called, so that a question can be asked on the terminal.
+	Pause() (resume func())
 	// Times returns the duration of each stage, ordered by start. A running stage counts until now.
 	Times() []StageTime
 }

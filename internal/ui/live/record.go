@@ -28,3 +28,6 @@ func (r *record) Times() []StageTime {
 	defer r.mu.Unlock()
 	return r.track.times(time.Now())
 }
+
+// Pause does nothing. Only the live display redraws lines.
+func (*record) Pause() (resume func()) { return func() {} }

@@ -37,6 +37,13 @@ func listen(t *testing.T, serve func(net.Conn)) string {
 	return l.Addr().String()
 }
 
+// RunDial runs the tests of [Run] that are about Dial.
+func RunDial(t *testing.T, h host.Host) {
+	testDial(t, h)
+	testDialDeadline(t, h)
+	testDialRefused(t, h)
+}
+
 func testDial(t *testing.T, h host.Host) {
 	addr := listen(t, func(c net.Conn) { _, _ = io.Copy(c, c) })
 	conn, err := h.Dial(t.Context(), "tcp", addr)

@@ -22,6 +22,7 @@ import (
 // instead of each command, which it finds in $SSH_ORIGINAL_COMMAND. [Server.Log] has a line for each tunnel.
 func ServeInProcess(t testing.TB, forceCommand string) *Server {
 	t.Helper()
+	ignoreSSHConfig(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/needtest"
 	"github.com/slipway/slipway/internal/client/host"
+	"github.com/slipway/slipway/internal/client/sshconfig"
 )
 
 // Setup configures the server that [Serve] starts. The zero value selects the defaults.
@@ -26,6 +27,7 @@ type Setup struct {
 	KeyTypes []string // of its host keys: ed25519 (the default), ecdsa, rsa
 	Config   string   // more lines of sshd_config; they win over the server's own
 	User     string   // that Options logs in as, root by default
+	Mounts   string   // shell commands that run before sshd, in a mount namespace of its own
 }
 
 // Server is an SSH server on loopback, with host keys and configuration of its own. Every
@@ -38,6 +40,8 @@ type Server struct {
 	Key      string // path of the client's private key
 	Dir      string // temporary; the test may put files there
 
+	mounts string
+
 	mu  sync.Mutex
 	log bytes.Buffer
 }
@@ -47,12 +51,13 @@ const sshd = "/usr/sbin/sshd"
 // Serve starts a real OpenSSH server and stops it when the test ends. It needs root and openssh-server: see [needtest].
 func Serve(t testing.TB, setup Setup) *Server {
 	t.Helper()
+	ignoreSSHConfig(t)
 	needtest.Root(t, "run an SSH server that logs users in")
 	needtest.Program(t, sshd, "openssh-server")
 	if err := os.MkdirAll("/run/sshd", 0o755); err != nil { // sshd refuses to start without
 		t.Fatal(err)
 	}
-	s := &Server{Address: setup.Listen, User: setup.User, Dir: PublicDir(t)}
+	s := &Server{Address: setup.Listen, User: setup.User, Dir: PublicDir(t), mounts: setup.Mounts}
 	if s.Address == "" {
 		s.Address = "127.0.0.1"
 	}
@@ -106,6 +111,9 @@ func (s *Server) start(t testing.TB, config string) {
 func (s *Server) launch(t testing.TB, config string) bool {
 	t.Helper()
 	cmd := exec.Command(sshd, "-D", "-e", "-f", config)
+	if s.mounts != "" {
+		cmd = exec.Command("unshare", append([]string{"-m", "sh", "-ec", s.mounts + "\nexec \"$@\"", "sh"}, cmd.Args...)...)
+	}
 	stderr, err := cmd.StderrPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -199,4 +207,13 @@ func PublicDir(t testing.TB) string {
 		t.Fatal(err)
 	}
 	return dir
+}
+
+// ignoreSSHConfig keeps the SSH configuration of whoever runs the tests away from this process and its children.
+// t.Setenv would rule out parallel tests.
+func ignoreSSHConfig(t testing.TB) {
+	t.Helper()
+	if err := os.Setenv(sshconfig.FileVariable, "none"); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -1,0 +1,91 @@
+package agent
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/host"
+)
+
+// checkArchitecture returns an error unless the machine can run the binary, which is built for amd64.
+func (a *Agent) checkArchitecture(ctx context.Context) error {
+	out := host.LimitedBuffer{Limit: 1 << 20}
+	if err := a.run(ctx, host.Command{Args: []string{"uname", "-m"}, Stdout: &out}); err != nil {
+		return err
+	}
+	if machine := sanitize.Line(string(out.Bytes())); machine != "x86_64" {
+		return exit.Errorf(exit.Machine, "%s: architecture is %s, says uname -m", a.Host, machine).
+			WithRemedy("use an amd64 machine: bundles are built for amd64 so far")
+	}
+	return nil
+}
+
+// chooseDirectory is the start of the installation script. It sets $dir to the directory of $2 if programs can run
+// there, and otherwise to the first of the further arguments in which they can, and that only root can change. $t is a
+// new file in $dir.
+const chooseDirectory = `set -e; umask 077; digest=$1 to=$2; shift 2; home=${to%/*} t=; trap 'rm -f "$t"' EXIT
+executes() {
+	t=$(mktemp "$dir/.push.XXXXXX") && echo '#!/bin/sh' >"$t" && chmod 0700 "$t" || return 2
+	"$t" 2>/dev/null || return 1
+}
+protected() (
+	cd -P "$1" || exit
+	while case $(stat -c %u%A .) in 0d????-??-?) ;; *) exit 1 ;; esac; [ "$PWD" != / ]; do cd -P ..; done
+)
+dir=$home; mkdir -p "$dir"
+executes || {
+	[ $? = 1 ] || exit 1
+	rm -f "$t"; found=
+	for dir; do
+		if protected "${dir%/*}" && mkdir -p "$dir" && protected "$dir" && executes; then found=1; break; fi
+		rm -f "$t"; rmdir "$dir" || :
+	done 2>/dev/null
+	[ "$found" ] || exit 78
+}
+`
+
+// statusNoDirectory is the exit status of [chooseDirectory] if no directory will do.
+const statusNoDirectory = 78
+
+// storeBinary is the end of the installation script. It gives $t its name if the digest is right. It prefers openssl,
+// which is five times as fast as sha256sum. The link is relative, so it also works in a pod that mounts the machine.
+const storeBinary = `
+sum=$(openssl dgst -sha256 -r <"$t" 2>/dev/null) || sum=$(sha256sum <"$t")
+[ "${sum%% *}" = "$digest" ] || { echo "the binary arrived damaged" >&2; exit 1; }
+chmod 0755 "$t"; sync "$t"; mv -f "$t" "$dir/${to##*/}"
+if [ "$dir" != "$home" ]; then sync "$dir" "${dir%/*}"; rm -f "$to"; ln -sfr "$dir/${to##*/}" "$to"; fi
+sync "$home" "${home%/*}" "${home%/*/*}"`
+
+// install writes the output of the shell command source to the file to, if it has the binary's digest. If that file
+// could not be executed, the binary goes to one of [layout.AgentFallbacks], and to becomes a link.
+func (a *Agent) install(ctx context.Context, to, shell, source string, stdin io.Reader) error {
+	digest, err := a.binary.SHA256()
+	if err != nil {
+		return err
+	}
+	script := chooseDirectory + "{ " + source + `; } >"$t"` + storeBinary
+	args := append([]string{shell, "-c", script, "slipway-push", digest, to}, layout.AgentFallbacks()...)
+	err = a.run(ctx, host.Command{Args: args, Stdin: stdin, Root: true})
+	if run, ok := asRunError(err); ok && run.Status == statusNoDirectory {
+		return exit.Errorf(exit.Machine, "%s: programs cannot run in %s, as if it were mounted noexec. Each of %s is "+
+			"noexec too, or read-only, or below a directory that others than root can change",
+			a.Host, layout.Agents, strings.Join(layout.AgentFallbacks(), ", ")).
+			WithRemedy(fmt.Sprintf(`on the machine, run: sudo mount -o remount,exec "$(sudo findmnt -no TARGET -T %s)", `+
+				"and remove noexec from that line of /etc/fstab", layout.Agents))
+	} else if err != nil {
+		return fmt.Errorf("send the slipway binary: %w", err)
+	}
+	return nil
+}
+
+// TunnelCommand installs the binary if it is missing, and returns the command that serves tunnels on the machine. See
+// [host.Options.TunnelCommand].
+func (a *Agent) TunnelCommand(ctx context.Context) ([]string, error) {
+	program, err := a.ensureBinary(ctx)
+	return []string{program, "node", "tunnel"}, err
+}
