@@ -2,6 +2,7 @@ package components
 
 import (
 	"path"
+	"slices"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -19,6 +20,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 		"Pause":               in.ref("pause"),
 		"RestrictOOMScoreAdj": !facts.CapResource,
 		"SystemdCgroup":       systemdCgroup(facts),
+		"Programs":            in.programs(n),
 		"Runtimes":            in.runtimesOf(n),
 	})
 	if err != nil {
@@ -28,13 +30,16 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 	if !facts.CapResource {
 		score = 0 // lowering the score needs the capability
 	}
-	unit, err := templates.Render("containerd.service", map[string]any{"OOMScoreAdjust": score, "Environment": in.proxyEnvironment()})
+	unit, err := templates.Render("containerd.service", map[string]any{
+		"OOMScoreAdjust": score, "Environment": slices.Concat(in.pathEnvironment(n), in.proxyEnvironment()),
+		"Programs": in.programs(n), "Mounts": in.mountsOf(n, layout.ContainerdService),
+	})
 	if err != nil {
 		return nil, err
 	}
 	var binaries []node.Resource
 	for _, name := range []string{"containerd", "containerd-shim-runc-v2", "ctr", "runc"} {
-		b, err := in.binary(name, layout.Programs+"/"+name)
+		b, err := in.binary(name, in.programs(n)+"/"+name)
 		if err != nil {
 			return nil, err
 		}

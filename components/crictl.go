@@ -1,7 +1,6 @@
 package components
 
 import (
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -9,15 +8,19 @@ import (
 const crictlConfig = "/etc/crictl.yaml"
 
 // crictl shows a machine's pods, containers and images without an API server. It is configured, so that it asks containerd at once.
-func (in *Input) crictl(config.Node) ([]node.Resource, error) {
-	binary, err := in.binary("crictl", layout.Programs+"/crictl")
+func (in *Input) crictl(n config.Node) ([]node.Resource, error) {
+	binary, err := in.binary("crictl", in.programs(n)+"/crictl")
 	if err != nil {
 		return nil, err
 	}
-	return []node.Resource{
+	completion := "/usr/local/share/bash-completion/completions/crictl"
+	if in.Facts[n.Name].Layout.OptPrograms {
+		completion = "/etc/bash_completion.d/crictl"
+	}
+	return append(in.loginPath(n), []node.Resource{
 		binary,
 		textFile(crictlConfig, 0o644, []byte("runtime-endpoint: "+runtimeEndpoint+"\nimage-endpoint: "+runtimeEndpoint+"\ntimeout: 10\n")),
 		// Bash reads this file when somebody completes a crictl command for the first time.
-		textFile("/usr/local/share/bash-completion/completions/crictl", 0o644, []byte("source <(crictl completion bash)\n")),
-	}, nil
+		textFile(completion, 0o644, []byte("source <(crictl completion bash)\n")),
+	}...), nil
 }

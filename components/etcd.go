@@ -78,7 +78,7 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 		{Account: &user}, owned(dir(layout.Etcd, 0o700), user), {File: mark}, {File: link}, owned(dir(layout.EtcdKeys, 0o700), user),
 	}, keys...)
 	for _, name := range []string{"etcdctl", "etcdutl"} {
-		b, err := in.binary(name, layout.Programs+"/"+name)
+		b, err := in.binary(name, in.programs(n)+"/"+name)
 		if err != nil {
 			return nil, err
 		}

@@ -28,16 +28,19 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	if err != nil {
 		return nil, err
 	}
-	unit, err := templates.Render("kubelet.service", map[string]any{"Args": in.kubeletArgs(n)})
+	unit, err := templates.Render("kubelet.service", map[string]any{
+		"Args": in.kubeletArgs(n), "Environment": in.pathEnvironment(n), "Programs": in.programs(n),
+		"Mounts": in.mountsOf(n, layout.KubeletService),
+	})
 	if err != nil {
 		return nil, err
 	}
-	binary, err := in.binary("kube", layout.Programs+"/kube")
+	binary, err := in.binary("kube", in.programs(n)+"/kube")
 	if err != nil {
 		return nil, err
 	}
 	inputs := []node.Resource{
-		binary, program("kubelet"),
+		binary, in.program(n, "kubelet"),
 		textFile(layout.KubeletConfig, 0o600, config),
 		textFile(layout.Units+"/kubelet.service", 0o600, unit),
 	}
@@ -47,7 +50,7 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	}
 	inputs = append(append(inputs, secrets...), in.noOverrides(n, layout.KubeletService)...)
 	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay()}, inputs...)
-	out = append(out, program("kubectl"), program("kube-proxy"))
+	out = append(out, in.program(n, "kubectl"), in.program(n, "kube-proxy"))
 	return append(out, node.Resource{Unit: &node.Unit{Name: layout.KubeletService, RestartOn: ids(inputs)}}), nil
 }
 
@@ -60,8 +63,8 @@ func logindDelay() node.Resource {
 }
 
 // program gives the multi-call binary the name of one of its programs, by which it is called, and by which its process is found.
-func program(name string) node.Resource {
-	return node.Resource{File: &node.File{Path: layout.Programs + "/" + name, Link: "kube"}}
+func (in *Input) program(n config.Node, name string) node.Resource {
+	return node.Resource{File: &node.File{Path: in.programs(n) + "/" + name, Link: "kube"}}
 }
 
 func (in *Input) kubeletArgs(n config.Node) []string {
@@ -110,6 +113,9 @@ func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
 		// the node itself runs on.
 		ShutdownGracePeriod:             metav1.Duration{Duration: shutdownGrace},
 		ShutdownGracePeriodCriticalPods: metav1.Duration{Duration: shutdownGraceCritical},
+	}
+	if facts.Layout.OptPrograms {
+		cfg.VolumePluginDir = layout.Kubelet + "/volumeplugins" // the default is in /usr
 	}
 	if systemdCgroup(facts) {
 		cfg.CgroupDriver = "systemd"

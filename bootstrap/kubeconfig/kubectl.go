@@ -26,7 +26,7 @@ import (
 // kubectl in PATH.
 func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	if f.LocalNode != "" { // a control plane has both
-		return command(layout.Programs+"/kubectl", layout.AdminConf, args), nil
+		return command(layout.FindPrograms("")+"/kubectl", layout.AdminConf, args), nil
 	}
 	certs, server, err := way(f)
 	if err != nil {

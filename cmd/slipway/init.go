@@ -112,10 +112,11 @@ run slipway reset.`,
 	flags.TextVar(&b.Services, "services", netip.Prefix{}, fmt.Sprintf("service range (default %s)", network.Services))
 	flags.StringVar(&b.Proxy, "proxy", "", "kube-proxy's mode: nftables, iptables or ipvs (default nftables)")
 	flags.StringSliceVar(&b.ExtraSANs, "extra-san", nil, "additional name or address for the API server's certificate")
+	flags.StringVar(&b.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default /var/lib)")
 	flags.BoolVar(&b.Single, "single", false, "also run workloads on this node: a cluster of one machine")
 	flags.BoolVar(&alone, "skip-join-commands", false, "do not create a token or print join commands")
 	timeoutFlag(flags, &timeout)
-	for _, described := range []string{"name", "kubernetes", "node-name", "address", "endpoint", "load-balancer", "pods", "services", "proxy", "extra-san", "single"} {
+	for _, described := range []string{"name", "kubernetes", "node-name", "address", "endpoint", "load-balancer", "pods", "services", "proxy", "extra-san", "data-directory", "single"} {
 		cmd.MarkFlagsMutuallyExclusive("file", described)
 	}
 	return cmd

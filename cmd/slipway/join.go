@@ -96,6 +96,7 @@ reset.`,
 	flags.TextVar(&j.Address, "address", netip.Addr{}, "this machine's address in the cluster (default: the one that leads to ENDPOINT)")
 	flags.StringToStringVar(&j.Labels, "label", nil, "label of the node: key=value")
 	flags.StringSliceVar(&taints, "taint", nil, "taint of the node: key=value:Effect (default: none; for a control plane the usual one)")
+	flags.StringVar(&j.DataDirectory, "data-directory", "", "directory for this node's data of containerd, the kubelet and etcd (default: the cluster's)")
 	allowReuseFlag(cmd, &j.AllowReuse)
 	timeoutFlag(flags, &timeout)
 	cmd.MarkFlagsMutuallyExclusive("token", "token-file")

@@ -33,7 +33,9 @@ func agentVerbs() []*cobra.Command {
 			newNodeTunnel(),
 		},
 		// The machine's own timers and pods start these.
-		[]*cobra.Command{newNodeBackup(), newNodeVerify(), newNodeFirewall(), newNodeBalancer(), newNodeDeleteImagesInPod()},
+		[]*cobra.Command{
+			newNodeBackup(), newNodeVerify(), newNodeFirewall(), newNodeRoute(), newNodeBalancer(), newNodeDeleteImagesInPod(),
+		},
 		requireOwner(machine.Machine{},
 			newNodeConverge(), newNodeRevert(), newNodeClean(), newNodeHalt(), newNodeYield(), newNodeNetwork(),
 			newNodeRestartKubelet(), newNodeEtcdMoveAside(), newNodeEtcdRestoreManifest(),

@@ -32,7 +32,7 @@ func newNodeVerify() *cobra.Command {
 // proveHere proves an archive with the programs that the machine runs itself, and reads its Secrets with the machine's own keys: those in
 // the archive are sealed to others. It unpacks beside the archive, in a folder that is gone with it.
 func proveHere(ctx context.Context, path string, keys map[string][]byte, quota int64) (schedule.Verification, error) {
-	report, err := verify.Archive(ctx, verify.Options{Path: path, Keys: keys, Programs: layout.Programs, Temp: filepath.Dir(path), Quota: quota})
+	report, err := verify.Archive(ctx, verify.Options{Path: path, Keys: keys, Programs: layout.FindPrograms(""), Temp: filepath.Dir(path), Quota: quota})
 	if err != nil {
 		return schedule.Verification{}, err
 	}

@@ -61,6 +61,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.Forwards = readForwards(top.Sub("dns"), d.Network)
 	d.readOIDC(top)
 	d.checkNodes()
+	d.checkDataDirectories()
 	d.checkCounts()
 	d.checkEndpoint()
 	d.checkRanges()

@@ -17,40 +17,41 @@ import (
 
 // Cluster is the declared configuration of one cluster: the contents of a cluster file, with defaults filled in.
 type Cluster struct {
-	Name         string
-	Kubernetes   string         // version without "v": 1.30.3
-	Endpoint     netip.AddrPort // where clients reach the API; zero with node_local and no endpoint
-	EndpointName string         // DNS name of the endpoint, if it has no address; Endpoint has the port
-	StateDir     string         // operator's state directory, absolute
-	Bundle       string         // absolute path of the bundle; "" to search beside the file and the binary
-	LoadBalancer LoadBalancing
-	Network      Network
-	Firewall     Firewall
-	Forwards     []Forward // DNS forwarding rules, in the file's order
-	SSH          SSH
-	PKI          PKI
-	Etcd         Etcd
-	Flags        map[string]map[string]string // extra flags of control-plane components: Flags[component][flag] = value
-	OIDC         []OIDC                       // in the file's order
-	PodSecurity  PodSecurity
-	Audit        Audit
-	Kubelet      Kubelet
-	Volumes      Volumes
-	Cloud        Cloud
-	AddressPools []AddressPool // in the file's order
-	Metrics      bool          // expose the metrics of scheduler, controller manager and etcd to other machines
-	Registries   []Registry    // in the file's order
-	Proxy        Proxy
-	Runtimes     []Runtime // container runtimes in addition to runc, in the file's order
-	Upgrade      Upgrade
-	Drill        Drill
-	Backup       *Backup        // nil without scheduled backups
-	Manifests    []ManifestPath // in the file's order
-	Nodes        []Node         // in the file's order
-	File         string         // path the cluster was read from
-	Places       Places         // source positions, for error messages
-	digest       string
-	sources      map[string]*hcl.File // for the snippets in error messages
+	Name          string
+	Kubernetes    string         // version without "v": 1.30.3
+	Endpoint      netip.AddrPort // where clients reach the API; zero with node_local and no endpoint
+	EndpointName  string         // DNS name of the endpoint, if it has no address; Endpoint has the port
+	StateDir      string         // operator's state directory, absolute
+	Bundle        string         // absolute path of the bundle; "" to search beside the file and the binary
+	DataDirectory string         // see [Cluster.DataDir]; "" for the default
+	LoadBalancer  LoadBalancing
+	Network       Network
+	Firewall      Firewall
+	Forwards      []Forward // DNS forwarding rules, in the file's order
+	SSH           SSH
+	PKI           PKI
+	Etcd          Etcd
+	Flags         map[string]map[string]string // extra flags of control-plane components: Flags[component][flag] = value
+	OIDC          []OIDC                       // in the file's order
+	PodSecurity   PodSecurity
+	Audit         Audit
+	Kubelet       Kubelet
+	Volumes       Volumes
+	Cloud         Cloud
+	AddressPools  []AddressPool // in the file's order
+	Metrics       bool          // expose the metrics of scheduler, controller manager and etcd to other machines
+	Registries    []Registry    // in the file's order
+	Proxy         Proxy
+	Runtimes      []Runtime // container runtimes in addition to runc, in the file's order
+	Upgrade       Upgrade
+	Drill         Drill
+	Backup        *Backup        // nil without scheduled backups
+	Manifests     []ManifestPath // in the file's order
+	Nodes         []Node         // in the file's order
+	File          string         // path the cluster was read from
+	Places        Places         // source positions, for error messages
+	digest        string
+	sources       map[string]*hcl.File // for the snippets in error messages
 
 	// TrustedBundles are digests of bundles and fingerprints of keys that the operator trusts. They are never part of a
 	// stored declaration: Write leaves them out, and ReadStored refuses them.
@@ -105,6 +106,7 @@ func (d *draft) readCluster(top hclfile.Section) {
 	}
 	d.readVersion(s)
 	d.readEndpoint(s)
+	d.DataDirectory = d.readDataDirectory(s)
 	d.StateDir = filepath.Join(d.Dir(), ".slipway", d.Name)
 	if path, ok := s.File("state", "state folder", nil); ok {
 		d.StateDir = path

@@ -25,16 +25,17 @@ const (
 
 // Node is one machine of the cluster, as a node block declares it.
 type Node struct {
-	Name       string
-	Role       Role
-	Address    netip.Addr // the address that all of the cluster's own traffic uses
-	SSHAddress string     // where SSH answers, when not Address
-	SSH        SSH        // the cluster's SSH settings with the node's overrides
-	Labels     map[string]string
-	Taints     []Taint   // nil for the role's default taints; empty for none
-	Volumes    string    // directory for volumes; "" for the cluster's
-	BMC        *BMC      // nil: none
-	Range      hcl.Range // where it was declared
+	Name          string
+	Role          Role
+	Address       netip.Addr // the address that all of the cluster's own traffic uses
+	SSHAddress    string     // where SSH answers, when not Address
+	SSH           SSH        // the cluster's SSH settings with the node's overrides
+	Labels        map[string]string
+	Taints        []Taint   // nil for the role's default taints; empty for none
+	Volumes       string    // directory for volumes; "" for the cluster's
+	DataDirectory string    // see [Cluster.DataDir]; "" for the cluster's
+	BMC           *BMC      // nil: none
+	Range         hcl.Range // where it was declared
 }
 
 // place holds the source positions of one node.
@@ -124,6 +125,7 @@ func (d *draft) readNode(b *hclfile.Block, in instance) {
 	if n.Volumes = volumesDirectory(s, "volumes"); n.Volumes != "" && n.Role == LoadBalancer {
 		d.Errorf(s.NameAt("volumes"), "No volumes there", "A load-balancer node runs no pods, so it has no volumes. Remove the attribute.")
 	}
+	n.DataDirectory = d.readDataDirectory(s)
 	d.Nodes, d.nodes = append(d.Nodes, n), append(d.nodes, at)
 }
 
@@ -194,6 +196,7 @@ func (w writer) node(n Node) {
 	b.text("ssh_address", n.SSHAddress)
 	b.pairs("labels", n.Labels)
 	b.text("volumes", n.Volumes)
+	b.text("data_directory", n.DataDirectory)
 	if n.Taints != nil {
 		taints := make([]string, 0, len(n.Taints))
 		for _, t := range n.Taints {

@@ -31,6 +31,7 @@ func fileType() *hclfile.BlockType {
 		{Name: "cluster", Label: "the cluster's name", Once: true, Attrs: []hclfile.Attribute{
 			required("kubernetes", cty.String),
 			optional("endpoint", cty.String),
+			optional("data_directory", cty.String),
 			operatorOnly("state", cty.String),
 			operatorOnly("bundle", cty.String),
 			operatorOnly("trusted_bundles", cty.List(cty.String)),
@@ -174,6 +175,7 @@ func fileType() *hclfile.BlockType {
 			optional("labels", cty.Map(cty.String)),
 			optional("taints", cty.List(cty.String)),
 			optional("volumes", cty.String),
+			optional("data_directory", cty.String),
 			operatorOnly("zone", cty.String), // these three are written as labels
 			operatorOnly("region", cty.String),
 			operatorOnly("instance_type", cty.String),

@@ -23,6 +23,7 @@ func Write(c *Cluster) []byte {
 	cluster := w.block("cluster", c.Name)
 	cluster.text("kubernetes", c.Kubernetes)
 	cluster.text("endpoint", c.EndpointText())
+	cluster.text("data_directory", c.DataDirectory)
 	w.loadBalancer(c.LoadBalancer)
 	w.network(c.Network)
 	w.firewall(c.Firewall)

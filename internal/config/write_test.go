@@ -275,6 +275,7 @@ node "cp" {
   labels      = { zone = "a" }
   taints      = ["a:NoSchedule"]
   volumes     = "/mnt/nvme/volumes"
+  data_directory = "/mnt/nvme"
 }
 `
 

@@ -22,7 +22,7 @@ type Facts struct {
 	CapResource  bool              `json:"capResource"`  // CAP_SYS_RESOURCE in the bounding set
 	CPUs         int               `json:"cpus"`
 	MemoryBytes  int64             `json:"memoryBytes"`
-	DiskFree     map[string]int64  `json:"diskFree"` // bytes free by path: /, /var/lib/containerd, /var/lib/etcd, /var/lib/kubelet
+	DiskFree     map[string]int64  `json:"diskFree"` // bytes free, for / and each directory that a cluster fills
 	DiskTotal    map[string]int64  `json:"diskTotal"`
 	FileSystem   map[string]uint64 `json:"fileSystem"` // device number by path: equal where one file system holds both
 	// SyncTime is the 99th percentile of the fsync latency on etcd's disk. It is 0 unless [FactsRequest.Sync] was set and the
@@ -55,6 +55,14 @@ type Facts struct {
 	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left
 	// out.
 	Certificates map[string][]byte `json:"certificates,omitempty"`
+	Layout       Layout            `json:"layout,omitzero"`
+	StaticPods   []StaticPodFile   `json:"staticPods,omitempty"`
+	Gauges       []Gauge           `json:"gauges,omitempty"` // of memory, process IDs and connection tracking
+	// UnfitResolver is [ResolverStatus.Unfit] for ResolvConf.
+	UnfitResolver string `json:"unfitResolver,omitempty"`
+	// Software and Routes are set only on a machine that is in no cluster.
+	Software []Software `json:"software,omitempty"`
+	Routes   []Route    `json:"routes,omitempty"`
 	// VolumesDisk is the mount point where the disk of Ask.Volumes is missing; "" if it is there.
 	VolumesDisk string `json:"volumesDisk,omitempty"`
 	// Routers are the next hops of those asked-for addresses that are not on a link of the machine.
@@ -74,11 +82,13 @@ func (f Facts) Owner() Owner {
 
 // FactsRequest lists the additional checks to make while gathering [Facts].
 type FactsRequest struct {
-	Ports    []int    `json:"ports"`             // TCP ports to check for listeners
-	Routes   []string `json:"routes"`            // addresses that must have a route from here
-	Programs []string `json:"programs"`          // names of processes to look for, at most 15 bytes each
-	Disks    []string `json:"disks,omitempty"`   // more paths to measure as DiskFree
-	Volumes  string   `json:"volumes,omitempty"` // directory of local volumes, whose disk must be mounted
+	Ports         []int        `json:"ports"`                   // TCP ports to check for listeners
+	Routes        []string     `json:"routes"`                  // addresses that must have a route from here
+	Programs      []string     `json:"programs"`                // names of processes to look for, at most 15 bytes each
+	Disks         []string     `json:"disks,omitempty"`         // more paths to measure as DiskFree
+	Volumes       string       `json:"volumes,omitempty"`       // directory of local volumes, whose disk must be mounted
+	DataDirectory string       `json:"dataDirectory,omitempty"` // the declared one; "" for none
+	Services      netip.Prefix `json:"services,omitzero"`       // the service range, to check for a route
 	// Servers are IPv4 addresses and ports to check for an established TCP connection from the machine.
 	Servers []netip.AddrPort `json:"servers,omitempty"`
 	// Certificates are paths of PEM files and of kubeconfigs, whose names end in .conf.

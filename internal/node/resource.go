@@ -9,6 +9,7 @@ type Resource struct {
 	Unit   *Unit   `json:"unit,omitempty"`
 	Sysctl *Sysctl `json:"sysctl,omitempty"`
 	Module *Module `json:"module,omitempty"`
+	Mount  *Mount  `json:"mount,omitempty"`
 	Swap   *Swap   `json:"swap,omitempty"`
 
 	Account  *Account  `json:"account,omitempty"`
@@ -35,6 +36,9 @@ type File struct {
 	Content []byte `json:"content"`
 	Secret  bool   `json:"secret,omitempty"` // show only a keyed digest of the content
 	Link    string `json:"link,omitempty"`   // target of the symbolic link; only Path applies to a link
+	// LayerOf makes the file a symbolic link to the unpacked layer that holds this file of an image. The image must be
+	// earlier in the state. Only Path applies, and it must change whenever the image does.
+	LayerOf *ImageFile `json:"layerOf,omitempty"`
 	// Once marks a file that is created only once: the marker in etcd's data. If the file and the data disappear later,
 	// converging fails with this text as its error.
 	Once string `json:"once,omitempty"`
@@ -130,6 +134,8 @@ func (r Resource) ID() ResourceID {
 		return KindSysctl.ID(r.Sysctl.Key)
 	case r.Module != nil:
 		return KindModule.ID(r.Module.Name)
+	case r.Mount != nil:
+		return KindMount.ID(r.Mount.Path)
 	case r.Swap != nil:
 		return ResourceID(KindSwap)
 	case r.Account != nil:

@@ -23,6 +23,7 @@ const (
 	KindUnit     ResourceKind = "unit"
 	KindSysctl   ResourceKind = "sysctl"
 	KindModule   ResourceKind = "module"
+	KindMount    ResourceKind = "mount"
 	KindSwap     ResourceKind = "swap" // its ID has no name
 	KindAccount  ResourceKind = "account"
 	KindFirewall ResourceKind = "firewall"

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"reflect"
+
+	"github.com/slipway/slipway/internal/base/layout"
 )
 
 // Validate returns an error that lists everything wrong with s: an unknown version, duplicate or malformed resources,
@@ -28,6 +30,12 @@ func (s State) Validate() error {
 		seen[id] = true
 		if r.Binary != nil && r.Binary.In != nil && !seen[KindImage.ID(r.Binary.In.Ref)] {
 			errs = append(errs, fmt.Errorf("%s is found in image %s, which is no resource before it", id, r.Binary.In.Ref))
+		}
+		if r.File != nil && r.File.LayerOf != nil && !seen[KindImage.ID(r.File.LayerOf.Ref)] {
+			errs = append(errs, fmt.Errorf("%s links to image %s, which is no resource before it", id, r.File.LayerOf.Ref))
+		}
+		if r.Mount != nil && (!layout.IsPlainPath(r.Mount.Path) || !layout.IsPlainPath(r.Mount.Source)) {
+			errs = append(errs, fmt.Errorf("%s: expected paths without special characters", id))
 		}
 		if path := r.path(); path != "" && (!filepath.IsAbs(path) || filepath.Clean(path) != path || path == "/") {
 			errs = append(errs, fmt.Errorf("%s: expected a clean absolute path", id))
@@ -69,6 +77,8 @@ func (r Resource) path() string {
 		return r.File.Path
 	case r.Binary != nil:
 		return r.Binary.Path
+	case r.Mount != nil:
+		return r.Mount.Path
 	}
 	return ""
 }

@@ -87,3 +87,8 @@ type Route struct {
 	Link  string       `json:"link,omitempty"`
 	Drops bool         `json:"drops,omitempty"` // blackhole, unreachable or prohibit
 }
+
+// Captures reports whether r takes packets away from a route to the range to.
+func (r Route) Captures(to netip.Prefix) bool {
+	return r.To.Overlaps(to) && (r.To.Bits() > to.Bits() || r.To == to && r.Drops)
+}

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -37,7 +38,7 @@ func SummarizePrograms(p *Plan) {
 				}
 			case c.ID == node.KindFile.ID(kubeletCommand) && c.Before != "":
 				kubelet.Flags = compareFlags(strings.Fields(c.Before), strings.Fields(c.After))
-			case c.ID == node.KindBinary.ID(layout.Programs+"/kube") && c.Before != "" && p.From != "":
+			case c.ID.Kind() == node.KindBinary && path.Base(c.ID.Name()) == "kube" && c.Before != "" && p.From != "":
 				kubelet.From, kubelet.To = "kube:v"+p.From, "kube:v"+p.Kubernetes
 			}
 		}

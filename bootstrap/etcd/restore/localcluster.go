@@ -161,7 +161,14 @@ func (h LocalOptions) localNode(c *config.Cluster, from string) (config.Node, er
 			self.Taints = n.Taints
 		}
 		if n.Name == self.Name {
-			self.Labels = n.Labels
+			self.Labels, self.DataDirectory = n.Labels, n.DataDirectory
+		}
+	}
+	if own, name, err := declaration.LoadLocal(); err == nil { // the data of an installed node stays where it is
+		if i := slices.IndexFunc(own.Nodes, func(n config.Node) bool { return n.Name == name }); i >= 0 {
+			if dir := own.DataDir(own.Nodes[i]); dir != c.DataDir(self) {
+				self.DataDirectory = cmp.Or(dir, layout.DataDirectory)
+			}
 		}
 	}
 	if self.Taints == nil && len(c.Workers()) > 0 { // the default, which a cluster file may leave out

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
@@ -65,6 +66,9 @@ func (o InitOptions) fromFlags() (c *config.Cluster, err error) {
 		}
 	}
 	n := config.Node{Name: o.Node, Role: config.ControlPlane, Address: o.Address, Taints: []config.Taint{}}
+	if n.DataDirectory, err = cleanDataDirectory(o.DataDirectory); err != nil {
+		return nil, err
+	}
 	if !o.Single {
 		n.Taints = []config.Taint{declaration.ControlPlaneTaint}
 	}
@@ -98,4 +102,15 @@ func bundleVersion(path string) (string, error) {
 		return "", fmt.Errorf("no bundle was found: name one with --bundle (%w)", err)
 	}
 	return bundleVersion(bundles[slices.MaxFunc(slices.Collect(maps.Keys(bundles)), kubeversion.Compare)])
+}
+
+// cleanDataDirectory checks the value of --data-directory, which may be "", and returns it as a clean path.
+func cleanDataDirectory(dir string) (string, error) {
+	if dir == "" {
+		return "", nil
+	}
+	if problem := config.CheckDataDirectory(dir); problem != "" {
+		return "", fleet.FlagErrorf("data-directory", "%s", problem)
+	}
+	return filepath.Clean(dir), nil
 }

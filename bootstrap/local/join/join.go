@@ -26,6 +26,8 @@ type Options struct {
 	Labels   map[string]string
 	Taints   []config.Taint
 
+	DataDirectory string // of this node; "" for the cluster's
+
 	TrustedBundles []string // digests of bundles and fingerprints of keys
 
 	ControlPlane   bool

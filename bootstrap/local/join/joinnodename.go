@@ -17,6 +17,9 @@ import (
 // localNode returns the node that this machine becomes. It refuses labels that a kubelet may not set.
 func (o Options) localNode() (n config.Node, err error) {
 	n = config.Node{Name: o.Node, Role: config.Worker, Address: o.Address, Labels: o.Labels, Taints: o.Taints}
+	if n.DataDirectory, err = cleanDataDirectory(o.DataDirectory); err != nil {
+		return n, err
+	}
 	if o.ControlPlane {
 		n.Role = config.ControlPlane
 		if n.Taints == nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config/kubeflags"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/node"
 )
 
 const (
@@ -35,6 +37,12 @@ func (r *Rollout) CheckDiskSpace(_ context.Context, _ *kube.Client, refuse func(
 					need += b.Size * unpackedTimes
 				}
 			}
+		}
+		programs := m.Facts.Layout.Programs()
+		if fs := m.Facts.Layout.FileSystems[programs]; fs.ReadOnly && slices.ContainsFunc(m.Changes, func(c node.Change) bool {
+			return path.Dir(c.ID.Name()) == programs
+		}) {
+			refuse(m.Node.Name, "its programs change, and "+programs+" is read-only now", "mount it read-write for the change")
 		}
 		for _, path := range []string{"/", layout.Containerd} {
 			if free, known := m.Facts.DiskFree[path]; known && need > 0 && free < need {

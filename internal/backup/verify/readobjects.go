@@ -86,5 +86,5 @@ func ReadObjectsFrom(ctx context.Context, in io.Reader) (_ []kube.Collection, er
 	if err := dir.Receive("archive", io.MultiReader(decoder.Buffered(), in)); err != nil {
 		return nil, err
 	}
-	return ReadObjects(ctx, Options{Path: dir.Path("archive"), Programs: layout.Programs, Temp: layout.Home, Quota: config.MaxEtcdQuota}, q)
+	return ReadObjects(ctx, Options{Path: dir.Path("archive"), Programs: layout.FindPrograms(""), Temp: layout.Home, Quota: config.MaxEtcdQuota}, q)
 }

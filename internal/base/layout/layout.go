@@ -34,8 +34,11 @@ const VolumesMark = ".slipway-volumes"
 
 // System directories that Slipway shares with the machine's owner.
 const (
-	Programs = "/usr/local/bin"      // directory of installed binaries
-	Units    = "/etc/systemd/system" // directory of systemd units
+	Programs      = "/usr/local/bin"      // directory of installed binaries
+	OptPrograms   = "/opt/bin"            // replaces Programs on a machine whose /usr is read-only
+	DataDirectory = "/var/lib"            // default parent of Containerd, Kubelet and Etcd
+	PodLogs       = "/var/log/pods"       // directory of the logs of containers
+	Units         = "/etc/systemd/system" // directory of systemd units
 )
 
 // Slipway's own paths on a node.

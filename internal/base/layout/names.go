@@ -9,11 +9,12 @@ const (
 
 // The systemd units of a node.
 const (
-	KubeletService    = "kubelet.service"
-	ContainerdService = "containerd.service"
-
-	// FirewallService keeps the cluster's firewall rules in place, and adds the machines that join.
-	FirewallService = "slipway-firewall.service"
+	KubeletService        = "kubelet.service"
+	ContainerdService     = "containerd.service"
+	RouteService          = "slipway-route.service"    // adds the route to the service range on boot
+	FirewallService       = "slipway-firewall.service" // keeps the firewall rules in place, and admits machines that join
+	NetworkManagerService = "NetworkManager.service"
+	NetworkdService       = "systemd-networkd.service"
 	// BackupUnit and VerifyUnit each name a service and its timer, without the suffix.
 	BackupUnit = "slipway-backup"
 	VerifyUnit = "slipway-verify"

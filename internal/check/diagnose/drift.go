@@ -28,6 +28,9 @@ func checkDrift(e *Evidence, m *Machine) (out []*finding) {
 		case c.ID.IsFileWithPrefix(layout.EtcdMark):
 			f.Warning, f.What = false, "etcd's data is missing from "+layout.Etcd
 			f.fix("mount the disk that holds it; slipway plan says what to do if it is lost")
+		case c.ID.Kind() == node.KindMount:
+			f.Warning = false
+			f.fix("if the disk of the data directory is missing, mount it; or else: %s", e.Repair)
 		case strings.HasPrefix(c.Reason, layout.Etcd):
 			f.What = "etcd's data belongs to another user"
 		case c.Action == node.Create && c.ID.IsFileWithPrefix(layout.Manifests):

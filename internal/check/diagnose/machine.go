@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -63,31 +64,18 @@ func checkGauges(m *Machine) (out []*finding) {
 			out = append(out, failure(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
 				fix("journalctl -k shows whether the disk fails; if it is sound: mount -o remount,rw %s", g.Path))
 		}
-		share := float64(g.Used) / float64(g.Total)
-		plenty := g.Kind == node.DiskSpace && g.Total-g.Used > 20<<30
-		if g.Total <= 0 || share < 0.9 || plenty {
+		p, low := check.Gauge(g)
+		if !low {
 			continue
 		}
-		what := strings.TrimSuffix(string(g.Kind)+" in "+g.Path, " in ")
-		f := warning(pressure.of(m.Name), "the machine is running out of %s", what)
+		f := failure(hardware.of(m.Name), "%s", p.What)
 		switch {
 		case g.Kind == node.EtcdQuota:
 			f = warning(etcdProcess.of(m.Name), "etcd's database has almost reached its quota")
-		case share >= 0.99:
-			f = failure(hardware.of(m.Name), "the machine has run out of %s", what)
+		case p.Warning:
+			f = warning(pressure.of(m.Name), "%s", p.What)
 		}
-		used := fmt.Sprintf("%.0f %% full: %d of %d", 100*share, g.Used, g.Total)
-		if slices.Contains([]node.GaugeKind{node.DiskSpace, node.Memory, node.EtcdQuota}, g.Kind) {
-			used = fmt.Sprintf("%.0f %% full: %d of %d MiB", 100*share, g.Used>>20, g.Total>>20)
-		}
-		out = append(out, f.seen(used).fix("%s", map[node.GaugeKind]string{
-			node.DiskSpace: "find what takes it, on the machine: du -xh " + g.Path + " | sort -h | tail",
-			node.Inodes:    "find the many files, on the machine: du -x --inodes " + g.Path + " | sort -n | tail",
-			node.Memory:    "find what takes it, on the machine: ps -eo rss,comm --sort=-rss | head",
-			node.PIDs:      "find what takes them, on the machine: ps -eo nlwp,comm --sort=-nlwp | head",
-			node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
-			node.EtcdQuota: "slipway etcd defrag; if it is full already: slipway etcd alarm recover",
-		}[g.Kind]))
+		out = append(out, f.seen(p.Evidence...).fix("%s", p.Remedy))
 	}
 	return out
 }

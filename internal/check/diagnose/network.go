@@ -99,7 +99,7 @@ func checkRoutes(e *Evidence, m *Machine) []*finding {
 		f := failure(podNetwork.of(m.Name), "it has no route to the pods of %s", other.Name).fix("%s", restartOn("flannel", m.Name))
 		routed := false
 		for _, r := range m.Network.Routes {
-			if r.To.Overlaps(to) && (r.To.Bits() > to.Bits() || r.To == to && r.Drops) {
+			if r.Captures(to) {
 				f.What = "a foreign route takes the packets for the pods of " + other.Name
 				return []*finding{f.seen(fmt.Sprintf("route %s leads to %s", r.To, cmp.Or(r.Link, "a blackhole"))).fix("ip route del %s; %s", r.To, f.Remedy)}
 			}

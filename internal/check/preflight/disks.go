@@ -19,9 +19,12 @@ const (
 	runtimeRoom = 256 * mib // what containers write into their own file systems
 	kubeletRoom = 256 * mib // pods' volumes
 	etcdRoom    = 512 * mib // five segments of the log, snapshots, and a young database
+	homeRoom    = 32 * mib  // the inventory, and the last state
+	logRoom     = 64 * mib  // one container's logs before they are rotated
+	cniRoom     = 32 * mib  // the plugins
 	// A machine that belongs to the cluster has the payload and its data already.
 	ourRoom = 100 * mib
-	// The payload lies below / as it was sent until it is unpacked, binaries beside it three times as large;
+	// The payload lies in Slipway's home until it is unpacked, and its binaries become three times as large;
 	// the container runtime keeps what it was given and unpacks that to four times its size. Of binaries and images
 	// about half each, that is three times the whole in both places.
 	unpacked = 3
@@ -88,11 +91,14 @@ func (j *judge) disks() {
 			need += j.room(path)
 		}
 		if j.ours {
-			need = ourRoom
+			need = min(need, ourRoom)
 		}
 		free := f.DiskFree[paths[0]]
-		if free >= need {
+		if free >= need || j.machine.Facts.Layout.FileSystems[paths[0]].ReadOnly {
 			continue
+		}
+		for i, path := range paths {
+			paths[i] = layout.DataSource(j.cluster.DataDir(j.machine.Node), path)
 		}
 		also := ""
 		if len(paths) > 1 {
@@ -107,7 +113,15 @@ func (j *judge) disks() {
 func (j *judge) room(path string) int64 {
 	switch path {
 	case "/":
-		return systemRoom + unpacked*j.machine.PayloadBytes
+		return systemRoom
+	case layout.Home:
+		return homeRoom + j.machine.PayloadBytes
+	case j.machine.Facts.Layout.Programs():
+		return (unpacked - 1) * j.machine.PayloadBytes
+	case layout.CNIPlugins:
+		return cniRoom
+	case layout.PodLogs:
+		return logRoom
 	case layout.Containerd:
 		return runtimeRoom + unpacked*j.machine.PayloadBytes
 	case layout.Kubelet:

@@ -18,11 +18,10 @@ func TestFindings(t *testing.T) {
 		remedyMemory  = "give the machine more memory"
 		remedyDisk    = "free some space below / or grow its file system"
 		remedyClock   = "set up time synchronisation (apt-get install chrony), here or on the machine"
-		remedyKernel  = "install the distribution's standard kernel and its modules package, or the named program"
+		remedyKernel  = "install the distribution's standard kernel and its modules package"
 		remedyModules = "install the distribution's standard kernel and its modules package"
 		remedySync    = "give etcd a faster disk, such as an SSD of its own at /var/lib/etcd"
 		remedyPort    = "stop that program, or use another machine"
-		remedyCluster = "remove that cluster first (kubeadm reset, k3s-uninstall.sh …), or use another machine"
 		remedyForeign = "slipway reset on that machine, or slipway destroy with the file and the state directory of its cluster, or use another machine"
 		remedyAddress = "correct the node's address (in the file, or by --address), or configure it on the machine; ssh_address is for reaching it by another"
 	)
@@ -131,9 +130,9 @@ func TestFindings(t *testing.T) {
 		"a full disk": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.DiskFree["/"] = 10 * mib },
 			fails("w-1", "10 MiB free below /, 512 MiB are needed", remedyDisk)},
 		"a disk too small for the payload": {"w-1", func(_ *config.Cluster, m *Machine) {
-			m.Facts.DiskFree["/"], m.PayloadBytes = 1111*mib, 200*mib
+			m.Facts.DiskFree["/usr/local/bin"], m.PayloadBytes = 399*mib, 200*mib
 			m.Facts.DiskFree["/var/lib/containerd"] = (256 + 600) * mib
-		}, fails("w-1", "1111 MiB free below /, 1112 MiB are needed", remedyDisk)},
+		}, fails("w-1", "399 MiB free below /usr/local/bin, 400 MiB are needed", "free some space below /usr/local/bin or grow its file system")},
 		"no payload goes to etcd and the kubelet": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			m.PayloadBytes = 200 * mib
 			m.Facts.DiskFree["/"], m.Facts.DiskFree["/var/lib/containerd"] = 4096*mib, 4096*mib
@@ -143,16 +142,16 @@ func TestFindings(t *testing.T) {
 		"a worker has no etcd": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.DiskFree["/var/lib/etcd"] = 0 }, nil},
 		"one disk for all": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			for path := range m.Facts.DiskFree {
-				m.Facts.DiskFree[path], m.Facts.FileSystem[path] = 2736*mib, 1
+				m.Facts.DiskFree[path], m.Facts.FileSystem[path] = 2136*mib, 1
 			}
 			m.PayloadBytes = 200 * mib
 		}, nil},
 		"one disk for all, too small": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			for path := range m.Facts.DiskFree {
-				m.Facts.DiskFree[path], m.Facts.FileSystem[path] = 2735*mib, 1
+				m.Facts.DiskFree[path], m.Facts.FileSystem[path] = 2135*mib, 1
 			}
 			m.PayloadBytes = 200 * mib
-		}, fails("cp-1", "2735 MiB free below /, 2736 MiB are needed, where /var/lib/containerd, /var/lib/etcd, /var/lib/kubelet lie too", remedyDisk)},
+		}, fails("cp-1", "2135 MiB free below /, 2136 MiB are needed, where /var/lib/containerd, /var/lib/etcd, /var/lib/kubelet lie too", remedyDisk)},
 		"our own payload on the disk": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Cluster, m.Facts.DiskFree["/"] = ours, 101*mib }, nil},
 		"our own disk, full": {"w-1", func(_ *config.Cluster, m *Machine) { m.Facts.Cluster, m.Facts.DiskFree["/"] = ours, 99*mib },
 			fails("w-1", "99 MiB free below /, 100 MiB are needed", remedyDisk)},
@@ -179,21 +178,10 @@ func TestFindings(t *testing.T) {
 		"our own port": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			m.Facts.Cluster, m.Facts.Ports, m.Facts.Leftovers = ours, map[int]string{6443: "kube-apiserver"}, []string{"/var/lib/etcd/member"}
 		}, nil},
-		"leftovers": {"cp-1", func(_ *config.Cluster, m *Machine) {
-			m.Facts.Leftovers = []string{"/etc/kubernetes/admin.conf", "/var/lib/etcd/member"}
-		},
-			[]check.Problem{
-				{Node: "cp-1", What: "left by another cluster: /etc/kubernetes/admin.conf", Remedy: remedyCluster},
-				{Node: "cp-1", What: "left by another cluster: /var/lib/etcd/member", Remedy: remedyCluster},
-			}},
 		"a node of kubeadm's that is taken over": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			m.FromKubeadm, m.Facts.Ports = true, map[int]string{6443: "kube-apiserver"}
 			m.Facts.Leftovers = []string{"/etc/kubernetes/admin.conf", "/var/lib/etcd/member", "/run/containerd/containerd.sock", "/run/docker.sock"}
 		}, nil},
-		"another's leftovers where one is taken over": {"cp-1", func(_ *config.Cluster, m *Machine) {
-			m.FromKubeadm, m.Facts.Leftovers = true, []string{"/run/crio/crio.sock"}
-		},
-			fails("cp-1", "left by another cluster: /run/crio/crio.sock", remedyCluster)},
 		// What runs there is that cluster's, so the ports need no telling.
 		"another cluster of Slipway": {"cp-1", func(_ *config.Cluster, m *Machine) {
 			m.Facts.Cluster, m.Facts.Node, m.Facts.Ports = "feedface", "old-1", map[int]string{6443: "kube-apiserver"}

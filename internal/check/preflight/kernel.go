@@ -41,8 +41,10 @@ func (j *judge) kernel() {
 	for _, feature := range j.machine.Facts.Missing {
 		i := slices.IndexFunc(choices(), func(c choice) bool { return slices.Contains(c.features, feature) })
 		switch {
+		case packagesOf(feature) != "":
+			j.fail(packagesOf(feature), "the program %s is missing", feature)
 		case i < 0:
-			j.fail(remedy+", or the named program", "%s is missing", feature)
+			j.fail(remedy, "%s is missing", feature)
 		case j.machine.Node.Role != config.LoadBalancer && choices()[i].chosen(network):
 			j.fail(remedy+choices()[i].remedy, "%s is missing", feature)
 		}

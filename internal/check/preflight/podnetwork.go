@@ -1,8 +1,10 @@
 package preflight
 
 import (
+	"cmp"
 	"fmt"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -24,6 +26,30 @@ func (j *judge) paths() {
 		if router := f.Routers[other.Address.String()]; router != "" && other.Role != config.LoadBalancer {
 			j.fail(`write backend = "vxlan" in the network block`, "host-gw needs all nodes on one link, but %s is behind the router %s", other.Name, router)
 			return
+		}
+	}
+}
+
+// routes refuses a machine that has a route into the range of pods or Services, and warns of a node that has lost
+// Slipway's route to the Services.
+func (j *judge) routes() {
+	f, network := j.machine.Facts, j.cluster.Network
+	if j.machine.Node.Role == config.LoadBalancer || j.machine.FromKubeadm {
+		return
+	}
+	if f.Layout.NoServiceRoute && f.Layout.OwnServiceRoute {
+		j.warn("on the machine: systemctl restart "+layout.RouteService, "its route to the Services, %s, is gone", network.Services)
+	}
+	for _, r := range f.Routes {
+		name, taken := "services", network.Services
+		if network.HasFlannel() && r.Captures(network.Pods) {
+			name, taken = "pods", network.Pods
+		}
+		// flannel adopts the interfaces that an earlier cluster has left.
+		if r.Captures(taken) && r.Link != "cni0" && r.Link != "flannel.1" {
+			j.fail(fmt.Sprintf("give a new cluster another range: %s = … in the network block; or, if nothing needs the route: "+
+				"ip route del %s", name, r.To),
+				"its route to %s (%s) is inside the range of %s, %s", r.To, cmp.Or(r.Link, "a blackhole"), name, taken)
 		}
 	}
 }

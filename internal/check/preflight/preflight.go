@@ -45,6 +45,7 @@ const manyNodes = 100
 // its routes to the other nodes and to its BGP routers.
 func FactsRequest(c *config.Cluster, n config.Node) node.FactsRequest {
 	ask := node.FactsRequest{Ports: RequiredPorts(c, n), Sync: n.Role == config.ControlPlane}
+	ask.DataDirectory, ask.Services = c.DataDir(n), c.Network.Services
 	if !c.Volumes.Disabled && n.Role != config.LoadBalancer {
 		ask.Volumes = c.VolumesDir(n)
 	}

@@ -20,13 +20,19 @@ func (j *judge) all() {
 	j.kernel()
 	j.swap()
 	j.size()
+	j.fileSystems()
+	j.dataDirectory()
 	j.disks()
+	j.gauges()
+	j.eviction()
 	j.slowDisk()
 	j.volumesDisk()
 	j.clock()
 	j.addresses()
 	j.paths()
 	j.firewall()
+	j.routes()
+	j.staticPods()
 	j.schedules()
 	j.roots()
 	j.occupied()
@@ -99,6 +105,8 @@ func (j *judge) addresses() {
 	}
 	if n.Role != config.LoadBalancer && len(f.Resolvers) == 0 {
 		j.warn("add a nameserver line to /etc/resolv.conf, then apply again", "no resolver outside the machine: the cluster's DNS will answer the cluster's own names only")
+	} else if n.Role != config.LoadBalancer && f.UnfitResolver != "" {
+		j.warn("remove that nameserver from the file, then apply again", "pods cannot use its resolver: %s", f.UnfitResolver)
 	}
 }
 
@@ -112,22 +120,11 @@ func (j *judge) occupied() {
 		j.fail("slipway reset on that machine, or slipway destroy with the file and the state directory of its cluster, or use another machine", "belongs to another Slipway cluster (id %s, node %s)", f.Cluster, f.Node)
 		return
 	}
-	for _, path := range f.Leftovers {
-		if j.machine.FromKubeadm && ofKubeadm(path) {
-			continue
-		}
-		j.fail("remove that cluster first (kubeadm reset, k3s-uninstall.sh …), or use another machine", "left by another cluster: %s", path)
-	}
+	j.software()
 	if j.machine.FromKubeadm {
 		return
 	}
 	for _, port := range slices.Sorted(maps.Keys(f.Ports)) {
 		j.fail("stop that program, or use another machine", "port %d is taken by %s", port, f.Ports[port])
 	}
-}
-
-// ofKubeadm reports whether the path is one that a node of kubeadm's has; containerd may serve another engine, too.
-func ofKubeadm(path string) bool {
-	return slices.ContainsFunc([]string{"/etc/kubernetes/", "/var/lib/etcd/", "/var/lib/kubelet/", "/etc/cni/net.d/", "/run/containerd/", "/run/docker.sock"},
-		func(place string) bool { return strings.HasPrefix(path, place) })
 }

@@ -87,6 +87,9 @@ func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, 
 	if err := step(p, "mounts", func() error { return unmountAll(p) }); err != nil {
 		return err
 	}
+	if err := mountDataDirectory(ctx, p); err != nil {
+		return fmt.Errorf("mount the data directory: %w", err)
+	}
 	err := errors.Join(
 		step(p, "interfaces", func() error { return removeLinks(m, inv.Found.Links, c.Addresses) }),
 		step(p, "packet filter", func() error { return removeRules(ctx, m) }),
@@ -105,9 +108,17 @@ func tearDown(ctx context.Context, m machine.Machine, inv *inventory.Inventory, 
 	}
 	return errors.Join(err,
 		step(p, "files", func() error {
-			return releaseAll(ctx, p, func(e *inventory.Entry) bool { return e.ID.Kind() != node.KindUnit && e.ID.Kind() != node.KindImage })
+			return releaseAll(ctx, p, func(e *inventory.Entry) bool {
+				return !slices.Contains([]node.ResourceKind{node.KindUnit, node.KindImage, node.KindMount}, e.ID.Kind()) &&
+					!isMountSource(inv, e)
+			})
 		}),
-		step(p, "data", func() error { return removePlaces(p) }),
+		step(p, "data", func() error {
+			if err := removeBindMounts(ctx, p); err != nil {
+				return err
+			}
+			return removePlaces(p)
+		}),
 		// Directories that held the data, and kernel parameters that were set behind our back.
 		step(p, "directories", func() error {
 			return releaseAll(ctx, p, func(e *inventory.Entry) bool { return e.ID.Kind() == node.KindDir })

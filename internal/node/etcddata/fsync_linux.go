@@ -26,9 +26,9 @@ const (
 )
 
 // MeasureFsync returns the 99th percentile of the time to append to a file and sync it, on the disk for etcd's data. It
-// takes about a second, and leaves no file behind.
-func MeasureFsync(m machine.Machine) (time.Duration, error) {
-	dir := m.Path(layout.Etcd)
+// takes about a second, and leaves no file behind. dataDirectory is the node's, or "".
+func MeasureFsync(m machine.Machine, dataDirectory string) (time.Duration, error) {
+	dir := m.Path(layout.DataSource(dataDirectory, layout.Etcd))
 	for {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || dir == filepath.Dir(dir) {
 			break

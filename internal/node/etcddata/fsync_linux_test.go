@@ -15,7 +15,7 @@ func TestSyncTime(t *testing.T) {
 	if err := os.MkdirAll(filepath.Join(root, "var/lib"), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	took, err := MeasureFsync(machine.Machine{Root: root})
+	took, err := MeasureFsync(machine.Machine{Root: root}, "")
 	if err != nil || took <= 0 {
 		t.Fatalf("%v, %v", took, err)
 	}

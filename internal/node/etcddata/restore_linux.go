@@ -19,7 +19,6 @@ import (
 )
 
 const (
-	etcdutl = layout.Programs + "/etcdutl"
 	// originFile names the file inside the data that says which restore or recovery made it. etcd ignores the file.
 	originFile = "slipway-restore.json"
 )
@@ -78,7 +77,7 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestoreR
 		return fmt.Errorf("the snapshot arrived damaged: its sha256 is %s, not %s", got, s.SHA256)
 	}
 	m.Emit(event.Event{Kind: event.Progress, Subject: "etcd data", Message: "restoring the snapshot"})
-	_, err = machine.Output(ctx, nil, m.Path(etcdutl), "snapshot", "restore", snapshot, "--data-dir="+data,
+	_, err = machine.Output(ctx, nil, findEtcdutl(m), "snapshot", "restore", snapshot, "--data-dir="+data,
 		"--name="+s.Member,
 		"--initial-cluster="+s.InitialCluster, "--initial-cluster-token="+s.Token, "--initial-advertise-peer-urls="+s.PeerURL,
 		"--bump-revision="+strconv.FormatInt(s.Revision, 10), "--mark-compacted")
@@ -91,3 +90,6 @@ func restoreSnapshot(ctx context.Context, m machine.Machine, s node.EtcdRestoreR
 	}
 	return writeOrigin(member, s.ID)
 }
+
+// findEtcdutl returns the path of the installed etcdutl.
+func findEtcdutl(m machine.Machine) string { return m.Path(layout.FindPrograms(m.Root), "etcdutl") }

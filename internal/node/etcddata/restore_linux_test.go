@@ -159,3 +159,5 @@ func TestSeedRefuses(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+const etcdutl = layout.Programs + "/etcdutl"

@@ -62,7 +62,7 @@ func startTrial(ctx context.Context, m machine.Machine, dir, name string, room i
 	defer log.Close() // the program has its own
 	client, peer := "unix://"+trialClient, "unix://"+trialPeer
 	// --snapshot-count=1 makes etcd take a raft snapshot at once, so later members get the database, not the old log.
-	t.cmd = exec.CommandContext(ctx, m.Path(etcdutl), "--name="+name, "--data-dir="+filepath.Join(dir, "data"),
+	t.cmd = exec.CommandContext(ctx, findEtcdutl(m), "--name="+name, "--data-dir="+filepath.Join(dir, "data"),
 		"--force-new-cluster", "--snapshot-count=1",
 		"--listen-client-urls="+client, "--advertise-client-urls="+client, "--listen-peer-urls="+peer,
 		"--initial-advertise-peer-urls="+peer, "--initial-cluster="+name+"="+peer,

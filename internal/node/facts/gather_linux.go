@@ -47,7 +47,7 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 		return f, err
 	}
 	f.Kernel, f.Modular = k.Release, k.Modular
-	f.Missing = append(k.Missing(), missingPrograms(m, k)...)
+	f.Missing = append(k.Missing(), missingPrograms(m, k, ask)...)
 	if f.MemoryBytes, err = memory(m); err != nil {
 		return f, err
 	}
@@ -59,15 +59,22 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	}
 	f.Cgroup = cgroupVersion(m)
 	f.InitialNetNS = initialNetNS(m)
-	if err := disks(m, &f, ask.Disks); err != nil {
+	if f.Layout, err = gatherLayout(ctx, m, inv, ask, f.Systemd); err != nil {
 		return f, err
 	}
-	if ask.Sync && inv.Cluster == "" {
-		if f.SyncTime, err = etcddata.MeasureFsync(m); err != nil {
+	if f.StaticPods, err = listStaticPods(m); err != nil {
+		return f, err
+	}
+	if err := measureDisks(m, &f, ask); err != nil {
+		return f, err
+	}
+	if ask.Sync && inv.Cluster == "" && !f.Layout.FileSystems[layout.Etcd].ReadOnly {
+		if f.SyncTime, err = etcddata.MeasureFsync(m, ask.DataDirectory); err != nil {
 			return f, err
 		}
 	}
 	resolver(m, &f)
+	f.UnfitResolver, f.Gauges = CheckResolver(m, f.ResolvConf), ReadKernelGauges(m)
 	if err := gatherNetwork(&f, ask.Routes); err != nil {
 		return f, err
 	}
@@ -117,7 +124,10 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 		return f, err
 	}
 	if inv.Cluster == "" {
-		f.Leftovers = leftovers(m)
+		f.Leftovers, f.Software = leftovers(m), findSoftware(ctx, m)
+		if f.Routes, err = ListRoutes(); err != nil {
+			return f, err
+		}
 	}
 	f.Operation, err = lock.ReadOperation(m)
 	return f, err

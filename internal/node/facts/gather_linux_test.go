@@ -129,7 +129,7 @@ func TestLeftovers(t *testing.T) {
 	for _, path := range []string{"/etc/kubernetes/admin.conf", "/etc/kubernetes/pki/ca.crt", "/var/lib/etcd/member/wal", "/etc/rancher/k3s/k3s.yaml", "/etc/kubernetes/notes.txt"} {
 		nodetest.Write(t, m, path, "")
 	}
-	want := []string{"/etc/kubernetes/admin.conf", "/etc/kubernetes/pki/ca.crt", "/etc/rancher/k3s", "/var/lib/etcd/member"}
+	want := []string{"/etc/kubernetes/admin.conf", "/etc/kubernetes/pki/ca.crt", "/var/lib/etcd/member"}
 	if d := cmp.Diff(want, leftovers(m)); d != "" {
 		t.Error(d)
 	}

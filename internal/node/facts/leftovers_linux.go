@@ -1,27 +1,24 @@
 package facts
 
 import (
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// traces are what other tools' clusters and container runtimes leave or hold: Slipway would
-// overwrite them, or fight with them.
+// traces are the files of other clusters and pod networks that Slipway would overwrite, or use by mistake.
 var traces = [...]string{
 	"/etc/kubernetes/*.conf",
 	"/etc/kubernetes/manifests/*",
 	"/etc/kubernetes/pki/*",
 	"/var/lib/etcd/member",
 	"/var/lib/kubelet/config.yaml",
-	"/etc/rancher/k3s", "/etc/rancher/rke2",
-	"/var/lib/rancher/k3s", "/var/lib/rancher/rke2",
-	"/var/lib/k0s", "/var/snap/microk8s",
-	"/etc/cni/net.d/*.conf", "/etc/cni/net.d/*.conflist",
-	containerd.Socket, "/run/docker.sock", "/run/crio/crio.sock",
+	"/etc/cni/net.d/*.conf", "/etc/cni/net.d/*.conflist", "/etc/cni/net.d/*.json",
 }
 
 // leftovers lists what of another cluster is on a machine that is none of ours.
@@ -40,6 +37,11 @@ func leftovers(m machine.Machine) []string {
 				}
 			}
 		}
+	}
+	// The socket of a containerd that has ended does no harm.
+	if conn, err := net.DialTimeout("unix", m.Path(containerd.Socket), time.Second); err == nil {
+		_ = conn.Close()
+		out = append(out, containerd.Socket)
 	}
 	slices.Sort(out)
 	return out

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/vishvananda/netlink"
@@ -107,4 +108,38 @@ func Nameservers(m machine.Machine, path string) (servers []string, ok bool) {
 		}
 	}
 	return servers, true
+}
+
+// ListRoutes returns the IPv4 routes of the main table.
+func ListRoutes() (out []node.Route, err error) {
+	interfaces, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	names := map[int]string{}
+	for _, i := range interfaces {
+		names[i.Index] = i.Name
+	}
+	all, err := netlink.RouteList(nil, netlink.FAMILY_V4)
+	for _, r := range all {
+		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil {
+			drops := slices.Contains([]int{unix.RTN_BLACKHOLE, unix.RTN_UNREACHABLE, unix.RTN_PROHIBIT}, r.Type)
+			out = append(out, node.Route{To: to, Link: names[r.LinkIndex], Drops: drops})
+		}
+	}
+	return out, err
+}
+
+// CheckResolver returns why the cluster's DNS cannot forward to the nameservers in a resolv.conf file, or "".
+func CheckResolver(m machine.Machine, file string) string {
+	servers, there := Nameservers(m, file)
+	if !there && file != "" {
+		return file + " is missing"
+	}
+	for _, server := range servers[:min(3, len(servers))] {
+		if net.ParseIP(server).IsLoopback() {
+			return file + " names the nameserver " + server + ", which in a pod is the pod itself"
+		}
+	}
+	return ""
 }

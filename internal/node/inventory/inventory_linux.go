@@ -39,8 +39,9 @@ type Entry struct {
 	Implied bool                       `json:"implied,omitempty"` // a parent directory that no resource names
 	Secret  bool                       `json:"secret,omitempty"`
 	Before  string                     `json:"before,omitempty"`  // sysctl: the value; unit: "enabled", "active"; swap: the devices
-	Made    bool                       `json:"made,omitempty"`    // file with Once: it was created at some time
+	Made    bool                       `json:"made,omitempty"`    // file with Once, source of a mount: it was created at some time
 	Mount   string                     `json:"mount,omitempty"`   // directory of volumes: the mount point of the disk that has its mark
+	Source  string                     `json:"source,omitempty"`  // mount: the directory that is mounted
 	Refused string                     `json:"refused,omitempty"` // optional sysctl: the value that the kernel would not take
 	SHA256  string                     `json:"sha256,omitempty"`  // binary: hex digest of the file with this Stamp
 	Stamp   *files.Stamp               `json:"stamp,omitempty"`

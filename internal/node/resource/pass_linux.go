@@ -30,6 +30,10 @@ func kindOf(r node.Resource) kind {
 		return volumesDir{dir{r.Dir}}
 	case r.Dir != nil:
 		return dir{r.Dir}
+	case r.Mount != nil:
+		return mount{r.Mount}
+	case r.File != nil && r.File.LayerOf != nil:
+		return layerLink{r.File}
 	case r.File != nil:
 		return file{r.File}
 	case r.Binary != nil:

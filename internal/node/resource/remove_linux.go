@@ -30,6 +30,8 @@ func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err e
 		err = p.releaseAccount(ctx, e, name)
 	case node.KindFirewall:
 		err = firewall.Remove(ctx, p.Machine, node.FirewallTool(name))
+	case node.KindMount:
+		err = p.releaseMount(ctx, e)
 	case node.KindSwap:
 		err = p.releaseSwap(e)
 	default:

@@ -31,7 +31,7 @@ func (v volumesDir) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 	if c, err := v.dir.diff(ctx, p); c != nil || err != nil {
 		return c, err
 	}
-	point, err := mountPoint(p.Machine, v.Path)
+	point, err := MountPoint(p.Machine, v.Path)
 	if err != nil || point == markedMount(p.Inventory, v.Path) && p.Exists(v.Path+"/"+layout.VolumesMark) {
 		return nil, err
 	}
@@ -44,7 +44,7 @@ func (v volumesDir) apply(ctx context.Context, p *Pass) error {
 	if err := v.dir.apply(ctx, p); err != nil {
 		return err
 	}
-	point, err := mountPoint(p.Machine, v.Path)
+	point, err := MountPoint(p.Machine, v.Path)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,23 @@ func MissingDisk(m machine.Machine, inv *inventory.Inventory, dir string) (strin
 	if m.Exists(dir + "/" + layout.VolumesMark) {
 		return "", nil
 	}
-	point, err := mountPoint(m, dir)
+	point, err := MountPoint(m, dir)
+	if err != nil {
+		return "", err
+	}
+	if missing, err := UnmountedInFstab(m, dir); missing != "" || err != nil {
+		return missing, err
+	}
+	if was := markedMount(inv, dir); was != "" && was != "/" && (point == was || !machine.Within(point, was)) {
+		return was, nil
+	}
+	return "", nil
+}
+
+// UnmountedInFstab returns the mount point of a file system that /etc/fstab names for dir and that is not mounted, or
+// "" if there is none.
+func UnmountedInFstab(m machine.Machine, dir string) (string, error) {
+	point, err := MountPoint(m, dir)
 	if err != nil {
 		return "", err
 	}
@@ -93,9 +109,6 @@ func MissingDisk(m machine.Machine, inv *inventory.Inventory, dir string) (strin
 			return want, nil
 		}
 	}
-	if was := markedMount(inv, dir); was != "" && was != "/" && (point == was || !machine.Within(point, was)) {
-		return was, nil
-	}
 	return "", nil
 }
 
@@ -107,8 +120,8 @@ func markedMount(inv *inventory.Inventory, dir string) string {
 	return ""
 }
 
-// mountPoint returns the innermost mount point at or above path, which need not exist. Both are paths of the machine.
-func mountPoint(m machine.Machine, path string) (string, error) {
+// MountPoint returns the innermost mount point at or above path, which need not exist. Both are paths of the machine.
+func MountPoint(m machine.Machine, path string) (string, error) {
 	points, err := machine.MountPoints()
 	path = resolve(m, path)
 	for path != "/" && !slices.Contains(points, m.Path(path)) {

@@ -5,27 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"strconv"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/facts"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
 // gauges has each file system once, under the first of its paths. A Total is 0 where the kernel has no such limit.
 func gauges(m machine.Machine, volumes string) (out []node.Gauge, failed error) {
-	total, available := number(m.Field("/proc/meminfo", "MemTotal:"))<<10, number(m.Field("/proc/meminfo", "MemAvailable:"))<<10
-	_, threads, _ := strings.Cut(m.FirstLine("/proc/loadavg"), "/")
-	sysctl := func(name string) int64 { return number(m.FirstLine("/proc/sys/" + name)) }
-	out = []node.Gauge{
-		{Kind: node.Memory, Used: total - available, Total: total},
-		{Kind: node.PIDs, Used: number(threads), Total: min(sysctl("kernel/pid_max"), sysctl("kernel/threads-max"))},
-		{Kind: node.Conntrack, Used: sysctl("net/netfilter/nf_conntrack_count"),
-			Total: sysctl("net/netfilter/nf_conntrack_max")},
-	}
+	out = facts.ReadKernelGauges(m)
 	type mount struct {
 		device   uint64
 		readOnly bool
@@ -49,11 +40,4 @@ func gauges(m machine.Machine, volumes string) (out []node.Gauge, failed error) 
 		}
 	}
 	return out, failed
-}
-
-// number is the first word of text; 0 if that is no number.
-func number(text string) int64 {
-	word, _, _ := strings.Cut(text, " ")
-	n, _ := strconv.ParseInt(word, 10, 64)
-	return n
 }

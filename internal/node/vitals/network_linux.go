@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -84,16 +82,11 @@ func proxyTrouble(ctx context.Context, _ machine.Machine) (string, error) {
 // resolverTrouble asks the nameservers that the cluster's DNS forwards to. Any answer of one of them will do.
 func resolverTrouble(ctx context.Context, m machine.Machine) (trouble node.ResolverStatus, _ error) {
 	file := strings.Trim(cmp.Or(m.Field(layout.KubeletConfig, "resolvConf:"), "/etc/resolv.conf"), `"`)
-	servers, there := facts.Nameservers(m, file)
-	if !there && file != "" {
-		return node.ResolverStatus{Unfit: file + " is missing"}, nil
+	if unfit := facts.CheckResolver(m, file); unfit != "" {
+		return node.ResolverStatus{Unfit: unfit}, nil
 	}
+	servers, _ := facts.Nameservers(m, file)
 	for _, server := range servers[:min(3, len(servers))] {
-		if net.ParseIP(server).IsLoopback() {
-			return node.ResolverStatus{
-				Unfit: file + " names the nameserver " + server + ", which in a pod is the pod itself",
-			}, nil
-		}
 		if answersDNS(ctx, net.JoinHostPort(server, "53")) {
 			return node.ResolverStatus{}, nil
 		}
@@ -119,25 +112,6 @@ func links(context.Context, machine.Machine) (out []node.Link, err error) {
 	for _, i := range all {
 		if i.Flags&net.FlagLoopback == 0 && !strings.HasPrefix(i.Name, "veth") {
 			out = append(out, node.Link{Name: i.Name, MTU: i.MTU, Down: i.Flags&net.FlagUp == 0})
-		}
-	}
-	return out, err
-}
-
-func routes(context.Context, machine.Machine) (out []node.Route, err error) {
-	interfaces, err := net.Interfaces()
-	if err != nil {
-		return nil, err
-	}
-	names := map[int]string{}
-	for _, i := range interfaces {
-		names[i.Index] = i.Name
-	}
-	all, err := netlink.RouteList(nil, netlink.FAMILY_V4)
-	for _, r := range all {
-		if to, err := netip.ParsePrefix(r.Dst.String()); err == nil {
-			drops := slices.Contains([]int{unix.RTN_BLACKHOLE, unix.RTN_UNREACHABLE, unix.RTN_PROHIBIT}, r.Type)
-			out = append(out, node.Route{To: to, Link: names[r.LinkIndex], Drops: drops})
 		}
 	}
 	return out, err

@@ -5,9 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
-	"os"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,7 +15,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	runtimeapi "k8s.io/cri-api/pkg/apis/runtime/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
@@ -24,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/containerd"
+	"github.com/slipway/slipway/internal/node/facts"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/pods"
 )
@@ -33,20 +32,18 @@ const restartWindow = 5 * time.Minute
 
 // staticPods checks the pod of every file that the kubelet reads, whatever its name ends in.
 func staticPods(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, error) {
-	entries, err := os.ReadDir(m.Path(layout.Manifests))
-	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return e.IsDir() || strings.HasPrefix(e.Name(), ".") })
+	entries, err := facts.ListManifests(m)
 	if len(entries) == 0 {
-		return nil, machine.Ignore(fs.ErrNotExist, err)
+		return nil, err
 	}
 	containers, unlisted := latestContainers(ctx, m)
 	out, declared := make([]node.ProgramStatus, len(entries)), map[string]string{}
 	var all sync.WaitGroup
-	for i, entry := range entries {
-		file := layout.Manifests + "/" + entry.Name()
-		pod, err := readManifest(m.Path(file))
+	for i, file := range entries {
+		pod, err := facts.ReadManifest(m, file)
 		switch {
 		case err != nil:
-			name, _, _ := strings.Cut(entry.Name(), ".")
+			name, _, _ := strings.Cut(path.Base(file), ".")
 			out[i] = node.ProgramStatus{
 				Name: name, Trouble: "has a manifest that cannot be read", Detail: file + ": " + err.Error(),
 			}
@@ -65,18 +62,6 @@ func staticPods(ctx context.Context, m machine.Machine) ([]node.ProgramStatus, e
 	}
 	all.Wait()
 	return out, errors.Join(err, unlisted)
-}
-
-func readManifest(file string) (*corev1.Pod, error) {
-	text, err := os.ReadFile(file)
-	if err != nil {
-		return nil, err
-	}
-	pod := new(corev1.Pod)
-	if err = yaml.Unmarshal(text, pod); err == nil && len(pod.Spec.Containers) == 0 {
-		err = errors.New("it declares no container")
-	}
-	return pod, err
 }
 
 // staticPod judges by the pod's probe alone unless containers were listed.

@@ -17,6 +17,7 @@ import (
 	"github.com/slipway/slipway/internal/client/etcd"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/converge"
+	"github.com/slipway/slipway/internal/node/facts"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -53,7 +54,8 @@ func Collect(ctx context.Context, m machine.Machine, volumes string) node.Vitals
 		start(ctx, m, "kube-proxy", &n.Proxy, proxyTrouble),
 		start(ctx, m, "resolver", &n.Resolver, resolverTrouble),
 		start(ctx, m, "interfaces", &n.Links, links),
-		start(ctx, m, "routes", &n.Routes, routes),
+		start(ctx, m, "routes", &n.Routes,
+			func(context.Context, machine.Machine) ([]node.Route, error) { return facts.ListRoutes() }),
 		start(ctx, m, "firewall", &rules, readRuleset),
 	} {
 		if err := finish(); errors.Is(err, errHung) {

@@ -1,0 +1,74 @@
+package components
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/templates"
+)
+
+// podInterfaces matches the names of the interfaces that the cluster makes. The CNI plugin bridge gives eight digits to
+// a pod's veth.
+const podInterfaces = "cni0 flannel* kube-ipvs0 veth????????"
+
+// serviceRoute gives a machine a route to the service range, if it has none of its own.
+func (in *Input) serviceRoute(n config.Node) ([]node.Resource, error) {
+	facts, services := in.Facts[n.Name], in.Cluster.Network.Services
+	if n.Role == config.LoadBalancer || !facts.Layout.NoServiceRoute && !facts.Layout.OwnServiceRoute {
+		return nil, nil
+	}
+	device := "lo"             // it never goes down, which would delete the route
+	if services.Addr().Is6() { // the kernel rejects all packets on an IPv6 route through lo
+		if device = facts.Addresses[n.Address.String()]; !layout.IsPlainPath("/" + device) {
+			return nil, fmt.Errorf("no interface with a plain name has the address %s", n.Address)
+		}
+	}
+	return service(layout.RouteService, map[string]any{"Program": in.ProgramPath, "Services": services, "Device": device}, nil)
+}
+
+// networkManagers makes NetworkManager and systemd-networkd leave the cluster's interfaces, its routes and the virtual
+// IP address alone. Sources: NetworkManager.conf(5), systemd.network(5), systemd.link(5) and networkd.conf(5).
+func (in *Input) networkManagers(n config.Node) ([]node.Resource, error) {
+	var out []node.Resource
+	write := func(path, text string) {
+		out = append(out, textFile(path, 0o644, []byte("# Written by slipway, for Kubernetes.\n"+text+"\n")))
+	}
+	l, reloads := in.Facts[n.Name].Layout, map[string]string{}
+	if slices.Contains(l.NetworkManagers, layout.NetworkManagerService) {
+		reloads[layout.NetworkManagerService] = "systemctl reload " + layout.NetworkManagerService
+		write("/etc/NetworkManager/conf.d/zz-slipway.conf", // += adds to the files before it
+			"[keyfile]\nunmanaged-devices+=interface-name:"+strings.ReplaceAll(podInterfaces, " ", ";interface-name:"))
+	}
+	if slices.Contains(l.NetworkManagers, layout.NetworkdService) {
+		reloads[layout.NetworkdService] = "networkctl reload"
+		// The first file that matches wins, so these come before the owner's catch-all files.
+		write("/etc/systemd/network/00-slipway.network", "[Match]\nName="+podInterfaces+"\n\n[Link]\nUnmanaged=yes")
+		write("/etc/systemd/network/00-slipway.link", "[Match]\nOriginalName="+podInterfaces+"\n\n[Link]\nMACAddressPolicy=none")
+		write("/etc/systemd/networkd.conf.d/50-slipway.conf", "[Network]\nManageForeignRoutes=no\nManageForeignRoutingPolicyRules=no")
+	}
+	if len(out) == 0 {
+		return nil, nil
+	}
+	unit, err := service("slipway-unmanaged.service", map[string]any{"Reloads": reloads}, ids(out))
+	out = append(out, unit...)
+	// This file follows the reload, which would otherwise configure the node's own interface anew. networkd reads it
+	// when it restarts, and only then would it drop the address.
+	holder := slices.ContainsFunc(in.Cluster.LoadBalancers(), func(lb config.Node) bool { return lb.Name == n.Name })
+	if file := l.NetworkFiles[in.vipInterface(n)]; holder && strings.HasSuffix(file, ".network") {
+		write("/etc/systemd/network/"+path.Base(file)+".d/50-slipway.conf", "[Network]\nKeepConfiguration=yes")
+	}
+	return out, err
+}
+
+// service returns the file of a unit from the template of its name, and the unit.
+func service(name string, data map[string]any, restartOn []node.ResourceID) ([]node.Resource, error) {
+	text, err := templates.Render(name, data)
+	return []node.Resource{
+		textFile(layout.Units+"/"+name, 0o644, text), {Unit: &node.Unit{Name: name, RestartOn: restartOn}},
+	}, err
+}

@@ -1,0 +1,52 @@
+package components
+
+import (
+	"bytes"
+	"path"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+)
+
+// TestReadOnlyUsrGetsNoFile also checks that the state is valid with all that a machine can lack.
+func TestReadOnlyUsrGetsNoFile(t *testing.T) {
+	in := load(t, "vip")
+	in.Cluster.DataDirectory = "/data"
+	n := in.Cluster.ControlPlanes()[0]
+	f := in.Facts[n.Name]
+	f.Layout = node.Layout{
+		OptPrograms: true, NoExec: []string{layout.CNIPlugins}, MissingTools: []string{"nft", "iptables"}, NoServiceRoute: true,
+		NetworkManagers: []string{layout.NetworkManagerService, layout.NetworkdService},
+		NetworkFiles:    map[string]string{in.vipInterface(n): "10-netplan.network"},
+	}
+	in.Facts[n.Name] = f
+	s, err := in.State(n)
+	if err == nil {
+		err = s.Validate()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range s.Resources {
+		name := r.ID().Name()
+		if strings.HasPrefix(name, "/usr/") || r.File != nil && r.ID().StaticPod() == "" && bytes.Contains(r.File.Content, []byte("/usr/local/bin/")) {
+			t.Errorf("%s uses /usr", r.ID())
+		}
+		if name == layout.Units+"/kubelet.service" || name == layout.Units+"/containerd.service" {
+			if !bytes.Contains(r.File.Content, []byte("mount --bind /data/"+strings.TrimSuffix(path.Base(name), ".service"))) {
+				t.Errorf("%s starts without the data directory", name)
+			}
+		}
+	}
+	for _, id := range []node.ResourceID{
+		"mount /var/lib/etcd", "mount /opt/cni/bin", "file /opt/bin/nft", "unit slipway-route.service",
+		"file /etc/NetworkManager/conf.d/zz-slipway.conf", "file /etc/systemd/network/10-netplan.network.d/50-slipway.conf",
+	} {
+		if !slices.Contains(ids(s.Resources), id) {
+			t.Errorf("%s is missing", id)
+		}
+	}
+}

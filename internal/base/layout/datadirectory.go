@@ -1,0 +1,24 @@
+package layout
+
+import (
+	"path"
+	"regexp"
+	"slices"
+)
+
+// DataPaths returns the directories that data_directory moves to another disk.
+func DataPaths() []string { return []string{Containerd, Kubelet, Etcd} }
+
+// DataSource returns where the content of dir is stored on a node with that data directory. That is dir itself, unless
+// dir is one of the [DataPaths] and dataDirectory is set.
+func DataSource(dataDirectory, dir string) string {
+	if dataDirectory == "" || !slices.Contains(DataPaths(), dir) {
+		return dir
+	}
+	return path.Join(dataDirectory, path.Base(dir))
+}
+
+var plainPath = regexp.MustCompile(`^(/[A-Za-z0-9._+-]+)+$`)
+
+// IsPlainPath reports whether path is absolute, and needs no quoting in a shell or in a systemd unit.
+func IsPlainPath(path string) bool { return plainPath.MatchString(path) }

@@ -1,0 +1,37 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/slipway/slipway/internal/node"
+)
+
+// Gauge returns the problem of a resource that is at least 90 % used, and whether there is one. It is a warning below
+// 99 %. g.Path must be safe to paste into a shell.
+func Gauge(g node.Gauge) (p Problem, low bool) {
+	share := float64(g.Used) / float64(g.Total)
+	plenty := g.Kind == node.DiskSpace && g.Total-g.Used > 20<<30
+	if g.Total <= 0 || share < 0.9 || plenty {
+		return Problem{}, false
+	}
+	what := strings.TrimSuffix(string(g.Kind)+" in "+g.Path, " in ")
+	p = Problem{What: "the machine has run out of " + what}
+	if share < 0.99 {
+		p = Problem{What: "the machine is running out of " + what, Warning: true}
+	}
+	p.Evidence = []string{fmt.Sprintf("%.0f %% full: %d of %d", 100*share, g.Used, g.Total)}
+	if slices.Contains([]node.GaugeKind{node.DiskSpace, node.Memory, node.EtcdQuota}, g.Kind) {
+		p.Evidence = []string{fmt.Sprintf("%.0f %% full: %d of %d MiB", 100*share, g.Used>>20, g.Total>>20)}
+	}
+	p.Remedy = map[node.GaugeKind]string{
+		node.DiskSpace: "find what takes it, on the machine: du -xh " + g.Path + " | sort -h | tail",
+		node.Inodes:    "find the many files, on the machine: du -x --inodes " + g.Path + " | sort -n | tail",
+		node.Memory:    "find what takes it, on the machine: ps -eo rss,comm --sort=-rss | head",
+		node.PIDs:      "find what takes them, on the machine: ps -eo nlwp,comm --sort=-nlwp | head",
+		node.Conntrack: fmt.Sprint("sysctl -w net.netfilter.nf_conntrack_max=", 2*g.Total),
+		node.EtcdQuota: "slipway etcd defrag; if it is full already: slipway etcd alarm recover",
+	}[g.Kind]
+	return p, true
+}

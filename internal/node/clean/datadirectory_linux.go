@@ -1,0 +1,71 @@
+package clean
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+
+	"github.com/slipway/slipway/internal/base/durable"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/resource"
+)
+
+// dataMounts returns the bind mounts from the node's data directory.
+func dataMounts(inv *inventory.Inventory) (out []node.Mount) {
+	for _, e := range inv.Entries {
+		if e.ID.Kind() == node.KindMount && e.Made && e.Source != e.ID.Name() {
+			out = append(out, node.Mount{Path: e.ID.Name(), Source: e.Source})
+		}
+	}
+	return out
+}
+
+// mountDataDirectory makes the bind mounts that are missing, so that the later steps find the data at its usual paths.
+// It warns of data whose disk is not mounted.
+func mountDataDirectory(ctx context.Context, p *resource.Pass) error {
+	for _, b := range dataMounts(p.Inventory) {
+		if !p.Exists(b.Source) {
+			p.Emit(event.Event{
+				Kind: event.Warning, Subject: b.Source,
+				Message: "is missing: if its disk is not mounted, the cluster's data stays on that disk",
+			})
+			continue
+		}
+		if err := durable.MkdirAll(p.Path(b.Path), 0o755); err != nil {
+			return err
+		}
+		if err := resource.BindMount(ctx, p.Machine, b); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeBindMounts empties the cluster's directories in the data directory, and undoes all bind mounts. etcd's data
+// must have been moved aside; it stays on its disk.
+func removeBindMounts(ctx context.Context, p *resource.Pass) error {
+	for _, b := range dataMounts(p.Inventory) {
+		if !p.Exists(b.Source) {
+			continue
+		}
+		if err := removePlace(p, b.Path, inventory.Empty); err != nil {
+			return err
+		}
+		// The user etcd is gone, and another user may get its ID.
+		if err := errors.Join(os.Chown(p.Path(b.Source), os.Getuid(), os.Getgid()), durable.SyncDir(p.Path(b.Source))); err != nil {
+			return err
+		}
+		if inventory.PathState(p.Machine, b.Source) == inventory.Used {
+			p.Emit(event.Event{Kind: event.Warning, Subject: b.Path, Message: "is unmounted: what was kept of it is in " + b.Source})
+		}
+	}
+	return releaseAll(ctx, p, func(e *inventory.Entry) bool { return e.ID.Kind() == node.KindMount })
+}
+
+// isMountSource reports whether e is the directory that a bind mount shows. It must stay while it is mounted.
+func isMountSource(inv *inventory.Inventory, e *inventory.Entry) bool {
+	return slices.ContainsFunc(dataMounts(inv), func(b node.Mount) bool { return e.ID == node.KindDir.ID(b.Source) })
+}

@@ -1,0 +1,63 @@
+package clean
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/node/converge"
+	"github.com/slipway/slipway/internal/node/etcddata"
+	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/nodetest"
+	"github.com/slipway/slipway/internal/node/resource"
+)
+
+// TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk begins with the bind mounts missing, as after a failed boot.
+func TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk(t *testing.T) {
+	if nodetest.RanWithOwnMounts(t) {
+		return
+	}
+	m := nodetest.NewWithMounts(t)
+	nodetest.Mount(t, m, "", "/data")
+	nodetest.Write(t, m, "/data/precious", "")
+	nodetest.Write(t, m, layout.Home+"/blobs/sent", "")
+	s := node.State{Version: node.StateVersion, Cluster: "c", Node: "n"}
+	for _, dir := range layout.DataPaths() {
+		s.Resources = append(s.Resources, node.Resource{Mount: &node.Mount{Path: dir, Source: layout.DataSource("/data", dir)}})
+	}
+	if err := converge.Converge(t.Context(), m, s); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(m.Blobs().Dir + "/sent"); err != nil {
+		t.Errorf("the mount hides what was sent before it: %v", err)
+	}
+	for _, path := range []string{layout.EtcdWAL + "/0.wal", layout.Kubelet + "/pods/x", layout.Containerd + "/x"} {
+		nodetest.Write(t, m, path, "")
+	}
+	for _, dir := range layout.DataPaths() {
+		nodetest.Unmount(t, m, dir)
+	}
+
+	inv, err := inventory.Read(m)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := resource.NewPass(m, inv, node.State{})
+	err = errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, false), removeBindMounts(t.Context(), p))
+	if err != nil {
+		t.Fatal(err)
+	}
+	left, err := filepath.Glob(m.Path("/data/*/*"))
+	if err != nil || len(left) != 1 || !nodetest.Has(m, "/data/precious") {
+		t.Fatalf("left on the disk: %q, %v", left, err)
+	}
+	if _, err := os.Stat(left[0] + "/wal/0.wal"); err != nil {
+		t.Error(err)
+	}
+	if state := inventory.PathState(m, layout.Etcd); state != inventory.Empty {
+		t.Errorf("%s is %s: it should be unmounted", layout.Etcd, state)
+	}
+}
