@@ -2,7 +2,7 @@
 # make down   takes it away again
 # make check  the linter and the unit tests that need no root: run it before each commit
 # make test   the linter, all unit tests and the tests on a lab
-# make test-vm  a cluster in emulated VMs that Vagrant makes; not part of make test, since it takes 20 minutes
+# make test-vm  clusters in emulated VMs: with Vagrant, SELinux and AppArmor; not part of make test, since it takes 40 minutes
 # Everything works on a fresh Debian 12 machine as root with Go, git and make.
 
 SHELL      := /bin/bash
@@ -25,6 +25,7 @@ LAB_PACKAGES := bird2
 VM_PACKAGES := vagrant vagrant-libvirt qemu-system-x86 qemu-utils libvirt-daemon libvirt-daemon-driver-qemu dnsmasq-base iptables \
                mmdebstrap syslinux mtools dosfstools fdisk e2fsprogs
 VM_BOX     := build/vm/bookworm.box
+VM_DISK    := build/vm/trixie/root.img
 
 export CGO_ENABLED = 0
 # Tests and labs must not depend on the ~/.ssh/config of whoever runs them.
@@ -151,10 +152,13 @@ meanwhile:
 $(VM_BOX): $(addprefix test/vm/,box.sh packages.txt setup.sh syslinux.cfg) | vm-deps
 	test/vm/box.sh $@
 
-# At least one control plane and one worker: SLIPWAY_CONTROL_PLANES, SLIPWAY_WORKERS.
-test-vm: bundle vm-deps $(VM_BOX)
+$(VM_DISK): test/vm/trixie.sh | vm-deps
+	test/vm/trixie.sh $(@D)
+
+# RUN=TestSELinux runs one. Vagrant makes at least one control plane and one worker: SLIPWAY_CONTROL_PLANES, SLIPWAY_WORKERS.
+test-vm: bundle vm-deps $(VM_BOX) $(VM_DISK)
 	go test -vet=off -tags vm -c -o build/vm/vm.test ./test
-	cd test && vm/libvirt.sh ../$(VM_BOX) ../build/vm/vm.test -test.count=1 -test.timeout 110m -test.v
+	cd test && vm/libvirt.sh ../$(VM_BOX) ../build/vm/vm.test -test.count=1 -test.timeout 110m -test.v -test.run '$(RUN)'
 
 # Writes all modfiles again. With KUBERNETES=VERSION on the command line, that becomes the newest known patch of its minor version. See distro/README.md.
 .PHONY: pin

@@ -45,7 +45,7 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 	if roots := in.Facts[n.Name].CABundle; roots != "" && in.Cluster.NeedsSystemCAs() { // the image has none
 		pod.mounts = append(pod.mounts, mount{path: roots, file: true})
 	}
-	manifest, err := pod.resource()
+	manifest, err := in.manifestOf(pod)
 	if err != nil {
 		return nil, err
 	}

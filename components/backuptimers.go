@@ -39,7 +39,7 @@ func (in *Input) backup(n config.Node) ([]node.Resource, error) {
 			continue
 		}
 		resources, err := in.timed(t.name, map[string]any{
-			"Name": t.name, "Schedule": t.schedule, "Command": in.ProgramPath + " node " + t.verb, "Description": t.description, "Within": int(schedule.ServiceTimeout.Seconds()),
+			"Name": t.name, "Schedule": t.schedule, "Command": in.agentCommand(n) + " node " + t.verb, "Description": t.description, "Within": int(schedule.ServiceTimeout.Seconds()),
 		})
 		if err != nil {
 			return nil, err

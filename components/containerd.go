@@ -21,6 +21,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 		"RestrictOOMScoreAdj": !facts.CapResource,
 		"SystemdCgroup":       systemdCgroup(facts),
 		"Programs":            in.programs(n),
+		"SELinux":             in.runtimeDomain(n.Name) != "",
 		"Runtimes":            in.runtimesOf(n),
 	})
 	if err != nil {
@@ -32,7 +33,7 @@ func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 	}
 	unit, err := templates.Render("containerd.service", map[string]any{
 		"OOMScoreAdjust": score, "Environment": slices.Concat(in.pathEnvironment(n), in.proxyEnvironment()),
-		"Programs": in.programs(n), "Mounts": in.mountsOf(n, layout.ContainerdService),
+		"Programs": in.programs(n), "Mounts": in.mountsOf(n, layout.ContainerdService), "Domain": in.runtimeDomain(n.Name),
 	})
 	if err != nil {
 		return nil, err

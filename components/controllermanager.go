@@ -52,6 +52,6 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 		}),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
 	}
-	manifest, err := pod.resource()
+	manifest, err := in.manifestOf(pod)
 	return []node.Resource{kubeconfig, manifest}, err
 }

@@ -69,7 +69,7 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 		liveness:  httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.EtcdMetricsPort, "/livez"),
 		readiness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.EtcdMetricsPort, "/readyz"),
 	}
-	manifest, err := pod.resource()
+	manifest, err := in.manifestOf(pod)
 	if err != nil {
 		return nil, err
 	}

@@ -44,6 +44,6 @@ func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
 		// Of the balancer alone: one without an API server to offer must not be killed for it.
 		liveness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.HAProxyHealthPort, "/livez"),
 	}
-	manifest, err := pod.resource()
+	manifest, err := in.manifestOf(pod)
 	return []node.Resource{dir(layout.Balancer, 0o755), config, manifest}, err
 }

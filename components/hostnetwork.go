@@ -28,7 +28,7 @@ func (in *Input) serviceRoute(n config.Node) ([]node.Resource, error) {
 			return nil, fmt.Errorf("no interface with a plain name has the address %s", n.Address)
 		}
 	}
-	return service(layout.RouteService, map[string]any{"Program": in.ProgramPath, "Services": services, "Device": device}, nil)
+	return service(layout.RouteService, map[string]any{"Program": in.agentCommand(n), "Services": services, "Device": device}, nil)
 }
 
 // networkManagers makes NetworkManager and systemd-networkd leave the cluster's interfaces, its routes and the virtual

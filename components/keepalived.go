@@ -46,7 +46,7 @@ func (in *Input) keepalived(n config.Node) ([]node.Resource, error) {
 			Add: []corev1.Capability{"NET_ADMIN", "NET_BROADCAST", "NET_RAW"},
 		}},
 	}
-	manifest, err := pod.resource()
+	manifest, err := in.manifestOf(pod)
 	return append(inputs, manifest), err
 }
 

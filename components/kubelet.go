@@ -30,7 +30,7 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	}
 	unit, err := templates.Render("kubelet.service", map[string]any{
 		"Args": in.kubeletArgs(n), "Environment": in.pathEnvironment(n), "Programs": in.programs(n),
-		"Mounts": in.mountsOf(n, layout.KubeletService),
+		"Mounts": in.mountsOf(n, layout.KubeletService), "Domain": in.runtimeDomain(n.Name),
 	})
 	if err != nil {
 		return nil, err

@@ -34,6 +34,6 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 		}),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.SchedulerPort, "/livez"),
 	}
-	manifest, err := pod.resource()
+	manifest, err := in.manifestOf(pod)
 	return []node.Resource{kubeconfig, manifest}, err
 }

@@ -21,7 +21,7 @@ func (in *Input) State(n config.Node) (node.State, error) {
 		return s, fmt.Errorf("%s: %w", n.Name, err)
 	}
 	for _, part := range []func(config.Node) ([]node.Resource, error){
-		in.copyMark, in.networkMark, in.firewall, in.kernel, in.mounts, in.networkManagers, in.serviceRoute,
+		in.copyMark, in.networkMark, in.firewall, in.kernel, in.selinuxModule, in.mounts, in.networkManagers, in.serviceRoute,
 		in.containerd, in.registries, in.earlyImages, in.certificates, in.loadBalancer,
 		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.bmcs, in.volumesDirectory, in.kubelet, in.lateImages,
 		in.netfilterTools, in.crictl, in.backup,

@@ -37,6 +37,7 @@ type staticPod struct {
 	liveness  *corev1.HTTPGetAction
 	readiness *corev1.HTTPGetAction
 	security  *corev1.SecurityContext
+	selinux   *corev1.SELinuxOptions
 }
 
 // mount is a path of the machine, seen at the same path in the container, or at another.
@@ -47,8 +48,11 @@ type mount struct {
 	file  bool
 }
 
-// resource renders the pod as its manifest file.
-func (p staticPod) resource() (node.Resource, error) {
+// manifestOf renders the pod as its manifest file.
+func (in *Input) manifestOf(p staticPod) (node.Resource, error) {
+	if in.runtimeDomain(p.node) != "" {
+		p.selinux = hostPathDomain()
+	}
 	pod := p.pod()
 	spec, err := encode(pod)
 	if err != nil {
@@ -89,7 +93,9 @@ func (p staticPod) pod() *corev1.Pod {
 		},
 		Spec: corev1.PodSpec{
 			HostNetwork: true, PriorityClassName: "system-node-critical", Priority: ptr.To(int32(2000001000)),
-			SecurityContext: &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}},
+			SecurityContext: &corev1.PodSecurityContext{
+				SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault}, SELinuxOptions: p.selinux,
+			},
 		},
 	}
 	for _, m := range p.mounts {

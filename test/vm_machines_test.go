@@ -29,6 +29,9 @@ type vm struct{ name, address string }
 // newVMs has Vagrant bring the machines up, and take them down when the test ends, however it ends.
 func newVMs(t *testing.T) *vms {
 	t.Helper()
+	if os.Getenv("SLIPWAY_BOX") == "" {
+		t.Fatal("run it by make test-vm, which brings libvirt up")
+	}
 	root := sourceTree(t)
 	inventory := filepath.Join(t.TempDir(), "inventory")
 	c := &cluster{t: t, name: "vagrant", net: "192.168.56", dir: inventory, root: root, binary: filepath.Join(root, "bin", "slipway")}

@@ -74,17 +74,23 @@ func (v *vms) asVagrantMakesThem() {
 	}
 }
 
-// bePatient gives the control plane's programs the time that an emulated processor takes: with the ten seconds that real ones
+// patientComponents gives the control plane's programs the time that an emulated processor takes: with the ten seconds that real ones
 // have for it, controllers lose their leases, start again, and keep the machine busy with nothing else.
+const (
+	patientElection   = `"leader-elect-lease-duration" = "120s", "leader-elect-renew-deadline" = "90s", "leader-elect-retry-period" = "10s"`
+	patientComponents = `
+component "kube-controller-manager" { flags = { ` + patientElection + ` } }
+component "kube-scheduler" { flags = { ` + patientElection + ` } }
+component "kube-apiserver" { flags = { "etcd-healthcheck-timeout" = "20s", "etcd-readycheck-timeout" = "20s" } }
+`
+)
+
 func (v *vms) bePatient() {
 	f, err := os.OpenFile(v.file, os.O_APPEND|os.O_WRONLY, 0)
 	if err != nil {
 		v.t.Fatal(err)
 	}
-	const elect = `"leader-elect-lease-duration" = "120s", "leader-elect-renew-deadline" = "90s", "leader-elect-retry-period" = "10s"`
-	_, err = fmt.Fprintf(f, "\ncomponent %q { flags = { %s } }\ncomponent %q { flags = { %s } }\ncomponent %q { flags = { %s } }\n",
-		"kube-controller-manager", elect, "kube-scheduler", elect,
-		"kube-apiserver", `"etcd-healthcheck-timeout" = "20s", "etcd-readycheck-timeout" = "20s"`)
+	_, err = f.WriteString(patientComponents)
 	if err := errors.Join(err, f.Close()); err != nil {
 		v.t.Fatal(err)
 	}
@@ -179,12 +185,4 @@ func (v *vms) swapIsOff() {
 			v.t.Errorf("%s has swap on, or its kubelet does not run:\n%s", m, out)
 		}
 	}
-}
-
-func TestMain(m *testing.M) {
-	if os.Getenv("SLIPWAY_BOX") == "" {
-		fmt.Fprintln(os.Stderr, "run it by make test-vm, which brings libvirt up")
-		os.Exit(3)
-	}
-	os.Exit(m.Run())
 }

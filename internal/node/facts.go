@@ -63,6 +63,10 @@ type Facts struct {
 	// Software and Routes are set only on a machine that is in no cluster.
 	Software []Software `json:"software,omitempty"`
 	Routes   []Route    `json:"routes,omitempty"`
+	// Distributions are ID and ID_LIKE of os-release, such as rocky, rhel and fedora.
+	Distributions []string        `json:"distributions,omitempty"`
+	Security      SecurityModules `json:"security,omitzero"`
+	CloudSetup    bool            `json:"cloudSetup,omitempty"` // NetworkManager's nm-cloud-setup is enabled
 	// VolumesDisk is the mount point where the disk of Ask.Volumes is missing; "" if it is there.
 	VolumesDisk string `json:"volumesDisk,omitempty"`
 	// Routers are the next hops of those asked-for addresses that are not on a link of the machine.

@@ -14,6 +14,8 @@ type Resource struct {
 
 	Account  *Account  `json:"account,omitempty"`
 	Firewall *Firewall `json:"firewall,omitempty"`
+
+	SELinuxModule *SELinuxModule `json:"selinuxModule,omitempty"`
 }
 
 // Dir is a directory that must exist with this mode and owner.
@@ -138,6 +140,8 @@ func (r Resource) ID() ResourceID {
 		return KindMount.ID(r.Mount.Path)
 	case r.Swap != nil:
 		return ResourceID(KindSwap)
+	case r.SELinuxModule != nil:
+		return KindSELinuxModule.ID(r.SELinuxModule.Name)
 	case r.Account != nil:
 		return KindAccount.ID(r.Account.Name)
 	case r.Firewall != nil:

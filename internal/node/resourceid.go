@@ -27,6 +27,8 @@ const (
 	KindSwap     ResourceKind = "swap" // its ID has no name
 	KindAccount  ResourceKind = "account"
 	KindFirewall ResourceKind = "firewall"
+
+	KindSELinuxModule ResourceKind = "selinux-module"
 )
 
 // The IDs of the systemd units that run pods.

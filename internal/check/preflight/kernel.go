@@ -36,9 +36,9 @@ func choices() []choice {
 }
 
 func (j *judge) kernel() {
-	const remedy = "install the distribution's standard kernel and its modules package"
 	network := j.cluster.Network
 	for _, feature := range j.machine.Facts.Missing {
+		remedy := j.kernelRemedy(feature)
 		i := slices.IndexFunc(choices(), func(c choice) bool { return slices.Contains(c.features, feature) })
 		switch {
 		case packagesOf(feature) != "":

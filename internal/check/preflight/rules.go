@@ -18,6 +18,8 @@ const (
 func (j *judge) all() {
 	j.platform()
 	j.kernel()
+	j.securityModules()
+	j.cloudSetup()
 	j.swap()
 	j.size()
 	j.fileSystems()

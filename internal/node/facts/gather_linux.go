@@ -57,6 +57,10 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	if f.Swap, err = resource.Swaps(m); err != nil {
 		return f, err
 	}
+	f.Distributions, f.CloudSetup = readDistributions(m), hasCloudSetup(m)
+	if f.Security, err = gatherSecurityModules(m); err != nil {
+		return f, err
+	}
 	f.Cgroup = cgroupVersion(m)
 	f.InitialNetNS = initialNetNS(m)
 	if f.Layout, err = gatherLayout(ctx, m, inv, ask, f.Systemd); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/selinux"
 )
 
 // Replace atomically replaces the file at path with what write produces. user is both the user ID and the group ID of
@@ -59,6 +60,9 @@ func ReplaceIn(place, name string, mode uint32, user, group int, write func(io.W
 	if err := w.Chmod(fs.FileMode(mode).Perm()); err != nil { // after chown, which clears set-id bits
 		return err
 	}
+	if err := keepLabel(filepath.Join(place, name), w); err != nil {
+		return err
+	}
 	if err := w.Sync(); err != nil {
 		return err
 	}
@@ -69,6 +73,16 @@ func ReplaceIn(place, name string, mode uint32, user, group int, write func(io.W
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(filepath.Join(place, name)))
+}
+
+// keepLabel gives w the SELinux label of the file at path, if there is one. A new file gets the label of its directory,
+// and the policy may give the path another.
+func keepLabel(path string, w *os.File) error {
+	label, err := selinux.ReadLabel(path)
+	if err != nil || label == "" {
+		return machine.Ignore(fs.ErrNotExist, err)
+	}
+	return selinux.SetLabelOfFile(w, label)
 }
 
 // ReplaceLink makes path a symbolic link to target, in one step and on disk. Missing parents are made.

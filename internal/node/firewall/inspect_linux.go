@@ -3,6 +3,7 @@ package firewall
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"math"
 	"net"
 	"net/netip"
@@ -58,6 +59,28 @@ func Inspect(ctx context.Context, m machine.Machine, ask *node.FirewallRequest) 
 	}
 	facts.Source = otherSource(ask.Rules)
 	return facts, nil
+}
+
+// TraceApplied traces the cluster's packets on a machine whose ufw or firewalld Slipway manages. It returns the names of
+// those tools' tables, and one line for each chain that drops any. Both are empty on other machines.
+func TraceApplied(m machine.Machine) (tables, drops []string, err error) {
+	var f node.Firewall
+	for tool, table := range map[node.FirewallTool]string{node.UFW: "filter", node.Firewalld: "firewalld"} {
+		if slices.Contains(applied(m), tool) {
+			tables = append(tables, table)
+			if err := read(m, string(tool), &f); err != nil {
+				return nil, nil, err
+			}
+		}
+	}
+	rules, err := readRuleset(m)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, b := range rules.findBlocks(withMembers(f, readMembers(m)), "") {
+		drops = append(drops, fmt.Sprintf("%s of %s drops %s", cmp.Or(b.Rule, "the policy"), b.Chain, strings.Join(b.Flows, ", ")))
+	}
+	return tables, drops, nil
 }
 
 // ownerOf returns which of tools can open what b drops, or "".

@@ -22,6 +22,7 @@ import (
 	"github.com/slipway/slipway/internal/node/containerd"
 	"github.com/slipway/slipway/internal/node/files"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/selinux"
 )
 
 // installFromImage hard-links or copies the executable from its unpacked image to path. If the file was modified, it
@@ -92,6 +93,9 @@ func (b binary) place(p *Pass, from *os.File, path string) (err error) {
 	tmp := files.TempPath(path)
 	if err := machine.Ignore(fs.ErrNotExist, os.Remove(tmp)); err != nil {
 		return err
+	}
+	if selinux.IsEnabled(p.Machine) { // a hard link would share the label of containerd's store
+		return files.Replace(path, b.Mode, b.user(p), func(w io.Writer) error { return b.copy(w, from) })
 	}
 	// The open file, not its name, which may be another file's by now.
 	err = unix.Linkat(unix.AT_FDCWD, "/proc/self/fd/"+strconv.Itoa(int(from.Fd())), unix.AT_FDCWD, tmp,

@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
+	"github.com/slipway/slipway/internal/node/selinux"
 )
 
 // kind is what every kind of resource knows to do.
@@ -46,6 +47,8 @@ func kindOf(r node.Resource) kind {
 		return sysctl{r.Sysctl}
 	case r.Module != nil:
 		return module{r.Module}
+	case r.SELinuxModule != nil:
+		return selinuxModule{r.SELinuxModule}
 	case r.Account != nil:
 		return account{r.Account}
 	case r.Firewall != nil:
@@ -63,10 +66,13 @@ type Pass struct {
 	digestKey []byte
 	resources map[node.ResourceID]node.Resource // by ID
 	unitNames []string
-	differs   map[node.ResourceID]bool // IDs found to differ
-	taking    bool                     // State.TakeOver, on a machine that another tool's cluster was on
-	units     map[string]unitStatus    // nil: not asked yet
-	images    *imageList               // nil: not asked yet
+	differs   map[node.ResourceID]bool      // IDs found to differ
+	taking    bool                          // State.TakeOver, on a machine that another tool's cluster was on
+	units     map[string]unitStatus         // nil: not asked yet
+	labels    map[labeledPath]selinux.Label // nil: not asked yet, or no SELinux
+	images    *imageList                    // nil: not asked yet
+
+	onlyLabelDiffers map[node.ResourceID]bool
 
 	imageRepair sync.Mutex // binaries are applied at once, and several may be the same file of an image
 }
@@ -77,7 +83,7 @@ func NewPass(m machine.Machine, inv *inventory.Inventory, s node.State) *Pass {
 		Machine: m, Inventory: inv, resources: map[node.ResourceID]node.Resource{}, differs: map[node.ResourceID]bool{},
 		taking: s.TakeOver && (inv.Found == nil || inventory.TakenOver(m, s.Cluster)),
 	}
-	p.digestKey = s.DigestKey
+	p.digestKey, p.onlyLabelDiffers = s.DigestKey, map[node.ResourceID]bool{}
 	for _, r := range s.Resources {
 		p.resources[r.ID()] = r
 		if r.Unit != nil {
@@ -98,7 +104,14 @@ func (p *Pass) SaveOriginal(ctx context.Context, r node.Resource, e *inventory.E
 
 // Apply creates or updates the resource with that ID. Call it only for one that [Pass.Diff] has reported.
 func (p *Pass) Apply(ctx context.Context, id node.ResourceID) error {
-	if err := kindOf(p.resources[id]).apply(ctx, p); err != nil {
+	var err error
+	if !p.onlyLabelDiffers[id] {
+		err = kindOf(p.resources[id]).apply(ctx, p)
+	}
+	if err == nil {
+		err = p.applyLabels(p.resources[id])
+	}
+	if err != nil {
 		return fmt.Errorf("%s: %w", id, err)
 	}
 	return nil
@@ -106,9 +119,16 @@ func (p *Pass) Apply(ctx context.Context, id node.ResourceID) error {
 
 // Diff returns a change for each resource of s that differs from the machine, in order. It does not change the machine.
 func (p *Pass) Diff(ctx context.Context, s node.State) ([]node.Change, error) {
+	if err := p.lookUpLabels(ctx); err != nil {
+		return nil, err
+	}
 	var changes []node.Change
+	reported := map[labeledPath]bool{}
 	for _, r := range s.Resources {
 		c, err := kindOf(r).diff(ctx, p)
+		if p.onlyLabelDiffers[r.ID()] = c == nil; c == nil && err == nil {
+			c, err = p.diffLabels(r, reported)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", r.ID(), err)
 		}

@@ -7,6 +7,7 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/firewall"
 	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/selinux"
 )
 
 // Remove undoes the resource of e: it deletes what Slipway created, and restores what was there before. It is
@@ -26,6 +27,8 @@ func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err e
 		err = p.releaseSysctl(e, name)
 	case node.KindModule:
 		err = p.releaseModule(name)
+	case node.KindSELinuxModule:
+		err = selinux.RemoveModule(ctx, p.Machine, name)
 	case node.KindAccount:
 		err = p.releaseAccount(ctx, e, name)
 	case node.KindFirewall:

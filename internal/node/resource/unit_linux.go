@@ -123,7 +123,7 @@ func (u unit) apply(ctx context.Context, p *Pass) error {
 	defer func() { p.units = nil; p.ResetImages() }() // what was asked before is out of date
 	if s.Enabled != "static" && s.Enabled != "enabled" {
 		// Reading all units again takes seconds on a busy machine. It is needed only where systemd goes on believing
-		// what it knew of the unit.
+		// what it knew of the unit, or calls all units stale after one was enabled, as Debian 13's does.
 		if _, err := machine.Output(ctx, nil, "systemctl", "enable", "--no-reload", "--", u.Name); err != nil {
 			return err
 		}
@@ -132,7 +132,7 @@ func (u unit) apply(ctx context.Context, p *Pass) error {
 		if err != nil {
 			return err
 		}
-		if now.Enabled != "enabled" {
+		if now.Enabled != "enabled" || now.Stale {
 			if err := p.ReloadUnits(ctx); err != nil {
 				return err
 			}

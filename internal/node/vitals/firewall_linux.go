@@ -3,6 +3,7 @@ package vitals
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/google/nftables"
@@ -28,12 +29,15 @@ func readRuleset(_ context.Context, m machine.Machine) (found ruleset, failed er
 		return found, err
 	}
 	found.noProxy = m.FirstLine("/proc/net/ip_tables_names") == "" // the old iptables may have them
+	var traced []string                                            // these tables drop much, by design
+	traced, found.drops, failed = firewall.TraceApplied(m)
 	for _, chain := range chains {
 		if chain.Table.Family == nftables.TableFamilyIPv4 &&
 			(chain.Table.Name == "kube-proxy" || chain.Name == "KUBE-SERVICES") {
 			found.noProxy = false
 		}
-		if network.IsClusterTable(chain.Table.Name) || network.IsClusterChain(chain.Name) {
+		if network.IsClusterTable(chain.Table.Name) || network.IsClusterChain(chain.Name) ||
+			slices.Contains(traced, chain.Table.Name) {
 			continue
 		}
 		where := "nftables table " + chain.Table.Name + ", chain " + chain.Name + ": "
