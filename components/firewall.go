@@ -136,7 +136,7 @@ func (in *Input) firewall(n config.Node) (out []node.Resource, err error) {
 	if !needsService {
 		return out, nil
 	}
-	text, err := templates.Render(layout.FirewallService, map[string]any{"Program": in.ProgramPath})
+	text, err := templates.Render(layout.FirewallService, map[string]any{"Program": in.agentCommand(n)})
 	unit := textFile(layout.Units+"/"+layout.FirewallService, 0o644, text)
 	return append(out, unit, node.Resource{Unit: &node.Unit{Name: layout.FirewallService, RestartOn: []node.ResourceID{unit.ID()}}}), err
 }

@@ -3,6 +3,7 @@
 package test
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"os/exec"
@@ -41,10 +42,10 @@ func TestDistributions(t *testing.T) {
 		c.want(0, "plan", "-f", file)
 	})
 	c.step("strangers reach only the API", func(*testing.T) { c.isRestricted() })
-	c.step("reloads and flushes", func(t *testing.T) {
+	c.step("reloads, and a deleted table", func(t *testing.T) {
 		c.exec("cp-1", "ufw", "reload")
 		c.exec("cp-2", "firewall-cmd", "--reload")
-		c.inNetworkOf("cp-3", "nft", "flush", "ruleset")
+		c.inNetworkOf("cp-3", "nft", "delete table inet slipway-restrict")
 		eventually(t, 10*time.Second, "etcd's port to be closed again", func() error { return isClosed(c.at("cp-3") + ":2379") })
 		c.becomesHealthy(file)
 		c.want(0, "plan", "-f", file)
@@ -139,9 +140,9 @@ func (c *cluster) isRestricted() {
 func isClosed(address string) error {
 	conn, err := net.DialTimeout("tcp", address, time.Second)
 	if err == nil {
-		return fmt.Errorf("%s is open (%v)", address, conn.Close())
+		return errors.Join(fmt.Errorf("%s is open", address), conn.Close())
 	}
-	if timeout, ok := err.(net.Error); ok && timeout.Timeout() {
+	if timeout, ok := errors.AsType[net.Error](err); ok && timeout.Timeout() {
 		return nil
 	}
 	return err

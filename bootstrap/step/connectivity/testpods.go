@@ -43,7 +43,11 @@ func findVantages(o *kube.Overview, network config.Network, nodes []kube.NodeNet
 	slices.SortFunc(pods, func(a, b corev1.Pod) int { // the oldest is the least likely to end now
 		return cmp.Or(rank(a)-rank(b), a.CreationTimestamp.Compare(b.CreationTimestamp.Time))
 	})
-	return slices.DeleteFunc(chooseVantages(nodes, pods, o.Policies.Items), func(v vantage) bool {
+	vantages := chooseVantages(nodes, pods, o.Policies.Items)
+	for i := range vantages {
+		vantages[i].noHostDNS = vantages[i].noHostDNS || !network.HasFlannel()
+	}
+	return slices.DeleteFunc(vantages, func(v vantage) bool {
 		return !v.pod.IsValid() && !network.HasFlannel()
 	})
 }

@@ -32,7 +32,8 @@ func Step(f *fleet.Fleet) []plan.Step {
 	})
 }
 
-// Check runs the tests once among the machines of f, and returns an error for each that fails.
+// Check runs the tests once among the machines of f, and returns an error for each that fails. Lost pings do not
+// count in a pod network of the user's, which may have policies of its own kind.
 func Check(ctx context.Context, f *fleet.Fleet) error {
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -44,11 +45,16 @@ func Check(ctx context.Context, f *fleet.Fleet) error {
 	}
 	nodes := slices.DeleteFunc(o.NodeNetworks(), func(n kube.NodeNetwork) bool { return f.Observed(n.Name) == nil })
 	vantages := findVantages(o, f.Cluster.Network, sample(nodes, ""), nil)
-	_, problems := judgeProbes(probeAll(ctx, f, vantages))
-	if len(problems) > 0 { // the first pods may be at fault themselves
-		_, problems = judgeProbes(probeAll(ctx, f, findVantages(o, f.Cluster.Network, sample(nodes, ""), vantages)))
+	try := func(from []vantage) error {
+		_, problems := judgeProbes(probeAll(ctx, f, from))
+		return asError(slices.DeleteFunc(problems, func(p check.Problem) bool {
+			return p.Topic == check.TopicPodTraffic && !f.Cluster.Network.HasFlannel()
+		}))
 	}
-	return asError(problems)
+	if try(vantages) == nil {
+		return nil
+	}
+	return try(findVantages(o, f.Cluster.Network, sample(nodes, ""), vantages)) // the first pods may be at fault themselves
 }
 
 // mostPeers is the number of other nodes that a machine which has joined sends pings to.

@@ -40,7 +40,6 @@ func MachineSteps(ctx context.Context, f *fleet.Fleet, in *components.Input, mac
 		}
 	}
 	return slices.Concat(
-		install.FirewallStep(f, machines),
 		install.SendStep(f, machines),
 		workers,
 		step.If(len(balancers) > 0, step.New("machines", "installed",

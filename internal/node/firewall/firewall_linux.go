@@ -9,6 +9,7 @@ package firewall
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -148,8 +149,9 @@ func Remove(ctx context.Context, m machine.Machine, tool node.FirewallTool) erro
 		return err
 	}
 	if tool == node.Firewalld {
-		for _, p := range firewalldPolicies() { // firewalld keeps a copy of each file that it deletes
-			if err := durable.Remove(m.Path("/etc/firewalld/policies", p.name+".xml.old")); err != nil {
+		copies, _ := filepath.Glob(m.Path("/etc/firewalld/*/slipway-*.xml.old")) // firewalld keeps one of each deleted file
+		for _, path := range copies {
+			if err := durable.Remove(path); err != nil {
 				return err
 			}
 		}

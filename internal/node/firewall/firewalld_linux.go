@@ -1,17 +1,10 @@
 package firewall
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"maps"
-	"net"
 	"slices"
-	"strings"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
@@ -28,6 +21,10 @@ func firewalldPolicies() []firewalldPolicy {
 	return []firewalldPolicy{{"slipway-input", input, "HOST"}, {"slipway-forward", forward, "ANY"}}
 }
 
+// podZone is a zone that has only the range of pods, and no rules. firewalld 2 applies no policy to what is forwarded
+// between two interfaces that are in no zone, as those of the pod network are.
+const podZone = "slipway-pods"
+
 // firewalldEnabled reports whether firewalld runs, or will after a reboot.
 func firewalldEnabled(ctx context.Context, _ machine.Machine) bool {
 	_, err := machine.Output(ctx, nil, "systemctl", "is-enabled", "--quiet", "firewalld.service")
@@ -41,117 +38,122 @@ func firewalldRuns(ctx context.Context) bool {
 
 // compareFirewalld compares the permanent configuration, and the runtime one if firewalld runs.
 func compareFirewalld(ctx context.Context, _ machine.Machine, openings []opening) (update, error) {
-	if !firewalldRuns(ctx) {
-		permanent, err := machine.Output(ctx, nil, "firewall-offline-cmd", "--list-all-policies")
-		return diffFirewalld(parseListing(permanent), nil, openings), err
-	}
-	permanent, runtime, err := listBoth(ctx, "--list-all-policies")
+	permanent, runtime, err := readFirewalld(ctx, "--list-all-policies", "--list-all-zones")
 	return diffFirewalld(permanent, runtime, openings), err
-}
-
-// listing is the output of firewall-cmd --list-all-…: the values of each setting, by zone or policy.
-type listing map[string]map[string][]string
-
-const richRules = "rich rules"
-
-// listBoth returns firewalld's permanent and runtime configuration.
-func listBoth(ctx context.Context, option string) (permanent, runtime listing, err error) {
-	var saved string
-	var g errgroup.Group
-	g.Go(func() (err error) {
-		defer exit.OnPanic()
-		saved, err = machine.Output(ctx, nil, "firewall-cmd", "--permanent", option)
-		return err
-	})
-	loaded, err := machine.Output(ctx, nil, "firewall-cmd", option)
-	err = cmp.Or(g.Wait(), err)
-	return parseListing(saved), parseListing(loaded), err
-}
-
-func parseListing(text string) listing {
-	all, settings := listing{}, map[string][]string{}
-	for line := range strings.Lines(text) {
-		trimmed := strings.TrimSpace(line)
-		switch key, values, _ := strings.Cut(trimmed, ":"); {
-		case trimmed == "":
-		case strings.HasPrefix(trimmed, "rule "):
-			settings[richRules] = append(settings[richRules], trimmed)
-		case line[0] == ' ':
-			settings[key] = strings.Fields(values)
-		default: // "public (active)"
-			settings = map[string][]string{}
-			all[strings.Fields(trimmed)[0]] = settings
-		}
-	}
-	return all
 }
 
 // diffFirewalld returns the commands that give both configurations the openings. runtime is nil if firewalld does not
 // run. Only a reload can add a policy at runtime. All later changes need none.
-func diffFirewalld(permanent, runtime listing, openings []opening) (u update) {
-	tool, current := []string{"firewall-cmd", "--permanent"}, runtime
-	if runtime == nil {
-		tool, current = []string{"firewall-offline-cmd"}, permanent
-	}
-	save := func(options ...string) { u.commands = append(u.commands, slices.Concat(tool, options)) }
-	var live [][]string
-	reload := false
+func diffFirewalld(permanent, runtime listing, openings []opening) update {
+	d := firewalldDiff{permanent: permanent, runtime: runtime}
 	for _, p := range firewalldPolicies() {
-		want, option := firewalldRules(openings, p.direction), "--policy="+p.name
-		saved, loaded := permanent[p.name], runtime[p.name]
-		u.have, u.want = append(u.have, p.describe(current[p.name][richRules])...), append(u.want, p.describe(want)...)
-		if len(openings) == 0 {
-			if saved != nil {
-				save("--delete-policy=" + p.name)
-			}
-			for _, options := range richRuleOptions(loaded[richRules], nil) { // the empty policy goes with the next reload
-				live = append(live, slices.Concat([]string{"firewall-cmd", option}, options))
-			}
-			continue
+		rules := firewalldRules(openings, p.direction)
+		d.object("policy", p.name, len(openings) > 0)
+		if len(openings) > 0 {
+			d.require(p.name, "ingress", "ANY")
+			d.require(p.name, "egress", p.egress)
 		}
-		if saved == nil {
-			save("--new-policy=" + p.name)
-		}
-		for _, zone := range [][2]string{{"ingress", "ANY"}, {"egress", p.egress}} {
-			if !slices.Contains(saved[zone[0]+"-zones"], zone[1]) {
-				save(option, "--add-"+zone[0]+"-zone="+zone[1])
-			}
-			reload = reload || !slices.Contains(loaded[zone[0]+"-zones"], zone[1])
-		}
-		for _, options := range richRuleOptions(saved[richRules], want) {
-			save(slices.Concat([]string{option}, options)...)
-		}
-		for _, options := range richRuleOptions(loaded[richRules], want) {
-			live = append(live, slices.Concat([]string{"firewall-cmd", option}, options))
-		}
+		d.list("policy", p.name, richRules, "rich-rule", rules, len(openings) > 0)
 	}
-	if reload {
-		live = [][]string{{"firewall-cmd", "--reload"}}
+	sources := podSources(permanent, openings)
+	d.object("zone", podZone, len(sources) > 0)
+	d.list("zone", podZone, "sources", "source", sources, len(sources) > 0)
+
+	u := update{have: d.have, want: d.want}
+	tool := []string{"firewall-cmd", "--permanent"}
+	if runtime == nil {
+		tool, d.live = []string{"firewall-offline-cmd"}, nil
+	} else if d.reload {
+		d.live = [][]string{{"--reload"}}
 	}
-	if runtime != nil {
-		u.commands = append(u.commands, live...)
+	for _, options := range d.saved {
+		u.commands = append(u.commands, slices.Concat(tool, options))
+	}
+	for _, options := range d.live {
+		u.commands = append(u.commands, slices.Concat([]string{"firewall-cmd"}, options))
 	}
 	return u
 }
 
-func (p firewalldPolicy) describe(rules []string) (out []string) {
-	for _, rule := range slices.Sorted(slices.Values(rules)) {
-		out = append(out, p.name+": "+rule)
-	}
-	return out
+// firewalldDiff collects the options of the commands for each configuration.
+type firewalldDiff struct {
+	permanent, runtime listing
+
+	have, want  []string
+	saved, live [][]string
+	reload      bool // replaces live
 }
 
-// richRuleOptions returns the options of at most two commands: one adds the missing rules, and one removes the others.
-func richRuleOptions(have, want []string) (commands [][]string) {
-	for _, part := range []struct {
-		option string
-		rules  []string
-	}{{"--add-rich-rule=", without(want, have)}, {"--remove-rich-rule=", without(have, want)}} {
-		for i, rule := range part.rules {
-			part.rules[i] = part.option + rule
+// object creates or deletes a policy or a zone. One that is deleted stays in the runtime configuration until the
+// owner's next reload.
+func (d *firewalldDiff) object(kind, name string, wanted bool) {
+	if exists := d.permanent[name] != nil; wanted && !exists {
+		d.saved = append(d.saved, []string{"--new-" + kind + "=" + name})
+	} else if !wanted && exists {
+		d.saved = append(d.saved, []string{"--delete-" + kind + "=" + name})
+	}
+	d.reload = d.reload || wanted && d.runtime[name] == nil
+}
+
+// require gives a policy its ingress or egress zone.
+func (d *firewalldDiff) require(policy, side, zone string) {
+	if !slices.Contains(d.permanent[policy][side+"-zones"], zone) {
+		d.saved = append(d.saved, []string{"--policy=" + policy, "--add-" + side + "-zone=" + zone})
+	}
+	d.reload = d.reload || !slices.Contains(d.runtime[policy][side+"-zones"], zone)
+}
+
+// list makes one setting of a policy or a zone have exactly the wanted values. key is the setting's name in a listing,
+// and option its name in a command. stays is false if the object is deleted.
+func (d *firewalldDiff) list(kind, name, key, option string, want []string, stays bool) {
+	current := d.runtime
+	if current == nil {
+		current = d.permanent
+	}
+	for _, value := range slices.Sorted(slices.Values(current[name][key])) {
+		d.have = append(d.have, name+": "+value)
+	}
+	for _, value := range want {
+		d.want = append(d.want, name+": "+value)
+	}
+	object := []string{"--" + kind + "=" + name}
+	for _, options := range listOptions(option, d.runtime[name][key], want) {
+		d.live = append(d.live, slices.Concat(object, options))
+	}
+	for _, options := range listOptions(option, d.permanent[name][key], want) {
+		if stays {
+			d.saved = append(d.saved, slices.Concat(object, options))
 		}
-		if len(part.rules) > 0 {
-			commands = append(commands, part.rules)
+	}
+}
+
+// podSources returns the ranges of pods that the owner has not put into another zone.
+func podSources(permanent listing, openings []opening) (sources []string) {
+	for _, o := range openings {
+		if o.direction == forward && o.toPeers {
+			sources = append(sources, formatPrefixes(o.peers)...)
+		}
+	}
+	for name, settings := range permanent {
+		if name != podZone {
+			sources = without(sources, settings["sources"])
+		}
+	}
+	return sources
+}
+
+// listOptions returns the options of at most two commands: one adds the missing values of a kind, such as "source", and
+// one removes the others.
+func listOptions(kind string, have, want []string) (commands [][]string) {
+	for _, part := range []struct {
+		verb   string
+		values []string
+	}{{"add", without(want, have)}, {"remove", without(have, want)}} {
+		for i, value := range part.values {
+			part.values[i] = fmt.Sprintf("--%s-%s=%s", part.verb, kind, value)
+		}
+		if len(part.values) > 0 {
+			commands = append(commands, part.values)
 		}
 	}
 	return commands
@@ -185,37 +187,4 @@ func firewalldRules(openings []opening, d direction) (rules []string) {
 	}
 	slices.Sort(rules)
 	return slices.Compact(rules)
-}
-
-// unsavedInFirewalld lists what a reload would close, because only the runtime configuration allows it. SSH may depend
-// on it.
-func unsavedInFirewalld(ctx context.Context, m machine.Machine) (lost []string, err error) {
-	permanent, runtime, err := listBoth(ctx, "--list-all-zones")
-	for _, zone := range slices.Sorted(maps.Keys(runtime)) {
-		for _, key := range []string{"services", "ports", "protocols", "sources", "forward-ports", "interfaces", richRules} {
-			for _, value := range without(runtime[zone][key], permanent[zone][key]) {
-				if key == richRules && !strings.Contains(value, " accept") || key == "interfaces" && isOfNetworkManager(m, value) {
-					continue
-				}
-				lost = append(lost, value+" in zone "+zone)
-			}
-		}
-	}
-	return lost, err
-}
-
-// isOfNetworkManager reports whether NetworkManager puts the interface back into its zone after a reload.
-func isOfNetworkManager(m machine.Machine, name string) bool {
-	link, err := net.InterfaceByName(name)
-	return err == nil && m.Field(fmt.Sprint("/run/NetworkManager/devices/", link.Index), "managed=") == "true"
-}
-
-// guardReload returns an error if a reload of firewalld would close anything.
-func guardReload(ctx context.Context, m machine.Machine) error {
-	lost, err := unsavedInFirewalld(ctx, m)
-	if err != nil || len(lost) == 0 {
-		return err
-	}
-	return fmt.Errorf("firewalld must be reloaded, which would close what is not saved: %s; "+
-		"save it with firewall-cmd --runtime-to-permanent, or drop it with firewall-cmd --reload", strings.Join(lost, ", "))
 }

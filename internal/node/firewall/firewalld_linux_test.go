@@ -2,6 +2,7 @@ package firewall
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -42,6 +43,16 @@ func TestFirewalldIsReloadedOnlyForANewPolicy(t *testing.T) {
 	} {
 		if diff := cmp.Diff(c.want, formatCommands(diffFirewalld(c.permanent, c.runtime, c.openings).commands)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+}
+
+func TestPodsGetAZoneUnlessTheyHaveOne(t *testing.T) {
+	openings := openingsOf(rulesFor(t, "w-1", node.Firewalld))
+	for zones, want := range map[string]bool{"public\n  sources: \n": true, "trusted\n  sources: 10.244.0.0/16\n": false} {
+		commands := formatCommands(diffFirewalld(parseListing(zones), parseListing(zones), openings).commands)
+		if slices.Contains(commands, "firewall-cmd --permanent --zone=slipway-pods --add-source=10.244.0.0/16") != want {
+			t.Errorf("with %q, want a zone %t, got %q", zones, want, commands)
 		}
 	}
 }

@@ -48,7 +48,7 @@ func neighbor(t *testing.T) func(from, network, server string) bool {
 		for range 50 { // until the packet has arrived or was counted as dropped
 			var conn net.Conn
 			if network == "tcp" {
-				conn, err = dial(&net.TCPAddr{IP: net.ParseIP(from)})
+				_, err = dial(&net.TCPAddr{IP: net.ParseIP(from)})
 			} else if conn, err = dial(&net.UDPAddr{IP: net.ParseIP(from)}); err == nil {
 				must(t, conn.SetDeadline(time.Now().Add(200*time.Millisecond)))
 				_, err = conn.Write([]byte("x"))
