@@ -41,7 +41,15 @@ func (n network) Host(ctx context.Context, node config.Node) (host.Host, error) 
 	options.TunnelCommand = func(ctx context.Context, h host.Host) ([]string, error) {
 		return agent.New(h, f.Binary).TunnelCommand(ctx)
 	}
-	return host.Connect(ctx, options)
+	h, err := host.Connect(ctx, options)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.PrepareRoot(ctx, min(ownerTimeout, f.WaitTimeout())); err != nil {
+		_ = h.Close() // nothing was written that could be lost
+		return nil, err
+	}
+	return h, nil
 }
 
 func (network) API(a kube.Access) (*kube.Client, error) { return kube.Connect(a) }

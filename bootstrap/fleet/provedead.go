@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +72,8 @@ func silentNode(ctx context.Context, client *kube.Client, name string) (*corev1.
 	return n, nil
 }
 
-// probeTimeout limits the SSH connection that looks for a sign of life.
+// probeTimeout limits each login and the command that look for a sign of life. Time on the operator's side, as for
+// ssh -G or in the queue of the ProxyCommands, does not count.
 const probeTimeout = 5 * time.Second
 
 // proveOff asks the machine itself and its BMC, because pods keep running without a kubelet.
@@ -87,21 +89,23 @@ func proveOff(ctx context.Context, m *Machine) error {
 	if m.fleet.LocalNode != "" || !m.Node.Address.IsValid() { // SSH cannot reach it
 		return ctx.Err()
 	}
-	probe, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
 	other := &Machine{fleet: m.fleet, Node: m.Node}
-	err := other.connect(probe, false)
+	other.Node.SSH.Timeout = min(cmp.Or(m.Node.SSH.Timeout, probeTimeout), probeTimeout)
+	err := other.connect(ctx, false)
 	if err == nil {
 		defer other.disconnect(nil)
+		probe, cancel := context.WithTimeout(ctx, probeTimeout)
+		defer cancel()
 		if other.ReadOwner(probe) == nil && other.CheckOwner() != nil {
 			return ctx.Err() // it was installed again, and runs nothing of this node
 		}
 	}
 	key, wrongKey := errors.AsType[*host.HostKeyError](err)
+	silence, silent := errors.AsType[*host.UnreachableError](err)
 	switch {
 	case err == nil, stalledAfterHandshake(err):
 		return &AliveError{sign: "the machine answers over SSH", remedy: "start its kubelet, or switch the machine off"}
-	case IsUnreachable(err), probe.Err() != nil, wrongKey && key.Known != "": // with another key, it is another machine
+	case silent && !silence.Inconclusive, ctx.Err() != nil, wrongKey && key.Known != "": // another key: another machine
 		return ctx.Err()
 	}
 	return &AliveError{sign: fmt.Sprintf("the machine may be running (%v)", err),

@@ -3,7 +3,7 @@
 package askpass
 
 import (
-	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +12,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
-	"golang.org/x/term"
-
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/sanitize"
 )
 
@@ -25,6 +23,16 @@ var ErrUnavailable = errors.New("there is no terminal to ask on, and no SSH_ASKP
 // errRejected says that a secret is not asked for again, because its answers were wrong.
 var errRejected = errors.New("the answer was wrong")
 
+// errNotForMachines says that the program in $SSH_ASKPASS was not run, because it may print a key's passphrase whatever
+// the question is.
+var errNotForMachines = errors.New(
+	"there is no terminal to ask on, and SSH_ASKPASS answers a machine only if SSH_ASKPASS_REQUIRE is prefer or force")
+
+// answerTimeout limits one question. After that, no further question is asked.
+const answerTimeout = 2 * time.Minute
+
+var errNoAnswer = fmt.Errorf("a question got no answer within %s", answerTimeout)
+
 // maxAnswers is how often one secret is asked for.
 const maxAnswers = 3
 
@@ -32,9 +40,10 @@ const maxAnswers = 3
 // methods of a nil Asker return [ErrUnavailable].
 type Asker struct {
 	pause func() (resume func())
-	turn  chan struct{} // held during a question; guards previous
+	turn  chan struct{} // held during a question; guards previous and absent
 
 	previous string // the last password that was typed
+	absent   bool   // a question has timed out
 
 	mu       sync.Mutex
 	secrets  map[string]string   // by question
@@ -46,14 +55,14 @@ func New(pause func() (resume func())) *Asker {
 	return &Asker{pause: pause, turn: make(chan struct{}, 1), secrets: map[string]string{}, rejected: map[string][]string{}}
 }
 
-// Ask asks a question whose answer is not remembered, such as a one-time code.
+// Ask asks a machine's question whose answer is not remembered, such as a one-time code.
 func (a *Asker) Ask(ctx context.Context, question string, echo bool) (string, error) {
 	release, err := a.acquire(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer release()
-	return a.read(ctx, question, "", echo)
+	return a.read(ctx, question, "", echo, true)
 }
 
 // Passphrase returns the answer to question, and asks only if it has none. Call [Asker.Reject] if the answer is wrong.
@@ -77,7 +86,7 @@ func (a *Asker) Reject(question string) {
 	}
 }
 
-func (a *Asker) secret(ctx context.Context, question string, repeatable bool) (string, error) {
+func (a *Asker) secret(ctx context.Context, question string, forMachine bool) (string, error) {
 	release, err := a.acquire(ctx)
 	if err != nil {
 		return "", err
@@ -94,10 +103,10 @@ func (a *Asker) secret(ctx context.Context, question string, repeatable bool) (s
 		return "", errRejected
 	}
 	previous := ""
-	if repeatable && len(rejected) == 0 {
+	if forMachine && len(rejected) == 0 {
 		previous = a.previous
 	}
-	if answer, err = a.read(ctx, question, previous, false); err != nil {
+	if answer, err = a.read(ctx, question, previous, false, forMachine); err != nil {
 		return "", err
 	}
 	a.mu.Lock()
@@ -106,7 +115,7 @@ func (a *Asker) secret(ctx context.Context, question string, repeatable bool) (s
 		a.rejected[question] = slices.Repeat([]string{answer}, maxAnswers)
 		return "", errRejected
 	}
-	if repeatable {
+	if forMachine {
 		a.previous = answer
 	}
 	a.secrets[question] = answer
@@ -125,11 +134,18 @@ func (a *Asker) acquire(ctx context.Context) (release func(), _ error) {
 	}
 }
 
-// read gets one answer. SSH_ASKPASS_REQUIRE has the values of ssh(1).
-func (a *Asker) read(ctx context.Context, question, previous string, echo bool) (string, error) {
+// read gets one answer. SSH_ASKPASS_REQUIRE has the values of ssh(1). If $CI is set, nobody is at the terminal.
+func (a *Asker) read(ctx context.Context, question, previous string, echo, forMachine bool) (string, error) {
+	if a.absent {
+		return "", errNoAnswer
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, answerTimeout, errNoAnswer)
+	defer cancel()
+	defer func() { a.absent = errors.Is(context.Cause(ctx), errNoAnswer) }()
 	question = sanitize.Line(question)
 	program, require := os.Getenv("SSH_ASKPASS"), os.Getenv("SSH_ASKPASS_REQUIRE")
-	if require != "force" && (require != "prefer" || program == "") {
+	chosen := require == "force" || require == "prefer" && program != ""
+	if !chosen && os.Getenv("CI") == "" {
 		if tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0); err == nil {
 			defer tty.Close()
 			defer a.pause()()
@@ -146,43 +162,15 @@ func (a *Asker) read(ctx context.Context, question, previous string, echo bool) 
 	if program == "" || require == "never" {
 		return "", ErrUnavailable
 	}
-	out, err := exec.CommandContext(ctx, program, question+": ").Output()
-	if err != nil {
-		return "", fmt.Errorf("SSH_ASKPASS %s: %w", program, err)
+	if forMachine && !chosen {
+		return "", errNotForMachines
+	}
+	cmd := exec.CommandContext(ctx, program, question+": ")
+	cmd.WaitDelay = time.Second // its children may keep the output open
+	out, err := cmd.Output()
+	if err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		return "", fmt.Errorf("SSH_ASKPASS %s: %w", program, cmp.Or(context.Cause(ctx), err))
 	}
 	answer, _, _ := strings.Cut(string(out), "\n")
 	return strings.TrimSuffix(answer, "\r"), nil
-}
-
-// readTerminal reads one line from tty. It restores the terminal's mode if ctx ends first.
-func readTerminal(ctx context.Context, tty *os.File, prompt string, echo bool) (string, error) {
-	fd := int(tty.Fd())
-	mode, err := term.GetState(fd)
-	if err != nil {
-		return "", fmt.Errorf("read from the terminal: %w", err)
-	}
-	var line []byte
-	done := make(chan error, 1)
-	go func() {
-		defer exit.OnPanic()
-		var err error
-		fmt.Fprint(tty, prompt)
-		if echo {
-			line, _, err = bufio.NewReader(tty).ReadLine()
-		} else {
-			line, err = term.ReadPassword(fd)
-			fmt.Fprintln(tty)
-		}
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return string(line), err
-	case <-ctx.Done():
-		fmt.Fprintln(tty)
-		if err := term.Restore(fd, mode); err != nil {
-			return "", fmt.Errorf("restore the terminal: %w", err)
-		}
-		return "", context.Cause(ctx)
-	}
 }

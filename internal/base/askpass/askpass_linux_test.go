@@ -2,6 +2,7 @@ package askpass
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -22,6 +23,10 @@ func TestTerminal(t *testing.T) {
 		first, err1 := a.Password(t.Context(), "first\x1b[2J")
 		second, err2 := a.Password(t.Context(), "second")
 		again, err3 := a.Password(t.Context(), "second")
+		t.Setenv("CI", "true")
+		if _, err := a.Password(t.Context(), "third"); !errors.Is(err, ErrUnavailable) {
+			t.Errorf("in CI: %v", err)
+		}
 		fmt.Println("lengths", len(first), len(second), len(again), errors.Join(err1, err2, err3))
 		return
 	}
@@ -38,12 +43,6 @@ func TestTerminal(t *testing.T) {
 		if _, err := screen.ReadString(':'); err != nil {
 			t.Fatal(err)
 		}
-		for { // echo is turned off after the question is shown
-			if mode, err := unix.IoctlGetTermios(int(terminal.Fd()), unix.TCGETS); err != nil || mode.Lflag&unix.ECHO == 0 {
-				break
-			}
-			time.Sleep(time.Millisecond)
-		}
 		fmt.Fprintln(terminal, answer)
 	}
 	_, _ = io.Copy(io.Discard, screen) // it ends with EIO
@@ -51,5 +50,49 @@ func TestTerminal(t *testing.T) {
 	if err := cmd.Wait(); err != nil || strings.Contains(text, "hunter2") || strings.Contains(text, "\x1b") ||
 		!strings.Contains(text, "second (Enter for the previous one): ") || !strings.Contains(text, "lengths 7 7 7 <nil>") {
 		t.Errorf("%v; the terminal showed %q", err, text)
+	}
+}
+
+func TestCancelledQuestionLeavesNothingBehind(t *testing.T) {
+	terminal, tty, err := pty.Open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer terminal.Close()
+	defer tty.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		_, _ = bufio.NewReader(terminal).ReadString(':')
+		fmt.Fprint(terminal, "hunt")
+		time.AfterFunc(100*time.Millisecond, cancel)
+	}()
+	if _, err := readTerminal(ctx, tty, "password:", false); !errors.Is(err, context.Canceled) {
+		t.Fatalf("error %v", err)
+	}
+	fd := int(tty.Fd())
+	if mode, err := unix.IoctlGetTermios(fd, getTermios); err != nil || mode.Lflag&unix.ECHO == 0 {
+		t.Errorf("echo is still off; error %v", err)
+	}
+	fmt.Fprintln(terminal, "ls")
+	if err := unix.SetNonblock(fd, false); err != nil {
+		t.Fatal(err)
+	}
+	if line, err := bufio.NewReader(tty).ReadString('\n'); line != "ls\n" {
+		t.Errorf("the shell reads %q; error %v", line, err)
+	}
+}
+
+func TestProgramAnswersMachinesOnlyIfChosen(t *testing.T) {
+	t.Setenv("CI", "true")
+	t.Setenv("SSH_ASKPASS", "echo")
+	for require, want := range map[string]error{"": errNotForMachines, "prefer": nil, "force": nil} {
+		t.Setenv("SSH_ASKPASS_REQUIRE", require)
+		a := New(nil)
+		_, passphrase := a.Passphrase(t.Context(), "key")
+		_, password := a.Password(t.Context(), "sudo")
+		_, code := a.Ask(t.Context(), "code", false)
+		if passphrase != nil || !errors.Is(password, want) || !errors.Is(code, want) {
+			t.Errorf("with %q: %v, %v, %v", require, passphrase, password, code)
+		}
 	}
 }

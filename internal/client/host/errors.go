@@ -40,6 +40,8 @@ type UnreachableError struct {
 	Host  string // as in Host.String; a bastion says whose it is
 	Phase Phase  // what was waited for
 	Err   error
+	// Inconclusive says that a ProxyCommand has failed, and may not have tried the machine at all.
+	Inconclusive bool
 }
 
 func (e *UnreachableError) Error() string {

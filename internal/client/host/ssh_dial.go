@@ -102,11 +102,14 @@ func (d *dialer) connect(
 			return nil
 		}
 		early, ok := errors.AsType[*UnreachableError](err)
+		final := try == reconnects
 		if proxy, proxied := conn.(*proxyConn); proxied && ok {
-			err = proxy.explain(early)
+			var useless bool
+			useless, err = proxy.explain(early)
+			final = final || useless
 		}
 		_ = conn.Close()
-		if try == reconnects || !errors.As(err, &early) || early.Phase != PhaseHandshake {
+		if final || !errors.As(err, &early) || early.Phase != PhaseHandshake {
 			return err
 		}
 		select {

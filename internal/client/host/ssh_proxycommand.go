@@ -8,6 +8,8 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"regexp"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -65,8 +67,8 @@ func (p *proxyConn) Close() error {
 }
 
 // explain adds what the command has said to the error of a failed handshake. A command that cannot be run says nothing
-// about the machine, so that is no [UnreachableError].
-func (p *proxyConn) explain(e *UnreachableError) error {
+// about the machine, so that is no [UnreachableError]. final reports that another try is useless, or may lock an account.
+func (p *proxyConn) explain(e *UnreachableError) (final bool, _ error) {
 	status := -1
 	select {
 	case <-p.ended:
@@ -75,12 +77,22 @@ func (p *proxyConn) explain(e *UnreachableError) error {
 	}
 	said := cmp.Or(sanitize.Line(p.stderr.keep.String()), "nothing")
 	if status == 126 || status == 127 {
-		return exit.Errorf(exit.Machine, "%s: ProxyCommand cannot be run: %s", e.Host, said).
+		return true, exit.Errorf(exit.Machine, "%s: ProxyCommand cannot be run: %s", e.Host, said).
 			WithRemedy("install its program, or correct the SSH configuration")
 	}
 	e.Err = fmt.Errorf("%w (ProxyCommand said: %s)", e.Err, said)
-	return e
+	stderr := p.stderr.keep.String()
+	denied := strings.Contains(strings.ToLower(stderr), "permission denied")
+	e.Inconclusive = denied || !connectFailure.MatchString(gatewayFailure.ReplaceAllString(stderr, ""))
+	return denied || !e.Inconclusive, e
 }
+
+var (
+	// connectFailure matches what a proxy says about an address that does not answer.
+	connectFailure = regexp.MustCompile(`(?i)connection refused|(connection|operation) timed out|no route to host`)
+	// gatewayFailure matches what ssh says if it does not reach the jump host itself.
+	gatewayFailure = regexp.MustCompile(`(?m)^ssh: connect to host .*|.*during banner exchange.*`)
+)
 
 // streams joins two pipes into one connection.
 type streams struct {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -103,15 +104,33 @@ func (o *Options) declared(h sshconfig.Host, privateKey string) target {
 	return target{Host: h, privateKey: privateKey}
 }
 
+var interfaceName = regexp.MustCompile(`^[\w.-]+$`)
+
 // lookupMachine returns what the SSH configuration says about the machine. Only o.Alias and IP addresses are looked up.
+// The zone of an address is left out, because it is free text that may come from a cluster.
 func (o *Options) lookupMachine(ctx context.Context) (sshconfig.Host, error) {
-	_, notIP := netip.ParseAddr(o.Address)
+	addr, notIP := netip.ParseAddr(o.Address)
 	if o.Alias != "" {
 		// An alias that leads to another address may be a node of the same name in another cluster.
 		h, err := o.Config.Lookup(ctx, o.Alias, o.User, o.Port)
-		if err != nil || o.Alias == o.Address || h.HostName == o.Address {
+		if o.Alias == o.Address || err == nil && h.HostName == o.Address {
 			return h, err
 		}
+		// The alias is only a guess. If the whole configuration is broken, the next lookup says so.
+		if err != nil && notIP != nil && !o.IP.IsValid() {
+			return h, err
+		}
+	}
+	if zone := addr.Zone(); zone != "" {
+		if !interfaceName.MatchString(zone) {
+			return sshconfig.Host{}, fmt.Errorf("the zone of the SSH address %q is not the name of an interface", o.Address)
+		}
+		bare := addr.WithZone("").String()
+		h, err := o.Config.Lookup(ctx, bare, o.User, o.Port)
+		if h.HostName == bare && h.ProxyCommand("") == "" {
+			h.HostName = o.Address
+		}
+		return h, err
 	}
 	if notIP == nil {
 		return o.Config.Lookup(ctx, o.Address, o.User, o.Port)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"golang.org/x/crypto/ssh"
 
@@ -34,6 +35,30 @@ func (s *SSH) Run(ctx context.Context, c Command) error {
 		}
 	}
 	return s.run(ctx, c, root)
+}
+
+// PrepareRoot finds out how the user becomes root, and asks for a sudo password if one is needed. Call it before
+// commands that have a time limit, so that the operator's time does not count. timeout limits each command that it
+// runs. It does nothing for root. If sudo refuses, the commands that need root report that.
+func (s *SSH) PrepareRoot(ctx context.Context, timeout time.Duration) error {
+	if s.sudo == nil {
+		return nil
+	}
+	err := s.sudo.verify(ctx, func(ctx context.Context, c Command) error {
+		within, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		err := s.runPlain(within, c)
+		if err != nil && within.Err() != nil && ctx.Err() == nil {
+			return &UnreachableError{Host: s.name, Phase: PhaseCommand, Err: fmt.Errorf("no progress for %s", timeout)}
+		}
+		return err
+	})
+	s.sudo.mu.Lock()
+	defer s.sudo.mu.Unlock()
+	if s.sudo.refused != nil {
+		return nil
+	}
+	return err
 }
 
 func (s *SSH) runPlain(ctx context.Context, c Command) error { return s.run(ctx, c, false) }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"golang.org/x/crypto/ssh/knownhosts"
 
@@ -162,4 +163,41 @@ func TestHostKeysAreNotAddedToOtherFiles(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
+}
+
+func TestOnlyAConnectFailureOfAProxyIsConclusive(t *testing.T) {
+	for said, want := range map[string]struct{ inconclusive, retried bool }{
+		"channel 0: open failed: connect failed: No route to host": {false, false},
+		"me@gate: Permission denied (publickey).":                  {true, false},
+		"ssh: connect to host gate port 22: Connection refused":    {true, true},
+		"the token has expired":                                    {true, true},
+	} {
+		log := filepath.Join(t.TempDir(), "log")
+		config := configure(t, "ProxyCommand sh -c 'echo >>%s; echo \"%s\" >&2'\n", log, said)
+		_, err := host.Connect(t.Context(), host.Options{Address: "127.0.0.9", Config: config, Timeout: 700 * time.Millisecond})
+		tries, _ := os.ReadFile(log)
+		e, ok := errors.AsType[*host.UnreachableError](err)
+		if !ok || e.Inconclusive != want.inconclusive || (len(tries) > 1) != want.retried {
+			t.Errorf("%s: %#v after %d tries", said, err, len(tries))
+		}
+	}
+}
+
+func TestZoneSelectsNoSettings(t *testing.T) {
+	config := configure(t, "Host *prod-db\n HostName 127.0.0.9\n")
+	for address, want := range map[string]string{"::%x@prod-db": "not the name of an interface", "::1%prod-db": "[::1%prod-db]:1"} {
+		_, err := host.Connect(t.Context(), host.Options{Address: address, Port: 1, Config: config})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, expected %q", address, err, want)
+		}
+	}
+}
+
+func TestFailedLookupOfTheNodeNameIsNotFatal(t *testing.T) {
+	o := hosttest.Serve(t, hosttest.Setup{}).Options(t, "cp-1")
+	o.Alias, o.Config = "cp-1", configure(t, "Host cp-1\n HostName %%z\n")
+	if _, err := o.Config.Lookup(t.Context(), o.Alias, "", 0); err == nil {
+		t.Fatal("ssh accepts an unknown token")
+	}
+	connect(t, o)
 }

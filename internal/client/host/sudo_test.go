@@ -166,3 +166,20 @@ func TestLocalSudo(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
+
+func TestSudoPromptIsOutsideTheTimeout(t *testing.T) {
+	o := userOptions(t, asking)
+	var questions func() []string
+	o.Asker, questions = operator(t, password, 2500*time.Millisecond)
+	h, err := host.Connect(t.Context(), o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer h.Close()
+	if err := h.PrepareRoot(t.Context(), 2*time.Second); err != nil || len(questions()) != 1 {
+		t.Fatalf("error %v after the questions %q", err, questions())
+	}
+	if got := run(t, h, true, "id", "-u"); got != "0\n" || len(questions()) != 1 {
+		t.Errorf("the user ID is %q after the questions %q", got, questions())
+	}
+}

@@ -67,7 +67,7 @@ func (c *Config) host(h Host, s *settings) (_ Host, err error) {
 		return h, fmt.Errorf("ssh -G %s names no port: expected the ssh of OpenSSH 6.8 or later", h.name)
 	}
 	// ssh prints the operator's login name if no user is configured.
-	if user := s.get("user"); user != c.local.Username || c.outline.namesLocalUser {
+	if user := s.get("user"); user != c.local.Username || c.outline.namesLocalUser(h.name, h.HostName) {
 		h.User = user
 	}
 	h.HostKeyAlias = s.get("hostkeyalias")

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -53,6 +54,9 @@ func (c *Config) Lookup(ctx context.Context, name, login string, port int) (Host
 				sanitize.Line(word))
 		}
 	}
+	if strings.Contains(name, "@") { // ssh would look up what follows it
+		return Host{}, exit.Errorf(exit.Input, "%q cannot be an SSH host: expected a name without @", name)
+	}
 	h := Host{HostName: name, User: login, Port: cmp.Or(port, 22), Methods: authMethods()}
 	if c == nil {
 		return h, nil
@@ -64,6 +68,10 @@ func (c *Config) Lookup(ctx context.Context, name, login string, port int) (Host
 		return h, nil
 	}
 	s, err := c.ask(ctx, name, login, port)
+	if errors.Is(err, errNoAccount) {
+		c.addDefaults(&h)
+		return h, nil
+	}
 	if err != nil {
 		return h, err
 	}
@@ -125,6 +133,10 @@ func (c *Config) ask(ctx context.Context, name, login string, port int) (*settin
 // runTimeout limits one run of ssh -G, which may resolve names and run the commands of `Match exec`.
 const runTimeout = 2 * time.Minute
 
+// errNoAccount says that ssh does not run, because the user ID has no passwd entry, as in many containers. Only ssh can
+// tell: without cgo, os/user does not see the accounts of a directory service.
+var errNoAccount = errors.New("the user ID has no account")
+
 // run runs ssh -G, and returns its answer and what it wrote to stderr.
 func (c *Config) run(ctx context.Context, name, login string, port int, flags ...string) (*settings, string, error) {
 	args := append(flags, c.args...)
@@ -144,6 +156,9 @@ func (c *Config) run(ctx context.Context, name, login string, port int, flags ..
 			return nil, "", fmt.Errorf("ssh -G %s: %w", name, context.Cause(ctx))
 		}
 		said := sanitize.Line(debugLine.ReplaceAllString(log.String(), ""))
+		if strings.HasPrefix(said, "No user exists for uid") && os.Getenv(FileVariable) == "" {
+			return nil, "", errNoAccount
+		}
 		return nil, "", exit.Errorf(exit.Input, "read the SSH configuration: ssh -G %s: %s", name,
 			cmp.Or(said, err.Error())).WithRemedy("correct the configuration, or ignore it: export " + FileVariable + "=none")
 	}

@@ -3,6 +3,7 @@ package sshconfig
 import (
 	"fmt"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -95,5 +96,21 @@ func TestBadInput(t *testing.T) {
 		if _, asUser := c.Lookup(t.Context(), "a", word, 0); asHost == nil || asUser == nil {
 			t.Errorf("%q is accepted: %v, %v", word, asHost, asUser)
 		}
+	}
+}
+
+func TestLocalUserCountsOnlyInItsOwnBlock(t *testing.T) {
+	me, err := user.Current()
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _ := inHome(t, fmt.Sprintf("Host nas* !nas2\n User %s\nHost pi\n HostName pi.lan\nMatch host *.lan\n User %[1]s\n", me.Username))
+	for name, want := range map[string]string{"nas": me.Username, "pi": me.Username, "nas2": "", "10.0.0.1": ""} {
+		if got := lookup(t, c, name).User; got != want {
+			t.Errorf("%s has the user %q, expected %q", name, got, want)
+		}
+	}
+	if _, err := c.Lookup(t.Context(), "::%x@nas", "", 0); err == nil {
+		t.Error("a host name with @ is accepted")
 	}
 }

@@ -1,0 +1,8 @@
+package askpass
+
+import "golang.org/x/sys/unix"
+
+const (
+	getTermios         = unix.TCGETS
+	flushAndSetTermios = unix.TCSETSF
+)
