@@ -95,7 +95,7 @@ func (in *Input) cloudController() runtime.Object {
 	host, port := in.endpointEnv()
 	daemon := daemonSet(CloudController, map[string]string{"k8s-app": CloudController}, corev1.PodSpec{
 		ServiceAccountName: CloudController,
-		SecurityContext:    in.hostPathSecurity(),
+		SecurityContext:    hostPathSecurity(),
 		Containers: []corev1.Container{{
 			Name: "cloud-controller-manager", Image: in.ref("kube"), ImagePullPolicy: corev1.PullNever,
 			Command: []string{

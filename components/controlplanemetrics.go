@@ -41,7 +41,7 @@ func (in *Input) controlPlaneMetrics() ([]runtime.Object, error) {
 func (in *Input) metricsPod() corev1.PodSpec {
 	return corev1.PodSpec{
 		ServiceAccountName: metricsName,
-		SecurityContext:    in.hostPathSecurity(),
+		SecurityContext:    hostPathSecurity(),
 		Containers: []corev1.Container{{
 			Name: metricsName, Image: in.ref("kube"), ImagePullPolicy: corev1.PullNever,
 			Command: []string{"/usr/local/bin/kube", metricsName, "--bind-address=$(NODE_ADDRESS)",

@@ -35,13 +35,8 @@ func (in *Input) agentCommand(n config.Node) string {
 // way, to label the files for containers, would open the cluster's keys to every container that escapes.
 func hostPathDomain() *corev1.SELinuxOptions { return &corev1.SELinuxOptions{Type: "spc_t"} }
 
-// hostPathSecurity returns the security context of a pod that uses files of any machine. It is nil unless a machine has
-// a container policy.
-func (in *Input) hostPathSecurity() *corev1.PodSecurityContext {
-	for name := range in.Facts {
-		if in.runtimeDomain(name) != "" {
-			return &corev1.PodSecurityContext{SELinuxOptions: hostPathDomain()}
-		}
-	}
-	return nil
+// hostPathSecurity returns the security context of a pod that uses files of any machine. It does not depend on the
+// facts, because no command sees all machines. A machine without SELinux ignores it.
+func hostPathSecurity() *corev1.PodSecurityContext {
+	return &corev1.PodSecurityContext{SELinuxOptions: hostPathDomain()}
 }

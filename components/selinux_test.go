@@ -42,7 +42,7 @@ func TestSELinuxIsUsedWhereTheMachineHasAContainerPolicy(t *testing.T) {
 				t.Fatal(err)
 			}
 			usesHost := strings.Contains(string(text), `"hostPath":`) || strings.Contains(string(text), `"helperPod.yaml":`)
-			needs := usesHost && !strings.Contains(string(text), `"privileged":true`) && domain != ""
+			needs := usesHost && !strings.Contains(string(text), `"privileged":true`)
 			if strings.Contains(string(text), "spc_t") != needs {
 				t.Errorf("domain %q: %s %s should run as spc_t: %t", domain, o.GetKind(), o.GetName(), needs)
 			}

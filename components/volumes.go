@@ -135,12 +135,10 @@ func (in *Input) volumesConfig() (map[string]string, error) {
 	}
 	spec := map[string]any{
 		"priorityClassName": "system-node-critical",
+		"securityContext":   hostPathSecurity(),
 		"tolerations":       []any{map[string]any{"operator": "Exists"}},
 		// The provisioner reads the log of a container of this name.
 		"containers": []any{map[string]any{"name": "helper-pod", "image": in.ref(provisioner), "imagePullPolicy": "Never", "env": env}},
-	}
-	if security := in.hostPathSecurity(); security != nil {
-		spec["securityContext"] = security
 	}
 	pod, err := yaml.Marshal(map[string]any{"apiVersion": "v1", "kind": "Pod", "metadata": map[string]any{"name": "helper-pod"}, "spec": spec})
 	return map[string]string{"config.json": string(config), "helperPod.yaml": string(pod)}, err

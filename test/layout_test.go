@@ -15,6 +15,7 @@ import (
 // networkd does not wait for udev, which the lab masks, if /sys is read-only.
 const withDataDisk = `
 mkdir -p /var/lib/etcd/disk /data /etc/systemd/system/systemd-networkd.service.d
+chmod 755 /var/lib/etcd/disk
 echo precious >/var/lib/etcd/disk/precious
 echo '/var/lib/etcd/disk /data none bind,nofail' >>/etc/fstab
 printf '[Match]\nName=eth0\n[Network]\nAddress=%s/24\nLinkLocalAddressing=no\n' "$1" >/etc/systemd/network/10-eth0.network
@@ -104,7 +105,7 @@ func TestLayouts(t *testing.T) {
 				`test -z "$(ip route show default)"; curl -sSk --max-time 2 https://10.96.0.1/livez`)
 		}
 		holds("cp-1", "the host port", "curl -sSf --max-time 2 http://"+c.at("w-1")+":8080/health")
-		holds("cp-1", "the data is on its disk", `for d in containerd kubelet etcd; do test /data/$d -ef /var/lib/$d; done
+		holds("cp-1", "the data is on its disk", `for d in containerd kubelet etcd; do test /data/$d -ef /var/lib/$d; test -f /data/$d.slipway; done
 test -d /data/etcd/member/wal; ! grep ' /data/kubelet/' /proc/self/mounts`)
 		holds("w-1", "programs run from the volumes of pods",
 			"cp /bin/true /var/lib/kubelet/true; /var/lib/kubelet/true; rm /var/lib/kubelet/true; test -x /opt/bin/kubelet")

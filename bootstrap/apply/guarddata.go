@@ -60,6 +60,9 @@ func guardData(f *fleet.Fleet, lost []string, down bool) error {
 		if m.Facts.Cluster != f.Certs.ClusterID() {
 			continue
 		}
+		if err := admin.GuardUnbound(m); err != nil {
+			return err
+		}
 		switch m.Facts.EtcdData {
 		case node.EtcdDataMissing:
 			missing = append(missing, m.Node.Name)

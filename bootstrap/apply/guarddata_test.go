@@ -21,6 +21,7 @@ func TestGuardData(t *testing.T) {
 		data         [3]node.EtcdDataState
 		lost         []string
 		serves       bool
+		unbound      bool
 		what, remedy string // parts of the refusal; "" for none
 	}{
 		"all have theirs":              {data: [3]node.EtcdDataState{here, here, here}},
@@ -28,6 +29,7 @@ func TestGuardData(t *testing.T) {
 		"moved aside by Slipway":       {data: [3]node.EtcdDataState{here, here, node.EtcdDataAside}},
 		"one is missing":               {data: [3]node.EtcdDataState{here, gone, here}, what: "cp-2: its etcd data is missing: is the disk mounted?", remedy: "--data-lost cp-2"},
 		"one is lost":                  {data: [3]node.EtcdDataState{here, gone, here}, lost: []string{"cp-2"}},
+		"it is only not bound":         {data: [3]node.EtcdDataState{gone, gone, gone}, unbound: true, lost: []string{"cp-1"}, what: "cp-1: its etcd data is in its data directory", remedy: "enable --now kubelet"},
 		"one has another's":            {data: [3]node.EtcdDataState{here, other, here}, what: "cp-2: the etcd data on it belongs to another", remedy: "--data-lost cp-2"},
 		"whose own is lost":            {data: [3]node.EtcdDataState{here, other, here}, lost: []string{"cp-2"}},
 		"all have another's":           {data: [3]node.EtcdDataState{other, other, other}, what: "belongs to another member, or to a restore", remedy: "finish the restore"},
@@ -44,7 +46,7 @@ func TestGuardData(t *testing.T) {
 			r.Machines = nil
 			for i, data := range test.data {
 				n := "cp-" + string(rune('1'+i))
-				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.NewNode(n, config.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data}})
+				r.Machines = append(r.Machines, &fleet.Machine{Node: fleettest.NewNode(n, config.ControlPlane, "10.0.0.1"+string(rune('1'+i))), Facts: node.Facts{Cluster: r.Certs.ClusterID(), EtcdData: data, Layout: node.Layout{EtcdUnbound: test.unbound}}})
 			}
 			err := guardData(r, test.lost, !test.serves)
 			if test.what == "" && err != nil || test.what != "" && (!errors.Is(err, fleet.ErrUnfit) || !strings.Contains(err.Error(), test.what) || !strings.Contains(exit.Remedy(err), test.remedy)) {

@@ -13,6 +13,10 @@ type Layout struct {
 	NoExec []string `json:"noExec,omitempty"`
 	// MissingDisk is the mount point or directory of the data directory's disk, if that is not mounted.
 	MissingDisk string `json:"missingDisk,omitempty"`
+	// EtcdUnbound is set if etcd's data is in the data directory, but not mounted at [layout.Etcd].
+	EtcdUnbound bool `json:"etcdUnbound,omitempty"`
+	// UnsafePaths lists the paths through which other users than root could change the data in the data directory.
+	UnsafePaths []UnsafePath `json:"unsafePaths,omitempty"`
 	// ForeignData lists the directories in the data directory that hold files which are not this node's.
 	ForeignData []string `json:"foreignData,omitempty"`
 	// FileSystems describes the file system of each directory that Slipway writes to or runs programs from.
@@ -36,6 +40,12 @@ func (l Layout) Programs() string {
 		return layout.OptPrograms
 	}
 	return layout.Programs
+}
+
+// UnsafePath is a directory that another user than root can write to, or a link or file in place of a directory.
+type UnsafePath struct {
+	Path        string `json:"path"`
+	NoDirectory bool   `json:"noDirectory,omitempty"`
 }
 
 // FileSystem describes the file system that holds a directory, or would hold it.

@@ -1,6 +1,10 @@
 package node
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/slipway/slipway/internal/base/layout"
+)
 
 // Mount is a resource for a bind mount of the directory Source at Path, from which programs can run. Source equals Path
 // if the mount only lifts noexec. Source is created before the first mount, and never again: its disk may be missing.
@@ -10,10 +14,15 @@ type Mount struct {
 }
 
 // Script returns the shell commands that make the mount, on one line and without quotes. They are idempotent, and fail
-// if Source is missing. The mount gets a peer group of its own, so that the mounts of pods do not appear at Source too.
+// if Source or its [layout.DataMark] is missing. The mount gets a peer group of its own, so that the mounts of pods do
+// not appear at Source too.
 func (m Mount) Script() string {
+	guard := ""
+	if m.Source != m.Path {
+		guard = "ls " + layout.DataMark(m.Source) + " >/dev/null; " // unlike test, ls says what is missing
+	}
 	// --make-shared fails unless Path is a mount point. mountpoint(1) also counts a mount that another hides.
-	return fmt.Sprintf("if ! { [ %[1]s -ef %[2]s ] && mount --make-shared %[2]s 2>/dev/null; }; then "+
+	return guard + fmt.Sprintf("if ! { [ %[1]s -ef %[2]s ] && mount --make-shared %[2]s 2>/dev/null; }; then "+
 		"mount --bind %[1]s %[2]s; mount --make-private %[2]s; mount --make-shared %[2]s; fi; "+
 		"mount -o remount,bind,exec %[2]s", m.Source, m.Path)
 }

@@ -38,7 +38,7 @@ type File struct {
 	Content []byte `json:"content"`
 	Secret  bool   `json:"secret,omitempty"` // show only a keyed digest of the content
 	Link    string `json:"link,omitempty"`   // target of the symbolic link; only Path applies to a link
-	// LayerOf makes the file a symbolic link to the unpacked layer that holds this file of an image. The image must be
+	// LayerOf makes the file a symbolic link to a copy of the layer that holds this file of an image. The image must be
 	// earlier in the state. Only Path applies, and it must change whenever the image does.
 	LayerOf *ImageFile `json:"layerOf,omitempty"`
 	// Once marks a file that is created only once: the marker in etcd's data. If the file and the data disappear later,

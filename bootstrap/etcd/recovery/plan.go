@@ -13,6 +13,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 )
@@ -147,6 +148,9 @@ func guardMounted(f *fleet.Fleet, givenUp []string, unfinished bool) error {
 	for _, m := range f.AllControlPlanes() {
 		if m.Host != nil && m.Facts.Cluster == f.Certs.ClusterID() && m.Facts.EtcdData == node.EtcdDataMissing &&
 			!slices.Contains(givenUp, m.Node.Name) {
+			if err := admin.GuardUnbound(m); err != nil {
+				return journal.RecoveryError(refusalCode(unfinished), err.Error(), layout.BindEtcdRemedy)
+			}
 			missing = append(missing, m.Node.Name)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/check/gauge"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -64,7 +64,7 @@ func checkGauges(m *Machine) (out []*finding) {
 			out = append(out, failure(hardware.of(m.Name), "the file system of %s is read-only", g.Path).seen(m.Kernel...).
 				fix("journalctl -k shows whether the disk fails; if it is sound: mount -o remount,rw %s", g.Path))
 		}
-		p, low := check.Gauge(g)
+		p, low := gauge.Judge(g)
 		if !low {
 			continue
 		}

@@ -97,6 +97,12 @@ func (j *judge) disks() {
 		if free >= need || j.machine.Facts.Layout.FileSystems[paths[0]].ReadOnly {
 			continue
 		}
+		report := j.failNew // full logs or programs must not block the repair of a cluster
+		if slices.ContainsFunc(paths, func(path string) bool {
+			return path == "/" || path == layout.Home || slices.Contains(layout.DataPaths(), path)
+		}) {
+			report = j.fail
+		}
 		for i, path := range paths {
 			paths[i] = layout.DataSource(j.cluster.DataDir(j.machine.Node), path)
 		}
@@ -104,7 +110,7 @@ func (j *judge) disks() {
 		if len(paths) > 1 {
 			also = ", where " + strings.Join(paths[1:], ", ") + " lie too"
 		}
-		j.fail(fmt.Sprintf("free some space below %s or grow its file system", paths[0]),
+		report(fmt.Sprintf("free some space below %s or grow its file system", paths[0]),
 			"%d MiB free below %s, %d MiB are needed%s", free/mib, paths[0], need/mib, also)
 	}
 }

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/layout"
-	"github.com/slipway/slipway/internal/check"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/check/gauge"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -81,7 +81,8 @@ func (j *judge) fileSystemType(dir, source string, fs node.FileSystem) {
 	}
 }
 
-// dataDirectory refuses a data directory that has changed, whose disk is missing, or that holds the files of others.
+// dataDirectory refuses a data directory that has changed, whose disk is missing, that others can write to, or that
+// holds their files.
 func (j *judge) dataDirectory() {
 	l, declared := j.machine.Facts.Layout, j.cluster.DataDir(j.machine.Node)
 	installed := cmp.Or(l.DataDirectory, layout.DataDirectory)
@@ -92,18 +93,36 @@ func (j *judge) dataDirectory() {
 			"its data is in %s, and data_directory cannot change to %s on an installed node",
 			installed, cmp.Or(declared, layout.DataDirectory))
 	case l.MissingDisk != "" && l.Installed:
-		j.fail(fmt.Sprintf("mount the disk; the node then starts by itself. If the disk is lost, mount "+
-			"another and run: cd %s && mkdir containerd kubelet etcd", quote(installed)),
+		j.fail(fmt.Sprintf("mount the disk; the node then starts by itself. If the disk is lost, mount another and run: "+
+			"cd %s && mkdir -m 755 containerd kubelet etcd && touch %s %s %s", quote(installed),
+			layout.DataMark("containerd"), layout.DataMark("kubelet"), layout.DataMark("etcd")),
 			"the disk of its data directory %s is not mounted", installed)
+	case l.EtcdUnbound:
+		j.fail(layout.BindEtcdRemedy, "its etcd data is in %s, but is not mounted at %s", installed, layout.Etcd)
 	case l.MissingDisk != "":
 		j.fail("mount "+quote(l.MissingDisk), "/etc/fstab has a disk for its data directory %s, which is not mounted", declared)
 	case declared != "" && !l.Installed && l.FileSystems[layout.Kubelet].MountPoint == "/":
 		j.warn("if it should be on another disk, mount that first", "its data directory %s is on the root file system", declared)
 	}
+	used := func(dir string) bool {
+		return j.machine.Node.Role == config.ControlPlane || dir != layout.DataSource(cmp.Or(l.DataDirectory, declared), layout.Etcd)
+	}
+	move := func(dir string) string {
+		return "name another data_directory, or move it: mv --backup=numbered -T " + quote(dir) + " " + quote(dir+".old")
+	}
+	for _, u := range l.UnsafePaths {
+		switch {
+		case !used(u.Path):
+		case u.NoDirectory:
+			j.fail(move(u.Path), "%s is a link or a file, and must be a directory", sanitize.Line(u.Path))
+		default:
+			j.fail(fmt.Sprintf("name another data_directory, or run: chown -h root %[1]s && chmod go-w %[1]s", quote(u.Path)),
+				"another user than root can write to %s, and could become root through the data directory", sanitize.Line(u.Path))
+		}
+	}
 	for _, dir := range l.ForeignData {
-		if j.machine.Node.Role == config.ControlPlane || path.Base(dir) != path.Base(layout.Etcd) {
-			j.fail("name another data_directory, or move them: mv --backup=numbered -T "+quote(dir)+" "+quote(dir+".old"),
-				"%s holds files, which the cluster would use and destroy would delete", dir)
+		if used(dir) {
+			j.fail(move(dir), "%s holds files, which the cluster would use and destroy would delete", dir)
 		}
 	}
 }
@@ -118,7 +137,7 @@ func (j *judge) gauges() {
 		}
 	}
 	for _, g := range all {
-		if p, low := check.Gauge(g); low && p.Warning {
+		if p, low := gauge.Judge(g); low && p.Warning {
 			j.warn(p.Remedy, "%s", p.Message())
 		} else if low {
 			j.failNew(p.Remedy, "%s", p.Message())

@@ -5,11 +5,14 @@ import (
 	"errors"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/inventory"
+	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
 )
 
@@ -27,10 +30,10 @@ func dataMounts(inv *inventory.Inventory) (out []node.Mount) {
 // It warns of data whose disk is not mounted.
 func mountDataDirectory(ctx context.Context, p *resource.Pass) error {
 	for _, b := range dataMounts(p.Inventory) {
-		if !p.Exists(b.Source) {
+		if !resource.IsMarkedSource(p.Machine, b.Source) {
 			p.Emit(event.Event{
 				Kind: event.Warning, Subject: b.Source,
-				Message: "is missing: if its disk is not mounted, the cluster's data stays on that disk",
+				Message: "is missing or lacks its mark, and is left alone: if its disk is not mounted, the cluster's data stays on that disk",
 			})
 			continue
 		}
@@ -48,14 +51,19 @@ func mountDataDirectory(ctx context.Context, p *resource.Pass) error {
 // must have been moved aside; it stays on its disk.
 func removeBindMounts(ctx context.Context, p *resource.Pass) error {
 	for _, b := range dataMounts(p.Inventory) {
-		if !p.Exists(b.Source) {
+		if !resource.IsMarkedSource(p.Machine, b.Source) {
 			continue
 		}
-		if err := removePlace(p, b.Path, inventory.Empty); err != nil {
-			return err
+		if !slices.Contains(keptInSource(p, b), machine.Resolve(p.Path(b.Path))) {
+			if err := removePlace(p, b.Path, inventory.Empty); err != nil {
+				return err
+			}
 		}
 		// The user etcd is gone, and another user may get its ID.
 		if err := errors.Join(os.Chown(p.Path(b.Source), os.Getuid(), os.Getgid()), durable.SyncDir(p.Path(b.Source))); err != nil {
+			return err
+		}
+		if err := durable.Remove(p.Path(layout.DataMark(b.Source))); err != nil {
 			return err
 		}
 		if inventory.PathState(p.Machine, b.Source) == inventory.Used {
@@ -63,6 +71,17 @@ func removeBindMounts(ctx context.Context, p *resource.Pass) error {
 		}
 	}
 	return releaseAll(ctx, p, func(e *inventory.Entry) bool { return e.ID.Kind() == node.KindMount })
+}
+
+// keptInSource returns the [outlivingDirs] that lie in the source of b, by their paths below the mount.
+func keptInSource(p *resource.Pass, b node.Mount) (out []string) {
+	source := machine.Resolve(p.Path(b.Source))
+	for _, dir := range outlivingDirs(p) {
+		if machine.Within(dir, source) {
+			out = append(out, machine.Resolve(p.Path(b.Path))+strings.TrimPrefix(dir, source))
+		}
+	}
+	return out
 }
 
 // isMountSource reports whether e is the directory that a bind mount shows. It must stay while it is mounted.

@@ -28,7 +28,10 @@ func TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk(t *testing.T) {
 	for _, dir := range layout.DataPaths() {
 		s.Resources = append(s.Resources, node.Resource{Mount: &node.Mount{Path: dir, Source: layout.DataSource("/data", dir)}})
 	}
-	if err := converge.Converge(t.Context(), m, s); err != nil {
+	if err := converge.Converge(t.Context(), m, s); err == nil {
+		t.Fatal("a data directory that all can write to was accepted")
+	}
+	if err := errors.Join(os.Chmod(m.Path("/data"), 0o755), converge.Converge(t.Context(), m, s)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(m.Blobs().Dir + "/sent"); err != nil {
@@ -59,5 +62,39 @@ func TestCleanKeepsEtcdAndTheOwnersFilesOnTheDataDisk(t *testing.T) {
 	}
 	if state := inventory.PathState(m, layout.Etcd); state != inventory.Empty {
 		t.Errorf("%s is %s: it should be unmounted", layout.Etcd, state)
+	}
+}
+
+func TestCleanKeepsUnmarkedDirectoriesAndArchivesInTheDataDirectory(t *testing.T) {
+	if nodetest.RanWithOwnMounts(t) {
+		return
+	}
+	m := nodetest.NewWithMounts(t)
+	nodetest.Link(t, m, "/mnt/disk", "/data")
+	stays := map[string]bool{
+		"containerd/theirs": true, "etcd/backups/a": true, "kubelet/volumes/a": true,
+		"kubelet/pods/a": false, "etcd/member/wal/0.wal": false, "kubelet.slipway": false, "etcd.slipway": false,
+	}
+	for name := range stays {
+		nodetest.Write(t, m, "/mnt/disk/"+name, "")
+	}
+	inv := &inventory.Inventory{Entries: []*inventory.Entry{
+		{ID: node.KindDir.ID("/mnt/disk/etcd/backups"), Created: true}, {ID: node.KindDir.ID("/mnt/disk/kubelet/volumes"), Created: true},
+	}}
+	for _, dir := range layout.DataPaths() {
+		inv.Entries = append(inv.Entries, &inventory.Entry{ID: node.KindMount.ID(dir), Source: layout.DataSource("/data", dir), Made: true})
+	}
+	p := resource.NewPass(m, inv, node.State{})
+	if err := errors.Join(mountDataDirectory(t.Context(), p), etcddata.MoveAside(m, true), removeBindMounts(t.Context(), p)); err != nil {
+		t.Fatal(err)
+	}
+	nodetest.Write(t, m, layout.Containerd+"/x", "")
+	if resource.BindMount(t.Context(), m, dataMounts(inv)[0]) == nil {
+		t.Error("the script has mounted a directory without a mark")
+	}
+	for name, want := range stays {
+		if nodetest.Has(m, "/mnt/disk/"+name) != want {
+			t.Errorf("%s should stay: %t", name, want)
+		}
 	}
 }

@@ -101,15 +101,25 @@ func removePlace(p *resource.Pass, place, was string) error {
 	return errors.Join(errs...)
 }
 
-// keptDirs returns the directories whose content outlives the cluster, without links: data that was moved aside, and
-// those of the inventory outside of the places, such as for volumes and archives. A link can put them into a place.
+// keptDirs returns etcd's directory and the [outlivingDirs], without links. A link or a bind mount from the data
+// directory can put them into a place.
 func keptDirs(p *resource.Pass) []string {
-	kept := []string{machine.Resolve(p.Path(layout.Removed)), machine.Resolve(p.Path(layout.Etcd))}
+	kept := append(outlivingDirs(p), machine.Resolve(p.Path(layout.Etcd)))
+	for _, b := range dataMounts(p.Inventory) {
+		kept = append(kept, keptInSource(p, b)...)
+	}
+	return kept
+}
+
+// outlivingDirs returns the directories whose content outlives the cluster, without links: data that was moved aside,
+// and those of the inventory outside of the places, such as for volumes and archives.
+func outlivingDirs(p *resource.Pass) []string {
+	kept := []string{machine.Resolve(p.Path(layout.Removed))}
 	for _, e := range p.Inventory.Entries {
 		dir := e.ID.Name()
 		inPlace := slices.ContainsFunc(inventory.ClusterPaths(),
 			func(place string) bool { return machine.Within(dir, place) })
-		if e.ID.Kind() == node.KindDir && !inPlace {
+		if e.ID.Kind() == node.KindDir && !inPlace && !isMountSource(p.Inventory, e) {
 			kept = append(kept, machine.Resolve(p.Path(dir)))
 		}
 	}

@@ -3,18 +3,13 @@ package facts
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/node/etcddata"
 	"github.com/slipway/slipway/internal/node/inventory"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
@@ -101,38 +96,45 @@ func needsOptPrograms(m machine.Machine) (bool, error) {
 	return false, nil
 }
 
-// inspectDataDirectory sets l.MissingDisk and l.ForeignData.
+// inspectDataDirectory sets l.MissingDisk, l.EtcdUnbound, l.UnsafePaths and l.ForeignData.
 func inspectDataDirectory(m machine.Machine, inv *inventory.Inventory, ask node.FactsRequest, l *node.Layout) (err error) {
-	for _, e := range inv.Entries {
-		if e.ID.Kind() == node.KindMount && e.Made && e.Source != e.ID.Name() && !m.Exists(e.Source) {
-			l.MissingDisk = l.DataDirectory
-			return nil
-		}
-	}
 	dataDirectory := cmp.Or(l.DataDirectory, storedIn(*l, ask))
 	if dataDirectory == "" {
 		return nil
 	}
-	if source := layout.DataSource(dataDirectory, layout.Etcd); l.Installed && m.Exists(source+"/member") {
-		// The disk has come late. etcd's data would count as lost.
-		if mounted, err := resource.IsMounted(m, source, layout.Etcd); err != nil || !mounted {
-			l.MissingDisk = dataDirectory
-			return err
-		}
-	}
-	if l.MissingDisk, err = resource.UnmountedInFstab(m, dataDirectory); err != nil || l.Installed {
+	if l.MissingDisk, err = resource.UnmountedInFstab(m, dataDirectory); err != nil {
 		return err
 	}
 	for _, dir := range layout.DataPaths() {
-		source := layout.DataSource(dataDirectory, dir)
-		entries, err := os.ReadDir(m.Path(source))
-		if errors.Is(err, unix.ENOTDIR) || slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
-			return e.Name() != "lost+found" && (dir != layout.Etcd || !strings.HasPrefix(e.Name(), etcddata.AsidePrefix))
-		}) {
-			l.ForeignData = append(l.ForeignData, source)
-		} else if err := machine.Ignore(fs.ErrNotExist, err); err != nil {
+		if err := inspectSource(m, inv, node.Mount{Path: dir, Source: layout.DataSource(dataDirectory, dir)}, l); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// inspectSource adds to l what is wrong with one directory in the data directory.
+func inspectSource(m machine.Machine, inv *inventory.Inventory, b node.Mount, l *node.Layout) error {
+	unsafe, err := resource.FindUnsafePath(m, b)
+	if err != nil {
+		return err
+	}
+	if unsafe != nil && !slices.Contains(l.UnsafePaths, *unsafe) {
+		l.UnsafePaths = append(l.UnsafePaths, *unsafe)
+	}
+	switch e := inv.Entry(node.KindMount.ID(b.Path)); {
+	case e == nil || !e.Made:
+		foreign, err := resource.HoldsForeignData(m, b)
+		if foreign {
+			l.ForeignData = append(l.ForeignData, b.Source)
+		}
+		return err
+	case !resource.IsMarkedSource(m, b.Source):
+		l.MissingDisk = filepath.Dir(b.Source)
+	case b.Path == layout.Etcd && m.Exists(b.Source+"/member"):
+		mounted, err := resource.IsMounted(m, b.Source, b.Path)
+		l.EtcdUnbound = !mounted
+		return err
 	}
 	return nil
 }

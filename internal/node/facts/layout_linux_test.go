@@ -1,6 +1,8 @@
 package facts
 
 import (
+	"errors"
+	"os"
 	"slices"
 	"testing"
 
@@ -47,5 +49,36 @@ func TestLayoutFollowsMountOptionsUntilTheNodeIsInstalled(t *testing.T) {
 		&inventory.Entry{ID: node.KindMount.ID(layout.Kubelet), Source: "/disk/kubelet", Made: true})
 	if l.OptPrograms || len(l.NoExec) > 0 || l.DataDirectory != "/disk" || l.MissingDisk != "/disk" {
 		t.Errorf("an installed node: %+v", l)
+	}
+
+	nodetest.Write(t, m, "/disk/etcd/member/wal", "")
+	nodetest.Write(t, m, "/disk/kubelet/theirs", "")
+	begun := []*inventory.Entry{
+		{ID: node.KindBinary.ID(layout.Programs + "/containerd")},
+		{ID: node.KindMount.ID(layout.Kubelet), Source: "/disk/kubelet"},
+		{ID: node.KindMount.ID(layout.Etcd), Source: "/disk/etcd", Made: true},
+	}
+	if l = gather("/disk", begun...); l.MissingDisk != "/disk" || l.EtcdUnbound || !slices.Equal(l.ForeignData, []string{"/disk/kubelet"}) {
+		t.Errorf("the owner's directories: %+v", l)
+	}
+	nodetest.Write(t, m, layout.DataMark("/disk/etcd"), "")
+	if l = gather("/disk", begun...); l.MissingDisk != "" || !l.EtcdUnbound || len(l.UnsafePaths) > 0 {
+		t.Errorf("etcd's data is not bound: %+v", l)
+	}
+
+	nodetest.Link(t, m, "/disk", "/open/link")
+	nodetest.Link(t, m, "/open/link", "/via")
+	nodetest.Link(t, m, "/home", "/linked/kubelet")
+	nodetest.Write(t, m, "/owned/kubelet/x", "")
+	if err := errors.Join(os.Chmod(m.Path("/open"), 0o777), os.Chown(m.Path("/owned/kubelet"), 1000, 1000)); err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]node.UnsafePath{
+		"/open/new": {Path: "/open"}, "/via": {Path: "/open"}, "/owned": {Path: "/owned/kubelet"},
+		"/linked": {Path: "/linked/kubelet", NoDirectory: true},
+	} {
+		if got := gather(dir).UnsafePaths; !slices.Equal(got, []node.UnsafePath{want}) {
+			t.Errorf("%s: got %v, want %v", dir, got, want)
+		}
 	}
 }

@@ -51,7 +51,7 @@ func (b mount) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !mounted {
+	if !mounted || b.Source != b.Path && !IsMarkedSource(p.Machine, b.Source) {
 		return &node.Change{Action: node.Create, After: "a bind mount of " + b.Source + " that allows programs"}, nil
 	}
 	var st unix.Statfs_t
@@ -78,16 +78,16 @@ func (b mount) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
 
 func (b mount) apply(ctx context.Context, p *Pass) error {
 	e := p.Inventory.Entry(node.KindMount.ID(b.Path))
-	switch {
-	case e.Source != b.Source:
+	if e.Source != b.Source {
 		return fmt.Errorf("its data is in %s, and cannot move to %s", e.Source, b.Source)
-	case e.Made && b.Source != b.Path && !p.Exists(b.Source):
-		return fmt.Errorf("%s is missing: mount its disk", b.Source)
 	}
-	for _, dir := range []string{b.Source, b.Path} {
-		if err := durable.MkdirAll(p.Path(dir), 0o755); err != nil {
+	if b.Source != b.Path {
+		if err := prepareSource(p.Machine, *b.Mount, e.Made); err != nil {
 			return err
 		}
+	}
+	if err := durable.MkdirAll(p.Path(b.Path), 0o755); err != nil {
+		return err
 	}
 	e.Made = true
 	if err := inventory.Write(p.Machine, p.Inventory); err != nil {

@@ -18,7 +18,9 @@ func (p *Pass) Remove(ctx context.Context, e *inventory.Entry) (gone bool, err e
 	case node.KindDir:
 		return p.releaseDir(e, name)
 	case node.KindFile, node.KindBinary:
-		err = p.releaseFile(e, name)
+		if err = p.releaseLayerCopy(name); err == nil {
+			err = p.releaseFile(e, name)
+		}
 	case node.KindImage:
 		err = p.releaseImage(ctx, name)
 	case node.KindUnit:

@@ -1,25 +1,27 @@
-package check
+// Package gauge judges how full a resource of a machine is.
+package gauge
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/check"
 	"github.com/slipway/slipway/internal/node"
 )
 
-// Gauge returns the problem of a resource that is at least 90 % used, and whether there is one. It is a warning below
+// Judge returns the problem of a resource that is at least 90 % used, and whether there is one. It is a warning below
 // 99 %. g.Path must be safe to paste into a shell.
-func Gauge(g node.Gauge) (p Problem, low bool) {
+func Judge(g node.Gauge) (p check.Problem, low bool) {
 	share := float64(g.Used) / float64(g.Total)
 	plenty := g.Kind == node.DiskSpace && g.Total-g.Used > 20<<30
 	if g.Total <= 0 || share < 0.9 || plenty {
-		return Problem{}, false
+		return check.Problem{}, false
 	}
 	what := strings.TrimSuffix(string(g.Kind)+" in "+g.Path, " in ")
-	p = Problem{What: "the machine has run out of " + what}
+	p = check.Problem{What: "the machine has run out of " + what}
 	if share < 0.99 {
-		p = Problem{What: "the machine is running out of " + what, Warning: true}
+		p = check.Problem{What: "the machine is running out of " + what, Warning: true}
 	}
 	p.Evidence = []string{fmt.Sprintf("%.0f %% full: %d of %d", 100*share, g.Used, g.Total)}
 	if slices.Contains([]node.GaugeKind{node.DiskSpace, node.Memory, node.EtcdQuota}, g.Kind) {
