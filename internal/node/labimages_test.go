@@ -60,8 +60,12 @@ func runtimeState(t *testing.T, m bundle.Manifest) node.State {
 		}
 	}
 	s.Resources = append(s.Resources,
-		text("/etc/containerd/config.toml", render("containerd.toml", map[string]any{"Pause": pause, "RestrictOOMScoreAdj": true, "SystemdCgroup": false, "Runtimes": nil})),
-		text("/etc/systemd/system/containerd.service", render("containerd.service", map[string]any{"OOMScoreAdjust": 0, "Environment": nil})),
+		text("/etc/containerd/config.toml", render("containerd.toml", map[string]any{
+			"Pause": pause, "RestrictOOMScoreAdj": true, "SystemdCgroup": false, "Runtimes": nil, "SELinux": false, "Programs": "/usr/local/bin",
+		})),
+		text("/etc/systemd/system/containerd.service", render("containerd.service", map[string]any{
+			"OOMScoreAdjust": 0, "Environment": nil, "Mounts": nil, "Domain": "", "Programs": "/usr/local/bin",
+		})),
 		node.Resource{Unit: &node.Unit{Name: "containerd.service", RestartOn: []node.ResourceID{"file /etc/containerd/config.toml", "binary /usr/local/bin/containerd"}}})
 	for _, i := range m.Images {
 		s.Resources = append(s.Resources, i.Resource())
