@@ -29,7 +29,8 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 		return nil, err
 	}
 	unit, err := templates.Render("kubelet.service", map[string]any{
-		"Args": in.kubeletArgs(n), "Environment": in.pathEnvironment(n), "Programs": in.programs(n),
+		"GlobalProxy": in.Facts[n.Name].GlobalProxy,
+		"Args":        in.kubeletArgs(n), "Environment": in.pathEnvironment(n), "Programs": in.programs(n),
 		"Mounts": in.mountsOf(n, layout.KubeletService), "Domain": in.runtimeDomain(n.Name),
 	})
 	if err != nil {

@@ -50,6 +50,12 @@ type Facts struct {
 
 	Operation *Operation `json:"operation,omitempty"` // the operation that has claimed the machine; nil for none
 
+	// GlobalProxy is set if systemd gives an HTTPS proxy to all services.
+	GlobalProxy bool `json:"globalProxy,omitempty"`
+
+	// RivalTunnels are the VXLAN interfaces of others beside which flannel cannot create its own.
+	RivalTunnels []string `json:"rivalTunnels,omitempty"`
+
 	Firewall FirewallFacts `json:"firewall,omitzero"`
 
 	// Certificates are those in the asked-for files, as DER, by path. Files that are missing or unreadable are left

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,8 +57,8 @@ func RunChecks(ctx context.Context, f *fleet.Fleet, guards ...Check) error {
 			found = append(found, fleet.UnfitError(name, what, remedy))
 		}
 		for _, guard := range guards {
-			if err := guard(ctx, client, refuse); err != nil {
-				return err
+			if err := guard(ctx, client, refuse); err != nil { // an obstacle may be its cause, and has a remedy
+				return cmp.Or(errors.Join(found...), err)
 			}
 		}
 		return errors.Join(found...)
@@ -70,7 +71,7 @@ func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(
 	for _, m := range r.Fleet.ControlPlanes() {
 		if err := m.CheckEtcdHealthy(ctx); err != nil {
 			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(),
-				"slipway status shows more; mend it, or apply with the version that runs")
+				"slipway status shows more; repair it, or first apply with the version that runs")
 		}
 	}
 	return nil

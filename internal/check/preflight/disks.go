@@ -21,6 +21,7 @@ const (
 	etcdRoom    = 512 * mib // five segments of the log, snapshots, and a young database
 	homeRoom    = 32 * mib  // the inventory, and the last state
 	logRoom     = 64 * mib  // one container's logs before they are rotated
+	runRoom     = 16 * mib  // the state of containers; systemd refuses to reload with less
 	cniRoom     = 32 * mib  // the plugins
 	// A machine that belongs to the cluster has the payload and its data already.
 	ourRoom = 100 * mib
@@ -126,6 +127,8 @@ func (j *judge) room(path string) int64 {
 		return (unpacked - 1) * j.machine.PayloadBytes
 	case layout.CNIPlugins:
 		return cniRoom
+	case "/run":
+		return runRoom
 	case layout.PodLogs:
 		return logRoom
 	case layout.Containerd:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -18,6 +19,13 @@ func (j *judge) paths() {
 	if has, needs := f.MTU[link], network.MTU+network.Overhead(); network.MTU > 0 && has > 0 && has < needs {
 		j.fail(fmt.Sprintf("write mtu = %d or less in the network block, or leave it out", has-network.Overhead()),
 			"interface %s has MTU %d, but mtu = %d with %s needs %d", link, has, network.MTU, network.Backend, needs)
+	}
+	if network.HasFlannel() && network.Backend == "vxlan" {
+		for _, name := range f.RivalTunnels {
+			name = sanitize.Line(name)
+			j.failNew("if no other network needs it: ip link delete dev "+quote(name),
+				"interface %s holds UDP port %d, which the pod network needs", name, layout.VXLANPort)
+		}
 	}
 	if network.Backend != "host-gw" {
 		return

@@ -21,7 +21,7 @@ import (
 // measureDisks sets the size and the free space of each directory that a cluster fills, and of ask.Disks.
 func measureDisks(m machine.Machine, f *node.Facts, ask node.FactsRequest) error {
 	f.DiskFree, f.DiskTotal, f.FileSystem = map[string]int64{}, map[string]int64{}, map[string]uint64{}
-	filled := []string{"/", f.Layout.Programs(), layout.CNIPlugins, layout.Home, layout.PodLogs}
+	filled := []string{"/", f.Layout.Programs(), layout.CNIPlugins, layout.Home, layout.PodLogs, "/run"}
 	for _, path := range slices.Concat(filled, layout.DataPaths(), ask.Disks) {
 		there, st, err := statFS(m, layout.DataSource(storedIn(f.Layout, ask), path))
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 )
@@ -27,6 +28,10 @@ func gatherNetwork(f *node.Facts, routes []string) error {
 	for _, l := range links {
 		f.MTU[l.Attrs().Name] = l.Attrs().MTU
 		names[l.Attrs().Index] = l.Attrs().Name
+		// Interfaces share a port only if they have different IDs, and none takes its ID from each packet.
+		if v, ok := l.(*netlink.Vxlan); ok && v.Port == layout.VXLANPort && (v.FlowBased || v.VxlanId == 1) && v.Name != "flannel.1" {
+			f.RivalTunnels = append(f.RivalTunnels, v.Name)
+		}
 	}
 	addrs, err := netlink.AddrList(nil, netlink.FAMILY_ALL)
 	if err != nil {

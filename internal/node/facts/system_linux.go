@@ -87,3 +87,9 @@ func initialNetNS(m machine.Machine) bool {
 	_, err = os.Stat(m.Path("/proc/sys/net/core/netdev_max_backlog"))
 	return err == nil
 }
+
+// hasGlobalProxy reports whether the environment that systemd gives to all services names an HTTPS proxy.
+func hasGlobalProxy(ctx context.Context) bool {
+	environment, err := machine.Output(ctx, nil, "systemctl", "show-environment")
+	return err == nil && strings.Contains("\n"+strings.ToLower(environment), "\nhttps_proxy=")
+}
