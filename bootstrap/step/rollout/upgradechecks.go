@@ -68,10 +68,13 @@ func RunChecks(ctx context.Context, f *fleet.Fleet, guards ...Check) error {
 // CheckMembers is a [Check] that refuses control planes whose etcd members do not vote. The others must keep the quorum
 // while each restarts.
 func (r *Rollout) CheckMembers(ctx context.Context, _ *kube.Client, refuse func(name, what, remedy string)) error {
+	remedy := "slipway status shows more. Repair the member before you upgrade"
+	if r.Change != nil && r.Fleet.LocalNode == "" {
+		remedy += fmt.Sprintf(". Write kubernetes = %q if an apply is to repair it", r.Change.From)
+	}
 	for _, m := range r.Fleet.ControlPlanes() {
 		if err := m.CheckEtcdHealthy(ctx); err != nil {
-			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(),
-				"slipway status shows more; repair it, or first apply with the version that runs")
+			refuse(m.Node.Name, "its etcd member is not well: "+err.Error(), remedy)
 		}
 	}
 	return nil
