@@ -12,7 +12,6 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/templates"
 )
 
 // FirewallRules returns the connections that cluster c needs, for the machine of n. Tool is not set.
@@ -136,9 +135,9 @@ func (in *Input) firewall(n config.Node) (out []node.Resource, err error) {
 	if !needsService {
 		return out, nil
 	}
-	text, err := templates.Render(layout.FirewallService, map[string]any{"Program": in.agentCommand(n)})
-	unit := textFile(layout.Units+"/"+layout.FirewallService, 0o644, text)
-	return append(out, unit, node.Resource{Unit: &node.Unit{Name: layout.FirewallService, RestartOn: []node.ResourceID{unit.ID()}}}), err
+	unit, err := service(layout.FirewallService, map[string]any{"Program": in.agentCommand(n)},
+		[]node.ResourceID{node.KindFile.ID(layout.Units + "/" + layout.FirewallService)})
+	return append(out, unit...), err
 }
 
 // firewallAccess lets the firewall services read the members, if any machine runs one.

@@ -2,7 +2,6 @@ package clean
 
 import (
 	"context"
-	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -60,7 +59,10 @@ func removeBindMounts(ctx context.Context, p *resource.Pass) error {
 			}
 		}
 		// The user etcd is gone, and another user may get its ID.
-		if err := errors.Join(os.Chown(p.Path(b.Source), os.Getuid(), os.Getgid()), durable.SyncDir(p.Path(b.Source))); err != nil {
+		if err := os.Chown(p.Path(b.Source), os.Getuid(), os.Getgid()); err != nil {
+			return err
+		}
+		if err := durable.SyncDir(p.Path(b.Source)); err != nil {
 			return err
 		}
 		if err := durable.Remove(p.Path(layout.DataMark(b.Source))); err != nil {

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// packet is the first packet of a connection, as far as a packet filter can see it.
+// packet holds the fields of a connection's first packet that rules can match.
 type packet struct {
 	from, to netip.Addr
 	protocol byte

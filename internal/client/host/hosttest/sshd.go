@@ -209,7 +209,7 @@ func PublicDir(t testing.TB) string {
 	return dir
 }
 
-// ignoreSSHConfig keeps the SSH configuration of whoever runs the tests away from this process and its children.
+// ignoreSSHConfig makes this process and its children ignore the user's SSH configuration.
 // t.Setenv would rule out parallel tests.
 func ignoreSSHConfig(t testing.TB) {
 	t.Helper()
