@@ -13,13 +13,15 @@ import (
 
 // loggingHost is a [host.Host] that emits an event for each command: its arguments, which hold no secrets, its exit
 // status and its duration. The command's input and output are in no event.
+//
+// Its methods have a pointer receiver, because callers compare hosts and a sink may not be comparable.
 type loggingHost struct {
 	host.Host
 	node string
 	sink event.Sink
 }
 
-func (r loggingHost) Run(ctx context.Context, c host.Command) error {
+func (r *loggingHost) Run(ctx context.Context, c host.Command) error {
 	began := time.Now()
 	err := r.Host.Run(ctx, c)
 	r.sink.Emit(event.Event{

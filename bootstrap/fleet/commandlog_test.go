@@ -13,7 +13,7 @@ import (
 func TestReportedCommandsHoldNoSecrets(t *testing.T) {
 	const secret = "-----BEGIN EC PRIVATE KEY-----\nMHcCAQEE"
 	var log, out bytes.Buffer
-	r := loggingHost{host.NewLocal(), "cp-1", event.NewEncoder(&log)}
+	r := &loggingHost{host.NewLocal(), "cp-1", event.NewEncoder(&log)}
 	if err := r.Run(t.Context(), host.Command{Args: []string{"cat"}, Stdin: strings.NewReader(secret), Stdout: &out}); err != nil || out.String() != secret {
 		t.Fatalf("%q, %v", out.String(), err)
 	}

@@ -52,4 +52,4 @@ func ReachLocal(ctx context.Context, f *Fleet) (*Machine, error) {
 }
 
 // useLocal connects m to the machine that this process runs on.
-func (m *Machine) useLocal() { m.setHost(loggingHost{host.NewLocal(), m.Node.Name, m.fleet.Sink}) }
+func (m *Machine) useLocal() { m.setHost(&loggingHost{host.NewLocal(), m.Node.Name, m.fleet.Sink}) }

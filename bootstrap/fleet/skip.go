@@ -75,7 +75,7 @@ func (m *Machine) skipIfSilent(err error) bool {
 // the sorted names of all skipped machines, including earlier ones.
 func SkipDisconnected(f *Fleet) []string {
 	for _, m := range f.Machines {
-		if r, ok := m.Host.(loggingHost); ok {
+		if r, ok := m.Host.(*loggingHost); ok {
 			if connection, ok := r.Host.(*host.SSH); ok {
 				m.skipIfSilent(connection.Err())
 			}
