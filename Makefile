@@ -99,7 +99,7 @@ lint: $(LINT)
 	$(LINT) run ./...
 
 DISTRO_TESTS := "addons ./..." "addons/rmtree ./..." "etcd ./..." "pause ./..." \
-                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./issued ./lost ./flannel ./metrics ./policy ./subnetlease"
+                "kube -modfile=$(basename $(KUBERNETES)).mod ./approver ./bmc ./cloud ./configcheck ./issued ./lost ./flannel ./metrics ./policy ./subnetlease"
 
 # Many tests mostly wait, so more packages run at once than there are processors.
 PARALLEL := $$(($$(nproc) + 1))
@@ -172,8 +172,8 @@ pin:
 .PHONY: flags flags-check
 flags: UPDATE = -update
 flags flags-check:
-	(cd distro/etcd && go test -vet=off -run TestTable . -args $(UPDATE))
-	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . -args $(UPDATE)) || exit 1; done
+	for program in etcd containerd; do (cd distro/$$program && go test -vet=off -run TestTable . -args $(UPDATE)) || exit 1; done
+	for v in $(SUPPORTED); do (cd distro/kube && go test -vet=off -ldflags "-s -w" -modfile=$${v%.*}.mod -run TestTable . ./configcheck -args $(UPDATE)) || exit 1; done
 
 # All of them take hours. Those that passed longest ago run first. RUN=TestKilledApplies runs one, and FOR=90m as many as fit into that time.
 torture: bundles flags-check

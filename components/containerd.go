@@ -16,14 +16,7 @@ const runtimeEndpoint = "unix:///run/containerd/containerd.sock"
 // containerd is the container runtime with runc and, where pods have a network of their own, the CNI plugins.
 func (in *Input) containerd(n config.Node) ([]node.Resource, error) {
 	facts := in.Facts[n.Name]
-	cfg, err := templates.Render("containerd.toml", map[string]any{
-		"Pause":               in.ref("pause"),
-		"RestrictOOMScoreAdj": !facts.CapResource,
-		"SystemdCgroup":       systemdCgroup(facts),
-		"Programs":            in.programs(n),
-		"SELinux":             in.runtimeDomain(n.Name) != "",
-		"Runtimes":            in.runtimesOf(n),
-	})
+	cfg, err := in.containerdFile(n)
 	if err != nil {
 		return nil, err
 	}

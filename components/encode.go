@@ -12,16 +12,15 @@ import (
 // encode marshals a typed configuration or object to YAML, without the empty fields that
 // Kubernetes' Go types carry but nobody means (status, creationTimestamp: null).
 func encode(object any) ([]byte, error) {
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
+	u, err := toUnstructured(object)
 	if err != nil {
-		return nil, fmt.Errorf("encode %T: %w", object, err)
+		return nil, err
 	}
-	delete(fields, "status")
-	return yaml.Marshal(prune(fields))
+	return yaml.Marshal(u.Object)
 }
 
 // toUnstructured converts a typed object for server-side apply. It drops the status and the fields that are not set.
-func toUnstructured(object runtime.Object) (*unstructured.Unstructured, error) {
+func toUnstructured(object any) (*unstructured.Unstructured, error) {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
 		return nil, fmt.Errorf("encode %T: %w", object, err)

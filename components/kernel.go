@@ -15,6 +15,9 @@ func (in *Input) kernel(n config.Node) ([]node.Resource, error) {
 	for _, s := range in.sysctls(n) {
 		out = append(out, node.Resource{Sysctl: &s})
 	}
+	if in.Cluster.Kubelet.AllowsSwap(n) {
+		return out, nil
+	}
 	// The kubelet refuses to start with swap on, unless told what pods may do with it: their memory limits would not hold.
 	return append(out, noSwapOnBoot(), node.Resource{Swap: &node.Swap{}}), nil
 }

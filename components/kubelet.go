@@ -1,14 +1,10 @@
 package components
 
 import (
-	"cmp"
 	"fmt"
-	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kubeletv1 "k8s.io/kubelet/config/v1beta1"
-	"k8s.io/utils/ptr"
+	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -16,17 +12,19 @@ import (
 	"github.com/slipway/slipway/templates"
 )
 
-// How long a machine that is shut down waits for its pods, and the part of it that is kept for critical ones.
-const (
-	shutdownGrace         = time.Minute
-	shutdownGraceCritical = 20 * time.Second
-)
-
 // kubelet is the node agent. On a load-balancer node it stands alone: it runs static pods and has no API server.
 func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
-	config, err := encode(in.kubeletConfig(n))
+	fields, err := in.KubeletConfig(n)
 	if err != nil {
 		return nil, err
+	}
+	text, err := yaml.Marshal(fields)
+	if err != nil {
+		return nil, err
+	}
+	var settings kubeletv1.KubeletConfiguration
+	if err := yaml.Unmarshal(text, &settings); err != nil {
+		return nil, fmt.Errorf("the settings of the kubelet: %w", err)
 	}
 	unit, err := templates.Render("kubelet.service", map[string]any{
 		"GlobalProxy": in.Facts[n.Name].GlobalProxy,
@@ -42,7 +40,7 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 	}
 	inputs := []node.Resource{
 		binary, in.program(n, "kubelet"),
-		textFile(layout.KubeletConfig, 0o600, config),
+		textFile(layout.KubeletConfig, 0o600, append(headerFor(in.kubeletOverlay(n)), text...)),
 		textFile(layout.Units+"/kubelet.service", 0o600, unit),
 	}
 	secrets, err := in.kubeletSecrets(n)
@@ -50,17 +48,38 @@ func (in *Input) kubelet(n config.Node) ([]node.Resource, error) {
 		return nil, err
 	}
 	inputs = append(append(inputs, secrets...), in.noOverrides(n, layout.KubeletService)...)
-	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay()}, inputs...)
+	out := append([]node.Resource{dir(layout.Manifests, 0o700), logindDelay(&settings)}, inputs...)
 	out = append(out, in.program(n, "kubectl"), in.program(n, "kube-proxy"))
-	return append(out, node.Resource{Unit: &node.Unit{Name: layout.KubeletService, RestartOn: ids(inputs)}}), nil
+	return append(out, node.Resource{Unit: &node.Unit{
+		Name: layout.KubeletService, RestartOn: ids(inputs), Checkpoints: checkpoints(&settings, in.Facts[n.Name]),
+	}}), nil
 }
 
 // logindDelay lets the kubelet hold up a shutdown for that long. The kubelet would write the same file, and have logind
 // read it; but then nobody would remove it.
 // https://github.com/kubernetes/kubernetes/blob/v1.36.3/pkg/kubelet/nodeshutdown/systemd/inhibit_linux.go
-func logindDelay() node.Resource {
+func logindDelay(k *kubeletv1.KubeletConfiguration) node.Resource {
+	var byPriority int64
+	for _, p := range k.ShutdownGracePeriodByPodPriority {
+		byPriority += p.ShutdownGracePeriodSeconds
+	}
+	seconds := max(shutdownGrace.Seconds(), k.ShutdownGracePeriod.Seconds(), float64(byPriority))
 	return textFile("/etc/systemd/logind.conf.d/99-kubelet.conf", 0o644,
-		fmt.Appendf(nil, "# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=%.0f\n", shutdownGrace.Seconds()))
+		fmt.Appendf(nil, "# Kubelet logind override\n[Login]\nInhibitDelayMaxSec=%.0f\n", seconds))
+}
+
+// checkpoints returns the [node.Unit.Checkpoints] of the kubelet's CPU and memory managers. With a static policy, the
+// kubelet refuses to start if their files do not fit its settings and the machine.
+// https://kubernetes.io/docs/tasks/administer-cluster/cpu-management-policies/#changing-the-cpu-manager-policy
+func checkpoints(k *kubeletv1.KubeletConfiguration, facts node.Facts) map[string]string {
+	var cpu, memory string
+	if k.CPUManagerPolicy == "static" {
+		cpu = digest(k.CPUManagerPolicyOptions, k.ReservedSystemCPUs, k.SystemReserved["cpu"], k.KubeReserved["cpu"], facts.OnlineCPUs)
+	}
+	if k.MemoryManagerPolicy == kubeletv1.StaticMemoryManagerPolicy {
+		memory = digest(k.ReservedMemory, facts.MemoryBytes)
+	}
+	return map[string]string{layout.Kubelet + "/cpu_manager_state": cpu, layout.Kubelet + "/memory_manager_state": memory}
 }
 
 // program gives the multi-call binary the name of one of its programs, by which it is called, and by which its process is found.
@@ -84,72 +103,4 @@ func (in *Input) kubeletArgs(n config.Node) []string {
 		args = append(args, "--node-labels="+labels)
 	}
 	return args
-}
-
-func (in *Input) kubeletConfig(n config.Node) *kubeletv1.KubeletConfiguration {
-	facts, c := in.Facts[n.Name], in.Cluster
-	standalone := n.Role == config.LoadBalancer
-	cfg := &kubeletv1.KubeletConfiguration{
-		TypeMeta:                    metav1.TypeMeta{APIVersion: "kubelet.config.k8s.io/v1beta1", Kind: "KubeletConfiguration"},
-		StaticPodPath:               layout.Manifests,
-		Address:                     n.Address.String(),
-		ReadOnlyPort:                0,
-		CgroupDriver:                "cgroupfs",
-		FailCgroupV1:                ptr.To(false), // where the machine has version 1, preflight warns
-		ResolverConfig:              ptr.To(facts.ResolvConf),
-		ContainerRuntimeEndpoint:    runtimeEndpoint,
-		TLSMinVersion:               "VersionTLS12",
-		TLSCipherSuites:             strongCiphers(),
-		EvictionHard:                c.Kubelet.EvictionHard,
-		MaxPods:                     int32(c.Kubelet.MaxPods),
-		PodPidsLimit:                ptr.To(int64(cmp.Or(c.Kubelet.PodPidsLimit, config.DefaultPodPidsLimit))),
-		ImageGCHighThresholdPercent: optional(c.Kubelet.ImageGCHighThresholdPercent),
-		ImageGCLowThresholdPercent:  optional(c.Kubelet.ImageGCLowThresholdPercent),
-		SeccompDefault:              ptr.To(true),
-		EnableDebugFlagsHandler:     ptr.To(true), // the name covers logs, exec and port-forward too
-		EnableProfilingHandler:      ptr.To(false),
-		// As the kubelet has it by itself. Its file would say 0, which reads as never.
-		StreamingConnectionIdleTimeout: metav1.Duration{Duration: 4 * time.Hour},
-		// A reboot ends pods as they ask for it: first those of workloads, for which most allow half a minute, then what
-		// the node itself runs on.
-		ShutdownGracePeriod:             metav1.Duration{Duration: shutdownGrace},
-		ShutdownGracePeriodCriticalPods: metav1.Duration{Duration: shutdownGraceCritical},
-	}
-	if facts.Layout.OptPrograms {
-		cfg.VolumePluginDir = layout.Kubelet + "/volumeplugins" // the default is in /usr
-	}
-	if systemdCgroup(facts) {
-		cfg.CgroupDriver = "systemd"
-	}
-	cfg.Authentication.Anonymous.Enabled = ptr.To(false)
-	cfg.Authentication.Webhook.Enabled = ptr.To(!standalone)
-	if standalone {
-		// Without an API server there is nobody to ask who may do what: so nobody is let in, by any means.
-		cfg.Address = "127.0.0.1"
-		cfg.Authorization.Mode = kubeletv1.KubeletAuthorizationModeAlwaysAllow
-		return cfg
-	}
-	cfg.Authentication.X509.ClientCAFile = layout.PKI + "/ca.crt"
-	cfg.Authorization.Mode = kubeletv1.KubeletAuthorizationModeWebhook
-	if in.Joined {
-		// It asked the cluster for its certificates, and does so again before they end.
-		cfg.RotateCertificates, cfg.ServerTLSBootstrap = true, true
-	} else {
-		cfg.TLSCertFile = layout.KubeletPKI + "/kubelet.crt"
-		cfg.TLSPrivateKeyFile = layout.KubeletPKI + "/kubelet.key"
-	}
-	cfg.ClusterDNS = []string{in.DNSAddress().String()}
-	cfg.ClusterDomain = c.Network.DNS
-	cfg.RegisterWithTaints = in.Taints(n)
-	if c.Cloud == config.OwnCloud { // --cloud-provider=external sets this taint, too, but the kubelet would then stop reporting its address
-		cfg.RegisterWithTaints = append(cfg.RegisterWithTaints, corev1.Taint{Key: UninitializedTaint, Value: "true", Effect: corev1.TaintEffectNoSchedule})
-	}
-	return cfg
-}
-
-func optional(n int) *int32 {
-	if n == 0 {
-		return nil
-	}
-	return ptr.To(int32(n))
 }

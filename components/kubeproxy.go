@@ -10,8 +10,11 @@ import (
 	api "k8s.io/client-go/tools/clientcmd/api"
 	proxyv1 "k8s.io/kube-proxy/config/v1alpha1"
 	"k8s.io/utils/ptr"
+	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/kubeflags"
 )
 
 // kubeProxy makes Services reachable on every node. Its settings name the API server by the shared
@@ -20,7 +23,11 @@ func (in *Input) kubeProxy() ([]runtime.Object, error) {
 	if !in.Cluster.Network.HasProxy() {
 		return nil, nil
 	}
-	config, err := encode(in.kubeProxyConfig())
+	fields, err := in.KubeProxyConfig()
+	if err != nil {
+		return nil, err
+	}
+	config, err := yaml.Marshal(fields)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +74,17 @@ func (in *Input) kubeProxy() ([]runtime.Object, error) {
 	}, nil
 }
 
-func (in *Input) kubeProxyConfig() *proxyv1.KubeProxyConfiguration {
+// KubeProxyConfig returns the fields of the KubeProxyConfiguration: Slipway's, with those of the cluster file merged over
+// them. It returns an error if the cluster file sets a protected field.
+func (in *Input) KubeProxyConfig() (map[string]any, error) {
+	u, err := toUnstructured(in.ownKubeProxyConfig())
+	if err != nil {
+		return nil, err
+	}
+	return withOverlay(kubeflags.KubeProxy, u.Object, in.Cluster.KubeProxy.For(config.Node{}))
+}
+
+func (in *Input) ownKubeProxyConfig() *proxyv1.KubeProxyConfiguration {
 	zero := metav1.Duration{}
 	config := &proxyv1.KubeProxyConfiguration{
 		TypeMeta:           typeMeta("kubeproxy.config.k8s.io/v1alpha1", "KubeProxyConfiguration"),

@@ -6,7 +6,7 @@ import (
 	"path"
 	"strings"
 
-	"github.com/pelletier/go-toml"
+	"github.com/pelletier/go-toml/v2"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
@@ -86,11 +86,11 @@ func (in *Input) login(r config.Registry) string {
 // ParseRegistryPassword returns the password of the registry's own login in a hosts.toml, and ignores those of mirrors. It returns
 // "" if there is none, or if the file does not parse.
 func ParseRegistryPassword(hosts []byte) string {
-	tree, err := toml.LoadBytes(hosts)
-	if err != nil {
+	var file struct{ Header map[string]any }
+	if err := toml.Unmarshal(hosts, &file); err != nil {
 		return ""
 	}
-	header, _ := tree.Get("header.Authorization").(string)
+	header, _ := file.Header["Authorization"].(string)
 	login, err := base64.StdEncoding.DecodeString(strings.TrimPrefix(header, "Basic "))
 	if err != nil {
 		return ""

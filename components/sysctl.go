@@ -22,12 +22,24 @@ func (in *Input) sysctls(n config.Node) []node.Sysctl {
 		node.Sysctl{Key: "net.ipv4.ip_forward", Value: "1"},
 		node.Sysctl{Key: "net.bridge.bridge-nf-call-iptables", Value: "1"},
 		node.Sysctl{Key: "net.bridge.bridge-nf-call-ip6tables", Value: "1", Optional: true},
-		// What kube-proxy would set itself; it cannot inside a container, and only once per machine is enough.
-		node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_established", Value: "86400", Optional: true},
-		node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_close_wait", Value: "3600", Optional: true},
 	)
+	// What kube-proxy would set itself; it cannot inside a container, and only once per machine is enough.
+	conntrack, _ := in.Cluster.KubeProxy.For(n)["conntrack"].(map[string]any)
+	if conntrack["tcpEstablishedTimeout"] == nil {
+		out = append(out, node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_established", Value: "86400", Optional: true})
+	}
+	if conntrack["tcpCloseWaitTimeout"] == nil {
+		out = append(out, node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_close_wait", Value: "3600", Optional: true})
+	}
 	if in.Facts[n.Name].Container != "" {
 		return out // the rest belongs to the kernel as a whole, which is not this machine's own
+	}
+	if in.kubeletOverlay(n)["protectKernelDefaults"] == true { // the kubelet then only checks these, and the next three
+		out = append(out,
+			node.Sysctl{Key: "vm.panic_on_oom", Value: "0"},
+			node.Sysctl{Key: "kernel.keys.root_maxkeys", Value: "1000000"},
+			node.Sysctl{Key: "kernel.keys.root_maxbytes", Value: "25000000"},
+		)
 	}
 	return append(out,
 		// What the kubelet would set itself.

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestSettingThatHarmsPods lets kubelets evict pods from machines that have room. Every node has a crash-looping DaemonSet, which must not keep
-// anybody from noticing. The first worker is put back, and the other is not touched.
+// TestSettingThatHarmsPods lets kubelets evict pods from machines that have room, and then reject pods. Every node has a crash-looping
+// DaemonSet, which must not keep anybody from noticing. The first node that is harmed is reverted, and the others are not touched.
 func TestSettingThatHarmsPods(t *testing.T) {
 	c := newCluster(t, "harm", "10.63.0", highlyAvailableMachines()...)
 	file := c.write(highlyAvailable())
@@ -21,18 +21,18 @@ func TestSettingThatHarmsPods(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(file, []byte(strings.Replace(string(text), `"memory.available" = "100Mi"`, `"memory.available" = "99%"`, 1)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	said := c.want(6, "apply", "-f", file)
-	for _, want := range []string{"put back to what it ran before", "was Ready before", "pod broken-"} {
-		if !strings.Contains(said, want) {
-			t.Errorf("it does not speak of %q:\n%s", want, said)
+	for _, harm := range []struct{ old, new, onNode, said string }{
+		{`eviction_hard = { "memory.available" = "100Mi"`, "reserve = false\n" + `eviction_hard = { "memory.available" = "99.5%"`, "99.5%", "MemoryPressure"},
+		{"kubelet {", "kubelet {\nmax_pods = 15", "maxPods: 15", "was Ready before"},
+	} {
+		if err := os.WriteFile(file, []byte(strings.Replace(string(text), harm.old, harm.new, 1)+"upgrade { gate_timeout = \"60s\" }\n"), 0o600); err != nil {
+			t.Fatal(err)
 		}
-	}
-	for _, w := range []string{"w-1", "w-2"} {
-		if strings.Contains(c.exec(w, "cat", "/var/lib/kubelet/config.yaml"), "99%") {
-			t.Errorf("%s has the setting", w)
+		c.says(c.run("apply", "-f", file), 6, "put back to what it ran before", harm.said, "pod broken-")
+		for _, w := range []string{"w-1", "w-2"} {
+			if strings.Contains(c.exec(w, "cat", "/var/lib/kubelet/config.yaml"), harm.onNode) {
+				t.Errorf("%s has %s", w, harm.onNode)
+			}
 		}
 	}
 }
@@ -42,7 +42,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata: {name: many, namespace: default}
 spec:
-  replicas: 24
+  replicas: 32
   selector: {matchLabels: {app: many}}
   template:
     metadata: {labels: {app: many}}

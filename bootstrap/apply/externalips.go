@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
@@ -15,16 +13,6 @@ import (
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/plan"
 )
-
-// defaultExternalIPs decides about externalIPs for a file that does not: a new cluster denies them, and an existing
-// one stays as it is. It needs the facts of the control planes.
-func defaultExternalIPs(f *fleet.Fleet) error {
-	found, err := journal.InheritDefaults(f)
-	if !found && f.IsNewCluster() {
-		f.Cluster.Network.DefaultDenyExternalIPs(true)
-	}
-	return err
-}
 
 // compareExternalIPs adds to p the Services with externalIPs that the cluster would refuse if they were new. The apply
 // that brings the admission policy asks about them first.

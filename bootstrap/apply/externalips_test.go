@@ -38,7 +38,7 @@ func TestDefaultExternalIPs(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := defaultExternalIPs(r.fleet); err != nil || r.fleet.Cluster.Network.DenyExternalIPs != test.deny {
+		if err := setDefaults(r.fleet); err != nil || r.fleet.Cluster.Network.DenyExternalIPs != test.deny {
 			t.Errorf("%s: denied: %t, error: %v", name, r.fleet.Cluster.Network.DenyExternalIPs, err)
 		}
 	}

@@ -1,11 +1,15 @@
 package apply
 
 import (
+	"cmp"
+	"context"
+	"errors"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check/upstream"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -21,6 +25,17 @@ func (a *Apply) guardFile() error {
 		return err
 	}
 	return refuseInvalid(a.fleet, was, version)
+}
+
+// guardSettings refuses values with which the bundle's kubelet or kube-proxy would not start.
+func (a *Apply) guardSettings(ctx context.Context) error {
+	f := a.fleet
+	objections, err := upstream.Check(ctx, f.Cluster, f.Bundle)
+	if errors.Is(err, upstream.ErrUnavailable) {
+		fleet.Warn(f.Sink, err.Error())
+		return nil
+	}
+	return cmp.Or(err, f.Cluster.Refuse(objections...))
 }
 
 // refuseInvalid returns one error with the given objections and all others to the cluster file, or nil if there are

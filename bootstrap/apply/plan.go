@@ -39,6 +39,9 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := f.OpenBundle(); err != nil {
 		return nil, err
 	}
+	if err := a.guardSettings(ctx); err != nil {
+		return nil, err
+	}
 	if err := a.connect(ctx); err != nil {
 		return nil, err
 	}
@@ -104,7 +107,7 @@ func (a *Apply) observe(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := defaultExternalIPs(f); err != nil {
+	if err := setDefaults(f); err != nil {
 		return err
 	}
 	entries, err := membership.LoadEntries(ctx, f)

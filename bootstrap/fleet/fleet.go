@@ -117,21 +117,29 @@ func (f *Fleet) ReadStoredCerts() (*pki.Set, error) {
 // OpenBundle finds the bundle, opens it, and sets f.Bundle. It refuses a bundle that is not trusted or is for another
 // Kubernetes version. Commands that install nothing need not call it.
 func (f *Fleet) OpenBundle() (err error) {
-	path := f.Cluster.Bundle
+	f.Bundle, err = OpenBundle(f.Cluster, f.Binary.Path, f.TrustedBundles, f.Sink)
+	return err
+}
+
+// OpenBundle opens the bundle that c names, or else the one that [bundle.Find] finds for the executable. It refuses a
+// bundle that is not trusted, or that is for another version. The caller must close it.
+func OpenBundle(c *config.Cluster, executable string, trusted []string, sink event.Sink) (_ *bundle.Bundle, err error) {
+	path := c.Bundle
 	if path == "" {
-		path, err = bundle.Find(filepath.Dir(f.Cluster.File), f.Binary.Path, f.Cluster.Kubernetes)
-		if err != nil {
-			return err
+		if path, err = bundle.Find(filepath.Dir(c.File), executable, c.Kubernetes); err != nil {
+			return nil, err
 		}
 	}
-	if f.Bundle, err = bundle.OpenTrusted(path, f.TrustedBundles, f.Sink); err != nil {
-		return err
+	b, err := bundle.OpenTrusted(path, trusted, sink)
+	if err != nil {
+		return nil, err
 	}
-	if v := f.Bundle.Manifest().Kubernetes; v != f.Cluster.Kubernetes {
-		return fmt.Errorf("bundle %s is for Kubernetes %s, and the cluster of %s: name another bundle or build one",
-			path, v, f.Cluster.Kubernetes)
+	if v := b.Manifest().Kubernetes; v != c.Kubernetes {
+		_ = b.Close() // it was only read
+		return nil, fmt.Errorf("bundle %s is for Kubernetes %s, and the cluster of %s: name another bundle or build one",
+			path, v, c.Kubernetes)
 	}
-	return nil
+	return b, nil
 }
 
 // Fork returns a new fleet for the same cluster that reports to sink. It shares f's options and state directory, and

@@ -101,12 +101,14 @@ func proveOff(ctx context.Context, m *Machine) error {
 		}
 	}
 	key, wrongKey := errors.AsType[*host.HostKeyError](err)
-	silence, silent := errors.AsType[*host.UnreachableError](err)
 	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case host.IsInconclusive(err):
 	case err == nil, stalledAfterHandshake(err):
 		return &AliveError{sign: "the machine answers over SSH", remedy: "start its kubelet, or switch the machine off"}
-	case silent && !silence.Inconclusive, ctx.Err() != nil, wrongKey && key.Known != "": // another key: another machine
-		return ctx.Err()
+	case IsUnreachable(err), wrongKey && key.Known != "": // another key: another machine
+		return nil
 	}
 	return &AliveError{sign: fmt.Sprintf("the machine may be running (%v)", err),
 		remedy: "repair the SSH login, or switch the machine off; then run this again"}

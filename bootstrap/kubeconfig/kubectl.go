@@ -14,7 +14,6 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/bundle"
@@ -50,7 +49,7 @@ func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	if err != nil {
 		return nil, err
 	}
-	program, err := findKubectl(f, dir)
+	program, err := findKubectl(f)
 	if err != nil {
 		return nil, err
 	}
@@ -78,10 +77,10 @@ func keep(dir string, kubeconfig []byte) (string, error) {
 	return path, safefile.Check(path)
 }
 
-func findKubectl(f *fleet.Fleet, dir string) (string, error) {
+func findKubectl(f *fleet.Fleet) (string, error) {
 	why := openBundle(f)
 	if why == nil {
-		return unpack(f.Bundle, dir)
+		return f.Bundle.Unpack("kube", "kubectl")
 	}
 	if !errors.Is(why, fs.ErrNotExist) { // a bundle that is damaged, or that others can change
 		return "", why
@@ -107,31 +106,4 @@ func openBundle(f *fleet.Fleet) error {
 			f.Bundle.Path(), arch, runtime.GOARCH))
 	}
 	return nil
-}
-
-// unpack returns the path of the bundle's kubectl. It is unpacked once: only trusted users can write where it lies.
-func unpack(b *bundle.Bundle, dir string) (string, error) {
-	kube, err := b.Program("kube")
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(dir, "kube-"+kube.SHA256[:16], "kubectl") // the program is many, and does what its name says
-	if info, err := os.Stat(path); err == nil && info.Size() == kube.Size {
-		return path, safefile.Check(path)
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return "", err
-	}
-	file, err := durable.Create(path, 0o500)
-	if err != nil {
-		return "", err
-	}
-	defer file.Discard() //nolint:errcheck // nothing is left once it has its name
-	if err := b.Extract(kube, file); err != nil {
-		return "", err
-	}
-	if err := file.Commit(); err != nil {
-		return "", err
-	}
-	return path, safefile.Check(path)
 }

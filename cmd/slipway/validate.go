@@ -1,13 +1,19 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/spf13/cobra"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/manifests"
+	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/preflight"
+	"github.com/slipway/slipway/internal/check/upstream"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -17,8 +23,8 @@ func newValidate() *cobra.Command {
 		Use:   "validate",
 		Short: "Check the cluster file, without machines",
 		Long: `Validate reads the cluster file and its manifests as apply does, and shows their mistakes. It
-connects to nothing. Neither SSH keys nor the bundle must be there. Exit code 3 means that a file is
-wrong.`,
+connects to nothing. Neither SSH keys nor the bundle must be there. If the bundle is there, its
+Kubernetes checks the settings of the kubelet and kube-proxy. Exit code 3 means that a file is wrong.`,
 		Example: "  slipway validate -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -33,6 +39,11 @@ wrong.`,
 			refused, err := preflight.RefusedFlags(c)
 			if err != nil {
 				return err
+			}
+			if len(refused) == 0 {
+				if refused, err = checkWithBundle(cmd.Context(), c); err != nil {
+					return coded(err)
+				}
 			}
 			if err := c.Refuse(refused...); err != nil {
 				return coded(err)
@@ -50,6 +61,27 @@ wrong.`,
 	}
 	flags.addFile(cmd)
 	return cmd
+}
+
+// checkWithBundle calls [upstream.Check] if the cluster's bundle can be used. plan reports why it cannot.
+func checkWithBundle(ctx context.Context, c *config.Cluster) ([]config.Objection, error) {
+	if len(c.Kubelet.Overlays)+len(c.KubeProxy) == 0 {
+		return nil, nil
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	b, unusable := fleet.OpenBundle(c, self, c.TrustedBundles, event.Discard)
+	if unusable != nil {
+		return nil, nil //nolint:nilerr // validate needs no bundle
+	}
+	defer b.Close() //nolint:errcheck // it was only read
+	objections, err := upstream.Check(ctx, c, b)
+	if errors.Is(err, upstream.ErrUnavailable) {
+		return nil, nil
+	}
+	return objections, err
 }
 
 // validated is what a cluster file without mistakes declares.

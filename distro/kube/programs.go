@@ -21,12 +21,13 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/approver"
 	"github.com/slipway/slipway/distro/kube/cloud"
+	"github.com/slipway/slipway/distro/kube/configcheck"
 	"github.com/slipway/slipway/distro/kube/flannel"
 	"github.com/slipway/slipway/distro/kube/metrics"
 )
 
 // programs are the mains of k8s.io/kubernetes/cmd/*, each returning its exit status. They are the
-// same lines in every supported minor. The last four are ours: they share the others' packages, and so cost little here.
+// same lines in every supported minor. The last five are ours: they share the others' packages, and so cost little here.
 func programs() map[string]func() int {
 	return map[string]func() int{
 		"kube-apiserver":           func() int { return cli.Run(apiserver.NewAPIServerCommand()) },
@@ -37,6 +38,7 @@ func programs() map[string]func() int {
 		"kubectl":                  runKubectl,
 		"kubelet-approver":         approver.Main,
 		"cloud-controller-manager": cloud.Main,
+		"check-config":             configcheck.Main,
 		"flannel":                  flannel.Main,
 		"control-plane-metrics":    metrics.Main,
 	}

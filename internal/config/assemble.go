@@ -44,7 +44,6 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.readComponents(top)
 	d.PodSecurity = readPodSecurity(top.Sub("pod_security"))
 	d.Audit = readAudit(top.Sub("audit"))
-	d.Kubelet = readKubelet(top.Sub("kubelet"))
 	d.Volumes = readVolumes(top.Sub("volumes"))
 	d.readCloud(top.Sub("cloud"))
 	d.Metrics = top.Sub("metrics").Block != nil
@@ -54,6 +53,8 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.Drill = readDrill(top.Sub("drill"))
 	d.Backup = d.readBackup(top.Sub("backup"))
 	d.readNodes()
+	d.readGroups(top, "kubelet", d.readKubelet)
+	d.readGroups(top, "containerd", func(g NodeGroup, s hclfile.Section) { d.Containerd = append(d.Containerd, readOverlay(g, s)...) })
 	d.readRuntimes(top)
 	d.readNetwork(top.Sub("network"))
 	d.readFirewall(top.Sub("firewall"))

@@ -86,7 +86,7 @@ func (d *draft) readPeers(pool hclfile.Section, seen map[netip.Addr]declaredPeer
 // readSession reads what is the same for all routers of a bgp block.
 func (d *draft) readSession(s hclfile.Section) Peer {
 	// Routers refuse 0 and the last one, 4294967295.
-	p := Peer{HoldTime: defaultHoldTime, Nodes: labels(s, "nodes", Worker)}
+	p := Peer{HoldTime: defaultHoldTime, Nodes: selector(s)}
 	if s.Has("nodes") && !d.partial && !d.opts.NoSSH && !slices.ContainsFunc(d.Nodes, p.Selects) {
 		d.Errorf(s.At("nodes"), "No node for the routers", "No control plane or worker in this file has these labels, so nobody would announce the addresses there. Add them to a node's labels.")
 	}

@@ -36,6 +36,8 @@ type Cluster struct {
 	PodSecurity   PodSecurity
 	Audit         Audit
 	Kubelet       Kubelet
+	KubeProxy     Overlays // at most one, for all nodes
+	Containerd    Overlays
 	Volumes       Volumes
 	Cloud         Cloud
 	AddressPools  []AddressPool // in the file's order

@@ -2,6 +2,7 @@ package config
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -9,6 +10,9 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
+
+// KubeProxy is the label of the component block that takes kube-proxy's configuration.
+const KubeProxy = "kube-proxy"
 
 // componentNames are the programs of the control plane that take flags from the file.
 func componentNames() []string {
@@ -28,17 +32,20 @@ func (d *draft) readComponents(top hclfile.Section) {
 		if b.Unlabelled() {
 			continue
 		}
-		known := false
-		for _, name := range componentNames() {
-			known = known || name == b.Label
-		}
-		if !known {
-			d.Errorf(b.LabelRange, "Unknown component", "%q is no part of the control plane that takes flags.%s Those are %s; a kubelet's settings stand in the kubelet block.", b.Label, hclfile.Suggest(b.Label, componentNames()), hclfile.AnyOf(componentNames()))
+		names := append(componentNames(), KubeProxy)
+		if !slices.Contains(names, b.Label) {
+			d.Errorf(b.LabelRange, "Unknown component", "There is no component %q.%s Expected %s. The kubelet and containerd have blocks of their own.", b.Label, hclfile.Suggest(b.Label, names), hclfile.AnyOf(names))
 			continue
 		}
-		if _, again := d.Flags[b.Label]; again {
-			d.Errorf(b.LabelRange, "Second component block", "There is one for %s already. Merge the two.", b.Label)
+		if b.Label == KubeProxy {
+			if s.Has("flags") {
+				d.Errorf(s.NameAt("flags"), "Flags of kube-proxy", "kube-proxy ignores most flags, because it has a configuration file. Set the fields of KubeProxyConfiguration: config = { … }")
+			}
+			d.KubeProxy = readOverlay(NodeGroup{}, s)
 			continue
+		}
+		if s.Has("config") {
+			d.Errorf(s.NameAt("config"), "Configuration of a control plane's program", "Only kube-proxy takes config. %s takes flags.", b.Label)
 		}
 		flags, places := map[string]string{}, map[string]hcl.Range{}
 		pairs, _ := s.Pairs("flags")

@@ -6,27 +6,32 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/zclconf/go-cty/cty"
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// Kubelet is the kubelet block: settings merged over the defaults on every node.
+// Kubelet holds the kubelet blocks. The attributes of the block without a label apply to every node, and the overlays
+// override them.
 type Kubelet struct {
 	MaxPods                     int               // 0: the kubelet's default
 	EvictionHard                map[string]string // nil: the kubelet's default
 	ImageGCHighThresholdPercent int               // 0: the kubelet's default
 	ImageGCLowThresholdPercent  int
-	PodPidsLimit                int // processes and threads of one pod; 0: Slipway's default
+	PodPidsLimit                int      // processes and threads of one pod; 0: Slipway's default
+	Reserve                     *bool    // nil if the file does not say; see [Kubelet.Reserves]
+	ReserveByDefault            bool     // set for a new cluster, and for one that has the reservation already
+	Overlays                    Overlays // fields of KubeletConfiguration
 }
 
 // DefaultPodPidsLimit is the default limit of processes and threads in one pod. Without a limit, a pod that keeps
 // starting processes takes the whole machine down. The other defaults of the kubelet block are the kubelet's own.
 const DefaultPodPidsLimit = 4096
 
-// evictionSignals are what the kubelet can watch.
+// EvictionSignals returns the signals that the kubelet can watch.
 // https://kubernetes.io/docs/concepts/scheduling-eviction/node-pressure-eviction/
-func evictionSignals() []string {
+func EvictionSignals() []string {
 	return []string{
 		"memory.available", "nodefs.available", "nodefs.inodesFree", "imagefs.available", "imagefs.inodesFree",
 		"containerfs.available", "containerfs.inodesFree", "pid.available", "allocatableMemory.available",
@@ -39,7 +44,23 @@ const (
 	kubeletImageGCLow  = 80
 )
 
-func readKubelet(s hclfile.Section) (k Kubelet) {
+// readKubelet reads one kubelet block.
+func (d *draft) readKubelet(g NodeGroup, s hclfile.Section) {
+	if g.Name == "" {
+		d.Kubelet = readKubeletAttributes(s)
+	}
+	for _, name := range s.Attributes() {
+		if g.Name != "" && s.Has(name) && name != "nodes" && name != "config" {
+			d.Errorf(s.NameAt(name), "Attribute for all nodes", "%s belongs in the kubelet block without a label. Here, set the kubelet's own field in config, such as config = { maxPods = 200 }.", name)
+		}
+	}
+	d.Kubelet.Overlays = append(d.Kubelet.Overlays, readOverlay(g, s)...)
+}
+
+func readKubeletAttributes(s hclfile.Section) (k Kubelet) {
+	if reserve, ok := s.Bool("reserve"); ok {
+		k.Reserve = &reserve
+	}
 	// A node's part of the pods' range is a /24, of which the network and the bridge need a few.
 	k.MaxPods, _ = s.Int("max_pods", 1, 250, "max_pods")
 	k.PodPidsLimit, _ = s.Int("pod_pids_limit", 64, 4<<20, "Processes and threads of one pod")
@@ -65,11 +86,11 @@ func readKubelet(s hclfile.Section) (k Kubelet) {
 		k.EvictionHard = map[string]string{}
 	}
 	for _, p := range pairs {
-		if !slices.Contains(evictionSignals(), p.Key) {
-			s.Errorf(p.At, "Unknown eviction signal", "The kubelet watches no %q.%s It watches %s.", p.Key, hclfile.Suggest(p.Key, evictionSignals()), hclfile.AnyOf(evictionSignals()))
+		if !slices.Contains(EvictionSignals(), p.Key) {
+			s.Errorf(p.At, "Unknown eviction signal", "The kubelet watches no %q.%s It watches %s.", p.Key, hclfile.Suggest(p.Key, EvictionSignals()), hclfile.AnyOf(EvictionSignals()))
 			continue
 		}
-		if wrong := badThreshold(p.Value); wrong != "" {
+		if wrong := ThresholdProblem(p.Value); wrong != "" {
 			s.Errorf(p.At, "Bad eviction threshold", "%q for %s %s.", p.Value, p.Key, wrong)
 			continue
 		}
@@ -78,7 +99,8 @@ func readKubelet(s hclfile.Section) (k Kubelet) {
 	return k
 }
 
-func badThreshold(v string) string {
+// ThresholdProblem returns the end of a sentence that says why v is no eviction threshold, or "" if it is one.
+func ThresholdProblem(v string) string {
 	const expected = "is neither a share such as \"5%\" nor an amount such as \"100Mi\""
 	if share, ok := strings.CutSuffix(v, "%"); ok {
 		f, err := strconv.ParseFloat(share, 64)
@@ -101,11 +123,20 @@ func badThreshold(v string) string {
 }
 
 func (w writer) kubelet(k Kubelet) {
+	groups := k.Overlays
 	w.settings("kubelet", func(b writer) {
 		b.number("max_pods", k.MaxPods)
 		b.pairs("eviction_hard", k.EvictionHard)
 		b.number("image_gc_high_threshold_percent", k.ImageGCHighThresholdPercent)
 		b.number("image_gc_low_threshold_percent", k.ImageGCLowThresholdPercent)
 		b.number("pod_pids_limit", k.PodPidsLimit)
+		if k.Reserve != nil || k.ReserveByDefault { // a stored declaration without it reserves nothing
+			b.body.SetAttributeValue("reserve", cty.BoolVal(k.Reserves()))
+		}
+		if len(groups) > 0 && groups[0].Name == "" {
+			b.object("config", groups[0].Config)
+			groups = groups[1:]
+		}
 	})
+	w.overlays("kubelet", groups)
 }

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -10,15 +11,29 @@ import (
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
-// labels reads labels of nodes. Those that Kubernetes or Slipway sets itself are refused:
-// the two would overwrite each other for ever.
-func labels(s hclfile.Section, name string, role Role) map[string]string {
-	pairs, ok := s.Pairs(name)
-	if !ok {
+// HostnameLabel is the label by which a nodes attribute selects one node. Its value is the node's name.
+const HostnameLabel = "kubernetes.io/hostname"
+
+// nodeLabels reads the labels attribute of a node. It refuses those that Kubernetes or Slipway sets itself.
+func nodeLabels(s hclfile.Section, role Role) map[string]string {
+	labels := readLabels(s, "labels", "is set by Kubernetes and Slipway themselves",
+		HostnameLabel, "kubernetes.io/os", "kubernetes.io/arch", layout.ControlPlaneRole)
+	if role == LoadBalancer && len(labels) > 0 {
+		s.Errorf(s.At("labels"), "Labels on a load balancer", "A load-balancer node does not join the cluster, so it has no labels. Remove them.")
 		return nil
 	}
-	if role == LoadBalancer && len(pairs) > 0 {
-		s.Errorf(s.At(name), "Labels on a load balancer", "A load-balancer node does not join the cluster, so it has no labels. Remove them.")
+	return labels
+}
+
+// selector reads the nodes attribute of a block: the labels that a node must have.
+func selector(s hclfile.Section) map[string]string {
+	return readLabels(s, "nodes", "is not known before a node runs", "kubernetes.io/os", "kubernetes.io/arch")
+}
+
+// readLabels reads the attribute name as labels. It refuses the reserved keys, with the reason why.
+func readLabels(s hclfile.Section, name, why string, reserved ...string) map[string]string {
+	pairs, ok := s.Pairs(name)
+	if !ok {
 		return nil
 	}
 	out := map[string]string{}
@@ -31,8 +46,8 @@ func labels(s hclfile.Section, name string, role Role) map[string]string {
 			s.Errorf(p.At, "Bad label", "The value %q of %q is not one Kubernetes takes: %s.", p.Value, p.Key, brief(wrong[0]))
 			continue
 		}
-		if slices.Contains([]string{"kubernetes.io/hostname", "kubernetes.io/os", "kubernetes.io/arch", layout.ControlPlaneRole}, p.Key) {
-			s.Errorf(p.At, "Reserved label", "%s is set by Kubernetes and Slipway themselves. Remove it, or use a key of your own.", p.Key)
+		if slices.Contains(reserved, p.Key) {
+			s.Errorf(p.At, "Reserved label", "%s %s. Remove it, or use a key of your own.", p.Key, why)
 			continue
 		}
 		out[p.Key] = p.Value
@@ -40,13 +55,19 @@ func labels(s hclfile.Section, name string, role Role) map[string]string {
 	return out
 }
 
-// isOneOf reports whether n runs pods and has all of the labels.
+// isOneOf reports whether n runs pods and has all of the labels. n has those of its block, [HostnameLabel], and the role
+// of a control plane.
 func (n Node) isOneOf(labels map[string]string) bool {
 	if n.Role == LoadBalancer {
 		return false
 	}
+	own := map[string]string{HostnameLabel: n.Name}
+	if n.Role == ControlPlane {
+		own[layout.ControlPlaneRole] = ""
+	}
+	maps.Copy(own, n.Labels)
 	for key, value := range labels {
-		if has, ok := n.Labels[key]; !ok || has != value {
+		if has, ok := own[key]; !ok || has != value {
 			return false
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 
+	"github.com/slipway/slipway/internal/config/hclfile"
 	"github.com/slipway/slipway/internal/config/kubeversion"
 	"github.com/slipway/slipway/internal/config/kubeversion/versiontest"
 )
@@ -56,7 +57,7 @@ node "cp-1" {
 `
 
 func diffCluster(want, got *Cluster) string {
-	return cmp.Diff(want, got, cmpopts.IgnoreUnexported(Cluster{}), cmpopts.IgnoreFields(Node{}, "Range"), cmpopts.IgnoreFields(Cluster{}, "Places"),
+	return cmp.Diff(want, got, cmpopts.IgnoreUnexported(Cluster{}), cmpopts.IgnoreTypes(hclfile.Positions{}), cmpopts.IgnoreFields(Node{}, "Range"), cmpopts.IgnoreFields(Cluster{}, "Places"),
 		cmp.Comparer(func(a, b netip.Addr) bool { return a == b }),
 		cmp.Comparer(func(a, b netip.Prefix) bool { return a == b }),
 		cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b }))

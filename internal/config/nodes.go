@@ -118,7 +118,7 @@ func (d *draft) readNode(b *hclfile.Block, in instance) {
 	}
 	n.SSH = d.readSSH(s.Sub("ssh"), d.SSH)
 	n.SSH.Alias = d.sshAlias(n)
-	n.Labels = labels(s, "labels", n.Role)
+	n.Labels = nodeLabels(s, n.Role)
 	readCloudLabels(s, &n)
 	n.Taints = taints(s, n.Role)
 	n.BMC = d.readBMC(s.Sub("bmc"), n.Role)

@@ -53,9 +53,9 @@ func (d *draft) readRuntimes(top hclfile.Section) {
 		case s.Has("program") && s.Has("config"):
 			d.Errorf(s.At("config"), "Settings without a shim", "Only a shim is told where its settings are. A program has a place of its own for them. Remove config.")
 		}
-		r.Nodes = labels(s, "nodes", Worker)
+		r.Nodes = selector(s)
 		// A machine that knows itself only may belong to a cluster that has such nodes.
-		if !d.partial && !d.opts.NoSSH && !slices.ContainsFunc(d.Nodes, r.Selects) {
+		if d.knowsAllNodes() && !slices.ContainsFunc(d.Nodes, r.Selects) {
 			d.Errorf(s.At("nodes"), "No node for the runtime", "No control plane or worker in this file has these labels, so no pod could use %s. Add them to a node's labels.", b.Label)
 		}
 		d.Runtimes = append(d.Runtimes, r)

@@ -74,8 +74,9 @@ func fileType() *hclfile.BlockType {
 			optional("quota_gib", cty.Number),
 			optional("allow_slow_disk", cty.Bool),
 		}},
-		{Name: "component", Label: `its name, such as "kube-apiserver"`, Attrs: []hclfile.Attribute{
-			required("flags", cty.Map(cty.String)),
+		{Name: "component", Label: `its name, such as "kube-apiserver"`, OncePerLabel: true, Attrs: []hclfile.Attribute{
+			optional("flags", cty.Map(cty.String)),
+			optional("config", cty.NilType),
 		}},
 		{Name: "oidc", Label: `the provider's name, such as "corp"`, Attrs: []hclfile.Attribute{
 			required("issuer", cty.String),
@@ -99,13 +100,16 @@ func fileType() *hclfile.BlockType {
 			required("url", cty.String),
 			multiline(required("ca", cty.String)),
 		}}}},
-		{Name: "kubelet", Once: true, Attrs: []hclfile.Attribute{
+		groupedType("kubelet",
 			optional("max_pods", cty.Number),
 			optional("eviction_hard", cty.Map(cty.String)),
 			optional("image_gc_high_threshold_percent", cty.Number),
 			optional("image_gc_low_threshold_percent", cty.Number),
 			optional("pod_pids_limit", cty.Number),
-		}},
+			optional("reserve", cty.Bool),
+			optional("config", cty.NilType),
+		),
+		groupedType("containerd", optional("config", cty.NilType)),
 		{Name: "volumes", Once: true, Attrs: []hclfile.Attribute{
 			optional("enabled", cty.Bool),
 			optional("directory", cty.String),

@@ -34,7 +34,7 @@ func TestEveryAttributeIsRead(t *testing.T) {
 				want = `Unknown variable "nowhere"`
 			}
 			found := false
-			for _, label := range []string{"vip", "node_local", "etcd"} { // a label that suits every block
+			for _, label := range []string{"vip", "node_local", "etcd", KubeProxy, ""} { // a label that suits every block
 				_, err := Read(source(t, nest(path, label, a.Name+" = var.nowhere")), LoadOptions{})
 				found = found || err != nil && strings.Contains(err.Error(), want)
 			}
@@ -68,7 +68,7 @@ func nest(path []string, label, setting string) string {
 	for _, name := range path {
 		t = t.Block(name)
 		head := name
-		if t.Label != "" {
+		if t.Label != "" && label != "" {
 			head = fmt.Sprintf("%s %q", name, label)
 		}
 		heads = append(heads, head)

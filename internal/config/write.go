@@ -35,6 +35,9 @@ func Write(c *Cluster) []byte {
 			w.block("component", name).pairs("flags", c.Flags[name])
 		}
 	}
+	for _, o := range c.KubeProxy {
+		w.block("component", KubeProxy).object("config", o.Config)
+	}
 	for _, p := range c.OIDC {
 		w.oidc(p)
 	}
@@ -42,6 +45,7 @@ func Write(c *Cluster) []byte {
 	w.audit(c.Audit)
 	w.upgrade(c.Upgrade)
 	w.kubelet(c.Kubelet)
+	w.overlays("containerd", c.Containerd)
 	w.volumes(c.Volumes)
 	w.block("cloud").text("provider", string(cmp.Or(c.Cloud, OwnCloud)))
 	for _, p := range c.AddressPools {
@@ -147,16 +151,47 @@ func (w writer) texts(name string, values []string) {
 }
 
 func (w writer) pairs(name string, values map[string]string) {
-	if len(values) == 0 {
-		return
+	object := map[string]any{}
+	for key, value := range values {
+		object[key] = value
 	}
-	var items []hclwrite.ObjectAttrTokens
-	for _, k := range slices.Sorted(maps.Keys(values)) {
-		key := hclwrite.TokensForIdentifier(k)
-		if !hclsyntax.ValidIdentifier(k) || k == "for" { // as the first word in a map it would begin a loop
-			key = hclwrite.TokensForValue(cty.StringVal(k))
+	w.object(name, object)
+}
+
+func (w writer) object(name string, values map[string]any) {
+	if len(values) > 0 {
+		w.body.SetAttributeRaw(name, tokensFor(values))
+	}
+}
+
+// tokensFor returns the literal for a value of an unstructured Kubernetes object. It writes null for any other type, which
+// [ReadStored] refuses.
+func tokensFor(value any) hclwrite.Tokens {
+	switch v := value.(type) {
+	case map[string]any:
+		var items []hclwrite.ObjectAttrTokens
+		for _, k := range slices.Sorted(maps.Keys(v)) {
+			key := hclwrite.TokensForIdentifier(k)
+			if !hclsyntax.ValidIdentifier(k) || k == "for" { // as the first word in a map it would begin a loop
+				key = tokensFor(k)
+			}
+			items = append(items, hclwrite.ObjectAttrTokens{Name: key, Value: tokensFor(v[k])})
 		}
-		items = append(items, hclwrite.ObjectAttrTokens{Name: key, Value: hclwrite.TokensForValue(cty.StringVal(values[k]))})
+		return hclwrite.TokensForObject(items)
+	case []any:
+		var items []hclwrite.Tokens
+		for _, item := range v {
+			items = append(items, tokensFor(item))
+		}
+		return hclwrite.TokensForTuple(items)
+	case string:
+		return hclwrite.TokensForValue(cty.StringVal(v))
+	case bool:
+		return hclwrite.TokensForValue(cty.BoolVal(v))
+	case int64:
+		return hclwrite.TokensForValue(cty.NumberIntVal(v))
+	case float64:
+		return hclwrite.TokensForValue(cty.NumberFloatVal(v))
 	}
-	w.body.SetAttributeRaw(name, hclwrite.TokensForObject(items))
+	return hclwrite.TokensForValue(cty.NullVal(cty.DynamicPseudoType))
 }

@@ -17,6 +17,7 @@ import (
 // same compares what a cluster is, not where it was written down.
 func same() cmp.Options {
 	return cmp.Options{
+		cmpopts.IgnoreTypes(hclfile.Positions{}),
 		cmpopts.IgnoreUnexported(Cluster{}),
 		cmpopts.IgnoreFields(Cluster{}, "File", "Places", "StateDir", "Bundle", "SSH", "Manifests"),
 		cmpopts.IgnoreFields(Node{}, "Range", "SSH", "BMC"),
@@ -178,7 +179,19 @@ backup {
     insecure = true
   }
 }
+component "kube-proxy" {
+  config = { ipvs = { strictARP = false }, oomScoreAdj = -999 }
+}
+containerd {
+  config = { plugins = { "io.containerd.cri.v1.images" = { max_concurrent_downloads = 6 } } }
+}
+kubelet "first" {
+  nodes  = { "node-role.kubernetes.io/control-plane" = "" }
+  config = { memoryThrottlingFactor = 0.5, allowedUnsafeSysctls = ["net.*", "$${a}"], for = {} }
+}
 kubelet {
+  reserve = false
+  config  = { serializeImagePulls = false, registryPullQPS = 0 }
   max_pods                        = 99
   eviction_hard                   = { "memory.available" = "100Mi" }
   image_gc_high_threshold_percent = 90

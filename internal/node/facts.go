@@ -21,6 +21,7 @@ type Facts struct {
 	InitialNetNS bool              `json:"initialNetNS"` // nf_conntrack_max is writable only there
 	CapResource  bool              `json:"capResource"`  // CAP_SYS_RESOURCE in the bounding set
 	CPUs         int               `json:"cpus"`
+	OnlineCPUs   string            `json:"onlineCPUs,omitempty"` // their numbers, such as 0-3
 	MemoryBytes  int64             `json:"memoryBytes"`
 	DiskFree     map[string]int64  `json:"diskFree"` // bytes free, for / and each directory that a cluster fills
 	DiskTotal    map[string]int64  `json:"diskTotal"`

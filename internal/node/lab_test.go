@@ -52,7 +52,7 @@ func TestLab(t *testing.T) {
 		name string
 		run  func(*testing.T, *machine)
 	}{
-		{"facts", testFacts}, {"units", testUnits}, {"a failing unit", testFailingUnit}, {"kills", testKills},
+		{"facts", testFacts}, {"units", testUnits}, {"a failing unit", testFailingUnit}, {"checkpoints", testCheckpoints}, {"kills", testKills},
 		{"a cluster's data", testImages},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, &machine{t, m.lab}) })
@@ -118,6 +118,23 @@ func testUnits(t *testing.T, m *machine) {
 	m.converge(probe("2", changed))
 	if got := m.sh("systemctl show -P Description probe"); got != "Other" {
 		t.Errorf("the unit's file was not read again: %s", got)
+	}
+}
+
+// testCheckpoints ends with a state that names no checkpoints, as a revert to that of an earlier release does.
+func testCheckpoints(t *testing.T, m *machine) {
+	const path = "/run/probe.checkpoint"
+	for _, step := range []struct {
+		checkpoints map[string]string
+		kept        bool
+	}{{map[string]string{path: ""}, true}, {map[string]string{path: "a"}, false}, {map[string]string{path: "a"}, true}, {nil, false}} {
+		m.sh("touch " + path)
+		s := probe("2", probeUnit)
+		s.Resources[len(s.Resources)-1].Unit.Checkpoints = step.checkpoints
+		m.converge(s)
+		if kept := m.sh("systemctl is-active --quiet probe && find /run -maxdepth 1 -name probe.checkpoint") != ""; kept != step.kept {
+			t.Errorf("with %v, the checkpoint is kept: %t", step.checkpoints, kept)
+		}
 	}
 }
 

@@ -101,6 +101,9 @@ type Image struct {
 type Unit struct {
 	Name      string       `json:"name"`
 	RestartOn []ResourceID `json:"restartOn,omitempty"`
+	// Checkpoints are files that the unit writes and can create again, by path, with a digest of the settings that they
+	// are valid for. Before the unit starts with another digest, the file is deleted.
+	Checkpoints map[string]string `json:"checkpoints,omitempty"`
 }
 
 // Sysctl is a kernel parameter, set now and kept over reboots.

@@ -21,7 +21,7 @@ type overSSH struct{}
 
 // guardSettings refuses nothing. It keeps the applied value of a setting that the cluster file leaves out.
 func (overSSH) guardSettings(r *Restore, _ *config.Cluster, was journal.Applied) error {
-	r.fleet.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+	was.SetDefaults(r.fleet.Cluster)
 	return nil
 }
 

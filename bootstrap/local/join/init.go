@@ -13,6 +13,7 @@ import (
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/declaration"
+	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/distro/addons/rmtree"
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/exit"
@@ -68,13 +69,12 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 	}
 	installed := fleet.FileExists(filepath.Join(home, "inventory.json"))
 	hasState := fleet.FileExists(filepath.Join(dir, filepath.Base(declaration.StateDir)))
-	protections := &config.Cluster{Network: config.Network{DenyExternalIPs: true},
-		PodSecurity: config.PodSecurity{Enforce: "baseline"}}
+	defaults, enforce := journal.NewClusterDefaults(), "baseline"
 	if installed && unreadable == nil { // an existing cluster stays as it is
-		protections = saved
+		defaults, enforce = journal.AppliedFrom(saved), saved.PodSecurity.Enforce
 	}
-	c.Network.DefaultDenyExternalIPs(protections.Network.DenyExternalIPs)
-	c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, protections.PodSecurity.Enforce)
+	defaults.SetDefaults(c)
+	c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, enforce)
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case installed && hasState && !same && guardNotGrown(before, c) != nil:

@@ -24,8 +24,18 @@ type Applied struct {
 	DNS        string `json:"dns,omitempty"`    // "" if an early release wrote the file
 	Plugin     string `json:"plugin,omitempty"` // "" means flannel; may be UnknownPlugin
 	NoProxy    bool   `json:"noProxy,omitempty"`
-	// DenyExternalIPs is the default for files without external_ips: see [InheritDefaults].
+	// DenyExternalIPs and Reserve are the defaults for files without external_ips and reserve: see [InheritDefaults].
 	DenyExternalIPs bool `json:"denyExternalIPs,omitempty"`
+	Reserve         bool `json:"reserve,omitempty"`
+}
+
+// NewClusterDefaults returns the defaults that only new clusters get.
+func NewClusterDefaults() Applied { return Applied{DenyExternalIPs: true, Reserve: true} }
+
+// SetDefaults gives c the value in a of each setting that c omits and whose default depends on the cluster.
+func (a Applied) SetDefaults(c *config.Cluster) {
+	c.Network.DefaultDenyExternalIPs(a.DenyExternalIPs)
+	c.Kubelet.ReserveByDefault = a.Reserve
 }
 
 // AppliedFrom returns the values that [Applied] has after c is applied.
@@ -33,7 +43,7 @@ func AppliedFrom(c *config.Cluster) Applied {
 	n := c.Network
 	return Applied{
 		Kubernetes: c.Kubernetes, Pods: cmp.Or(n.PodRange(), config.None), Services: n.Services.String(), DNS: n.DNS,
-		Plugin: n.Plugin, NoProxy: !n.HasProxy(), DenyExternalIPs: n.DenyExternalIPs,
+		Plugin: n.Plugin, NoProxy: !n.HasProxy(), DenyExternalIPs: n.DenyExternalIPs, Reserve: c.Kubelet.Reserves(),
 	}
 }
 
@@ -46,7 +56,7 @@ func InheritDefaults(f *fleet.Fleet) (found bool, err error) {
 	}
 	var was Applied
 	if found, err = f.Dir.Get(AppliedFile, &was); found {
-		f.Cluster.Network.DefaultDenyExternalIPs(was.DenyExternalIPs)
+		was.SetDefaults(f.Cluster)
 	}
 	return found, err
 }

@@ -28,6 +28,7 @@ type HealthGate struct {
 	brokenWorkloads []string // those of kube-system that did not run on it
 	brokenServices  bool     // Services did not answer through it
 	pods            *kube.ReadyPods
+	pressures       []string
 }
 
 // NewHealthGate measures the health of m's node before a change. It warns of checks that fail already, and the gate
@@ -48,7 +49,9 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 		},
 		func(ctx context.Context) error { return CheckServices(ctx, f, m) },
 		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
-			g.pods, err = c.RecordReadyPods(ctx, m.Node.Name)
+			if g.pods, err = c.RecordReadyPods(ctx, m.Node.Name); err == nil {
+				g.pressures, err = c.Pressures(ctx, m.Node.Name)
+			}
 			return err
 		}),
 	}
@@ -142,6 +145,9 @@ func (g *HealthGate) kubeletConditions(ctx context.Context) ([]wait.Condition, e
 		})}}
 	if g.pods == nil {
 		return out, nil
+	}
+	if changesEviction(g.machine.Changes) {
+		out = append(out, g.noNewPressure())
 	}
 	return append(out, wait.Condition{Name: "its pods are Ready as before", Node: g.machine.Node.Name,
 		Test: withAPI(g.fleet, g.pods.CheckRecovered)}), nil

@@ -33,14 +33,16 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 	if err != nil {
 		return err
 	}
-	if err := r.handOver(ctx, m, sink); err != nil {
-		return err
-	}
-	err = r.convergeInPhases(ctx, m, sink)
-	if err == nil {
-		err = r.pass(ctx, gate, m, sink)
-	}
-	return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
+	return r.whileDrained(ctx, m, sink, func() error {
+		if err := r.handOver(ctx, m, sink); err != nil {
+			return err
+		}
+		err := r.convergeInPhases(ctx, m, sink)
+		if err == nil {
+			err = r.pass(ctx, gate, m, sink)
+		}
+		return errors.Join(commitOrRevert(ctx, r.Fleet, m, sink, err), r.yieldAddress(context.WithoutCancel(ctx), m, 0))
+	})
 }
 
 // convergeInPhases converges m to partial states, and waits after each. In an upgrade the static pods change first,

@@ -33,6 +33,9 @@ func (r *Rollout) rollStep(m *fleet.Machine, does string) plan.Step {
 	if m.Node.Role == config.LoadBalancer {
 		name, roll = "balancers", r.rollBalancer
 	}
+	if r.drains(m) {
+		does = "drained; " + does
+	}
 	return step.OnMachines(r.Fleet, name, does, []*fleet.Machine{m}, roll)[0]
 }
 
@@ -46,11 +49,11 @@ func (r *Rollout) WorkerSteps(machines []*fleet.Machine, disrupted func(*fleet.M
 		func(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 			return m.Agent.Converge(ctx, m.State, sink)
 		})
-	does := "changed, Ready again"
-	if r.Change != nil {
-		does = "drained, changed, Ready again, uncordoned"
-	}
 	for batch := range slices.Chunk(busy, r.Fleet.Cluster.Upgrade.BatchSize(len(r.Fleet.Cluster.Workers()))) {
+		does := "changed, Ready again"
+		if r.Change != nil || slices.ContainsFunc(batch, r.drains) {
+			does = "drained, changed, Ready again, uncordoned"
+		}
 		steps = append(steps, step.New("workers", does, func(ctx context.Context) error {
 			return r.rollBatch(ctx, batch, batch[0] == busy[0])
 		}, fleet.Names(batch)...)...)

@@ -2,13 +2,11 @@ package rollout
 
 import (
 	"context"
-	"errors"
-	"fmt"
+	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
-	"github.com/slipway/slipway/internal/client/kube"
 )
 
 // rollBatch changes one batch of workers in parallel. first says that no batch came before it in this run.
@@ -17,8 +15,8 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 	if err != nil {
 		return err
 	}
-	// An interrupted change of version may have left other workers cordoned. The pods of this batch need them.
-	if first && r.Change != nil {
+	// An interrupted run may have left other nodes cordoned. The pods of this batch need them.
+	if first && (r.Change != nil || slices.ContainsFunc(batch, r.drains)) {
 		if err := client.UncordonExcept(ctx, fleet.Names(batch)...); err != nil {
 			return err
 		}
@@ -37,47 +35,18 @@ func (r *Rollout) rollBatch(ctx context.Context, batch []*fleet.Machine, first b
 	})
 }
 
-// RollWorker changes one worker to m.State. If m fails its health gate, it reverts m and returns a [*NodeError]. For
-// a change of version it drains the node first, because a kubelet of another minor version may not take over running
-// pods: https://kubernetes.io/releases/version-skew-policy/#kubelet
-func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.Sink) (err error) {
-	client, err := r.Fleet.AnyAPI(ctx)
-	if err != nil {
-		return err
-	}
+// RollWorker changes one worker to m.State, and drains it first if necessary. If m fails its health gate, it reverts m and
+// returns a [*NodeError].
+func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.Sink) error {
 	gate, err := newGate(ctx, r, m, sink)
 	if err != nil {
 		return err
 	}
-	if r.Change != nil && install.RestartsWorkloads(m.Changes) {
-		if err := client.Cordon(ctx, m.Node.Name); err != nil {
-			return err
+	return r.whileDrained(ctx, m, sink, func() error {
+		err := m.Agent.Converge(ctx, install.Partial(m.State), sink)
+		if err == nil {
+			err = r.pass(ctx, gate, m, sink)
 		}
-		if err := drain(ctx, r.Fleet, client, m.Node.Name, sink); err != nil {
-			return errors.Join(err, client.Uncordon(context.WithoutCancel(ctx), m.Node.Name))
-		}
-	}
-	err = m.Agent.Converge(ctx, install.Partial(m.State), sink)
-	if err == nil {
-		err = r.pass(ctx, gate, m, sink)
-	}
-	err = commitOrRevert(ctx, r.Fleet, m, sink, err)
-	if ctx.Err() != nil { // the next run uncordons it
-		return err
-	}
-	if failed, ok := errors.AsType[*NodeError](err); ok && !failed.Reverted() { // it is broken, and stays cordoned
-		return err
-	}
-	return errors.Join(err, client.Uncordon(ctx, m.Node.Name))
-}
-
-// drain evicts the pods of a worker, with the kubelet's credentials if the worker upgrades itself.
-func drain(ctx context.Context, f *fleet.Fleet, client *kube.Client, name string, sink event.Sink) error {
-	if f.KubeletAPI == nil {
-		return client.Drain(ctx, name, f.Cluster.Upgrade.DrainTimeout)
-	}
-	return client.DrainSelf(ctx, name, f.Cluster.Upgrade.DrainTimeout, func(left []string) {
-		sink.Emit(event.Event{Kind: event.Waiting, Subject: "drain",
-			Message: fmt.Sprintf("%d pods are still here, such as %s", len(left), left[0])})
+		return commitOrRevert(ctx, r.Fleet, m, sink, err)
 	})
 }

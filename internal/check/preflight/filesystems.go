@@ -145,12 +145,9 @@ func (j *judge) gauges() {
 	}
 }
 
-// eviction warns of a new node whose kubelet would report disk pressure from its start. The defaults are the kubelet's.
+// eviction warns of a new node whose kubelet would report disk pressure from its start.
 func (j *judge) eviction() {
-	f, thresholds := j.machine.Facts, j.cluster.Kubelet.EvictionHard
-	if thresholds == nil {
-		thresholds = map[string]string{"nodefs.available": "10%", "imagefs.available": "15%"}
-	}
+	f, thresholds := j.machine.Facts, j.evictionThresholds()
 	for _, disk := range [][2]string{{"imagefs.available", layout.Containerd}, {"nodefs.available", layout.Kubelet}} {
 		signal, dir := disk[0], disk[1]
 		text, isShare := strings.CutSuffix(thresholds[signal], "%")

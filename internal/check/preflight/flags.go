@@ -27,7 +27,7 @@ func RefusedFlags(c *config.Cluster) (out []config.Objection, err error) {
 	return out, err
 }
 
-// CheckFlags checks the component flags and feature gates of c. It reports those that disable a protection, and
+// CheckFlags checks the component flags, configuration fields and feature gates of c. It reports those that disable a protection, and
 // those that are unknown, removed or deprecated in c's Kubernetes version. It returns an error only if the built-in
 // lists of flags cannot be read.
 func CheckFlags(c *config.Cluster) (found []FlagFinding, err error) {
@@ -60,5 +60,6 @@ func CheckFlags(c *config.Cluster) (found []FlagFinding, err error) {
 			}
 		}
 	}
-	return found, nil
+	fields, err := checkFields(c)
+	return append(found, fields...), err
 }

@@ -21,6 +21,7 @@ func (j *judge) all() {
 	j.securityModules()
 	j.cloudSetup()
 	j.swap()
+	j.kubeletSettings()
 	j.size()
 	j.fileSystems()
 	j.dataDirectory()
@@ -71,7 +72,7 @@ func (j *judge) platform() {
 }
 
 func (j *judge) swap() {
-	if len(j.machine.Facts.Swap) > 0 {
+	if len(j.machine.Facts.Swap) > 0 && !j.cluster.Kubelet.AllowsSwap(j.machine.Node) {
 		j.warn("apply turns it off and keeps it off over reboots; destroy turns it on again", "swap is on: %s", strings.Join(j.machine.Facts.Swap, ", "))
 	}
 }

@@ -60,6 +60,22 @@ func TestBastionForbidsForwarding(t *testing.T) {
 	o.KnownHosts = hosttest.KnownHosts(t, bastion, target)
 	_, err := host.Connect(t.Context(), o)
 	unreachable(t, err, host.PhaseConnect, "prohibited")
+	if !host.IsInconclusive(err) {
+		t.Error("the refusal counts as the machine's silence")
+	}
+}
+
+// Only a bastion that answers can tell that the machine behind it does not.
+func TestSilenceBehindBastions(t *testing.T) {
+	_, o := chain(t)
+	o.Port, o.Timeout = 1, time.Second
+	if _, err := host.Connect(t.Context(), o); err == nil || host.IsInconclusive(err) {
+		t.Errorf("with a dead machine: %v is inconclusive", err)
+	}
+	o.Bastions[1].Port = 1
+	if _, err := host.Connect(t.Context(), o); !host.IsInconclusive(err) {
+		t.Errorf("with a dead bastion: %v is conclusive", err)
+	}
 }
 
 // A bastion that dies is named, not the machine behind it.

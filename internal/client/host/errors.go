@@ -1,9 +1,12 @@
 package host
 
 import (
+	"errors"
 	"fmt"
 	"net"
 	"strconv"
+
+	"golang.org/x/crypto/ssh"
 
 	"github.com/slipway/slipway/internal/base/exit"
 )
@@ -52,6 +55,19 @@ func (e *UnreachableError) Error() string {
 func (*UnreachableError) ExitCode() int { return exit.Machine }
 
 func (e *UnreachableError) Unwrap() error { return e.Err }
+
+// bastionError is a failure to log in to a bastion.
+type bastionError struct{ error }
+
+func (e bastionError) Unwrap() error { return e.error }
+
+// IsInconclusive reports whether an error of [Connect] says nothing about the machine itself: a bastion or a
+// ProxyCommand has failed, or the bastion has refused to forward.
+func IsInconclusive(err error) bool {
+	silence, silent := errors.AsType[*UnreachableError](err)
+	refusal, refused := errors.AsType[*ssh.OpenChannelError](err)
+	return errors.As(err, new(bastionError)) || silent && silence.Inconclusive || refused && refusal.Reason != ssh.ConnectionFailed
+}
 
 // displayName returns the name of a machine in messages: "cp-1 (10.0.0.11:22)", or the address alone.
 func displayName(node, address string, port int) string {

@@ -112,6 +112,9 @@ func Connect(ctx context.Context, o Options) (*SSH, error) {
 		}
 		if err != nil {
 			s.Close()
+			if hop.addr() != machine.addr() {
+				err = bastionError{err}
+			}
 			return nil, err
 		}
 		s.links = append(s.links, l)

@@ -77,3 +77,20 @@ func (c *Client) podsOn(ctx context.Context, namespace, node string) ([]corev1.P
 	}
 	return pods.Items, nil
 }
+
+// Pressures returns the conditions of the node that make its kubelet evict pods, such as MemoryPressure.
+func (c *Client) Pressures(ctx context.Context, node string) (pressures []string, err error) {
+	n, err := c.Typed.CoreV1().Nodes().Get(ctx, node, metav1.GetOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for _, condition := range n.Status.Conditions {
+		switch condition.Type {
+		case corev1.NodeMemoryPressure, corev1.NodeDiskPressure, corev1.NodePIDPressure:
+			if condition.Status == corev1.ConditionTrue {
+				pressures = append(pressures, string(condition.Type))
+			}
+		}
+	}
+	return pressures, nil
+}

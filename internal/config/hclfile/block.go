@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hashicorp/hcl/v2"
@@ -47,13 +48,17 @@ func (r *Reader) shape(body *hclsyntax.Body, t *BlockType, b *Block) *Block {
 			r.unknownBlock(child, t)
 			continue
 		}
-		if before, again := first[child.Type]; again && ct.Once {
+		name := child.Type
+		if ct.OncePerLabel && len(child.Labels) > 0 {
+			name += " " + strconv.Quote(child.Labels[0])
+		}
+		if before, again := first[name]; again && (ct.Once || ct.OncePerLabel) {
 			r.Errorf(child.DefRange(), Headline(fmt.Sprintf("Second %s block", ct.Name)),
 				"There may be one %s block in %s, and there is one on line %d already. Merge the two.",
-				child.Type, t.Name, before.Start.Line)
+				name, t.Name, before.Start.Line)
 			continue
 		}
-		first[child.Type] = child.DefRange()
+		first[name] = child.DefRange()
 		next := &Block{DefRange: child.DefRange()}
 		r.readLabel(child, ct, next)
 		b.blocks = append(b.blocks, r.shape(child.Body, ct, next))
@@ -70,7 +75,7 @@ func (r *Reader) readLabel(child *hclsyntax.Block, t *BlockType, b *Block) {
 	switch {
 	case t.Label == "" && len(child.Labels) > 0:
 		r.Errorf(child.LabelRanges[0], "Unexpected label", "A %s block takes no label. Write: %s { … }", t.Name, t.Name)
-	case t.Label != "" && len(child.Labels) == 0:
+	case t.Label != "" && len(child.Labels) == 0 && !t.LabelOptional:
 		r.Errorf(child.DefRange(), "Missing label", "A %s block takes one label, %s. Write: %s \"…\" { … }", t.Name, t.Label, t.Name)
 	case t.Label != "" && len(child.Labels) > 1:
 		r.Errorf(child.LabelRanges[1], "Unexpected label", "A %s block takes one label, %s; remove the others.", t.Name, t.Label)
@@ -90,7 +95,7 @@ func (r *Reader) unknownAttribute(a *hclsyntax.Attribute, t *BlockType) {
 	}
 	if ct := t.Block(a.Name); ct != nil {
 		label := ""
-		if ct.Label != "" {
+		if ct.Label != "" && !ct.LabelOptional {
 			label = ` "…"`
 		}
 		r.ErrorAbout(a.NameRange, "Unknown attribute", a.Name,
@@ -120,7 +125,7 @@ func (t *BlockType) holding(name string) (shown string) {
 			shown += " or "
 		}
 		shown += b.Name
-		if b.Label != "" {
+		if b.Label != "" && !b.LabelOptional {
 			shown += ` "…"`
 		}
 		shown += fmt.Sprintf(" { %s = … }", name)

@@ -38,6 +38,9 @@ func literal(expr hclsyntax.Expression) bool {
 			_, plain := part.(*hclsyntax.LiteralValueExpr)
 			return !plain || !literal(part)
 		})
+	case *hclsyntax.UnaryOpExpr: // a negative number
+		number, plain := e.Val.(*hclsyntax.LiteralValueExpr)
+		return e.Op == hclsyntax.OpNegate && plain && number.Val.Type() == cty.Number
 	case *hclsyntax.TupleConsExpr:
 		return !slices.ContainsFunc(e.Exprs, func(item hclsyntax.Expression) bool { return !literal(item) })
 	case *hclsyntax.ObjectConsExpr:

@@ -8,14 +8,16 @@ import (
 
 // BlockType is the schema of one type of block: its label, attributes and child blocks.
 type BlockType struct {
-	Name         string
-	Label        string   // describes the label in errors; "" if the block takes none
-	Kinds        []string // the valid labels, if they are a fixed set
-	Once         bool     // may stand only once in its parent
-	Attrs        []Attribute
-	Blocks       []*BlockType
-	Open         bool // any attribute name is accepted, as in locals
-	OperatorOnly bool // allowed only in the operator's own file
+	Name          string
+	Label         string   // describes the label in errors; "" if the block takes none
+	Kinds         []string // the valid labels, if they are a fixed set
+	Once          bool     // may stand only once in its parent
+	OncePerLabel  bool     // may stand only once with each label
+	LabelOptional bool
+	Attrs         []Attribute
+	Blocks        []*BlockType
+	Open          bool // any attribute name is accepted, as in locals
+	OperatorOnly  bool // allowed only in the operator's own file
 }
 
 // Attribute is the schema of one attribute of a block.

@@ -1,5 +1,6 @@
 // Package kubeflags lists the flags and feature gates of the control-plane components in each minor version, and
-// decides which of them a cluster file may set. Tests in distro/kube and distro/etcd generate its tables.
+// the fields of the configuration files of the kubelet, kube-proxy and containerd. It decides which of them a cluster
+// file may set. Tests in distro/ generate its tables.
 package kubeflags
 
 import (

@@ -32,12 +32,13 @@ func Gather(ctx context.Context, m machine.Machine, ask node.FactsRequest) (node
 	f := node.Facts{
 		Time: time.Now(), Arch: runtime.GOARCH, CPUs: runtime.NumCPU(),
 		Cluster: inv.Cluster, Node: inv.Node,
-		MachineID: m.FirstLine("/etc/machine-id"),
-		BootID:    m.FirstLine("/proc/sys/kernel/random/boot_id"),
-		OS:        osName(m),
-		Systemd:   systemdAnswers(ctx, m),
-		Container: container(m),
-		CABundle:  caBundle(m),
+		MachineID:  m.FirstLine("/etc/machine-id"),
+		BootID:     m.FirstLine("/proc/sys/kernel/random/boot_id"),
+		OnlineCPUs: m.FirstLine("/sys/devices/system/cpu/online"),
+		OS:         osName(m),
+		Systemd:    systemdAnswers(ctx, m),
+		Container:  container(m),
+		CABundle:   caBundle(m),
 	}
 	if f.Hostname, err = os.Hostname(); err != nil {
 		return f, err

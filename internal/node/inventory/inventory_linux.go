@@ -46,6 +46,8 @@ type Entry struct {
 	SHA256  string                     `json:"sha256,omitempty"`  // binary: hex digest of the file with this Stamp
 	Stamp   *files.Stamp               `json:"stamp,omitempty"`
 	Inputs  map[node.ResourceID]string `json:"inputs,omitempty"` // unit: what it was last started with, by resource ID
+	// Checkpoints are the digests of [node.Unit.Checkpoints] that the unit's files were written for.
+	Checkpoints map[string]string `json:"checkpoints,omitempty"`
 }
 
 func inventoryPath(m machine.Machine) string { return m.Path(node.InventoryFile) }

@@ -36,6 +36,8 @@ func (u unit) diff(ctx context.Context, p *Pass) (*node.Change, error) {
 		c.Action, c.Reason = node.Start, map[bool]string{true: "failing", false: "stopped"}[s.Active != "inactive"]
 	case len(changed) > 0:
 		c.Action, c.Reason = node.Restart, "inputs changed: "+strings.Join(changed, ", ")
+	case len(u.staleCheckpoints(p)) > 0:
+		c.Action, c.Reason = node.Restart, "out of date: "+strings.Join(u.staleCheckpoints(p), ", ")
 	case s.Active != "active":
 		c.Action, c.Reason = node.Start, s.Active
 	case s.Enabled == "disabled":
@@ -84,6 +86,7 @@ func (u unit) claim(ctx context.Context, p *Pass, e *inventory.Entry) error {
 		return err
 	}
 	e.Created = s.Load == "not-found"
+	u.claimCheckpoints(p, e)
 	if s.Enabled == "enabled" {
 		e.Before += " enabled"
 	}
@@ -152,6 +155,9 @@ func (u unit) apply(ctx context.Context, p *Pass) error {
 		if _, err := machine.Output(ctx, nil, "systemctl", "reset-failed", "--", u.Name); err != nil {
 			return err
 		}
+	}
+	if err := u.deleteStaleCheckpoints(ctx, p); err != nil {
+		return err
 	}
 	_, startErr := machine.Output(ctx, nil, "systemctl", verb, "--", u.Name)
 	if err := awaitActive(ctx, u.Name, startErr); err != nil {
