@@ -2,6 +2,7 @@ package components
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
@@ -42,14 +43,18 @@ func (in *Input) apiserver(n config.Node) ([]node.Resource, error) {
 	if in.Cluster.PodSecurity.IsSet() {
 		pod.mounts = append(pod.mounts, mount{path: admissionPath, file: true})
 	}
-	if roots := in.Facts[n.Name].CABundle; roots != "" && in.Cluster.NeedsSystemCAs() { // the image has none
+	if roots := in.Facts[n.Name].CABundle; roots != "" && (in.Cluster.NeedsSystemCAs() || len(in.Cluster.Files[layout.APIServer]) > 0) { // the image has none
 		pod.mounts = append(pod.mounts, mount{path: roots, file: true})
+	}
+	files, err := in.addFlagFiles(&pod, node.Account{})
+	if err != nil {
+		return nil, err
 	}
 	manifest, err := in.manifestOf(pod)
 	if err != nil {
 		return nil, err
 	}
-	return append(append([]node.Resource{dir(auditLogDir, 0o700)}, settings...), manifest), nil
+	return slices.Concat([]node.Resource{dir(auditLogDir, 0o700)}, settings, files, []node.Resource{manifest}), nil
 }
 
 // strongCiphers are for TLS 1.2; all of 1.3 are strong. Go has others on as well, for old clients.
@@ -72,6 +77,10 @@ func (in *Input) apiserverCommand(n config.Node) []string {
 	}
 	if c.PodSecurity.IsSet() {
 		chosen = append(chosen, "--admission-control-config-file="+admissionPath)
+	}
+	if _, port := in.sharedEndpoint(); c.ListensEverywhere(layout.APIServer) && in.RunsBalancer(n) && port == layout.APIServerPort {
+		// HAProxy has this port of the shared address. Linux lets both listen, and prefers the more specific address.
+		chosen = append(chosen, "--permit-port-sharing=true")
 	}
 	return append([]string{
 		layout.APIServer,

@@ -10,6 +10,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 )
 
 // authentication lets the users of the file's providers log in, and the unknown caller see health and nothing else: load balancers and probes carry no
@@ -17,15 +18,11 @@ import (
 func (in *Input) authentication() *apiserverv1.AuthenticationConfiguration {
 	c := &apiserverv1.AuthenticationConfiguration{
 		// Every version of Kubernetes that Slipway knows serves v1.
-		TypeMeta: typeMeta("apiserver.config.k8s.io/v1", "AuthenticationConfiguration"),
-		Anonymous: &apiserverv1.AnonymousAuthConfig{
-			Enabled: true,
-			Conditions: []apiserverv1.AnonymousAuthCondition{
-				{Path: "/livez"}, {Path: "/readyz"}, {Path: "/healthz"},
-				// What a machine that wants to join reads first. Nobody may until the cluster is opened for joining.
-				{Path: "/api/v1/namespaces/kube-public/configmaps/cluster-info"},
-			},
-		},
+		TypeMeta:  typeMeta("apiserver.config.k8s.io/v1", "AuthenticationConfiguration"),
+		Anonymous: &apiserverv1.AnonymousAuthConfig{Enabled: true},
+	}
+	for _, path := range flagfile.AnonymousPaths() {
+		c.Anonymous.Conditions = append(c.Anonymous.Conditions, apiserverv1.AnonymousAuthCondition{Path: path})
 	}
 	for _, p := range in.Cluster.OIDC {
 		c.JWT = append(c.JWT, loginOf(p))

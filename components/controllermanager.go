@@ -52,6 +52,10 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 		}),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.ControllerManagerPort, "/healthz"),
 	}
+	files, err := in.addFlagFiles(&pod, node.Account{})
+	if err != nil {
+		return nil, err
+	}
 	manifest, err := in.manifestOf(pod)
-	return []node.Resource{kubeconfig, manifest}, err
+	return append(files, kubeconfig, manifest), err
 }

@@ -20,7 +20,10 @@ import (
 
 // coredns answers the cluster's names: two replicas on two nodes, or one on a cluster of one node.
 func (in *Input) coredns() ([]runtime.Object, error) {
-	corefile, err := templates.Render("Corefile", map[string]any{"Domain": in.Cluster.Network.DNS, "Forward": in.canForward(), "Forwards": in.Cluster.Forwards})
+	if in.Cluster.NoCoreDNS {
+		return nil, nil
+	}
+	corefile, err := in.corefile()
 	if err != nil {
 		return nil, err
 	}
@@ -37,6 +40,23 @@ func (in *Input) coredns() ([]runtime.Object, error) {
 		in.corednsDeployment(data),
 		corednsBudget(),
 	}, nil
+}
+
+// corefile renders CoreDNS's configuration. Names without a forward block go to the servers of forward ".", or else to
+// the machine's resolvers.
+func (in *Input) corefile() ([]byte, error) {
+	var domains []config.Forward
+	var upstreams []string
+	for _, f := range in.Cluster.Forwards {
+		if f.Domain == config.RootDomain {
+			upstreams = f.Servers
+		} else {
+			domains = append(domains, f)
+		}
+	}
+	return templates.Render("Corefile", map[string]any{
+		"Domain": in.Cluster.Network.DNS, "Forward": upstreams != nil || in.canForward(), "Upstreams": upstreams, "Forwards": domains,
+	})
 }
 
 // corednsBudget lets drains take one replica at a time. It says how many may be away rather than how many must stay: a
@@ -159,10 +179,4 @@ func podProbe(path string, port int, period, failures int32) *corev1.Probe {
 }
 
 // DNSAddress returns the cluster IP of the DNS Service, which is the tenth address of the Service range.
-func (in *Input) DNSAddress() netip.Addr {
-	a := in.Cluster.Network.Services.Masked().Addr()
-	for range 10 {
-		a = a.Next()
-	}
-	return a
-}
+func (in *Input) DNSAddress() netip.Addr { return in.Cluster.Network.DNSAddress() }

@@ -69,6 +69,10 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 		liveness:  httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.EtcdMetricsPort, "/livez"),
 		readiness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.EtcdMetricsPort, "/readyz"),
 	}
+	files, err := in.addFlagFiles(&pod, user)
+	if err != nil {
+		return nil, err
+	}
 	manifest, err := in.manifestOf(pod)
 	if err != nil {
 		return nil, err
@@ -84,7 +88,7 @@ func (in *Input) etcd(n config.Node) ([]node.Resource, error) {
 		}
 		out = append(out, b)
 	}
-	return append(out, manifest), nil
+	return append(append(out, files...), manifest), nil
 }
 
 // token is what n's member entered with.

@@ -90,9 +90,11 @@ func flows(c *config.Cluster) []node.Flow {
 			out = append(out, restricted("MetalLB", protocol, []int{layout.MetalLBMemberlistPort}, node.Nodes, node.Nodes))
 		}
 	}
-	if c.Metrics {
+	if everywhere := slices.ContainsFunc([]string{"etcd", layout.ControllerManager, layout.Scheduler}, c.ListensEverywhere); everywhere || c.Metrics {
 		ports := []int{layout.EtcdMetricsPort, layout.ControllerManagerPort, layout.SchedulerPort}
-		out = append(out, restricted("metrics", "tcp", ports, node.ControlPlanes, node.Nodes, node.Pods))
+		metrics := restricted("metrics", "tcp", ports, node.ControlPlanes, node.Nodes, node.Pods)
+		metrics.AnyAddress = everywhere
+		out = append(out, metrics)
 	}
 	if c.Network.Proxy == "ipvs" { // in the other modes these packets are forwarded to pods
 		var ports [2]int

@@ -7,6 +7,7 @@ import (
 
 	"github.com/slipway/slipway/distro/kube/bmc"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/pki"
 )
@@ -43,6 +44,12 @@ type Input struct {
 	ProgramPath string
 	ObjectStore ObjectStore
 	Logins      Logins
+
+	// FlagFiles has the contents of the files that Cluster declares for flags.
+	FlagFiles flagfile.Set
+	// EncryptionUnfinished is set if FlagFiles.Encryption does not write with the operator's key yet, because an API server
+	// cannot read with it. Once all control planes have this state, a new Input goes on.
+	EncryptionUnfinished bool
 }
 
 // Logins holds the passwords that were read from the operator's files. An unknown password has no entry.

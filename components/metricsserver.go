@@ -17,6 +17,9 @@ import (
 
 // metricsServer answers "kubectl top" and the autoscalers.
 func (in *Input) metricsServer() ([]runtime.Object, error) {
+	if in.Cluster.NoMetricsServer {
+		return nil, nil
+	}
 	const name = "metrics-server"
 	labels := map[string]string{"k8s-app": name}
 	return []runtime.Object{

@@ -29,7 +29,7 @@ func (in *Input) ManagedObjectFilter() (func(o *unstructured.Unstructured) bool,
 			}
 		}
 		for _, own := range retired { // a StorageClass of another provisioner may have the name, and a MetalLB of the user's has kinds of the same names
-			if same(o, own) && o.Object["provisioner"] == own.Object["provisioner"] && labels.SelectorFromSet(own.GetLabels()).Matches(labels.Set(o.GetLabels())) {
+			if same(o, own) && own.Object[onlyOwnField] == nil && o.Object["provisioner"] == own.Object["provisioner"] && labels.SelectorFromSet(own.GetLabels()).Matches(labels.Set(o.GetLabels())) {
 				return true
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
 
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/node"
 )
 
@@ -15,6 +16,18 @@ const admissionPath = "/etc/kubernetes/admission.yaml"
 
 // admission is the file with admission plugins' settings, nothing where the cluster has none.
 func (in *Input) admission() ([]node.Resource, error) {
+	plugins, err := in.podSecurityPlugins()
+	if err != nil || plugins == nil {
+		return nil, err
+	}
+	text, err := encode(&apiserverv1.AdmissionConfiguration{
+		TypeMeta: typeMeta("apiserver.config.k8s.io/v1", "AdmissionConfiguration"), Plugins: plugins,
+	})
+	return []node.Resource{textFile(admissionPath, 0o600, text)}, err
+}
+
+// podSecurityPlugins returns the admission settings of the pod_security block, or nil without one.
+func (in *Input) podSecurityPlugins() ([]apiserverv1.AdmissionPluginConfiguration, error) {
 	p := in.Cluster.PodSecurity
 	if !p.IsSet() {
 		return nil, nil
@@ -29,12 +42,7 @@ func (in *Input) admission() ([]node.Resource, error) {
 		// What the cluster itself runs changes its machines, and could not start.
 		"exemptions": map[string][]string{"namespaces": append([]string{metav1.NamespaceSystem}, p.ExemptNamespaces...)},
 	})
-	if err != nil {
-		return nil, err
-	}
-	text, err := encode(&apiserverv1.AdmissionConfiguration{
-		TypeMeta: typeMeta("apiserver.config.k8s.io/v1", "AdmissionConfiguration"),
-		Plugins:  []apiserverv1.AdmissionPluginConfiguration{{Name: "PodSecurity", Configuration: &runtime.Unknown{Raw: settings, ContentType: runtime.ContentTypeJSON}}},
-	})
-	return []node.Resource{textFile(admissionPath, 0o600, text)}, err
+	return []apiserverv1.AdmissionPluginConfiguration{
+		{Name: flagfile.PodSecurityPlugin, Configuration: &runtime.Unknown{Raw: settings, ContentType: runtime.ContentTypeJSON}},
+	}, err
 }

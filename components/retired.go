@@ -11,7 +11,8 @@ import (
 // add-ons that the cluster file turns off. A reference without a name stands for all of Slipway's objects of that kind,
 // except those that it lists.
 func (in *Input) RetiredObjects() []*unstructured.Unstructured {
-	return slices.Concat(InsecureObjects(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud())
+	return slices.Concat(InsecureObjects(), in.retiredVolumes(), in.retiredAddresses(), in.retiredMetrics(), in.retiredRuntimes(), in.retiredCloud(),
+		in.retiredAddons())
 }
 
 // InsecureObjects returns references to objects of kubeadm and of earlier releases that weaken the cluster's security and

@@ -34,6 +34,10 @@ func (in *Input) scheduler(n config.Node) ([]node.Resource, error) {
 		}),
 		liveness: httpGet(corev1.URISchemeHTTPS, "127.0.0.1", layout.SchedulerPort, "/livez"),
 	}
+	files, err := in.addFlagFiles(&pod, node.Account{})
+	if err != nil {
+		return nil, err
+	}
 	manifest, err := in.manifestOf(pod)
-	return []node.Resource{kubeconfig, manifest}, err
+	return append(files, kubeconfig, manifest), err
 }

@@ -3,6 +3,7 @@ package components
 import (
 	"fmt"
 
+	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -22,7 +23,7 @@ func (in *Input) State(n config.Node) (node.State, error) {
 	}
 	for _, part := range []func(config.Node) ([]node.Resource, error){
 		in.copyMark, in.networkMark, in.firewall, in.kernel, in.selinuxModule, in.mounts, in.networkManagers, in.serviceRoute,
-		in.containerd, in.registries, in.earlyImages, in.certificates, in.loadBalancer,
+		in.containerd, in.registries, in.earlyImages, in.certificates, in.flagFileStore, in.loadBalancer,
 		in.etcd, in.apiserver, in.controllerManager, in.scheduler, in.bmcs, in.volumesDirectory, in.kubelet, in.lateImages,
 		in.netfilterTools, in.crictl, in.backup,
 	} {
@@ -31,6 +32,11 @@ func (in *Input) State(n config.Node) (node.State, error) {
 			return node.State{}, fmt.Errorf("%s: %w", n.Name, err)
 		}
 		s.Resources = append(s.Resources, resources...)
+	}
+	s.KeepsHost = in.Cluster.KeepsHosts()
+	s, err := s.WithHost(in.host(n))
+	if err != nil {
+		return node.State{}, exit.Errorf(exit.Input, "%s: %w", n.Name, err)
 	}
 	return s, nil
 }

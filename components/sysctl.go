@@ -1,6 +1,8 @@
 package components
 
 import (
+	"strconv"
+
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -47,7 +49,7 @@ func (in *Input) sysctls(n config.Node) []node.Sysctl {
 		node.Sysctl{Key: "kernel.panic", Value: "10", Optional: true},
 		node.Sysctl{Key: "kernel.panic_on_oops", Value: "1", Optional: true},
 		// Many pods with file watchers exhaust the default of 128.
-		node.Sysctl{Key: "fs.inotify.max_user_instances", Value: "8192", Optional: true},
-		node.Sysctl{Key: "fs.inotify.max_user_watches", Value: "524288", Optional: true},
+		node.Sysctl{Key: "fs.inotify.max_user_instances", Value: strconv.Itoa(config.InotifyInstances), Optional: true},
+		node.Sysctl{Key: "fs.inotify.max_user_watches", Value: strconv.Itoa(config.InotifyWatches), Optional: true},
 	)
 }

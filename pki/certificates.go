@@ -36,6 +36,7 @@ const (
 const (
 	ServiceAccountPath = layout.PKI + "/sa"              // the service account key, without .key and .pub
 	EncryptionPath     = layout.PKI + "/encryption.yaml" // the API server's EncryptionConfiguration
+	FlagFilesPath      = layout.PKI + "/flag-files.json" // the operator's files for flags, if there are any
 )
 
 // The place of the [Metrics] certificate on a control plane.

@@ -44,6 +44,10 @@ func IrreplaceablePaths() []string {
 	return append(out, ServiceAccountPath+".pub", ServiceAccountPath+".key", EncryptionPath)
 }
 
+// ArchivedPaths returns the paths of the files that an archive keeps encrypted: [IrreplaceablePaths], and [FlagFilesPath],
+// which may not exist.
+func ArchivedPaths() []string { return append(IrreplaceablePaths(), FlagFilesPath) }
+
 // Rebuild recovers a Set from files that were read from nodes, keyed by node name and path. It returns an error unless
 // the CAs, the service account key and the encryption key are each on at least one node, and equal on all nodes that
 // have them. It keeps the leaves that are valid key pairs signed by those CAs. [Set.Ensure] issues the others.

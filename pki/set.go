@@ -23,6 +23,9 @@ const encryptionKeySize = 32
 type Set struct {
 	ServiceAccount KeyPair // Cert is the bare public key
 	EncryptionKey  Secret  // 32 bytes, for secretbox
+	// FlagFiles is the content of [FlagFilesPath], if the keys were handed to a joining control plane or come from an
+	// archive. The state directory does not keep it.
+	FlagFiles Secret
 
 	id          string
 	authorities map[string]KeyPair

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
 )
 
@@ -58,7 +59,7 @@ func service(c *config.Cluster) []string {
 	if c.EndpointName != "" {
 		out = append(out, c.EndpointName)
 	}
-	if c.LoadBalancer.Kind == config.NodeLocal {
+	if c.LoadBalancer.Kind == config.NodeLocal || c.ListensEverywhere(layout.APIServer) {
 		out = append(out, loopback()...)
 	}
 	for _, san := range c.PKI.ExtraSANs {

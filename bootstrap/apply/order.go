@@ -60,6 +60,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 			step.New("pod-network", "your manifests bring the pod network", a.installUserNetwork)),
 		ready,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
+		a.encryptionStep(),
 		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish),
 		a.manifestsStep(p), // late, because they may fail without harm to the cluster
 		connectivity.Step(f),

@@ -170,7 +170,7 @@ func compareUnchanged(t *testing.T, r *Apply) {
 	for _, m := range f.Machines {
 		m.Agent, m.Facts.EtcdUser = agent.New(unchanged{}, f.Binary), node.Account{Name: "etcd", User: 379, Group: 379}
 	}
-	if r.desired, err = desired.Read(f, r.members.Entries); err != nil {
+	if r.desired, err = desired.Read(t.Context(), f, r.members.Entries); err != nil {
 		t.Fatal(err)
 	}
 	if err := desired.CompareAll(t.Context(), f, r.desired); err != nil {

@@ -146,7 +146,7 @@ func (a *Apply) compareMachines(ctx context.Context, p *plan.Plan) (err error) {
 		p.Warnings = slices.Insert(p.Warnings, 0, "the bundle is older than some protections against workers and tenants: "+
 			"use a bundle of this release, or make one with slipway bundle build")
 	}
-	if a.desired, err = desired.Read(f, a.members.Entries); err != nil {
+	if a.desired, err = desired.Read(ctx, f, a.members.Entries); err != nil {
 		return err
 	}
 	a.desired.TakingOver = a.takingOver

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"os"
 	"reflect"
@@ -76,6 +77,10 @@ func (m *machine) proxies() bool {
 func (m *machine) file(name string) []byte {
 	if f := m.resources[node.KindFile.ID(name)].File; f != nil {
 		return f.Content
+	}
+	if name == node.LastStateFile && m.last != nil {
+		text, _ := json.Marshal(m.last) // a State has nothing that cannot be encoded
+		return text
 	}
 	content, _ := os.ReadFile(m.Path(name))
 	return content

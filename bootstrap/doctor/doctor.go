@@ -99,6 +99,7 @@ func (x *Examination) examineMachines(ctx context.Context, f *fleet.Fleet) {
 		seen := &x.Machines[i]
 		*seen = diagnose.Machine{
 			Name: m.Node.Name, Role: m.Node.Role, Skew: m.Skew, SlowDiskAllowed: f.Cluster.Etcd.AllowSlowDisk,
+			ResolverUnused: !f.Cluster.UsesResolvers(),
 		}
 		seen.MTU = m.Facts.MTU[m.Facts.Addresses[m.Node.Address.String()]]
 		if m.Host == nil || fleet.IsUnreachable(m.ConnectErr) {
@@ -129,7 +130,7 @@ func (x *Examination) compareObjects(ctx context.Context, f *fleet.Fleet) error 
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
-	in, err := desired.Read(f, nil)
+	in, err := desired.Read(ctx, f, nil)
 	if err != nil {
 		return err
 	}

@@ -2,19 +2,22 @@ package drill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/drill/traffic"
+	"github.com/slipway/slipway/internal/node"
 )
 
 // canary is a Deployment with a Service that the drill sends requests to.
@@ -23,14 +26,29 @@ type canary struct{ url, image string }
 // dnsDeployment is the cluster's DNS. Every node has its image, so the canary uses the same one.
 const dnsDeployment = "coredns"
 
-// canaryImage reads the image of the cluster's DNS.
-func canaryImage(ctx context.Context, client *kube.Client) (string, error) {
-	var dns *appsv1.Deployment
-	dns, err := client.Typed.AppsV1().Deployments(metav1.NamespaceSystem).Get(ctx, dnsDeployment, metav1.GetOptions{})
+// canaryImage returns the image of CoreDNS. Nodes have it even if the cluster file turns CoreDNS off.
+func canaryImage(ctx context.Context, client *kube.Client, c *config.Cluster) (string, error) {
+	if !c.NoCoreDNS {
+		dns, err := client.Typed.AppsV1().Deployments(metav1.NamespaceSystem).Get(ctx, dnsDeployment, metav1.GetOptions{})
+		if err != nil {
+			return "", fmt.Errorf("find an image that every node has: %w", err)
+		}
+		return dns.Spec.Template.Spec.Containers[0].Image, nil
+	}
+	nodes, err := client.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: layout.ControlPlaneRole})
 	if err != nil {
 		return "", fmt.Errorf("find an image that every node has: %w", err)
 	}
-	return dns.Spec.Template.Spec.Containers[0].Image, nil
+	for _, n := range nodes.Items {
+		for _, image := range n.Status.Images {
+			for _, name := range image.Names {
+				if strings.HasPrefix(name, node.OwnRegistry+"/"+dnsDeployment+":") {
+					return name, nil
+				}
+			}
+		}
+	}
+	return "", errors.New("no control plane reports the image of CoreDNS, which the drill's pods run: slipway apply installs it")
 }
 
 // updateCanary is called for every event. As soon as all nodes have the new bundle's images, it gives the canary the

@@ -118,7 +118,7 @@ func (d *drilling) prepare(ctx context.Context, about *report.Report) error {
 		if d.objects.before, err = traffic.TakeInventory(ctx, client.Typed, d.objects.owned); err != nil {
 			return err
 		}
-		if d.canary.image, err = canaryImage(ctx, client); err != nil {
+		if d.canary.image, err = canaryImage(ctx, client, d.fleet.Cluster); err != nil {
 			return err
 		}
 		d.canary.url, err = traffic.DeployCanary(ctx, client.Typed, traffic.Canary{

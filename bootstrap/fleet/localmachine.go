@@ -35,6 +35,7 @@ func (f *Fleet) AdoptStateDir(path string) (ok bool, err error) {
 	if err != nil || stored.ClusterID() != f.Certs.ClusterID() {
 		return false, err
 	}
+	stored.FlagFiles = f.Certs.FlagFiles // the state directory does not keep them
 	f.Certs = stored
 	return true, nil
 }

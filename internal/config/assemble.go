@@ -60,12 +60,16 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.readFirewall(top.Sub("firewall"))
 	d.readAddressPools(top)
 	d.Forwards = readForwards(top.Sub("dns"), d.Network)
+	d.readAddons(top)
+	d.readHosts(top)
 	d.readOIDC(top)
 	d.checkNodes()
 	d.checkDataDirectories()
 	d.checkCounts()
 	d.checkEndpoint()
 	d.checkRanges()
+	d.checkListeners()
+	d.checkFlagFiles()
 	d.digest, d.sources = r.Digest(), r.Sources()
 	return d.Cluster
 }

@@ -31,13 +31,15 @@ type Cluster struct {
 	SSH           SSH
 	PKI           PKI
 	Etcd          Etcd
-	Flags         map[string]map[string]string // extra flags of control-plane components: Flags[component][flag] = value
-	OIDC          []OIDC                       // in the file's order
+	Flags         map[string]map[string]string   // extra flags of control-plane components: Flags[component][flag] = value
+	Files         map[string]map[string]FlagFile // files for flags of control-plane components, as Flags
+	OIDC          []OIDC                         // in the file's order
 	PodSecurity   PodSecurity
 	Audit         Audit
 	Kubelet       Kubelet
 	KubeProxy     Overlays // at most one, for all nodes
 	Containerd    Overlays
+	Hosts         []Host // the one without a label, then the others in the file's order
 	Volumes       Volumes
 	Cloud         Cloud
 	AddressPools  []AddressPool // in the file's order
@@ -54,6 +56,11 @@ type Cluster struct {
 	Places        Places         // source positions, for error messages
 	digest        string
 	sources       map[string]*hcl.File // for the snippets in error messages
+
+	NoCoreDNS       bool // dns { enabled = false }
+	NoMetricsServer bool // metrics_server { enabled = false }
+	HostsInstalled  bool // host { installed = true }; see [Cluster.KeepsHosts]
+	stored          bool // read from a stored declaration
 
 	// TrustedBundles are digests of bundles and fingerprints of keys that the operator trusts. They are never part of a
 	// stored declaration: Write leaves them out, and ReadStored refuses them.

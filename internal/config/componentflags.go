@@ -37,6 +37,7 @@ func (d *draft) readComponents(top hclfile.Section) {
 			d.Errorf(b.LabelRange, "Unknown component", "There is no component %q.%s Expected %s. The kubelet and containerd have blocks of their own.", b.Label, hclfile.Suggest(b.Label, names), hclfile.AnyOf(names))
 			continue
 		}
+		d.readFlagFiles(s, b.Label)
 		if b.Label == KubeProxy {
 			if s.Has("flags") {
 				d.Errorf(s.NameAt("flags"), "Flags of kube-proxy", "kube-proxy ignores most flags, because it has a configuration file. Set the fields of KubeProxyConfiguration: config = { … }")

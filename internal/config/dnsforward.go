@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -14,8 +15,16 @@ import (
 
 // Forward is a forward block in the dns block: CoreDNS forwards queries for Domain to Servers.
 type Forward struct {
-	Domain  string
+	Domain  string   // [RootDomain] for all names without a block of their own
 	Servers []string // IP addresses, each with an optional port
+}
+
+// RootDomain is the label of the forward block that replaces the machines' resolvers.
+const RootDomain = "."
+
+// UsesResolvers reports whether Slipway's CoreDNS asks the machines' resolvers for names outside the cluster.
+func (c *Cluster) UsesResolvers() bool {
+	return !c.NoCoreDNS && !slices.ContainsFunc(c.Forwards, func(f Forward) bool { return f.Domain == RootDomain })
 }
 
 const maxServers = 15 // CoreDNS's limit for one domain
@@ -27,11 +36,11 @@ func readForwards(s hclfile.Section, cluster Network) (forwards []Forward) {
 	}
 	seen := map[string]bool{}
 	for _, b := range s.Block.All("forward") {
-		f, own := Forward{Domain: strings.TrimSuffix(b.Label, ".")}, s.Of(b)
+		f, own := Forward{Domain: cmp.Or(strings.TrimSuffix(b.Label, "."), b.Label)}, s.Of(b)
 		switch wrong := validation.IsDNS1123Subdomain(f.Domain); {
 		case b.Unlabelled():
-		case len(wrong) > 0:
-			s.Errorf(b.LabelRange, "Bad domain", "%q is not a DNS domain: expected lower-case names joined by dots, such as corp.example.com.", b.Label)
+		case len(wrong) > 0 && f.Domain != RootDomain:
+			s.Errorf(b.LabelRange, "Bad domain", "%q is not a DNS domain: expected lower-case names joined by dots, such as corp.example.com, or \".\" for all other names.", b.Label)
 		case cluster.answers(f.Domain) != "":
 			s.Errorf(b.LabelRange, "Domain of the cluster's own", "Only the cluster knows the names of %s, and some of them are in %s. Forward another domain.", cluster.answers(f.Domain), f.Domain)
 		case seen[f.Domain]:
@@ -45,6 +54,8 @@ func readForwards(s hclfile.Section, cluster Network) (forwards []Forward) {
 		for _, it := range servers {
 			if problem := checkNameServer(it.Value); problem != "" {
 				s.Errorf(it.At, "Bad server", "%s", problem)
+			} else if a, err := netip.ParseAddr(strings.TrimSuffix(it.Value, ":53")); err == nil && f.Domain == RootDomain && a == cluster.DNSAddress() {
+				s.Errorf(it.At, "Bad server", "%s is CoreDNS itself, so queries would go in a circle. Name a server outside the cluster.", a)
 			} else if slices.Contains(f.Servers, it.Value) {
 				s.Errorf(it.At, "Bad server", "%s is there twice.", it.Value)
 			}
@@ -53,6 +64,15 @@ func readForwards(s hclfile.Section, cluster Network) (forwards []Forward) {
 		forwards = append(forwards, f)
 	}
 	return forwards
+}
+
+// DNSAddress returns the cluster IP of the DNS Service, which is the tenth address of the Service range.
+func (n Network) DNSAddress() netip.Addr {
+	a := n.Services.Masked().Addr()
+	for range 10 {
+		a = a.Next()
+	}
+	return a
 }
 
 // answers returns "Services" or "pods" if domain contains their DNS names, including reverse names. Otherwise it
@@ -117,9 +137,10 @@ func checkNameServer(text string) (problem string) {
 	return unusable(a)
 }
 
-func (w writer) dns(forwards []Forward) {
+func (w writer) dns(c *Cluster) {
 	w.settings("dns", func(b writer) {
-		for _, f := range forwards {
+		b.disabled(c.NoCoreDNS)
+		for _, f := range c.Forwards {
 			b.block("forward", f.Domain).texts("servers", f.Servers)
 		}
 	})

@@ -58,7 +58,7 @@ func fileType() *hclfile.BlockType {
 			optional("manage", cty.Bool),
 			optional("restrict", cty.Bool),
 		}},
-		{Name: "dns", Once: true, Blocks: []*hclfile.BlockType{
+		{Name: "dns", Once: true, Attrs: []hclfile.Attribute{optional("enabled", cty.Bool)}, Blocks: []*hclfile.BlockType{
 			{Name: "forward", Label: `a domain, such as "corp.example.com"`, Attrs: []hclfile.Attribute{
 				required("servers", cty.List(cty.String)),
 			}},
@@ -76,6 +76,7 @@ func fileType() *hclfile.BlockType {
 		}},
 		{Name: "component", Label: `its name, such as "kube-apiserver"`, OncePerLabel: true, Attrs: []hclfile.Attribute{
 			optional("flags", cty.Map(cty.String)),
+			optional("files", cty.Map(cty.String)),
 			optional("config", cty.NilType),
 		}},
 		{Name: "oidc", Label: `the provider's name, such as "corp"`, Attrs: []hclfile.Attribute{
@@ -110,6 +111,7 @@ func fileType() *hclfile.BlockType {
 			optional("config", cty.NilType),
 		),
 		groupedType("containerd", optional("config", cty.NilType)),
+		hostType(),
 		{Name: "volumes", Once: true, Attrs: []hclfile.Attribute{
 			optional("enabled", cty.Bool),
 			optional("directory", cty.String),
@@ -129,6 +131,7 @@ func fileType() *hclfile.BlockType {
 			operatorOnly("password_file", cty.String),
 		}}}},
 		{Name: "metrics", Once: true},
+		{Name: "metrics_server", Once: true, Attrs: []hclfile.Attribute{optional("enabled", cty.Bool)}},
 		{Name: "registry", Label: `its host as in images' names, such as "docker.io"`, Attrs: []hclfile.Attribute{
 			optional("mirrors", cty.List(cty.String)),
 			multiline(optional("ca", cty.String)),

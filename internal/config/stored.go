@@ -30,7 +30,7 @@ func ReadStored(name string, text []byte, opts LoadOptions) (*Cluster, error) {
 }
 
 // Complete validates a cluster that was built in code, and returns a copy with the defaults filled in. The copy has
-// only what [Write] emits, and TrustedBundles. Errors use name as the file name and quote values, so untrusted values
+// only what [Write] emits, TrustedBundles, Files and Hosts. Errors use name as the file name and quote values, so untrusted values
 // must have passed [ReadStored].
 func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 	r := hclfile.NewData(name, Write(c), fileType())
@@ -38,7 +38,7 @@ func Complete(name string, c *Cluster, opts LoadOptions) (*Cluster, error) {
 	if err := r.Err(); err != nil {
 		return nil, err
 	}
-	out.TrustedBundles = c.TrustedBundles
+	out.TrustedBundles, out.Files, out.Hosts = c.TrustedBundles, c.Files, c.Hosts
 	return out, nil
 }
 

@@ -4,8 +4,6 @@ import (
 	"path"
 	"slices"
 
-	"github.com/zclconf/go-cty/cty"
-
 	"github.com/slipway/slipway/internal/config/hclfile"
 )
 
@@ -20,10 +18,7 @@ type Volumes struct {
 const defaultVolumes = "/var/lib/volumes"
 
 func readVolumes(s hclfile.Section) Volumes {
-	v := Volumes{Directory: defaultVolumes}
-	if enabled, ok := s.Bool("enabled"); ok {
-		v.Disabled = !enabled
-	}
+	v := Volumes{Disabled: isDisabled(s), Directory: defaultVolumes}
 	if dir := volumesDirectory(s, "directory"); dir != "" {
 		v.Directory = dir
 	}
@@ -59,9 +54,7 @@ func (c *Cluster) VolumesDir(n Node) string {
 
 func (w writer) volumes(v Volumes) {
 	w.settings("volumes", func(b writer) {
-		if v.Disabled {
-			b.body.SetAttributeValue("enabled", cty.False)
-		}
+		b.disabled(v.Disabled)
 		b.text("directory", v.Directory)
 	})
 }

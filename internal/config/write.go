@@ -17,7 +17,9 @@ import (
 // Write returns c as HCL text, and writes no file. The text is the declaration that is stored in the cluster;
 // [ReadStored] reads it back. It holds no secrets, and omits what belongs to the operator's machine, such as SSH and
 // BMC settings and local paths. c may be incomplete: reading the text fills in the defaults.
-func Write(c *Cluster) []byte {
+func Write(c *Cluster) []byte { return render(c, false) }
+
+func render(c *Cluster, withPaths bool) []byte {
 	f := hclwrite.NewEmptyFile()
 	w := writer{f.Body()}
 	cluster := w.block("cluster", c.Name)
@@ -27,14 +29,10 @@ func Write(c *Cluster) []byte {
 	w.loadBalancer(c.LoadBalancer)
 	w.network(c.Network)
 	w.firewall(c.Firewall)
-	w.dns(c.Forwards)
+	w.dns(c)
 	w.pki(c.PKI)
 	w.etcd(c.Etcd)
-	for _, name := range slices.Sorted(maps.Keys(c.Flags)) {
-		if len(c.Flags[name]) > 0 {
-			w.block("component", name).pairs("flags", c.Flags[name])
-		}
-	}
+	w.components(c, withPaths)
 	for _, o := range c.KubeProxy {
 		w.block("component", KubeProxy).object("config", o.Config)
 	}
@@ -46,6 +44,7 @@ func Write(c *Cluster) []byte {
 	w.upgrade(c.Upgrade)
 	w.kubelet(c.Kubelet)
 	w.overlays("containerd", c.Containerd)
+	w.hosts(c)
 	w.volumes(c.Volumes)
 	w.block("cloud").text("provider", string(cmp.Or(c.Cloud, OwnCloud)))
 	for _, p := range c.AddressPools {
@@ -54,6 +53,7 @@ func Write(c *Cluster) []byte {
 	if c.Metrics {
 		w.block("metrics")
 	}
+	w.settings("metrics_server", func(b writer) { b.disabled(c.NoMetricsServer) })
 	for _, r := range c.Registries {
 		w.registry(r)
 	}

@@ -18,6 +18,7 @@ import (
 func same() cmp.Options {
 	return cmp.Options{
 		cmpopts.IgnoreTypes(hclfile.Positions{}),
+		cmpopts.IgnoreFields(FlagFile{}, "At"),
 		cmpopts.IgnoreUnexported(Cluster{}),
 		cmpopts.IgnoreFields(Cluster{}, "File", "Places", "StateDir", "Bundle", "SSH", "Manifests"),
 		cmpopts.IgnoreFields(Node{}, "Range", "SSH", "BMC"),
@@ -136,6 +137,7 @@ upgrade {
 }
 component "kube-scheduler" {
   flags = { v = "2" }
+  files = { config = "(installed)" }
 }
 oidc "corp" {
   issuer          = "https://id.example.com/realms/corp"
@@ -222,6 +224,12 @@ address_pool "routed" {
   }
 }
 metrics {}
+host {
+  installed = true
+}
+metrics_server {
+  enabled = false
+}
 registry "docker.io" {
   mirrors = ["https://registry.example.com:5000/v2/hub", "http://10.0.0.9"]
 }

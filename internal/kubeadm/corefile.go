@@ -9,7 +9,7 @@ import (
 
 // dns tells the operator if the cluster's Corefile has other settings than Slipway's. kubeadm's unchanged one has the same.
 func (r *reading) dns() {
-	own, err := templates.Render("Corefile", map[string]any{"Domain": r.cluster.Network.DNS, "Forward": true, "Forwards": nil})
+	own, err := templates.Render("Corefile", map[string]any{"Domain": r.cluster.Network.DNS, "Forward": true, "Upstreams": nil, "Forwards": nil})
 	if err != nil {
 		r.refuse("report this as a bug of Slipway", "CoreDNS's Corefile cannot be compared: %v", err)
 		return

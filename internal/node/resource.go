@@ -38,6 +38,7 @@ type File struct {
 	Content []byte `json:"content"`
 	Secret  bool   `json:"secret,omitempty"` // show only a keyed digest of the content
 	Link    string `json:"link,omitempty"`   // target of the symbolic link; only Path applies to a link
+	Host    bool   `json:"host,omitempty"`   // see [Resource.IsHost]
 	// LayerOf makes the file a symbolic link to a copy of the layer that holds this file of an image. The image must be
 	// earlier in the state. Only Path applies, and it must change whenever the image does.
 	LayerOf *ImageFile `json:"layerOf,omitempty"`
@@ -112,11 +113,13 @@ type Sysctl struct {
 	Key      string `json:"key"` // net.ipv4.ip_forward
 	Value    string `json:"value"`
 	Optional bool   `json:"optional,omitempty"`
+	Host     bool   `json:"host,omitempty"` // see [Resource.IsHost]
 }
 
 // Module is a resource for a kernel module that must be loaded now and on boot. A built-in module counts as loaded.
 type Module struct {
 	Name string `json:"name"`
+	Host bool   `json:"host,omitempty"` // see [Resource.IsHost]
 }
 
 // Swap is a resource that turns all swap off, and comments it out in /etc/fstab.

@@ -5,8 +5,13 @@
 // The packages below this one act on the machine. They run there as root, inside the installed slipway binary.
 package node
 
+import "github.com/slipway/slipway/internal/base/layout"
+
 // StateVersion is the version of the State format that this binary reads and writes.
 const StateVersion = 1
+
+// LastStateFile holds the last complete [State] that a machine was converged to, as JSON. It holds secrets.
+const LastStateFile = layout.Home + "/last.json"
 
 // State is the desired state of one machine: all resources that Slipway manages there. They are converged in order.
 type State struct {
@@ -17,6 +22,8 @@ type State struct {
 	Resources   []Resource `json:"resources"`
 	// Partial means that Resources is incomplete. Slipway's other resources on the machine are not deleted.
 	Partial bool `json:"part,omitempty"`
+	// KeepsHost means that the sender does not know the host blocks. The machine adds the resources that it has of them.
+	KeepsHost bool `json:"keepsHost,omitempty"`
 	// TakeOver is set while a node that kubeadm made is taken over. kubeadm's files then count as the cluster's: they
 	// are copied to [KubeadmBackupDir] before any is replaced, and are deleted with the cluster.
 	TakeOver bool `json:"takeOver,omitempty"`

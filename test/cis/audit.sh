@@ -30,6 +30,7 @@ has() { flag "$1" "$2" | tr , '\n' | grep -qx "$3"; }
 lacks() { runs "$1" && ! has "$1" "$2" "$3"; }
 least() { [ "$(flag "$1" "$2")" -ge "$3" ]; }
 
+authorizes() { has kube-apiserver authorization-mode "$1" || grep -q "type: $1$" "$(flag kube-apiserver authorization-config)"; }
 etcd_data() { flag etcd data-dir; }
 kubelet_says() { runs kubelet && tr -d '\n ' </var/lib/kubelet/config.yaml | grep -q "$1"; }
 kubelet_never_says() { runs kubelet && ! grep -q "$1" /var/lib/kubelet/config.yaml; }
@@ -54,8 +55,8 @@ control_plane() {
 	item 1.2.4 "a certificate for kubelets" set_ $api kubelet-client-certificate
 	item 1.2.5 "kubelets are checked" set_ $api kubelet-certificate-authority
 	item 1.2.6 "not all is allowed" lacks $api authorization-mode AlwaysAllow
-	item 1.2.7 "nodes are authorized" has $api authorization-mode Node
-	item 1.2.8 "roles authorize" has $api authorization-mode RBAC
+	item 1.2.7 "nodes are authorized" authorizes Node
+	item 1.2.8 "roles authorize" authorizes RBAC
 	item 1.2.10 "not all is admitted" lacks $api enable-admission-plugins AlwaysAdmit
 	item 1.2.12 "pods have service accounts" lacks $api disable-admission-plugins ServiceAccount
 	item 1.2.13 "nothing is made in what ends" lacks $api disable-admission-plugins NamespaceLifecycle

@@ -129,7 +129,7 @@ func backupPath(f *fleet.Fleet, how Options, name string) (path string, done fun
 }
 
 func backupOf(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, path string, how Options) (_ archive.Manifest, err error) {
-	files, err := fleet.ReadFiles(ctx, m, pki.IrreplaceablePaths())
+	files, err := fleet.ReadFiles(ctx, m, pki.ArchivedPaths())
 	if err != nil {
 		return archive.Manifest{}, err
 	}

@@ -8,15 +8,18 @@ import (
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/backup/archive"
 	"github.com/slipway/slipway/internal/backup/schedule"
 	"github.com/slipway/slipway/internal/backup/verify"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle/release"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -45,7 +48,16 @@ func (r Reader) Read(ctx context.Context, file string) (_ *ArchivedObjects, err 
 			return nil, err
 		}
 		r.CAHash = cmp.Or(r.CAHash, r.Fleet.Certs.CAHash())
-		if query.Encryption, err = (&components.Input{Certs: r.Fleet.Certs}).EncryptionFile(); err != nil {
+		if r.Fleet.Cluster.HasFile(layout.APIServer, flagfile.Encryption) { // only the control planes have all keys
+			if err := ConnectControlPlanes(ctx, r.Fleet); err != nil {
+				return nil, err
+			}
+			query.Encryption, err = desired.ReadEncryption(ctx, r.Fleet)
+		}
+		if err == nil && query.Encryption == nil {
+			query.Encryption, err = (&components.Input{Certs: r.Fleet.Certs}).EncryptionFile()
+		}
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -64,7 +64,7 @@ func (f turnFiles) inTurn(ctx context.Context, kind schedule.Kind, work func(*sc
 
 // maker returns the [schedule.Runner] of this machine. The caller closes its Member.
 func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Runner, error) {
-	files, err := readFiles(append(pki.IrreplaceablePaths(), etcdClientPaths()...))
+	files, err := readFiles(append(pki.ArchivedPaths(), etcdClientPaths()...))
 	if err != nil {
 		return nil, fmt.Errorf("%w: apply the cluster's file again", err)
 	}
@@ -74,8 +74,10 @@ func (f turnFiles) maker(ctx context.Context, s schedule.Settings) (*schedule.Ru
 		return nil, err
 	}
 	lasting := map[string][]byte{}
-	for _, path := range pki.IrreplaceablePaths() {
-		lasting[path] = files[path]
+	for _, path := range pki.ArchivedPaths() {
+		if text, ok := files[path]; ok {
+			lasting[path] = text
+		}
 	}
 	return &schedule.Runner{
 		Settings: s, Member: member, Files: lasting, Kubernetes: runningHere(ctx, s), Credentials: f.credentials, History: f.history,
@@ -93,6 +95,9 @@ func readFiles(paths []string) (map[string][]byte, error) {
 	files := map[string][]byte{}
 	for _, path := range paths {
 		text, err := os.ReadFile(path)
+		if path == pki.FlagFilesPath && errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

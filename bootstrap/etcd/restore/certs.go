@@ -1,13 +1,16 @@
 package restore
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
@@ -27,11 +30,15 @@ func (r *Restore) findCerts(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.fleet.Certs = certs
+	r.fleet.Certs, r.fleet.Restoring = certs, true
+	certs.FlagFiles = r.source.secrets[pki.FlagFilesPath]
 	if err := guardCluster(r.source, r.fleet.Certs); err != nil {
 		return err
 	}
 	if err := r.guardSigned(known); err != nil {
+		return err
+	}
+	if err := r.guardEncryptionKeys(ctx); err != nil {
 		return err
 	}
 	_, err = r.fleet.Certs.Ensure(r.fleet.Cluster, time.Now())
@@ -91,4 +98,19 @@ func guardSameKeys(s *source, certs *pki.Set, dir string) error {
 			"move the state directory aside, to have it rebuilt from the archive")
 	}
 	return nil
+}
+
+// guardEncryptionKeys refuses an archive of a cluster with an encryption configuration of the operator's, unless its keys
+// are opened or a machine has them. Its objects may be encrypted with a key that has left the operator's file since.
+func (r *Restore) guardEncryptionKeys(ctx context.Context) error {
+	s := r.source
+	if s.secrets != nil || !bytes.Contains(s.declared, []byte(flagfile.Encryption+" ")) {
+		return nil
+	}
+	if installed, err := desired.ReadEncryption(ctx, r.fleet); err != nil || installed != nil {
+		return err
+	}
+	return exit.New(exit.Input,
+		s.path+" is of a cluster with a file for "+flagfile.Encryption+": no machine has its keys, and those in the archive are sealed",
+		"open them with --identity FILE")
 }

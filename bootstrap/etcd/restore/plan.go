@@ -182,7 +182,7 @@ func (r *Restore) examine(ctx context.Context) (*Plan, error) {
 	for _, m := range r.fleet.ControlPlanes() { // all decisions treat the cluster as the copy that it will be
 		m.Facts.Copy = m.Facts.Copy || j.Copy
 	}
-	if r.desired, err = desired.Read(r.fleet, entries); err != nil {
+	if r.desired, err = desired.Read(ctx, r.fleet, entries); err != nil {
 		return nil, err
 	}
 	if err := desired.CompareAll(ctx, r.fleet, r.desired); err != nil {

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"strings"
 	"time"
@@ -31,6 +32,11 @@ func uploadCertificates(ctx context.Context, client *kube.Client, in *components
 	files, err := in.ControlPlaneSecrets()
 	if err != nil {
 		return "", err
+	}
+	if len(in.Cluster.Files) > 0 {
+		if files[pki.FlagFilesPath], err = os.ReadFile(pki.FlagFilesPath); err != nil {
+			return "", fmt.Errorf("read the files of the control plane's flags: %w", err)
+		}
 	}
 	secret := make([]byte, certificateKeySize)
 	_, _ = rand.Read(secret) // never fails
@@ -67,6 +73,7 @@ func downloadCertificates(
 	if certs.CAHash() != public.CAHash() {
 		return nil, errors.New("the certificates that were handed over are of another cluster than the one that answers")
 	}
+	certs.FlagFiles = files[pki.FlagFilesPath]
 	return certs, certs.SetClusterID(public.ClusterID())
 }
 

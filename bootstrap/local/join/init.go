@@ -19,6 +19,7 @@ import (
 	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/statedir"
 )
 
@@ -74,7 +75,9 @@ func (o InitOptions) save(home string) (*config.Cluster, error) {
 		defaults, enforce = journal.AppliedFrom(saved), saved.PodSecurity.Enforce
 	}
 	defaults.SetDefaults(c)
-	c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, enforce)
+	if !flagfile.Configures(c.Files[layout.APIServer][flagfile.Admission].File.Content, flagfile.PodSecurityPlugin) {
+		c.PodSecurity.Enforce = cmp.Or(c.PodSecurity.Enforce, enforce)
+	}
 	text := config.Write(c) // with all defaults, so that init -f with this file gives the same cluster
 	switch same := bytes.Equal(before, text); {
 	case installed && hasState && !same && guardNotGrown(before, c) != nil:

@@ -84,7 +84,7 @@ func startMember(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 		if err != nil {
 			return err
 		}
-		in, err := desired.Read(f, entries)
+		in, err := desired.Read(ctx, f, entries)
 		if err == nil {
 			id, err = membership.AddLearner(ctx, f, in, m, connect, sink)
 		}

@@ -28,7 +28,7 @@ func inspect(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, client kuber
 	for _, text := range warnings {
 		fleet.Warn(f.Sink, text)
 	}
-	in, err := desired.Read(f, nil)
+	in, err := desired.Read(ctx, f, nil)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func compareSelf(ctx context.Context, f *fleet.Fleet) (in *components.Input, war
 	if warnings, err = fleet.Preflight(f, self); err != nil {
 		return nil, nil, err
 	}
-	if in, err = desired.Read(f, membership.Entries{}); err != nil {
+	if in, err = desired.Read(ctx, f, membership.Entries{}); err != nil {
 		return nil, nil, err
 	}
 	if in.Joined = m.Node.Role == config.Worker; !in.Joined {

@@ -64,7 +64,7 @@ func (u *Upgrade) Finish(ctx context.Context) (progress Progress, err error) {
 
 // finish does the work of Finish after its checks.
 func (u *Upgrade) finish(ctx context.Context, client *kube.Client) error {
-	in, err := desired.Read(u.fleet, nil)
+	in, err := desired.Read(ctx, u.fleet, nil)
 	if err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (u *Upgrade) allObjects(
 	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("read the DNS's settings: %w", err)
 	}
-	if err == nil && strings.Contains(cm.Data["Corefile"], "forward ") {
+	if err == nil && strings.Contains(cm.Data["Corefile"], "forward . /etc/resolv.conf") {
 		resolvers = []string{"as it was"}
 	}
 	in = new(*in)

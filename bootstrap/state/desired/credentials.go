@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"net/netip"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/components"
@@ -119,6 +121,21 @@ func ReadCredentials(f *fleet.Fleet) (map[string][]byte, error) {
 			return nil, fmt.Errorf("read %s: %w", name, err)
 		}
 		all[name] = bytes.TrimSpace(text)
+	}
+	for program, files := range f.Cluster.Files {
+		for flag, file := range files {
+			all["the file for --"+flag+" of "+program] = slices.Concat(append([][]byte{file.File.Content}, file.File.Parts...)...)
+		}
+	}
+	for _, h := range f.Cluster.Hosts { // the declaration, whose settings are recorded, has none of these
+		block := strings.TrimSpace("host " + h.Name)
+		all["the nodes of "+block], all["the modules of "+block] = fmt.Append(nil, h.Nodes), fmt.Append(nil, h.Modules)
+		for key, value := range h.Sysctls {
+			all[key+" of "+block] = []byte(value)
+		}
+		for path, file := range h.Files {
+			all[path+" of "+block] = fmt.Appendf(nil, "%o %s", file.Mode, file.Content)
+		}
 	}
 	controllers, err := readBMCs(f)
 	if err != nil {

@@ -37,8 +37,8 @@ func Input(f *fleet.Fleet, entries map[string]components.EtcdEntry) *components.
 }
 
 // Read returns [Input] with the digest of this program and the credentials that the cluster file names.
-// It reads them from the operator's files.
-func Read(f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *components.Input, err error) {
+// It reads them from the operator's files. It also asks the control planes for the files of their flags.
+func Read(ctx context.Context, f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *components.Input, err error) {
 	in := Input(f, entries)
 	if in.ProgramPath, err = f.Binary.InstallPath(); err != nil {
 		return nil, err
@@ -50,6 +50,9 @@ func Read(f *fleet.Fleet, entries map[string]components.EtcdEntry) (_ *component
 		return nil, err
 	}
 	if in.Logins.BMCs, err = readBMCs(f); err != nil {
+		return nil, err
+	}
+	if err := readFlagFiles(ctx, f, in); err != nil {
 		return nil, err
 	}
 	in.Logins.Routers, err = routerPasswords(f.Cluster)

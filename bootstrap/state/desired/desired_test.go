@@ -47,7 +47,7 @@ func TestObjects(t *testing.T) {
 		t.Fatal(err)
 	}
 	passwords := func() (out []string) {
-		in, err := desired.Read(r, nil)
+		in, err := desired.Read(t.Context(), r, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func TestObjects(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 	r.Cluster.AddressPools[0].Peers[0].PasswordFile = file + ".gone"
-	if _, err := desired.Read(r, nil); err == nil || !strings.Contains(err.Error(), "bgp.gone") {
+	if _, err := desired.Read(t.Context(), r, nil); err == nil || !strings.Contains(err.Error(), "bgp.gone") {
 		t.Error(err)
 	}
 }

@@ -58,9 +58,10 @@ func sample(nodes []kube.NodeNetwork, here string) []kube.NodeNetwork {
 // probe is what one node tried, and what it found.
 type probe struct {
 	vantage
-	peers []vantage
-	found node.ProbeResult
-	err   error
+	skipsDNS bool // the DNS is the user's, whose address is unknown
+	peers    []vantage
+	found    node.ProbeResult
+	err      error
 }
 
 // probeAll asks those machines that were reached.
@@ -74,13 +75,13 @@ func probeAll(ctx context.Context, f *fleet.Fleet, vantages []vantage) (probes [
 		if m == nil {
 			continue
 		}
-		p := &probe{vantage: v}
+		p := &probe{vantage: v, skipsDNS: f.Cluster.NoCoreDNS}
 		ask := node.ProbeRequest{
 			Pod: v.pod, Service: netip.AddrPortFrom(f.Cluster.Network.Services.Addr().Next(), 443),
 			Name: "kubernetes.default.svc." + f.Cluster.Network.DNS + ".",
 		}
 		ask.NoHostDNS = v.noHostDNS
-		if !v.noDNS {
+		if !v.noDNS && !p.skipsDNS {
 			ask.DNS = netip.AddrPortFrom((&components.Input{Cluster: f.Cluster}).DNSAddress(), 53)
 		}
 		for _, peer := range vantages {

@@ -37,7 +37,7 @@ func judgeProbes(probes []*probe) (function *status.FunctionalTests, problems []
 			continue
 		}
 		services.note(&function.Services, p.node, p.found.Service)
-		if !p.noDNS {
+		if !p.noDNS && !p.skipsDNS {
 			names.note(&function.Names, p.node, p.found.DNS)
 		}
 		for _, peer := range p.peers {

@@ -175,9 +175,17 @@ func (g *HealthGate) checkSystemPods(ctx context.Context) ([]string, error) {
 }
 
 // CheckServices resolves the API's name from m through the Service of the cluster's DNS, and returns an error if that
-// fails. This tests the kubelet, the proxy, the pod network and a workload at once.
+// fails. This tests the kubelet, the proxy, the pod network and a workload at once. Without Slipway's CoreDNS it only
+// connects to the API's Service.
 func CheckServices(ctx context.Context, f *fleet.Fleet, m *fleet.Machine) error {
 	h := m.Host // a cancelled lookup may dial after the fleet is closed
+	if f.Cluster.NoCoreDNS {
+		conn, err := h.Dial(ctx, "tcp", net.JoinHostPort(f.Cluster.Network.Services.Addr().Next().String(), "443"))
+		if err != nil {
+			return fmt.Errorf("the API's Service does not answer from it: %w", err)
+		}
+		return conn.Close()
+	}
 	resolver := net.Resolver{PreferGo: true, StrictErrors: true,
 		Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return h.Dial(ctx, "tcp", net.JoinHostPort((&components.Input{Cluster: f.Cluster}).DNSAddress().String(), "53"))

@@ -73,7 +73,7 @@ func encryptSecrets(ctx context.Context, f *fleet.Fleet, entries map[string]comp
 	if err != nil {
 		return err
 	}
-	in, err := desired.Read(f, entries)
+	in, err := desired.Read(ctx, f, entries)
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ type Source struct {
 	Kubernetes string            // version of the cluster
 	Slipway    string            // version of this program
 	Spec       []byte            // the cluster file
-	Files      map[string][]byte // contents of pki.IrreplaceablePaths on the machine
+	Files      map[string][]byte // contents of pki.ArchivedPaths on the machine
 	Recipients []archive.Recipient
 }
 

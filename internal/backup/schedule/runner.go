@@ -13,7 +13,7 @@ import (
 type Runner struct {
 	Settings    Settings
 	Member      *etcd.Client      // client of the local etcd member
-	Files       map[string][]byte // contents of pki.IrreplaceablePaths on this machine
+	Files       map[string][]byte // contents of pki.ArchivedPaths on this machine
 	Kubernetes  string            // running version
 	Slipway     string            // version of this program
 	Credentials string            // path of the object store's credentials

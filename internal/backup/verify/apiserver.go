@@ -20,6 +20,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/etcd"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -95,7 +96,13 @@ func (r *run) writeServerFiles() (port int, token string, err error) {
 		"egress.yaml": fmt.Appendf(nil, egress, r.dir.Path("nobody.sock")),
 	}
 	if r.keys != nil {
-		files["encryption.yaml"] = r.keys[pki.EncryptionPath]
+		set, err := flagfile.Decode(r.keys[pki.FlagFilesPath])
+		if err != nil {
+			return 0, "", fmt.Errorf("%s: %w", pki.FlagFilesPath, err)
+		}
+		if files["encryption.yaml"] = set.Encryption; set.Encryption == nil {
+			files["encryption.yaml"] = r.keys[pki.EncryptionPath]
+		}
 	}
 	for name, content := range files {
 		if err := os.WriteFile(r.dir.Path(name), content, 0o600); err != nil {

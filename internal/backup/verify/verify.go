@@ -28,7 +28,7 @@ import (
 type Options struct {
 	Path       string             // the archive
 	Identities []archive.Identity // decrypt the archive's keys; optional
-	// Keys holds the contents of pki.IrreplaceablePaths on this machine. They decrypt Secrets if Identities is empty.
+	// Keys holds the contents of pki.ArchivedPaths on this machine. They decrypt Secrets if Identities is empty.
 	Keys map[string][]byte
 	// CAHash is the pki.Set.CAHash of the CA that must have signed the archive. If it is empty and Keys is used, the CA
 	// in Keys is expected. Otherwise the signer stays unverified.

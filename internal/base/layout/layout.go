@@ -12,6 +12,7 @@ const (
 	AdminConf      = Kubernetes + "/admin.conf"    // the administrator's kubeconfig, on control planes
 	KubeletConf    = Kubernetes + "/kubelet.conf"  // the kubelet's kubeconfig
 	Cloud          = Kubernetes + "/cloud"         // directory of the BMC logins, on control planes
+	FlagFiles      = Kubernetes + "/files"         // directory of the operator's files for flags, each PROGRAM/FLAG
 	Balancer       = Kubernetes + "/loadbalancer"  // directory of the configuration of HAProxy and keepalived
 	Kubelet        = "/var/lib/kubelet"            // the kubelet's data directory
 	KubeletConfig  = Kubelet + "/config.yaml"      // the kubelet's configuration file

@@ -46,6 +46,7 @@ type Machine struct {
 	Role            config.Role // "" if it is not known
 	MTU             int         // of the interface with its node's address; 0 if it is not known
 	SlowDiskAllowed bool
+	ResolverUnused  bool          // the cluster's DNS does not ask the machine's resolvers
 	Unreached       string        // the error, if the machine could not be examined
 	Skew            time.Duration // its clock minus that of this computer
 	node.Vitals

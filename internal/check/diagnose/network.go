@@ -42,8 +42,8 @@ func checkNetwork(e *Evidence, m *Machine) (out []*finding) {
 	add(n.NoProxyRules, suspect(proxy.of(m.Name), "kube-proxy's rules are gone").seen("nftables has no table or chain of kube-proxy").
 		fix("%s; a firewall that flushes the ruleset does this", restartOn("kube-proxy", m.Name)))
 	const useResolver = "name a working nameserver there, then: kubectl -n kube-system rollout restart deployment coredns"
-	add(n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
-	add(n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
+	add(!m.ResolverUnused && n.Resolver.Unfit != "", warning(resolver.of(m.Name), "pods cannot use its resolver").seen(n.Resolver.Unfit).fix(useResolver))
+	add(!m.ResolverUnused && n.Resolver.Silent != "", warning(remark.of(""), "names outside the cluster do not resolve").seen(n.Resolver.Silent).fix(useResolver))
 	for _, l := range n.Links {
 		add(l.Down && (l.Name == "flannel.1" || l.Name == "cni0"), failure(podNetwork.of(m.Name), "the interface %s is down", l.Name).
 			seen("all traffic of pods passes it").fix("ip link set %s up; %s", l.Name, restartOn("flannel", m.Name)))

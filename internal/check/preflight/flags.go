@@ -31,6 +31,7 @@ func RefusedFlags(c *config.Cluster) (out []config.Objection, err error) {
 // those that are unknown, removed or deprecated in c's Kubernetes version. It returns an error only if the built-in
 // lists of flags cannot be read.
 func CheckFlags(c *config.Cluster) (found []FlagFinding, err error) {
+	found = checkFlagFiles(c)
 	for _, program := range slices.Sorted(maps.Keys(c.Flags)) {
 		set := maps.Clone(c.Flags[program])
 		for _, flag := range slices.Sorted(maps.Keys(set)) {

@@ -106,9 +106,10 @@ func (j *judge) addresses() {
 	for _, address := range slices.Sorted(maps.Keys(f.Unreachable)) {
 		j.fail("add a route, or put the machines on one network", "no route to %s: %s", address, f.Unreachable[address])
 	}
-	if n.Role != config.LoadBalancer && len(f.Resolvers) == 0 {
+	asked := n.Role != config.LoadBalancer && j.cluster.UsesResolvers()
+	if asked && len(f.Resolvers) == 0 {
 		j.warn("add a nameserver line to /etc/resolv.conf, then apply again", "no resolver outside the machine: the cluster's DNS will answer the cluster's own names only")
-	} else if n.Role != config.LoadBalancer && f.UnfitResolver != "" {
+	} else if asked && f.UnfitResolver != "" {
 		j.warn("remove that nameserver from the file, then apply again", "pods cannot use its resolver: %s", f.UnfitResolver)
 	}
 }

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/hcl/v2"
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/components"
@@ -87,7 +86,8 @@ func checkFiles(ctx context.Context, program string, files []configFile) (object
 		}
 		for _, problem := range problems {
 			problem = strings.TrimPrefix(problem, "invalid configuration: ")
-			o := config.Objection{At: f.locate(problem), Summary: "Bad value",
+			positions, path := f.locate(problem)
+			o := config.Objection{At: positions.At(path...), Summary: "Bad value",
 				Detail: fmt.Sprintf("With this setting, %s would not start: %s", f.program, hclfile.EndSentence(problem))}
 			if !slices.Contains(objections, o) {
 				objections = append(objections, o)
@@ -117,18 +117,19 @@ func run(ctx context.Context, program string, text []byte) ([]string, error) {
 	return nil, fmt.Errorf("%w: %w", ErrUnavailable, err)
 }
 
-// locate returns the position of the field whose name comes first in problem, or else that of the last overlay.
-func (f configFile) locate(problem string) hcl.Range {
+// locate returns the field whose name comes first in problem, as the positions of its overlay and its path. If problem
+// names none, locate returns the whole of the last overlay.
+func (f configFile) locate(problem string) (positions hclfile.Positions, field []string) {
 	problem = strings.ToLower(problem)
-	at, first := f.overlays[len(f.overlays)-1].Positions.At(), len(problem)
+	positions, first := f.overlays[len(f.overlays)-1].Positions, len(problem)
 	for _, o := range f.overlays {
 		for path := range kubeflags.Leaves(o.Config) {
 			for _, i := range []int{0, len(path) - 1} {
 				if index := strings.Index(problem, strings.ToLower(path[i])); index >= 0 && index <= first {
-					at, first = o.Positions.At(path[:i+1]...), index
+					positions, field, first = o.Positions, path[:i+1], index
 				}
 			}
 		}
 	}
-	return at
+	return positions, field
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -95,6 +96,27 @@ func (c *Client) ListRegistry(ctx context.Context, revision int64) (s RegistryKe
 		}
 		if !got.More || len(got.Kvs) == 0 {
 			return s, nil
+		}
+		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
+	}
+}
+
+// FindEncrypted returns the key of an object that provider has encrypted, or "" if there is none. provider is what follows
+// "k8s:enc:" in the stored value, such as "kms:v2:vault:".
+func (c *Client) FindEncrypted(ctx context.Context, provider string) (string, error) {
+	prefix, end := slices.Concat(encryptedPrefix, []byte(provider)), clientv3.GetPrefixRangeEnd(registry)
+	for from := registry; ; {
+		got, err := c.page(ctx, from, end)
+		if err != nil {
+			return "", err
+		}
+		for _, kv := range got.Kvs {
+			if bytes.HasPrefix(kv.Value, prefix) {
+				return string(kv.Key), nil
+			}
+		}
+		if !got.More || len(got.Kvs) == 0 {
+			return "", nil
 		}
 		from = string(got.Kvs[len(got.Kvs)-1].Key) + "\x00"
 	}

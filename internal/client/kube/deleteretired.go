@@ -12,12 +12,12 @@ import (
 )
 
 // retired returns the live versions of those objects that exist and are not being deleted. A live object must have the
-// same provisioner and at least the same labels to match.
+// same provisioner and at least the same labels to match. If the field "onlyOwn" is true, Slipway must have applied it.
 func (c *Client) retired(ctx context.Context, objects []*unstructured.Unstructured) ([]*unstructured.Unstructured, error) {
 	live, err := c.existing(ctx, objects)
 	return slices.DeleteFunc(live, func(l *unstructured.Unstructured) bool {
 		return l.GetDeletionTimestamp() != nil || slices.ContainsFunc(objects, func(o *unstructured.Unstructured) bool {
-			return ID(o) == ID(l) && (o.Object["provisioner"] != l.Object["provisioner"] ||
+			return ID(o) == ID(l) && (o.Object["onlyOwn"] == true && foreign(l) || o.Object["provisioner"] != l.Object["provisioner"] ||
 				!labels.SelectorFromSet(o.GetLabels()).Matches(labels.Set(l.GetLabels())))
 		})
 	}), err

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config/flagfile"
 )
 
 // The programs of the control plane, as the tables below name them.
@@ -36,8 +37,7 @@ func table() []closed {
 	return []closed{
 		// Authentication.
 		{server, "oidc-*", "Slipway writes the API servers' authentication configuration, and they do not start with both", "Use an oidc block."},
-		{server, "anonymous-auth authentication-config", "strangers may see the API servers' health and nothing else", "An oidc block lets people log in."},
-		{server, "token-auth-file authentication-token-webhook-config-file", files, "An oidc block lets people log in, and programs have service accounts."},
+		{server, "anonymous-auth", "strangers may see the API servers' health and nothing else", "An oidc block lets people log in."},
 		{server, "enable-bootstrap-token-auth", "machines join by such tokens, and there are none until slipway token create makes one", ""},
 		{server, "service-account-lookup", "without it, the token of a deleted service account or pod would still be good", ""},
 		{serving, "requestheader-*", "other API servers that are asked through this one believe these headers, and this one lets through any but its own", ""},
@@ -45,22 +45,20 @@ func table() []closed {
 		// Authorization and admission.
 		{server, "authorization-*", "Node and RBAC authorize every request", "Use roles and their bindings."},
 		{server, "admission-control", "it would replace all admission plugins", "Use enable-admission-plugins, which adds to them."},
-		{server, "admission-control-config-file", files, "A pod_security block sets levels for all namespaces, and a ValidatingAdmissionPolicy can ask for more."},
 		{server, "aggregator-reject-forwarding-redirect", "other API servers could send this one, with its credentials, to any address", ""},
 		{server, "emulated-version emulation-forward-compatible runtime-config-emulation-forward-compatible", "an older version lacks protections that this one has", ""},
 		{server, "debug-socket-path", "who reaches the socket is not asked who he is", "profiling serves the same to those who may see it."},
 		{manager, "use-service-account-credentials", "every controller would have the rights of all", ""},
 
 		// Keys, certificates, and what is sealed with them.
-		{server, "encryption-provider-config", "Slipway keeps the key that Secrets are sealed with", ""},
 		{server, "service-account-signing-endpoint service-account-issuer", wired, ""},
-		{server, "tls-cert-file tls-private-key-file tls-sni-cert-key", wired, "More names for the API servers' certificates go into pki { extra_sans = […] }."},
+		{server, "tls-cert-file tls-private-key-file", wired, "More names for the API servers' certificates go into pki { extra_sans = […] }."},
 		{manager, "cluster-signing-*-file root-ca-file service-account-private-key-file", "Slipway's authorities sign what the cluster signs", ""},
 		{store, "client-cert-auth peer-client-cert-auth auto-tls peer-auto-tls", "etcd holds everything, and only its own authority's certificates open it", ""},
 		{store, "*peer-skip-client-san-verification", "a member's certificate would be good from any address", ""},
 
 		// What is recorded, and what is kept.
-		{server, "audit-policy-file audit-webhook-config-file", files, "Use an audit block, which takes a policy and a webhook."},
+		{server, "audit-policy-file", files, "Use an audit block, which takes a policy and a webhook."},
 		{server, "etcd-prefix etcd-servers-overrides", "objects would lie where nothing finds them, and where no archive holds them", ""},
 		{store, "unsafe-no-fsync", "what was acknowledged would be lost with the machine's power", ""},
 		{store, "strict-reconfig-check", "a change of members could end the quorum", ""},
@@ -71,7 +69,9 @@ func table() []closed {
 		// Addresses, names and ranges.
 		{server, "service-node-port-range", wired, "Use network { node_ports = … }."},
 		{serving, "*-cidr service-cluster-ip-range", wired, "Use the network block."},
-		{manager + " " + scheduler, "bind-address", "they serve on loopback only", "Write metrics {} into the file: then they can be read from other machines, with a token."},
+		{server, "bind-address", "one address holds on no other control plane", "Write 0.0.0.0 for all addresses of each."},
+		{manager + " " + scheduler, "bind-address", "probes reach them on loopback", "Write 0.0.0.0, or metrics {}: then they can be read from other machines, with a token."},
+		{store, "listen-metrics-urls", "probes reach it on loopback", "Write http://0.0.0.0:2381, or metrics {}."},
 		{serving, "*-address secure-port peer-advertise-* master", wired, ""},
 		{server, "etcd-servers", wired, ""},
 		{manager, "cluster-name allocate-node-cidrs", wired, ""},
@@ -83,9 +83,6 @@ func table() []closed {
 		{serving, "client-ca-file kubelet-certificate-authority kubelet-client-* proxy-client-* etcd-*file service-account-key-file service-account-signing-key-file", wired, ""},
 		{serving, "*kubeconfig", wired, ""},
 		{store, "*-dir *cert-file *key-file *-ca-file", wired, ""},
-		{manager, "cloud-config leader-migration-config pv-recycler-pod-template-filepath-*", files, ""},
-		{scheduler, "config", files, ""},
-		{serving, "allow-metric-labels-manifest", files, ""},
 		{all, "*-file *-dir", files, ""},
 		{all, "help version write-config-to", "the program would end at once", ""},
 	}
@@ -95,6 +92,13 @@ func table() []closed {
 // instead. It returns "" if the value is allowed. It does not check that the flag exists.
 func Refusal(program, flag, value string) string {
 	about := fmt.Sprintf("--%s of %s", flag, program)
+	if ListensEverywhere(program, flag, value) {
+		return ""
+	}
+	if slices.Contains(flagfile.Flags(program), flag) {
+		return fmt.Sprintf("%s cannot be set: the next control plane would lack its file. Name a file on your machine, "+
+			"and Slipway copies it: files = { %s = \"…\" }.", about, flag)
+	}
 	if judge := judges()[program+" "+flag]; judge != nil {
 		if problem := judge(value); problem != "" {
 			return fmt.Sprintf("%s cannot be %q: %s.", about, value, problem)
@@ -116,6 +120,9 @@ func Refusal(program, flag, value string) string {
 // Warning returns a warning about the consequences of an allowed flag value, without a final full stop. It returns ""
 // if there is nothing to warn about.
 func Warning(program, flag, value string) string {
+	if ListensEverywhere(program, flag, value) {
+		return exposure(program)
+	}
 	const plugin = "AlwaysPullImages"
 	if program+" "+flag != server+" enable-admission-plugins" || !slices.Contains(items(value), plugin) {
 		return ""

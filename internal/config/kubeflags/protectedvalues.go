@@ -40,6 +40,9 @@ func judges() map[string]judge {
 		store + " tls-max-version":            only(modern, "TLS1.2", "TLS1.3"),
 		store + " cipher-suites":              listOf(cipherSuite),
 	}
+	for _, flag := range []string{"version", "cache-authorized-ttl", "cache-unauthorized-ttl"} {
+		out[server+" authorization-webhook-"+flag] = anything
+	}
 	for _, program := range strings.Fields(serving) {
 		out[program+" tls-min-version"] = only(modern, "VersionTLS12", "VersionTLS13")
 		out[program+" tls-cipher-suites"] = listOf(cipherSuite)

@@ -22,6 +22,10 @@ import (
 // It locks the machine. It can be killed at any point, and a second call finishes the work. It refuses a machine of
 // another cluster or node before changing anything.
 func Converge(ctx context.Context, m machine.Machine, s node.State) error {
+	s, err := keepHost(m, s)
+	if err != nil {
+		return err
+	}
 	if s.Partial {
 		return converge(ctx, m, s, func() error { return beginPart(m) }, nothing)
 	}

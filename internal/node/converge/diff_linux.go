@@ -14,6 +14,10 @@ import (
 // deletions, newest first, then the resources of s in order. It changes nothing and takes no lock. It refuses a machine
 // of another cluster or node.
 func Diff(ctx context.Context, m machine.Machine, s node.State) ([]node.Change, error) {
+	s, err := keepHost(m, s)
+	if err != nil {
+		return nil, err
+	}
 	if err := s.Validate(); err != nil {
 		return nil, err
 	}

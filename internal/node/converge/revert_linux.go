@@ -9,7 +9,6 @@ import (
 	"os"
 
 	"github.com/slipway/slipway/internal/base/durable"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/node"
 	"github.com/slipway/slipway/internal/node/machine"
 	"github.com/slipway/slipway/internal/node/resource"
@@ -17,7 +16,7 @@ import (
 
 // lastPath returns the path of the last complete state that was converged, which [Revert] returns to. The file holds
 // secrets.
-func lastPath(m machine.Machine) string { return m.Path(layout.Home, "last.json") }
+func lastPath(m machine.Machine) string { return m.Path(node.LastStateFile) }
 
 // commitState records s as the last complete state, and deletes what was kept for a revert.
 func commitState(m machine.Machine, s node.State) error {

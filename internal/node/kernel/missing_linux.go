@@ -19,7 +19,7 @@ func (k Kernel) Missing() []string {
 		}
 	}
 	for _, name := range onDemand {
-		if k.hasModuleList() && !k.Has(name) && !k.loadable(name) {
+		if k.Lacks(name) {
 			out = append(out, name)
 		}
 	}
@@ -32,6 +32,11 @@ func (k Kernel) Missing() []string {
 		}
 	}
 	return out
+}
+
+// Lacks reports whether the kernel is known to have no such module. That is unknown without a module list.
+func (k Kernel) Lacks(module string) bool {
+	return k.hasModuleList() && !k.Has(module) && !k.loadable(module)
 }
 
 // lacksOption reports whether the kernel was compiled without an option. It is false if the kernel's configuration

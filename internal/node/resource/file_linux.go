@@ -69,6 +69,9 @@ func (f file) claim(_ context.Context, p *Pass, e *inventory.Entry) error {
 		return f.claimLink(p, e)
 	}
 	return p.claimFile(f.Path, e, func() (bool, error) {
+		if f.Host { // the owner may have written the same, and gets it back
+			return false, nil
+		}
 		got, err := os.ReadFile(p.Path(f.Path))
 		return bytes.Equal(got, f.Content), err
 	})

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,6 +18,9 @@ func (mod module) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	k, err := kernel.Current(p.Machine)
 	if err != nil {
 		return nil, err
+	}
+	if mod.Host && k.Lacks(mod.Name) {
+		return nil, fmt.Errorf("kernel %s has no such module: install it, or take it out of the host block", k.Release)
 	}
 	if !k.Has(mod.Name) {
 		return &node.Change{Action: node.Create, After: "loaded"}, nil

@@ -28,12 +28,16 @@ func (s sysctl) leave(p *Pass) bool {
 	if e := p.Inventory.Entry(s.id()); e != nil && e.Refused == s.Value {
 		return true
 	}
+	return !s.isWritable(p)
+}
+
+func (s sysctl) isWritable(p *Pass) bool {
 	f, err := os.OpenFile(kernel.ParameterPath(p.Machine, s.Key), os.O_WRONLY, 0)
 	if err != nil {
-		return true
+		return false
 	}
-	_ = f.Close()
-	return false
+	_ = f.Close() // nothing was written
+	return true
 }
 
 func (s sysctl) line() string { return s.Key + " = " + s.Value }
@@ -46,8 +50,14 @@ func (s sysctl) diff(_ context.Context, p *Pass) (*node.Change, error) {
 	if errors.Is(err, kernel.ErrNoParameter) && p.awaitsModule() {
 		return &node.Change{Action: node.Update, After: s.Value, Reason: "comes with a kernel module"}, nil
 	}
+	if errors.Is(err, kernel.ErrNoParameter) && s.Host {
+		return nil, fmt.Errorf("%w: check its name with sysctl -a, or add its module to the host block", err)
+	}
 	if err != nil {
 		return nil, err
+	}
+	if s.Host && got != s.Value && !s.isWritable(p) {
+		return nil, errors.New("it is read-only on this machine: take it out of the host block")
 	}
 	if got != kernel.NormalizeValue(s.Value) {
 		return &node.Change{Action: node.Update, Before: got, After: s.Value}, nil

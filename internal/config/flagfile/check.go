@@ -1,0 +1,155 @@
+package flagfile
+
+import (
+	"bytes"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	apiserverv1 "k8s.io/apiserver/pkg/apis/apiserver/v1"
+	"k8s.io/apiserver/pkg/apis/apiserver/v1beta1"
+	"k8s.io/client-go/tools/clientcmd"
+	"sigs.k8s.io/yaml"
+)
+
+// unknownOrMistyped matches the parts of a decoding error that name a field and quote no value.
+var unknownOrMistyped = regexp.MustCompile(`unknown field "[\w.-]*"|field \S+ of type \S+`)
+
+// DecodeStrict parses the YAML document content into the typed object into. It refuses unknown fields.
+func DecodeStrict(content []byte, into any) error {
+	if err := yaml.UnmarshalStrict(content, into); err != nil {
+		return errors.New(strings.TrimSuffix("it does not match its kind: "+unknownOrMistyped.FindString(err.Error()),
+			": "))
+	}
+	return nil
+}
+
+func checkTracing(content []byte) error {
+	var c apiserverv1.TracingConfiguration
+	if err := DecodeStrict(content, &c); err != nil {
+		return err
+	}
+	if rate := c.SamplingRatePerMillion; rate != nil && (*rate < 0 || *rate > 1_000_000) {
+		return errors.New("samplingRatePerMillion must be from 0 to 1000000")
+	}
+	return nil
+}
+
+func checkEgress(content []byte) error {
+	return DecodeStrict(content, new(v1beta1.EgressSelectorConfiguration))
+}
+
+func checkKubeconfig(content []byte) error {
+	c, err := clientcmd.Load(content)
+	if err != nil || len(c.Clusters) == 0 {
+		return errors.New("expected a kubeconfig with the webhook's server in clusters")
+	}
+	for _, user := range c.AuthInfos {
+		if user.Exec != nil {
+			return errors.New("a user has exec, and the API server's container has no such program. Use a token or a certificate")
+		}
+	}
+	return nil
+}
+
+// AnonymousPaths returns what callers without credentials may ask an API server for: its health, and what a machine
+// reads before it joins.
+func AnonymousPaths() []string {
+	return []string{"/livez", "/readyz", "/healthz", "/api/v1/namespaces/kube-public/configmaps/cluster-info"}
+}
+
+func checkAuthentication(content []byte) error {
+	var c apiserverv1.AuthenticationConfiguration
+	if err := DecodeStrict(content, &c); err != nil {
+		return err
+	}
+	isOther := func(c apiserverv1.AnonymousAuthCondition) bool { return !slices.Contains(AnonymousPaths(), c.Path) }
+	if a := c.Anonymous; a != nil &&
+		(!a.Enabled || len(a.Conditions) == 0 || slices.ContainsFunc(a.Conditions, isOther)) {
+		return fmt.Errorf("remove anonymous. Slipway allows anonymous requests for %s, which probes and joining need, "+
+			"and for nothing else", strings.Join(AnonymousPaths(), ", "))
+	}
+	for i, jwt := range c.JWT {
+		if !strings.HasPrefix(jwt.Issuer.URL, "https://") || len(jwt.Issuer.Audiences) == 0 {
+			return fmt.Errorf("jwt[%d].issuer needs an https url and audiences", i)
+		}
+	}
+	return nil
+}
+
+func checkAuthorization(content []byte) error {
+	var c apiserverv1.AuthorizationConfiguration
+	if err := DecodeStrict(content, &c); err != nil {
+		return err
+	}
+	count := map[string]int{}
+	for i, a := range c.Authorizers {
+		if count[a.Type]++; !slices.Contains([]string{"Node", "RBAC", "Webhook"}, a.Type) || a.Name == "" {
+			return fmt.Errorf("authorizers[%d] needs a name, and the type Node, RBAC or Webhook", i)
+		}
+	}
+	if count["Node"] != 1 || count["RBAC"] != 1 {
+		return errors.New("authorizers must list the types Node and RBAC, once each: the cluster's own access depends on them")
+	}
+	return nil
+}
+
+func checkScheduler(content []byte) error {
+	doc, err := Parse(content)
+	if err != nil {
+		return err
+	}
+	if doc["apiVersion"] != "kubescheduler.config.k8s.io/v1" {
+		return errors.New("expected apiVersion: kubescheduler.config.k8s.io/v1")
+	}
+	for _, f := range []struct {
+		name string
+		want any
+	}{{"leaderElect", true}, {"resourceLock", "leases"}, {"resourceName", "kube-scheduler"}, {"resourceNamespace",
+		"kube-system"}} {
+		if got, found, err := unstructured.NestedFieldNoCopy(doc, "leaderElection", f.name); err != nil || found &&
+			got != f.want {
+			return fmt.Errorf("leaderElection.%s must be %v or absent, or else two schedulers could place the same pod",
+				f.name, f.want)
+		}
+	}
+	return nil
+}
+
+func checkSNI(content []byte) error {
+	pair, err := tls.X509KeyPair(content, content)
+	if err != nil {
+		return errors.New("expected a certificate and its private key in one PEM file: cat tls.crt tls.key")
+	}
+	isOwn := func(name string) bool { return pair.Leaf.VerifyHostname(name) == nil }
+	if len(pair.Leaf.IPAddresses) > 0 ||
+		slices.ContainsFunc([]string{"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"},
+			isOwn) {
+		return errors.New("the certificate names an IP address, localhost or the Service kubernetes. " +
+			"The cluster's own clients use those, and would not trust it. Use one with public DNS names only")
+	}
+	return nil
+}
+
+func checkTokens(content []byte) error {
+	r := csv.NewReader(bytes.NewReader(content))
+	r.FieldsPerRecord = -1
+	records, err := r.ReadAll()
+	if err != nil || slices.ContainsFunc(records, func(r []string) bool { return len(r) < 3 }) {
+		return errors.New(`expected lines such as TOKEN,USER,UID,"GROUP1,GROUP2"`)
+	}
+	return nil
+}
+
+func checkCRL(content []byte) error {
+	if _, err := x509.ParseRevocationList(content); err != nil {
+		return errors.New("expected a certificate revocation list in DER form: openssl crl -outform DER")
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package config
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/slipway/slipway/internal/config/kubeversion"
+)
+
+func withTwoNodes(blocks string) string {
+	return `cluster "a" { kubernetes = "` + kubeversion.Default() + `" }
+node "cp" {
+  role    = "control-plane"
+  address = "10.0.0.1"
+}
+node "w" {
+  role    = "worker"
+  address = "10.0.0.2"
+  labels  = { disk = "nvme" }
+}
+` + blocks + "\n"
+}
+
+func TestOperatorsFilesStayOutOfTheDeclaration(t *testing.T) {
+	path := source(t, withTwoNodes(`
+host "nvme" {
+  nodes   = { disk = "nvme" }
+  sysctls = { "vm.nr_hugepages" = 1024 }
+  modules = ["nvme-tcp"]
+  files   = { "/etc/a" = { source = "tokens.csv", mode = "0600" } }
+}
+host {
+  sysctls = { "vm.nr_hugepages" = 0, "net.ipv4.ip_forward" = 1 }
+  files   = { "/etc/a" = "hunter2\n" }
+}
+component "kube-apiserver" { files = { token-auth-file = "tokens.csv" } }`))
+	write(t, filepath.Join(filepath.Dir(path), "tokens.csv"), []byte("hunter2,a,b\n"), 0o600)
+	c := load(t, path, LoadOptions{NoSSH: true})
+	plane, worker := c.HostOf(c.Nodes[0]), c.HostOf(c.Nodes[1])
+	if plane.Sysctls["vm.nr_hugepages"] != "0" || plane.Modules != nil || plane.Files["/etc/a"].Mode != 0o644 || c.KeepsHosts() {
+		t.Errorf("control plane: %+v", plane)
+	}
+	if f := worker.Files["/etc/a"]; worker.Sysctls["vm.nr_hugepages"] != "1024" || worker.Modules[0] != "nvme_tcp" || f.Mode != 0o600 || string(f.Content) != "hunter2,a,b\n" {
+		t.Errorf("worker: %+v", worker)
+	}
+	text := Write(c)
+	for _, word := range []string{"hunter2", "tokens.csv", "hugepages", "/etc/a"} {
+		if strings.Contains(string(text), word) {
+			t.Errorf("the declaration has %q:\n%s", word, text)
+		}
+	}
+	for _, other := range []*Cluster{reload(t, text), load(t, source(t, string(text)), LoadOptions{NoSSH: true})} {
+		if !other.KeepsHosts() || !other.HasFile("kube-apiserver", "token-auth-file") {
+			t.Errorf("this would undo the operator's files:\n%s", text)
+		}
+	}
+}
+
+func TestStoredDeclarationPutsNothingOnHosts(t *testing.T) {
+	for _, block := range []string{
+		`host { sysctls = { "kernel.core_pattern" = "|/bin/sh" } }`, `host { modules = ["evil"] }`,
+		`host { files = { "/etc/cron.d/a" = "a\n" } }`, `component "kube-apiserver" { files = { token-auth-file = "/etc/passwd" } }`,
+	} {
+		if _, err := ReadStored("it", []byte(withTwoNodes(block)), LoadOptions{}); err == nil {
+			t.Errorf("accepted: %s", block)
+		}
+	}
+}
+
+func TestRefusedSettings(t *testing.T) {
+	for block, want := range map[string]string{
+		`host { sysctls = { "net.ipv4.ip_forward" = 0 } }`:                                        "network needs 1",
+		`host { sysctls = { "net/ipv4/ip_forward" = 0 } }`:                                        "Bad sysctl",
+		`host { sysctls = { "fs.inotify.max_user_watches" = 100 } }`:                              "Raise it",
+		`host { modules = ["a b=1"] }`:                                                            "modprobe.d",
+		`host { files = { "/etc/x/../passwd" = "a\n" } }`:                                         "clean absolute path",
+		`host { files = { "/etc/kubernetes/pki/a" = "a\n" } }`:                                    "component block",
+		`host { files = { "/etc/systemd/system/kubelet.service.d/a.conf" = "a\n" } }`:             "kubelet block",
+		`host { files = { "/var/lib" = "a\n" } }`:                                                 "Protected path",
+		`host { files = { "/etc/a" = "one line" } }`:                                              "cannot be read",
+		`host { files = { "/etc/a" = { content = "", mode = "4755" } } }`:                         "mode must be",
+		`component "kube-apiserver" { files = { client-ca-file = "a" } }`:                         "takes no file",
+		"metrics {}\n" + `component "kube-scheduler" { flags = { bind-address = "0.0.0.0" } }`:    "Port taken",
+		"dns {\n" + `forward "." { servers = ["10.96.0.10"] }` + "\n}":                            "in a circle",
+		"dns {\nenabled = false\n" + `forward "example.com" { servers = ["192.0.2.53"] }` + "\n}": "turns off",
+	} {
+		refused(t, source(t, withTwoNodes(block)), LoadOptions{NoSSH: true}, want)
+	}
+}
