@@ -34,6 +34,7 @@ func TestFeatures(t *testing.T) {
 	c.part("metrics are for who may read them", func(t *testing.T) { c.metricsAreGuarded() })
 	c.part("optional parts go", func(t *testing.T) { c.optionalPartsGo(file) })
 	c.part("volumes keep their data", func(t *testing.T) { c.volumesKeepData(all) })
+	c.part("a chart finds a Secret of the manifests", func(*testing.T) { c.chartFindsSecret(c.write(oneControlPlane())) })
 }
 
 // storedPlan plans a change, applies just that, and has it refused the second time.

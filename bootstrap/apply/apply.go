@@ -12,6 +12,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/lock"
 	"github.com/slipway/slipway/bootstrap/state/record"
 	"github.com/slipway/slipway/bootstrap/step"
+	"github.com/slipway/slipway/bootstrap/step/charts"
 	"github.com/slipway/slipway/bootstrap/step/manifests"
 	"github.com/slipway/slipway/bootstrap/step/membership"
 	"github.com/slipway/slipway/bootstrap/step/podnetwork"
@@ -38,7 +39,7 @@ type Options struct {
 	Overrule string
 	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
 	Leaves []byte
-	// Manifests also applies the user's manifests. The caller must ask the operator to confirm [plan.Plan.Risks].
+	// Manifests also applies the user's manifests and charts. The caller must ask the operator to confirm [plan.Plan.Risks].
 	Manifests       bool
 	SkipUnreachable bool // continue without unreachable machines; the caller must check [Apply.Incomplete]
 	DryRun          bool // only plan: another operator's lock causes a warning, not an error
@@ -59,6 +60,8 @@ type Apply struct {
 	removal     *membership.Removal
 	network     *podnetwork.Change   // nil if the network stays
 	manifests   *manifests.Manifests // nil if they are left alone
+	charts      *charts.Charts       // nil if the manifests are
+	chartRisks  []string
 	reuse       keys.ReuseGuard
 	policyRisks []string // NetworkPolicies that gain or lose their effect, and Services that an admission policy limits
 	history     history

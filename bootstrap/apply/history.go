@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,6 +51,11 @@ func (a *Apply) compareRecord(p *plan.Plan) (err error) {
 		if objects, err = a.manifests.Texts(); err != nil {
 			return err
 		}
+		releases, err := a.charts.Texts()
+		if err != nil {
+			return err
+		}
+		maps.Copy(objects, releases)
 	}
 	if h.inputs, err = record.NewInputs(a.fleet, p.Spec, objects); err != nil {
 		return err

@@ -21,10 +21,13 @@ func (a *Apply) readManifests() (digest string, err error) {
 	return a.manifests.Digest()
 }
 
-// compareManifests adds to p what changes for the user's objects. They come last.
+// compareManifests adds to p what changes for the user's charts and objects. They come last.
 func (a *Apply) compareManifests(ctx context.Context, p *plan.Plan) error {
 	if a.manifests == nil || a.down != nil {
 		return nil
+	}
+	if err := a.compareCharts(ctx, p); err != nil {
+		return err
 	}
 	if err := a.manifests.Compare(ctx, p); err != nil {
 		return fmt.Errorf("compare your manifests: %w", err)

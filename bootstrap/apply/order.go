@@ -57,12 +57,14 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		a.removal.Steps(a.guardRemoval),
 		forget,
 		step.If(!f.Cluster.Network.HasFlannel(),
-			step.New("pod-network", "your manifests bring the pod network", a.installUserNetwork)),
+			step.New("pod-network", "your manifests or charts bring the pod network", a.installUserNetwork)),
 		ready,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
 		a.encryptionStep(),
 		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish),
-		a.manifestsStep(p), // late, because they may fail without harm to the cluster
+		a.chartsStep(), // the user's steps are late, because they may fail without harm to the cluster
+		a.manifestsStep(p),
+		a.uninstallStep(),
 		connectivity.Step(f),
 	), nil
 }

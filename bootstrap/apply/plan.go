@@ -42,6 +42,9 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := a.guardSettings(ctx); err != nil {
 		return nil, err
 	}
+	if digest, err = a.readCharts(ctx, digest); err != nil {
+		return nil, err
+	}
 	if err := a.connect(ctx); err != nil {
 		return nil, err
 	}

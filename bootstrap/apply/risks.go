@@ -63,7 +63,7 @@ func (a *Apply) risks(p *plan.Plan) []string {
 	if a.manifests == nil {
 		return risks
 	}
-	return slices.Concat(risks, a.manifests.Disputes.Risks(),
+	return slices.Concat(risks, a.chartRisks, a.manifests.Disputes.Risks(),
 		risk("These objects left your manifests. They are deleted for good, with everything that is in them "+
 			"or belongs to them", a.manifests.Deletions()),
 		risk("These Jobs are deleted with their pods, and run again", a.manifests.ReplacedJobs()),

@@ -7,7 +7,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step/install"
 )
 
-// installUserNetwork applies the manifests of a cluster whose pod network is the user's. It fails at once if there is
+// installUserNetwork applies the charts and manifests of a cluster whose pod network is the user's. It fails at once if there is
 // no network after that.
 func (a *Apply) installUserNetwork(ctx context.Context) error {
 	err := install.WaitRegistered(ctx, a.fleet)
@@ -15,7 +15,7 @@ func (a *Apply) installUserNetwork(ctx context.Context) error {
 		return err
 	}
 	if a.manifests != nil {
-		err = a.manifests.ApplyEarly(ctx)
+		err = a.applyEarly(ctx)
 	}
 	if err == nil {
 		err = install.RequireNetwork(ctx, a.fleet)
@@ -24,4 +24,23 @@ func (a *Apply) installUserNetwork(ctx context.Context) error {
 		return errors.Join(err, a.mode.markApplied(ctx, a.fleet, a.desired))
 	}
 	return err
+}
+
+func (a *Apply) applyEarly(ctx context.Context) error {
+	if err := a.prepareCharts(ctx); err != nil {
+		return err
+	}
+	if err := a.charts.ApplyNetwork(ctx); err != nil {
+		return err
+	}
+	if a.charts.Pending() { // the other manifests may need the other charts, so they wait unless the network needs them
+		client, err := a.fleet.AnyAPI(ctx)
+		if err != nil {
+			return err
+		}
+		if none, err := client.NoNodeHasNetwork(ctx); err != nil || !none {
+			return err
+		}
+	}
+	return a.manifests.ApplyEarly(ctx)
 }

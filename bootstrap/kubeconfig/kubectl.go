@@ -2,6 +2,7 @@ package kubeconfig
 
 import (
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -17,6 +18,8 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/helm"
+	"github.com/slipway/slipway/internal/statedir"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -27,25 +30,7 @@ func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 	if f.LocalNode != "" { // a control plane has both
 		return command(layout.FindPrograms("")+"/kubectl", layout.AdminConf, args), nil
 	}
-	certs, server, err := way(f)
-	if err != nil {
-		return nil, err
-	}
-	// It names the administrator's key in the state directory. So no second copy of the key is written, and none is
-	// left when kubectl ends, however it ends.
-	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, f.Dir.Path())
-	if err != nil {
-		return nil, err
-	}
-	caches, err := os.UserCacheDir()
-	if err != nil {
-		return nil, fmt.Errorf("find the folder for kubectl: %w", err)
-	}
-	dir := filepath.Join(caches, "slipway")
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, err
-	}
-	kubeconfig, err := keep(dir, text)
+	kubeconfig, err := writeAdminKubeconfig(f)
 	if err != nil {
 		return nil, err
 	}
@@ -54,6 +39,45 @@ func Kubectl(f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
 		return nil, err
 	}
 	return command(program, kubeconfig, args), nil
+}
+
+// Helm returns a command, not yet started, that runs the bundle's helm with args as the cluster's administrator.
+func Helm(ctx context.Context, f *fleet.Fleet, args ...string) (*exec.Cmd, error) {
+	if err := f.OpenBundle(); err != nil {
+		return nil, err
+	}
+	program, err := helm.Find(ctx, f.Bundle)
+	if err != nil {
+		return nil, err
+	}
+	kubeconfig, err := writeAdminKubeconfig(f)
+	if errors.Is(err, statedir.ErrEmpty) { // commands such as pull and package need no cluster
+		kubeconfig, err = os.DevNull, nil
+	}
+	return command(program.Path, kubeconfig, args), err
+}
+
+// writeAdminKubeconfig writes the administrator's kubeconfig into the user's cache directory, and returns its path.
+func writeAdminKubeconfig(f *fleet.Fleet) (string, error) {
+	certs, server, err := way(f)
+	if err != nil {
+		return "", err
+	}
+	// It names the administrator's key in the state directory. So no second copy of the key is written, and none is
+	// left when kubectl ends, however it ends.
+	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, f.Dir.Path())
+	if err != nil {
+		return "", err
+	}
+	caches, err := os.UserCacheDir()
+	if err != nil {
+		return "", fmt.Errorf("find the cache directory: %w", err)
+	}
+	dir := filepath.Join(caches, "slipway")
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	return keep(dir, text)
 }
 
 // command lets plugins that call kubectl find the same, unless PATH has another.
@@ -101,9 +125,5 @@ func openBundle(f *fleet.Fleet) error {
 	if err := f.OpenBundle(); err != nil {
 		return err
 	}
-	if arch := f.Bundle.Manifest().Arch; arch != runtime.GOARCH {
-		return bundle.AbsentError(fmt.Sprintf("the programs in bundle %s are for %s machines, and this is one of %s",
-			f.Bundle.Path(), arch, runtime.GOARCH))
-	}
-	return nil
+	return f.Bundle.CheckRunsHere()
 }

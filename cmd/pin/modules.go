@@ -35,9 +35,11 @@ func pinModules(ctx context.Context, list kubeversion.List) error {
 			return err
 		}
 	}
-	// The add-ons and Slipway are mostly Kubernetes' libraries. With the same versions, Go compiles those once.
-	if err := raise(ctx, "distro/addons", minimums, shared); err != nil {
-		return err
+	// The add-ons, Helm and Slipway are mostly Kubernetes' libraries. With the same versions, Go compiles those once.
+	for _, dir := range []string{"distro/addons", "distro/helm"} {
+		if err := raise(ctx, dir, minimums, shared); err != nil {
+			return err
+		}
 	}
 	for path, version := range shared {
 		minimums[path] = []string{version}

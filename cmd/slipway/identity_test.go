@@ -47,8 +47,8 @@ var exempt = []string{
 	"new", "validate", "fmt", "version", "man", "bundle", "lab",
 	// They run on the machine that they change, and take its identity from there.
 	"init", "join", "reset", "upgrade",
-	// A machine that is off cannot be asked, and kubectl talks to the endpoint of the file.
-	"power on", "kubectl",
+	// A machine that is off cannot be asked, and kubectl and helm talk to the endpoint of the file.
+	"power on", "kubectl", "helm",
 }
 
 func TestEveryCommandIsClassified(t *testing.T) {

@@ -66,7 +66,12 @@ second is kubectl's. The global flags below belong to kubectl here, too.`,
 	return cmd
 }
 
-func kubectl(cmd *cobra.Command, flags *clusterFlags, args ...string) (run *exec.Cmd, err error) {
+func kubectl(cmd *cobra.Command, flags *clusterFlags, args ...string) (*exec.Cmd, error) {
+	return prepareProgram(cmd, flags, func(f *fleet.Fleet) (*exec.Cmd, error) { return kubeconfig.Kubectl(f, args...) })
+}
+
+// prepareProgram opens the cluster without connecting to it, and returns the command that prepare makes for it.
+func prepareProgram(cmd *cobra.Command, flags *clusterFlags, prepare func(*fleet.Fleet) (*exec.Cmd, error)) (run *exec.Cmd, err error) {
 	o, err := output(cmd)
 	if err != nil {
 		return nil, err
@@ -76,8 +81,8 @@ func kubectl(cmd *cobra.Command, flags *clusterFlags, args ...string) (run *exec
 	if err != nil {
 		return nil, err
 	}
-	_, err = followOn(o, c, flags.timeout, "kubectl", true, viewHere(here), func(r *fleet.Fleet) error {
-		run, err = kubeconfig.Kubectl(r, args...)
+	_, err = followOn(o, c, flags.timeout, cmd.Name(), true, viewHere(here), func(r *fleet.Fleet) error {
+		run, err = prepare(r)
 		return err
 	})
 	return run, err

@@ -118,6 +118,7 @@ Environment:
 		newDoctor(),
 		newKubeconfig(),
 		newKubectl(),
+		newHelm(),
 		group(newEtcd()),
 		group(newImage()),
 		group(newNode()),

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/step/charts"
 	"github.com/slipway/slipway/bootstrap/step/manifests"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/check/preflight"
@@ -24,7 +25,8 @@ func newValidate() *cobra.Command {
 		Short: "Check the cluster file, without machines",
 		Long: `Validate reads the cluster file and its manifests as apply does, and shows their mistakes. It
 connects to nothing. Neither SSH keys nor the bundle must be there. If the bundle is there, its
-Kubernetes checks the settings of the kubelet and kube-proxy. Exit code 3 means that a file is wrong.`,
+Kubernetes checks the settings of the kubelet and kube-proxy. Of charts it checks the files, and only
+plan renders them. Exit code 3 means that a file is wrong.`,
 		Example: "  slipway validate -f cluster.hcl",
 		Args:    asUsed,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -50,6 +52,9 @@ Kubernetes checks the settings of the kubelet and kube-proxy. Exit code 3 means 
 			}
 			objects, err := manifests.Read(c)
 			if err != nil {
+				return coded(err)
+			}
+			if err := charts.Validate(c); err != nil {
 				return coded(err)
 			}
 			found := validated{flags.file, c.Name, c.Kubernetes, map[config.Role]int{}, len(objects)}

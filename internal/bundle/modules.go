@@ -23,7 +23,7 @@ type modules map[string]pin.Module
 // findModules chooses the modfiles for a build: those that o.Like records, or else those of the source tree.
 func findModules(ctx context.Context, o Options, sink event.Sink) (modules, error) {
 	all := modules{}
-	for _, dir := range []string{"addons", "cni", "containerd", "etcd", "kube", "pause", "runc"} {
+	for _, dir := range []string{"addons", "cni", "containerd", "etcd", Helm, "kube", "pause", "runc"} {
 		all[dir] = pin.Module{Dir: filepath.Join(o.Distro, dir), Modfile: "go.mod"}
 	}
 	if o.Like != nil {
@@ -118,6 +118,7 @@ func (all modules) versions() (programVersions, error) {
 		{"etcd", "etcd", "go.etcd.io/etcd/server/v3"},
 		{"containerd", "containerd", "github.com/containerd/containerd/v2"},
 		{"crictl", "containerd", "sigs.k8s.io/cri-tools"},
+		{Helm, Helm, "helm.sh/helm/v4"},
 		{"runc", "runc", "github.com/opencontainers/runc"},
 		{"cni", "cni", "github.com/containernetworking/plugins"},
 		{"coredns", "addons", "github.com/coredns/coredns"},

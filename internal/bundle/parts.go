@@ -43,7 +43,7 @@ func Parts(ctx context.Context, o Options, sink event.Sink) ([]compile.Part, err
 	etcd := compile.Part{Name: "etcd", Version: v["etcd"], Dir: "etcd", Package: ".", Output: "etcd", Links: []string{"etcdctl", "etcdutl"},
 		Mains: []string{"go.etcd.io/etcd/etcdutl/v3"}, Upstream: "./upstream"}
 	parts := slices.Concat([]compile.Part{kubePart(v, released), etcd}, containerdParts(v), []compile.Part{runcPart(v)},
-		cniParts(v), addonParts(v))
+		cniParts(v), addonParts(v), []compile.Part{helmPart(v)})
 	for i := range parts {
 		parts[i].Modfile = modules[parts[i].Dir].Modfile
 	}
@@ -124,6 +124,18 @@ func cniParts(v programVersions) []compile.Part {
 		})
 	}
 	return append(parts, compile.Part{Name: PolicyPlugin, Version: policyPluginVersion, Dir: "cni", Package: "./policy", Output: PolicyPlugin})
+}
+
+// Helm is the name of the program that installs charts. It runs on the operator's computer, and no machine receives it.
+// Old bundles lack it.
+const Helm = "helm"
+
+func helmPart(v programVersions) compile.Part {
+	const module = "helm.sh/helm/v4"
+	return compile.Part{
+		Name: Helm, Version: v[Helm], Dir: Helm, Package: module + "/cmd/helm", Output: Helm,
+		LDFlags: []string{"-X " + module + "/internal/version.version=v" + v[Helm]},
+	}
 }
 
 func addonParts(v programVersions) []compile.Part {

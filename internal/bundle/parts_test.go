@@ -99,7 +99,7 @@ func TestProgramsShareKubernetesLibraries(t *testing.T) {
 	client := required(strings.TrimSpace(string(path))) // what else they have in common may differ
 	client["k8s.io/client-go"] = "itself"
 	kube := required("kube/" + kubeversion.MinorOf(kubeversion.Default()) + ".mod")
-	for _, file := range []string{"../go.mod", "addons/go.mod"} {
+	for _, file := range []string{"../go.mod", "addons/go.mod", "helm/go.mod"} {
 		for module, version := range required(file) {
 			if want := kube[module]; client[module] != "" && want != "" && version != want {
 				t.Errorf("distro/%s has %s %s, Kubernetes has %s: put the newer one into distro/minimums.txt and run make pin", file, module, version, want)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -58,8 +59,12 @@ func (all modules) useRecorded(b *Bundle, cache string) error {
 	if err != nil {
 		return err
 	}
+	recorded := maps.Clone(all)
+	if files[Helm].Mod == "" { // the bundle is older than charts, and gets the Helm of the source tree
+		delete(recorded, Helm)
+	}
 	dir, err := cachedDir(cache, digest.Digest(b.manifest.Modules.Digest).Encoded(), func(dir string) error {
-		for name := range all {
+		for name := range recorded {
 			if files[name].Mod == "" {
 				return fmt.Errorf("bundle %s records no modules for distro/%s: build it with the commit of Slipway that made it", b.path, name)
 			}
@@ -71,7 +76,7 @@ func (all modules) useRecorded(b *Bundle, cache string) error {
 		}
 		return nil
 	})
-	for name, m := range all {
+	for name, m := range recorded {
 		all[name] = pin.Module{Dir: m.Dir, Modfile: filepath.Join(dir, name+".mod")}
 	}
 	return err

@@ -65,6 +65,7 @@ func binaries() []binaryRecipe {
 		{"portmap", "portmap", withPods, ""},
 		{"etcdctl", "etcd", []string{controlPlane}, "etcd"},
 		{"etcdutl", "etcd", []string{controlPlane}, "etcd"},
+		{Helm, Helm, []string{}, ""}, // for the operator
 	}
 }
 

@@ -4,10 +4,20 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 
 	"github.com/slipway/slipway/internal/base/durable"
 	"github.com/slipway/slipway/internal/base/safefile"
 )
+
+// CheckRunsHere returns an [AbsentError] unless the bundle's programs can run on this computer.
+func (b *Bundle) CheckRunsHere() error {
+	if arch := b.manifest.Arch; runtime.GOOS != "linux" || arch != runtime.GOARCH {
+		return AbsentError(fmt.Sprintf("the programs in bundle %s are for %s machines with Linux, and this is one of %s with %s",
+			b.path, arch, runtime.GOARCH, runtime.GOOS))
+	}
+	return nil
+}
 
 // Unpack writes the bundle's program into the user's cache directory, unless it is there, and returns its path. The
 // file is called as, because some programs do what their name says. Unpack refuses a file that other users can change.

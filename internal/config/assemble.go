@@ -63,6 +63,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.readAddons(top)
 	d.readHosts(top)
 	d.readOIDC(top)
+	d.Charts = readCharts(top)
 	d.checkNodes()
 	d.checkDataDirectories()
 	d.checkCounts()

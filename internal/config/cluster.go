@@ -51,6 +51,7 @@ type Cluster struct {
 	Drill         Drill
 	Backup        *Backup        // nil without scheduled backups
 	Manifests     []ManifestPath // in the file's order
+	Charts        []Chart        // in the file's order
 	Nodes         []Node         // in the file's order
 	File          string         // path the cluster was read from
 	Places        Places         // source positions, for error messages

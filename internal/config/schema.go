@@ -173,6 +173,7 @@ func fileType() *hclfile.BlockType {
 			operatorOnly("ca", cty.String),
 			optional("insecure", cty.Bool),
 		}}}},
+		chartType(),
 		{Name: "node", Label: "the node's name", Attrs: []hclfile.Attribute{
 			operatorOnly("for_each", cty.NilType),
 			operatorOnly("name", cty.String),

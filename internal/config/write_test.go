@@ -20,7 +20,7 @@ func same() cmp.Options {
 		cmpopts.IgnoreTypes(hclfile.Positions{}),
 		cmpopts.IgnoreFields(FlagFile{}, "At"),
 		cmpopts.IgnoreUnexported(Cluster{}),
-		cmpopts.IgnoreFields(Cluster{}, "File", "Places", "StateDir", "Bundle", "SSH", "Manifests"),
+		cmpopts.IgnoreFields(Cluster{}, "File", "Places", "StateDir", "Bundle", "SSH", "Manifests", "Charts"),
 		cmpopts.IgnoreFields(Node{}, "Range", "SSH", "BMC"),
 		cmpopts.IgnoreFields(S3{}, "Credentials", "CA"),
 		cmpopts.IgnoreFields(Registry{}, "PasswordFile"),

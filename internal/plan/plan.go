@@ -23,6 +23,7 @@ type Plan struct {
 	Nodes      []Node    `json:"nodes"`               // in the file's order, removed ones last
 	Objects    []Object  `json:"objects"`             // changes of the cluster's own objects
 	Manifests  []Object  `json:"manifests,omitempty"` // changes of the user's objects
+	Charts     []Chart   `json:"charts,omitempty"`    // changes of the user's Helm releases
 	From       string    `json:"from,omitempty"`      // version of Kubernetes that the cluster leaves
 	Programs   []Program `json:"programs,omitempty"`  // running programs whose image or flags change
 	Steps      []Step    `json:"course,omitempty"`    // what apply runs, in this order
@@ -93,5 +94,5 @@ func (p *Plan) Empty() bool {
 			return false
 		}
 	}
-	return len(p.Objects)+len(p.Manifests)+len(p.Members) == 0
+	return len(p.Objects)+len(p.Manifests)+len(p.Charts)+len(p.Members) == 0
 }

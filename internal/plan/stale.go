@@ -44,6 +44,9 @@ func (p *Plan) CheckCurrent(now *Plan) error {
 	if len(p.Manifests)+len(now.Manifests) > 0 && !reflect.DeepEqual(p.Manifests, now.Manifests) {
 		return fmt.Errorf("objects of the manifests have changed since the plan was made: plan again")
 	}
+	if !slices.EqualFunc(p.Charts, now.Charts, Chart.same) {
+		return fmt.Errorf("the releases of the charts have changed since the plan was made: plan again")
+	}
 	if p.Serial != now.Serial {
 		return fmt.Errorf("somebody has applied since the plan was made (serial %d then, %d now): plan again", p.Serial,
 			now.Serial)

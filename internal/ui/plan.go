@@ -38,6 +38,7 @@ func planText(s look.Stream, p *plan.Plan, full bool) string {
 		w.nodes(group)
 	}
 	w.objects("Cluster objects", p.Objects)
+	w.charts(p.Charts)
 	w.objects("Your manifests", p.Manifests)
 	w.programs(p.Programs)
 	w.steps(p)
@@ -109,6 +110,9 @@ func summary(p *plan.Plan) string {
 		text += fmt.Sprintf(", %s to leave", look.Plural(removed, "node"))
 	}
 	text += "; cluster objects: " + countObjects(p.Objects)
+	if len(p.Charts) > 0 {
+		text += "; " + look.Plural(len(p.Charts), "chart")
+	}
 	if len(p.Manifests) > 0 {
 		text += "; your manifests: " + countObjects(p.Manifests)
 	}

@@ -122,6 +122,7 @@ var Excluded = map[string]string{
 	"power": needsBMC, "drill machine-loss": needsBMC,
 	"drill etcd-restore": repeats, "drill quorum-loss": repeats, "drill upgrade": repeats, "drill disk-full": repeats,
 	"etcd restore": "it is another name of restore",
+	"helm":         "the campaign has no charts",
 }
 
 const (

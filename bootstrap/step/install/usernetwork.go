@@ -22,7 +22,7 @@ func noNetworkError(byHand bool) error {
 		return exit.Wrap(ErrNoNetwork).WithRemedy(
 			"install one with kubectl or Helm (KUBECONFIG=" + layout.AdminConf + "), then run the same slipway init again")
 	}
-	return exit.Wrap(ErrNoNetwork).WithRemedy("add one to manifests in the cluster file, " +
+	return exit.Wrap(ErrNoNetwork).WithRemedy("add one to manifests in the cluster file or as a chart, " +
 		"or install it with kubectl or Helm (slipway kubeconfig gives access); then run slipway apply")
 }
 

@@ -3,10 +3,14 @@ package manifests
 import (
 	"context"
 	"errors"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/bootstrap/step/install"
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/usermanifest"
 )
 
 // ApplyEarly applies the changed objects before the nodes are Ready, because the pod network may be among them. It
@@ -40,5 +44,10 @@ func (m *Manifests) putWithNetwork(ctx context.Context, client *kube.Client, sin
 	if err := install.RequireNetwork(ctx, m.fleet); err != nil {
 		return err
 	}
-	return m.applyWaves(ctx, client, sink, lastWave)
+	return m.applyExcept(ctx, client, sink, lastWave, func(o usermanifest.Object) bool { // a later chart defines its kind
+		served, err := client.DefaultNamespace(o.Unstructured)
+		return err == nil && !served && slices.ContainsFunc(m.expected, func(d *unstructured.Unstructured) bool {
+			return isDefinition(d) && needs(o.Unstructured, d)
+		})
+	})
 }

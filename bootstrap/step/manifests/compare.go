@@ -149,18 +149,18 @@ func refusal(err error) string {
 	return ""
 }
 
-// declaresNamespaceOrKind reports whether the manifests also declare the namespace or the kind of o.
+// declaresNamespaceOrKind reports whether the manifests or charts declare the namespace or the kind of o.
 func (m *Manifests) declaresNamespaceOrKind(o usermanifest.Object) bool {
-	return m.defines(o) || slices.ContainsFunc(m.objects, func(d usermanifest.Object) bool {
-		return isNamespace(d.Unstructured) && d.GetName() == o.GetNamespace()
+	return m.defines(o) || slices.ContainsFunc(append(m.Objects(), m.expected...), func(d *unstructured.Unstructured) bool {
+		return isNamespace(d) && d.GetName() == o.GetNamespace()
 	})
 }
 
-// defines reports whether the manifests also declare the kind of o.
+// defines reports whether the manifests or charts declare the kind of o.
 func (m *Manifests) defines(o usermanifest.Object) bool {
-	return slices.ContainsFunc(m.objects, func(d usermanifest.Object) bool {
+	return slices.ContainsFunc(append(m.Objects(), m.expected...), func(d *unstructured.Unstructured) bool {
 		kind, _, _ := unstructured.NestedString(d.Object, "spec", "names", "kind")
-		return isDefinition(d.Unstructured) && kind == o.GetKind()
+		return isDefinition(d) && kind == o.GetKind()
 	})
 }
 

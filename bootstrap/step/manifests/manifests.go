@@ -25,13 +25,14 @@ import (
 type Manifests struct {
 	fleet    *fleet.Fleet
 	objects  []usermanifest.Object
-	compared bool                  // the objects were compared with the API, which sets the fields below
-	pending  bool                  // there is something to do
-	changed  []usermanifest.Object // to be applied
-	applied  map[string]bool       // those of changed that are applied and have not failed since, by usermanifest.Key
-	removed  []removedObject       // no longer declared
-	replaced []string              // IDs of the Jobs among changed that must be deleted first
-	Disputes Disputes              // objects that are overwritten or deleted although another tool has applied them
+	expected []*unstructured.Unstructured // see Expect
+	compared bool                         // the objects were compared with the API, which sets the fields below
+	pending  bool                         // there is something to do
+	changed  []usermanifest.Object        // to be applied
+	applied  map[string]bool              // those of changed that are applied and have not failed since, by usermanifest.Key
+	removed  []removedObject              // no longer declared
+	replaced []string                     // IDs of the Jobs among changed that must be deleted first
+	Disputes Disputes                     // objects that are overwritten or deleted although another tool has applied them
 	owned    ownership
 
 	unlisted []schema.GroupKind // kinds of the inventory whose objects the API cannot list for now

@@ -18,6 +18,13 @@ import (
 // API does not serve the kind. The client must come from [Client.ForManifests].
 func (c *Client) ListByLabel(
 	ctx context.Context, kind schema.GroupKind, label, value string,
+) ([]*unstructured.Unstructured, error) {
+	return c.List(ctx, kind, metav1.ListOptions{LabelSelector: label + "=" + value})
+}
+
+// List is like [Client.ListByLabel], with any options.
+func (c *Client) List(
+	ctx context.Context, kind schema.GroupKind, options metav1.ListOptions,
 ) (all []*unstructured.Unstructured, err error) {
 	m, err := c.kinds.RESTMapping(kind)
 	if meta.IsNoMatchError(err) {
@@ -26,7 +33,7 @@ func (c *Client) ListByLabel(
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.dynamic.Resource(m.Resource).List(ctx, metav1.ListOptions{LabelSelector: label + "=" + value})
+	list, err := c.dynamic.Resource(m.Resource).List(ctx, options)
 	if apierrors.IsNotFound(err) { // its definition was deleted just now
 		return nil, nil
 	}

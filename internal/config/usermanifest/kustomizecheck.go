@@ -38,7 +38,7 @@ func (r *reader) inspect(dir string, seen map[string]bool) (file string) {
 	at := func(value string) Place { return Place{File: r.shown(file), Line: lineOf(text, value)} }
 	plugins := func(key string, used int) {
 		if used > 0 {
-			r.refuse(at(key), "Plugin of kustomize", "Slipway runs neither plugins nor Helm. Build the objects yourself, and name the file that you get.")
+			r.refuse(at(key), "Plugin of kustomize", "Slipway runs no plugins. Build the objects yourself, and name the file that you get. For a Helm chart, write a chart block.")
 		}
 	}
 	plugins("generators", len(k.Generators))

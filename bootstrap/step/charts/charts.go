@@ -1,0 +1,122 @@
+// Package charts installs, upgrades, rolls back and uninstalls the Helm releases that the cluster file declares.
+// decide.go chooses what happens to a release, compare.go describes that for the plan, and apply.go does it.
+package charts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/helm"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/hclfile"
+)
+
+// Charts holds the releases during one apply. [Charts.Compare] finds the changes, and the other methods make them.
+type Charts struct {
+	fleet    *fleet.Fleet
+	helm     helm.Program // zero until it is needed
+	declared []*release   // in the file's order
+
+	// Compare sets the other fields.
+	compared  bool
+	inventory []string                     // the releases that the cluster lists as Slipway's
+	leaving   []*release                   // those of them that the file no longer declares, the last one first
+	expected  []*unstructured.Unstructured // objects that exist by the time the next chart is installed
+	agreed    map[string]bool              // keys of the consents that the plan has asked for
+	failed    error                        // of ApplyNetwork, for Apply to return
+}
+
+// release is a release that the file declares, or has declared.
+type release struct {
+	config.Chart               // only Name, Namespace and Wait if the release leaves
+	archive      *helm.Archive // nil if the release leaves
+	values       helm.Values
+	change       *change // as last compared; nil before that
+}
+
+func (r *release) id() string { return r.Namespace + "/" + r.Name }
+
+// isPending reports whether the release may have to change.
+func (r *release) isPending() bool { return r.change == nil || r.change.action != keep }
+
+// Validate checks the values files and the local charts of c. It needs neither Helm nor a network, so it does not
+// render the charts.
+func Validate(c *config.Cluster) error {
+	_, err := load(c, func(chart config.Chart) (*helm.Archive, error) {
+		if chart.IsRemote() {
+			return nil, nil
+		}
+		return helm.ReadLocal(chart)
+	})
+	return err
+}
+
+// New reads the charts and values of f's cluster file, and downloads the charts that are not cached. f's bundle must be
+// open.
+func New(ctx context.Context, f *fleet.Fleet) (c *Charts, err error) {
+	c = &Charts{fleet: f, agreed: map[string]bool{}}
+	if len(f.Cluster.Charts) == 0 {
+		return c, nil
+	}
+	if err := c.findHelm(ctx); err != nil {
+		return nil, err
+	}
+	c.declared, err = load(f.Cluster, func(chart config.Chart) (*helm.Archive, error) { return c.helm.Load(ctx, chart) })
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	return c, err
+}
+
+func (c *Charts) findHelm(ctx context.Context) (err error) {
+	if c.helm.Path == "" {
+		c.helm, err = helm.Find(ctx, c.fleet.Bundle)
+	}
+	return err
+}
+
+// load returns the releases of cluster. The error lists the problems of all of them.
+func load(cluster *config.Cluster, read func(config.Chart) (*helm.Archive, error)) (releases []*release, err error) {
+	var objections []config.Objection
+	for _, chart := range cluster.Charts {
+		r := &release{Chart: chart}
+		if r.archive, err = read(chart); err != nil {
+			objections = append(objections, r.objection("Unusable chart", chart.Source+": "+sanitize.Line(err.Error())))
+		}
+		if r.values, err = helm.ReadValues(chart); err != nil {
+			objections = append(objections, r.objection("Unusable values", err.Error()))
+		}
+		releases = append(releases, r)
+	}
+	return releases, cluster.Refuse(objections...)
+}
+
+func (r *release) objection(summary, detail string) config.Objection {
+	return config.Objection{At: r.At, Summary: summary, Detail: hclfile.EndSentence(detail)}
+}
+
+// Texts returns the chart's digest and the values of each release, by a name for messages. They may be secret.
+func (c *Charts) Texts() (map[string][]byte, error) {
+	texts := map[string][]byte{}
+	var failures error
+	for _, r := range c.declared {
+		values, err := r.values.Marshal()
+		texts["chart "+r.id()], failures = fmt.Appendf(nil, "%s %s", r.archive.Digest, values), errors.Join(failures, err)
+	}
+	return texts, failures
+}
+
+// Pending reports whether [Charts.Apply] may have work to do.
+func (c *Charts) Pending() bool {
+	return slices.ContainsFunc(c.declared, (*release).isPending) || c.isUnlisted()
+}
+
+// Leaving reports whether [Charts.Remove] has work to do. It is false if the releases could not be compared, so the next
+// apply removes them.
+func (c *Charts) Leaving() bool { return c.compared && len(c.leaving) > 0 }

@@ -1,0 +1,256 @@
+package charts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/components"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/helm"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/usermanifest"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+)
+
+// change is the difference between a release and its declaration.
+type change struct {
+	action         action
+	history        helm.History
+	redactor       *helm.Redactor
+	before, after  helm.Rendering
+	newNamespace   bool // Slipway creates the release's namespace
+	missingCRDs    []*unstructured.Unstructured
+	deleted        []*unstructured.Unstructured
+	losses         []loss
+	rollbackLosses []loss // if the upgrade fails
+	refused        string // why the cluster rejects the chart now
+	warnings       []string
+}
+
+func (ch *change) warn(format string, args ...any) {
+	ch.warnings = append(ch.warnings, fmt.Sprintf(format, args...))
+}
+
+// revision returns the number of the last revision, or 0.
+func (ch *change) revision() int {
+	if last := ch.history.Last(); last != nil {
+		return last.Number
+	}
+	return 0
+}
+
+func (ch *change) canRollBack() bool {
+	return ch.action == upgrade && ch.history.Find(helm.Deployed) != nil
+}
+
+// hooks returns the hooks that the action runs.
+func (ch *change) hooks() []*unstructured.Unstructured {
+	if ch.action == uninstall {
+		return ch.before.HooksOf(ch.action.hookEvent())
+	}
+	return ch.after.HooksOf(ch.action.hookEvent())
+}
+
+// Compare adds to p how the releases differ from the file, and returns the risks that the operator must agree to. A
+// chart that cannot be rendered is an error. manifests are the user's objects, which may define kinds that charts use.
+func (c *Charts) Compare(
+	ctx context.Context, p *plan.Plan, manifests []*unstructured.Unstructured,
+) (risks []string, err error) {
+	client, err := c.connect(ctx)
+	if err != nil && fleet.HasServed(c.fleet) {
+		return nil, err
+	}
+	if client != nil {
+		if err := c.readInventory(ctx, client); err != nil {
+			return nil, err
+		}
+	}
+	c.compared, c.expected = true, slices.Clone(manifests)
+	for _, r := range slices.Concat(c.declared, c.leaving) {
+		if err := c.compare(ctx, client, r); err != nil {
+			return nil, err
+		}
+		c.expected = slices.Concat(c.expected, r.change.after.CRDs, r.change.after.Objects)
+	}
+	for _, r := range slices.Concat(c.declared, c.leaving) {
+		ch := r.change
+		if ch.refused != "" && !slices.ContainsFunc(c.leaving, func(old *release) bool { return old.blocks(r) }) {
+			ch.warn("it would be refused as the cluster is now: %s", ch.refused)
+		}
+		for _, warning := range ch.warnings {
+			p.Warnings = append(p.Warnings, "chart "+r.id()+": "+warning)
+		}
+		if ch.action == keep {
+			continue
+		}
+		described, err := ch.describe(r)
+		if err != nil {
+			return nil, err
+		}
+		for _, consent := range slices.Concat(ch.consents(r), ch.rollbackConsents(r)) {
+			described.Risks = append(described.Risks, consent.text)
+			for _, key := range consent.keys {
+				c.agreed[key] = true
+			}
+		}
+		p.Charts, risks = append(p.Charts, described), append(risks, described.Risks...)
+	}
+	return risks, nil
+}
+
+// Expected returns the namespaces and CRDs that exist once the charts are applied. Call [Charts.Compare] first.
+func (c *Charts) Expected() (objects []*unstructured.Unstructured) {
+	for _, r := range c.declared {
+		objects = slices.Concat(append(objects, newNamespace(r.Namespace)), r.change.after.CRDs, r.change.after.Objects)
+	}
+	return objects
+}
+
+func (c *Charts) connect(ctx context.Context) (*kube.Client, error) {
+	client, err := c.fleet.AnyAPI(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return client.ForManifests(), nil
+}
+
+// compare sets r.change. client is nil if there is no cluster yet.
+func (c *Charts) compare(ctx context.Context, client *kube.Client, r *release) (err error) {
+	ch := &change{}
+	if client != nil {
+		if ch.history, err = helm.ReadHistory(ctx, client, r.Namespace, r.Name); err != nil {
+			return fmt.Errorf("chart %s: %w", r.id(), err)
+		}
+	}
+	r.change, ch.action = ch, decide(r, ch.history)
+	if ch.action == keep && (r.archive == nil || !r.archive.MayHaveCRDs()) {
+		return nil
+	}
+	if err := c.findHelm(ctx); err != nil {
+		return err
+	}
+	ch.redactor = helm.NewRedactor(r.archive, r.values, ch.history, r.Name, r.Namespace)
+	if r.archive != nil {
+		if err := c.renderDeclared(ctx, client, r); err != nil {
+			return err
+		}
+	}
+	if err := ch.compareRevisions(ctx, client, r); err != nil {
+		return fmt.Errorf("chart %s: %w", r.id(), err)
+	}
+	return nil
+}
+
+// renderDeclared sets r.change.after. It refuses a chart that is to be installed or upgraded, and cannot be.
+func (c *Charts) renderDeclared(ctx context.Context, client *kube.Client, r *release) error {
+	ch := r.change
+	rendering, refused, err := c.render(ctx, client, r, ch.action != install)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil && (ch.action == keep || ch.action == rollback):
+		ch.warn("its CRDs were not compared: %s", ch.redactor.Message(err.Error()))
+		return nil
+	case err != nil:
+		return c.fleet.Cluster.Refuse(r.objection("Chart cannot be rendered", ch.redactor.Message(err.Error())))
+	case refused != nil && ch.action != keep:
+		ch.refused = ch.redactor.Message(refused.Error())
+	}
+	ch.after = rendering
+	isOwn, err := (&components.Input{Cluster: c.fleet.Cluster}).ManagedObjectFilter()
+	if err != nil || ch.action == keep {
+		return err
+	}
+	if i := slices.IndexFunc(rendering.Objects, isOwn); i >= 0 {
+		return c.fleet.Cluster.Refuse(r.objection("Object of the cluster's own", sanitize.Line(kube.ID(rendering.Objects[i]))+
+			" belongs to Slipway, which would change it back. Turn that part off, in the cluster file or in the chart's values"))
+	}
+	return nil
+}
+
+// compareRevisions finds what the action creates and deletes. Like Helm, it compares manifests, and not live objects.
+func (ch *change) compareRevisions(ctx context.Context, client *kube.Client, r *release) (err error) {
+	if err := ch.compareCRDs(ctx, client, r); err != nil || ch.action == keep {
+		return err
+	}
+	last, good := ch.history.Last(), ch.history.Find(helm.Deployed)
+	if last != nil && last.Info.Status == helm.Uninstalled {
+		last = nil
+	}
+	if ch.before, err = parseRevision(client, r, last); err != nil {
+		return err
+	}
+	leftovers := without(ch.before.Objects, ch.after.Objects)
+	switch {
+	case ch.action == rollback:
+		ch.after, err = parseRevision(client, r, good)
+		leftovers = nil
+	case ch.action == install:
+		ch.before = helm.Rendering{}
+		ch.newNamespace, err = lacksNamespace(ctx, client, r)
+	case ch.canRollBack():
+		ch.before, err = parseRevision(client, r, good)
+	}
+	if err != nil {
+		return err
+	}
+	if leftovers = without(leftovers, ch.before.Objects); len(leftovers) > 0 {
+		ch.warn("revision %d did not finish. If it has created these objects, they stay and belong to no release: %s",
+			ch.revision(), strings.Join(ids(leftovers), ", "))
+	}
+	return ch.findLosses(ctx, client)
+}
+
+func ids(objects []*unstructured.Unstructured) (ids []string) {
+	for _, o := range objects {
+		ids = append(ids, sanitize.Line(kube.ID(o)))
+	}
+	return ids
+}
+
+// describe returns the change as a plan shows it.
+func (ch *change) describe(r *release) (out plan.Chart, err error) {
+	out = plan.Chart{Release: r.id(), Action: string(ch.action), Revision: ch.revision(), Hooks: ids(ch.hooks())}
+	if last := ch.history.Last(); last != nil {
+		out.From = cmp.Or(ch.history.Find(helm.Deployed), last).Chart.Metadata.String()
+		out.Status = sanitize.Line(last.Info.Status)
+	}
+	if r.archive != nil {
+		out.To = r.archive.String()
+	}
+	if ch.newNamespace {
+		out.Objects = append(out.Objects, plan.Object{ID: "Namespace " + r.Namespace, Action: node.Create})
+	}
+	for _, id := range ids(ch.missingCRDs) {
+		out.Objects = append(out.Objects, plan.Object{ID: id, Action: node.Create})
+	}
+	before := byKey(ch.before.Objects)
+	for _, o := range ch.after.Objects {
+		old, shown := before[usermanifest.Key(o)], plan.Object{ID: sanitize.Line(kube.ID(o)), Action: node.Create}
+		if old != nil {
+			if reflect.DeepEqual(old.Object, o.Object) {
+				continue
+			}
+			shown.Action = node.Update
+			if shown.Before, err = ch.redactor.Object(old, nil); err != nil {
+				return out, err
+			}
+		}
+		if shown.After, err = ch.redactor.Object(o, old); err != nil {
+			return out, err
+		}
+		out.Objects = append(out.Objects, shown)
+	}
+	for _, id := range ids(ch.deleted) {
+		out.Objects = append(out.Objects, plan.Object{ID: id, Action: node.Delete})
+	}
+	return out, nil
+}

@@ -1,0 +1,163 @@
+package charts
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/client/helm"
+	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config/usermanifest"
+)
+
+// shownContents is how many objects are named as the contents of one CRD or namespace.
+const shownContents = 20
+
+// loss is an object whose deletion may destroy data.
+type loss struct {
+	key  string // kind and name; a plan may have guessed the namespace
+	text string // names the object, and what is deleted with it
+}
+
+// without returns those of objects that others lacks.
+func without(objects, others []*unstructured.Unstructured) []*unstructured.Unstructured {
+	keys := byKey(others)
+	return slices.DeleteFunc(slices.Clone(objects), func(o *unstructured.Unstructured) bool {
+		return keys[usermanifest.Key(o)] != nil
+	})
+}
+
+func byKey(objects []*unstructured.Unstructured) map[string]*unstructured.Unstructured {
+	keys := map[string]*unstructured.Unstructured{}
+	for _, o := range objects {
+		keys[usermanifest.Key(o)] = o
+	}
+	return keys
+}
+
+func isCRD(o *unstructured.Unstructured) bool { return o.GetKind() == "CustomResourceDefinition" }
+
+func definedKind(crd *unstructured.Unstructured) (kind schema.GroupKind) {
+	kind.Group, _, _ = unstructured.NestedString(crd.Object, "spec", "group")
+	kind.Kind, _, _ = unstructured.NestedString(crd.Object, "spec", "names", "kind")
+	return kind
+}
+
+// holdsData reports whether deleting o may destroy data that the chart cannot create again.
+func holdsData(o *unstructured.Unstructured) bool {
+	switch kind := o.GroupVersionKind().GroupKind(); kind.String() {
+	case "PersistentVolumeClaim", "PersistentVolume", "Namespace":
+		return true
+	case "StatefulSet.apps":
+		policy, _, _ := unstructured.NestedString(o.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted")
+		return policy == "Delete"
+	default: // CRDs and custom objects
+		return kind.Group != "apiregistration.k8s.io" && !scheme.Scheme.IsGroupRegistered(kind.Group)
+	}
+}
+
+// selectLive returns the live versions of those objects that exist, and for which wanted is true.
+func selectLive(ctx context.Context, client *kube.Client, objects []*unstructured.Unstructured,
+	wanted func(*unstructured.Unstructured) bool,
+) (found []*unstructured.Unstructured, err error) {
+	for _, o := range objects {
+		if client == nil || o.GetName() == "" {
+			continue
+		}
+		live, err := client.GetByName(ctx, o.GroupVersionKind().GroupKind(), o.GetNamespace(), o.GetName())
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", kube.ID(o), err)
+		}
+		if live != nil && wanted(live) {
+			found = append(found, live)
+		}
+	}
+	return found, nil
+}
+
+// describeLosses returns a loss for each of the deleted objects that holds data.
+func describeLosses(ctx context.Context, client *kube.Client, deleted []*unstructured.Unstructured) (losses []loss, err error) {
+	for _, o := range deleted {
+		if !holdsData(o) {
+			continue
+		}
+		contents, err := listContents(ctx, client, o)
+		if err != nil {
+			return nil, fmt.Errorf("list what is deleted with %s: %w", kube.ID(o), err)
+		}
+		l := loss{key: o.GetKind() + " " + o.GetName(), text: sanitize.Line(kube.ID(o))}
+		if len(contents) > 0 {
+			l.text += " (with " + strings.Join(sanitize.Lines(contents, shownContents), ", ") + ")"
+		}
+		losses = append(losses, l)
+	}
+	return losses, nil
+}
+
+// listContents names the custom objects of a CRD, and the claims of a namespace or of a StatefulSet.
+func listContents(ctx context.Context, client *kube.Client, o *unstructured.Unstructured) (ids []string, err error) {
+	kind := schema.GroupKind{Kind: "PersistentVolumeClaim"}
+	belongs := func(*unstructured.Unstructured) bool { return true }
+	switch o.GetKind() {
+	case "CustomResourceDefinition":
+		kind = definedKind(o)
+	case "Namespace":
+		ids = []string{"everything in it"}
+		belongs = func(claim *unstructured.Unstructured) bool { return claim.GetNamespace() == o.GetName() }
+	case "StatefulSet":
+		ids = []string{"its claims"}
+		belongs = func(claim *unstructured.Unstructured) bool {
+			return slices.ContainsFunc(claim.GetOwnerReferences(), func(owner metav1.OwnerReference) bool {
+				return owner.UID == o.GetUID()
+			})
+		}
+	default:
+		return nil, nil
+	}
+	all, err := client.List(ctx, kind, metav1.ListOptions{})
+	for _, item := range all {
+		if belongs(item) {
+			ids = append(ids, kube.ID(item))
+		}
+	}
+	return ids, err
+}
+
+// findLosses sets ch.deleted, ch.losses and ch.rollbackLosses.
+func (ch *change) findLosses(ctx context.Context, client *kube.Client) error {
+	if client == nil {
+		return nil
+	}
+	var err error
+	anyObject := func(*unstructured.Unstructured) bool { return true }
+	switch removed := without(ch.before.Objects, ch.after.Objects); ch.action {
+	case uninstall: // here Helm looks for its annotation in the manifest, and otherwise in the live object
+		ch.deleted, err = selectLive(ctx, client, slices.DeleteFunc(removed, helm.IsKept), anyObject)
+	case upgrade, rollback:
+		ch.deleted, err = selectLive(ctx, client, removed, func(o *unstructured.Unstructured) bool { return !helm.IsKept(o) })
+	}
+	if err != nil {
+		return err
+	}
+	// Helm deletes the object of a hook before or after it runs the hook.
+	replaced, err := selectLive(ctx, client, ch.hooks(), holdsData)
+	if err != nil {
+		return err
+	}
+	if ch.losses, err = describeLosses(ctx, client, slices.Concat(ch.deleted, replaced)); err != nil || !ch.canRollBack() {
+		return err
+	}
+	if replaced, err = selectLive(ctx, client, ch.before.HooksOf(rollback.hookEvent()), holdsData); err != nil {
+		return err
+	}
+	added := slices.DeleteFunc(without(ch.after.Objects, ch.before.Objects), helm.IsKept)
+	ch.rollbackLosses, err = describeLosses(ctx, client, slices.Concat(added, replaced))
+	return err
+}

@@ -1,0 +1,190 @@
+package charts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"sigs.k8s.io/yaml"
+
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/client/helm"
+	"github.com/slipway/slipway/internal/client/kube"
+)
+
+// applyRelease compares r again, and makes the change. It refuses a risk that the plan did not show.
+func (c *Charts) applyRelease(ctx context.Context, client *kube.Client, sink event.Sink, r *release) error {
+	if !r.isPending() {
+		return nil
+	}
+	if err := c.compare(ctx, client, r); err != nil || !r.isPending() {
+		return err
+	}
+	ch := r.change
+	if risk := c.unagreed(ch.consents(r)); risk != "" {
+		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because the plan did not show this: "+risk,
+			"run slipway apply again")
+	}
+	subject := fmt.Sprintf("%s %s", ch.action, r.id())
+	sink.Emit(event.Event{Kind: event.Started, Subject: subject})
+	err := c.createCRDs(ctx, client, sink, ch.missingCRDs)
+	if err == nil {
+		err = c.runHelm(ctx, client, r, ch.action, ch.history)
+	}
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	if err != nil {
+		return c.handleFailure(ctx, client, sink, r, err)
+	}
+	sink.Emit(event.Event{Kind: event.Done, Subject: subject})
+	ch.action = keep
+	return nil
+}
+
+// runHelm runs the command of an action on a release with that history. The error may quote values.
+func (c *Charts) runHelm(ctx context.Context, client *kube.Client, r *release, do action, history helm.History) error {
+	last, good := history.Last(), history.Find(helm.Deployed)
+	if err := repairHistory(ctx, client, do, history); err != nil {
+		return err
+	}
+	cmd := helm.Command{API: client, Args: []string{string(do), r.Name}}
+	serverSide := false
+	switch do {
+	case install:
+		cmd.Args, serverSide = append(cmd.Args, helm.ChartFile, "--replace"), true
+	case upgrade:
+		cmd.Args, serverSide = append(cmd.Args, helm.ChartFile, "--reset-values"), last.ApplyMethod == "ssa"
+	case rollback:
+		cmd.Args, serverSide = append(cmd.Args, strconv.Itoa(good.Number)), good.ApplyMethod == "ssa"
+	}
+	if do == install || do == upgrade {
+		cmd.Chart, cmd.Values = r.archive, r.values
+		cmd.Args = append(cmd.Args, "--skip-crds",
+			fmt.Sprintf("--labels=%s=%s,%s=%d", helm.ChartLabel, r.archive.Digest, helm.RevisionLabel, r.change.revision()+1))
+	}
+	if serverSide { // as for manifests, the file wins over kubectl edit
+		cmd.Args = append(cmd.Args, "--force-conflicts")
+	}
+	if r.Wait {
+		cmd.Args = append(cmd.Args, "--wait=watcher")
+		if do != uninstall {
+			cmd.Args = append(cmd.Args, "--wait-for-jobs")
+		}
+	}
+	cmd.Args = append(cmd.Args, "--namespace="+r.Namespace, "--timeout="+cmp.Or(r.Timeout, c.fleet.WaitTimeout()).String())
+	_, err := c.helm.Run(ctx, cmd) // the output has the chart's notes, which may show passwords
+	return err
+}
+
+// repairHistory removes the two reasons for which Helm refuses to touch a release: a revision that an interrupted helm
+// has left unfinished, and stored objects of an API that the cluster no longer serves.
+func repairHistory(ctx context.Context, client *kube.Client, do action, history helm.History) error {
+	last := history.Last()
+	if last != nil && do != uninstall && (last.IsPending() || last.Info.Status == helm.Uninstalling) {
+		last.Info.Status, last.Info.Description = helm.Failed, last.Info.Description+" (interrupted)"
+		if err := last.Save(ctx, client); err != nil {
+			return err
+		}
+	}
+	client.ResetDiscovery()
+	for _, revision := range slices.Compact([]*helm.Revision{last, history.Find(helm.Deployed)}) {
+		if revision != nil && do != install {
+			if err := replaceRemovedAPIs(ctx, client, revision); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// replaceRemovedAPIs rewrites the stored manifest of a revision if the API no longer serves some of its objects. Such an
+// object gets the version in which it exists now, or is dropped if it does not exist.
+func replaceRemovedAPIs(ctx context.Context, client *kube.Client, revision *helm.Revision) error {
+	rendering, err := helm.ParseRendering(revision.Manifest)
+	if err != nil {
+		return err
+	}
+	manifest, changed := "", false
+	for _, o := range rendering.Objects {
+		served, err := client.DefaultNamespace(o.DeepCopy())
+		if err != nil {
+			return err
+		}
+		if !served {
+			changed = true
+			live, err := client.GetByName(ctx, o.GroupVersionKind().GroupKind(),
+				cmp.Or(o.GetNamespace(), revision.Namespace), o.GetName())
+			if err != nil {
+				return err
+			}
+			if live == nil {
+				continue
+			}
+			o.SetAPIVersion(live.GetAPIVersion())
+		}
+		text, err := yaml.Marshal(o.Object)
+		if err != nil {
+			return err
+		}
+		manifest += "---\n" + string(text)
+	}
+	if !changed {
+		return nil
+	}
+	revision.Manifest = manifest
+	return revision.Save(ctx, client)
+}
+
+// handleFailure rolls back a failed upgrade, and returns the error for the operator. A failed installation stays as it
+// is: its pods show what is wrong, and uninstalling it would delete its claims.
+func (c *Charts) handleFailure(ctx context.Context, client *kube.Client, sink event.Sink, r *release, failure error) error {
+	ch := r.change
+	for _, o := range ch.after.Objects {
+		if kube.IsWorkload(o) {
+			if why := client.CheckAvailable(ctx, o); why != nil && !apierrors.IsNotFound(why) {
+				failure = fmt.Errorf("%w; %s: %w", failure, kube.ID(o), why)
+			}
+		}
+	}
+	message := fmt.Sprintf("the %s of release %s failed: %s", ch.action, r.id(), ch.redactor.Message(failure.Error()))
+	if ch.canRollBack() {
+		if outcome, err := c.rollBack(ctx, client, sink, r); err != nil {
+			message += ". It was not rolled back: " + ch.redactor.Message(err.Error())
+		} else {
+			message += ". " + outcome
+		}
+	}
+	return exit.New(exit.Failed, message, fmt.Sprintf("correct the chart or its values, and run slipway apply again. "+
+		"To see the revisions: slipway helm -f %s history %s -n %s", c.fleet.Cluster.File, r.Name, r.Namespace))
+}
+
+// rollBack returns r to its last good revision after a failed upgrade, and says in a sentence what it has done.
+func (c *Charts) rollBack(ctx context.Context, client *kube.Client, sink event.Sink, r *release) (string, error) {
+	history, err := helm.ReadHistory(ctx, client, r.Namespace, r.Name)
+	if err != nil {
+		return "", err
+	}
+	good := history.Find(helm.Deployed)
+	if good == nil || history.Last() == good || history.Last().Number == r.change.revision() {
+		return "There is nothing to roll back", nil
+	}
+	if last := history.Last(); !last.IsSlipways() {
+		return "", fmt.Errorf("somebody else has made revision %d", last.Number)
+	}
+	if risk := c.unagreed(r.change.rollbackConsents(r)); risk != "" {
+		return "", errors.New("the plan did not show this: " + risk)
+	}
+	subject := fmt.Sprintf("%s %s", rollback, r.id())
+	sink.Emit(event.Event{Kind: event.Started, Subject: subject})
+	if err := c.runHelm(ctx, client, r, rollback, history); err != nil {
+		return "", err
+	}
+	sink.Emit(event.Event{Kind: event.Done, Subject: subject})
+	return fmt.Sprintf("It was rolled back to revision %d", good.Number), nil
+}

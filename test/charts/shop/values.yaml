@@ -1,0 +1,5 @@
+greeting: hello
+broken: false
+claims: [stock]
+hookSeconds: 0
+unwanted: default

@@ -1,0 +1,315 @@
+//go:build torture
+
+package test
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/slipway/slipway/internal/plan"
+)
+
+const (
+	shopPassword = "pw-Zq7x93kT"
+	shopBlock    = `
+chart "shop" {
+  source       = "charts/shop"
+  namespace    = "shop"
+  values_files = ["secret.yaml"]
+  values       = { greeting = "welcome", unwanted = null }
+  timeout      = "3m"
+}
+`
+	otherChartBlocks = `
+chart "ingress" {
+  source    = "traefik-1.0.0.tgz"
+  namespace = "ingress"
+}
+chart "network" {
+  source    = "charts/network"
+  namespace = "kube-system"
+  values    = { subnet = "10.244.0.0/24" }
+}
+`
+	// The chart's hooks need the Secret, and the Order needs the chart's CRD.
+	chartManifests = `{apiVersion: v1, kind: Secret, metadata: {name: from-manifests, namespace: shop}}
+---
+{apiVersion: shop.example.com/v1, kind: Order, metadata: {name: declared, namespace: shop}}
+`
+)
+
+// chartCluster is a cluster of one machine with the charts of the folder charts.
+type chartCluster struct {
+	*cluster
+	file, helmPath string
+}
+
+// TestCharts follows releases through their lives. conda-forge's helm must agree at each step.
+func TestCharts(t *testing.T) {
+	c := newChartCluster(t)
+	c.part("Cilium is planned twice, without a cluster", func(*testing.T) { c.planCiliumTwice() })
+	c.step("a new cluster gets its network and all charts in one run", func(t *testing.T) {
+		planned := c.run("plan", "--full")
+		c.says(planned, 2, "Chart shop/shop: install shop-1.0.0", "Namespace shop", "Deployment shop/shop", "hooks: Job shop/")
+		t.Setenv("HELM_DRIVER", "memory") // apply must not pass it on
+		applied := c.run("apply", "--yes=false")
+		t.Setenv("HELM_DRIVER", "")
+		c.says(applied, 0)
+		c.keepsSecret(planned, applied)
+		c.hasHistory("deployed")
+		c.kubectl("-n", "shop", "wait", "--timeout=0", "--for=condition=Complete", "job/pre-install", "job/post-install")
+		c.kubectl("-n", "shop", "get", "shelf/first", "order/declared")
+		if values := c.helm("get", "values", "shop", "-n", "shop", "-o", "json"); !strings.Contains(values, shopPassword) {
+			t.Errorf("the release has the values %s", values)
+		}
+		if list := c.must("helm", "list", "-A", "-q"); list != "ingress\nnetwork\nshop\n" || list != c.helm("list", "-A", "-q") {
+			t.Errorf("the releases are %q", list)
+		}
+		c.want(0, "plan")
+	})
+	c.part("Traefik serves on a LoadBalancer address", func(*testing.T) { c.greets("welcome") })
+	c.part("Cilium is planned twice, with a cluster", func(*testing.T) { c.planCiliumTwice() })
+	c.step("an upgrade from a saved plan", func(t *testing.T) {
+		c.replaceIn(c.file, `"welcome"`, `"again"`)
+		c.replaceIn(filepath.Join(c.dir, "charts/shop/crds/shelves.yaml"), "first shelf", "second shelf")
+		planned := c.run("plan", "--full", "--out", "saved.plan")
+		c.says(planned, 2, "(hidden) (changed)", "differ from the cluster's", "shelves.shop.example.com")
+		c.keepsSecret(planned, result{stdout: c.readFile("saved.plan")}, c.run("apply", "saved.plan"))
+		c.hasHistory("superseded", "deployed")
+		c.kubectl("-n", "shop", "wait", "--timeout=0", "--for=condition=Complete", "job/pre-upgrade")
+		c.greets("again")
+		c.says(c.run("plan"), 0, "differ from the cluster's")
+	})
+	c.step("a failed upgrade is rolled back, after a question", func(t *testing.T) {
+		c.replaceIn(c.file, `"again"`, `"again", broken = true, claims = ["stock", "extra"]`)
+		c.replaceIn(c.file, `"3m"`, `"25s"`)
+		c.says(c.run("apply", "--yes=false"), 3, "its rollback deletes these for good: PersistentVolumeClaim shop/extra")
+		failed := c.run("apply")
+		c.says(failed, 1, "rolled back to revision 2")
+		c.keepsSecret(failed)
+		c.hasHistory("superseded", "superseded", "failed", "deployed")
+		c.replaceIn(c.file, `, broken = true, claims = ["stock", "extra"]`, "")
+		c.replaceIn(c.file, `"25s"`, `"3m"`)
+		c.want(0, "plan")
+		c.greets("again")
+	})
+	c.step("a killed upgrade is finished", func(*testing.T) {
+		c.replaceIn(c.file, `"again"`, `"killed", hookSeconds = 1`)
+		c.killWhenPending()
+		c.hasHistory("superseded", "superseded", "failed", "deployed", "pending-upgrade")
+		c.says(c.run("apply", "--yes=false"), 0)
+		c.hasHistory("superseded", "superseded", "failed", "superseded", "failed", "deployed")
+		c.greets("killed")
+	})
+	c.part("a killed upgrade is rolled back if the file is the old one again", func(*testing.T) {
+		c.replaceIn(c.file, `"killed"`, `"regretted"`)
+		c.killWhenPending()
+		c.replaceIn(c.file, `"regretted"`, `"killed"`)
+		c.says(c.run("plan"), 2, "Chart shop/shop: rollback", "is pending-upgrade")
+		c.must("apply", "--yes=false")
+		c.want(0, "plan")
+	})
+	c.part("a release is upgraded after its API was removed", func(t *testing.T) {
+		c.replaceIn(filepath.Join(c.dir, "charts/shop/crds/shelves.yaml"), "    - name: v1\n      served: true\n      storage: true\n",
+			"    - {name: v2, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}\n"+
+				"    - name: v1\n      served: false\n      storage: false\n")
+		c.replaceIn(filepath.Join(c.dir, "charts/shop/templates/shop.yaml"), "shop.example.com/v1", "shop.example.com/v2")
+		remedy := exec.Command("bash", "-eo", "pipefail", "-c", regexp.MustCompile(`slipway helm .* -f -`).FindString(c.run("plan").stdout))
+		remedy.Dir, remedy.Env = c.dir, append(os.Environ(), "PATH="+filepath.Dir(c.binary)+":"+os.Getenv("PATH"))
+		if said, err := remedy.CombinedOutput(); err != nil || len(said) == 0 {
+			t.Fatalf("%s: %v\n%s", remedy, err, said)
+		}
+		c.must("apply", "--yes=false")
+		if planned := c.want(0, "plan"); strings.Contains(planned, "differ") {
+			t.Error(planned)
+		}
+	})
+	c.part("an upgrade by hand is noticed", func(*testing.T) {
+		c.helm("upgrade", "ingress", "traefik-1.0.0.tgz", "-n", "ingress", "--set", "by=hand")
+		c.says(c.run("apply", "--yes=false"), 3, "Somebody has upgraded release ingress/ingress")
+	})
+	c.step("a release is adopted, and another is renamed", func(t *testing.T) {
+		c.helm("create", "plain")
+		for _, name := range []string{"adopted", "foreign"} {
+			c.helm("install", name, "plain", "-n", "default", "--server-side=false", "--set", "replicaCount=0")
+		}
+		c.replaceIn(c.file, `chart "ingress"`, "chart \"adopted\" {\nsource = \"plain\"\nnamespace = \"default\"\n"+
+			"values = { replicaCount = 0 }\n}\n"+`chart "traefik"`)
+		c.says(c.run("apply", "--yes=false"), 3, "Release default/adopted is adopted", "ingress/ingress left the file")
+		c.must("apply")
+		c.want(0, "plan")
+		c.greets("killed")
+	})
+	c.part("a failed installation stays, and is repeated", func(t *testing.T) {
+		c.replaceIn(c.file, `chart "adopted"`, "chart \"late\" {\nsource = \"plain\"\nnamespace = \"default\"\n"+
+			"timeout = \"3s\"\n}\n"+`chart "adopted"`)
+		failed := c.run("apply")
+		c.says(failed, 1, "the install of release default/late failed", "0 of 1 pods are available")
+		c.replaceIn(c.file, `timeout = "3s"`, "values = { replicaCount = 0 }")
+		c.says(c.run("plan"), 2, "Chart default/late: install", "revision 1 is failed")
+		c.must("apply", "--yes=false")
+	})
+	c.step("a removal lists what it deletes", func(t *testing.T) {
+		text := c.readFile("cluster.hcl")
+		c.put("cluster.hcl", text[:strings.Index(text, `chart "shop"`)])
+		c.says(c.run("apply", "--yes=false"), 3, "PersistentVolumeClaim shop/stock", "Shelf shop/first",
+			"orders.shop.example.com (with Order shop/declared)")
+		c.put("objects.yaml", strings.Split(chartManifests, "---")[0])
+		c.must("apply")
+		if list := c.helm("list", "-A", "-q"); list != "adopted\nforeign\nlate\nnetwork\ntraefik\n" {
+			t.Errorf("the releases are %q", list)
+		}
+		c.kubectl("-n", "shop", "get", "job/pre-delete", "crd/shelves.shop.example.com")
+		if left := c.kubectl("-n", "shop", "get", "pvc,deployment", "-o", "name"); left != "" {
+			t.Errorf("left: %s", left)
+		}
+		c.want(0, "plan")
+	})
+}
+
+func newChartCluster(t *testing.T) *chartCluster {
+	programs := filepath.Join(sourceTree(t), "build", "test", "conda")
+	if said, err := exec.Command("charts/programs.sh", programs).CombinedOutput(); err != nil {
+		t.Fatalf("install helm and traefik: %v\n%s", err, said)
+	}
+	files, err := os.ReadFile(filepath.Join(programs, "files.tar"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	image, err := savedImage("example.com/charts:test", files)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := &chartCluster{cluster: newCluster(t, "charts", "10.58.0", "cp-1=11"), helmPath: filepath.Join(programs, "bin", "helm")}
+	bundle := filepath.Join(c.dir, "charts.bundle")
+	if err := errors.Join(copyFile(c.bundle(), bundle), os.CopyFS(filepath.Join(c.dir, "charts"), os.DirFS("charts"))); err != nil {
+		t.Fatal(err)
+	}
+	c.put("image.tar", string(image))
+	c.must("bundle", "add-image", bundle, "image.tar")
+	c.helm("package", "charts/traefik")
+	c.put("secret.yaml", "password: "+shopPassword+"\n")
+	c.put("objects.yaml", chartManifests)
+	c.file = c.writeSingle(`network { plugin = "none" }` + "\n" + `address_pool "public" { addresses = ["NET.200-NET.200"] }` + "\n" +
+		nodeBlock("cp-1", "control-plane", "11") + otherChartBlocks + shopBlock)
+	c.replaceIn(c.file, c.bundle(), bundle)
+	c.replaceIn(c.file, "{\n", "{\nmanifests = [\"objects.yaml\"]\n")
+	return c
+}
+
+func (c *chartCluster) put(name, text string) {
+	if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *chartCluster) readFile(name string) string {
+	text, err := os.ReadFile(filepath.Join(c.dir, name))
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return string(text)
+}
+
+// helm runs conda-forge's helm, and returns its output.
+func (c *chartCluster) helm(args ...string) string {
+	c.t.Helper()
+	var stderr strings.Builder
+	cmd := exec.Command(c.helmPath, args...)
+	cmd.Dir, cmd.Stderr, cmd.Env = c.dir, &stderr, []string{"HOME=" + c.dir}
+	if c.file != "" {
+		cmd.Env = append(cmd.Env, "KUBECONFIG="+c.kubeconfig())
+	}
+	out, err := cmd.Output()
+	if err != nil {
+		c.t.Fatalf("helm %s: %v\n%s", strings.Join(args, " "), err, &stderr)
+	}
+	return string(out)
+}
+
+// hasHistory checks the statuses of the shop's revisions.
+func (c *chartCluster) hasHistory(want ...string) {
+	c.t.Helper()
+	var revisions []struct{ Status string }
+	result{stdout: c.helm("history", "shop", "-n", "shop", "-o", "json")}.decode(c.t, &revisions)
+	var got []string
+	for _, r := range revisions {
+		got = append(got, r.Status)
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		c.t.Fatal(diff)
+	}
+}
+
+func (c *chartCluster) keepsSecret(results ...result) {
+	c.t.Helper()
+	for _, r := range results {
+		for _, secret := range []string{shopPassword, fmt.Sprintf("%x", sha256.Sum256([]byte(shopPassword)))} {
+			if strings.Contains(r.stdout+r.stderr, secret) {
+				c.t.Errorf("%s is shown:\n%s%s", secret, r.stdout, r.stderr)
+			}
+		}
+	}
+}
+
+// greets asks the shop from outside the cluster, through Traefik.
+func (c *chartCluster) greets(want string) {
+	c.t.Helper()
+	eventually(c.t, time.Minute, "the shop's greeting", func() error {
+		got, err := exec.Command("curl", "-sS", "--noproxy", "*", "--max-time", "3", "http://"+c.net+".200/").CombinedOutput()
+		if err != nil || string(got) != want+"\n" {
+			return fmt.Errorf("got %q, want %q (%w)", got, want, err)
+		}
+		return nil
+	})
+}
+
+// killWhenPending kills an apply, but not its helm, once the shop's upgrade has begun.
+func (c *chartCluster) killWhenPending() {
+	apply := exec.Command(c.binary, "apply")
+	apply.Dir = c.dir
+	if err := apply.Start(); err != nil {
+		c.t.Fatal(err)
+	}
+	defer func() { c.t.Log("the apply has ended:", apply.Process.Kill(), apply.Wait()) }()
+	eventually(c.t, 2*time.Minute, "a pending upgrade", func() error {
+		if c.kubectl("-n", "shop", "get", "secrets", "-l", "status=pending-upgrade", "-o", "name") == "" {
+			return errors.New("there is none")
+		}
+		return nil
+	})
+}
+
+// planCiliumTwice adds Cilium's chart, which generates keys, to the file for two plans.
+func (c *chartCluster) planCiliumTwice() {
+	var module struct{ Dir string }
+	download := exec.Command("go", "mod", "download", "-json", "github.com/cilium/cilium@v1.19.11")
+	download.Dir = c.dir
+	if out, err := download.Output(); err != nil || json.Unmarshal(out, &module) != nil {
+		c.t.Fatalf("download Cilium: %v\n%s", err, out)
+	}
+	before := c.readFile("cluster.hcl")
+	defer c.put("cluster.hcl", before)
+	c.put("cluster.hcl", before+fmt.Sprintf("chart \"cilium\" {\nsource = %q\nnamespace = \"kube-system\"\n"+
+		"values = { kubeProxyReplacement = true, hubble = { relay = { enabled = true } } }\n}\n", module.Dir+"/install/kubernetes/cilium"))
+	var plans [2]plan.Plan
+	for i := range plans {
+		r := c.run("plan", "-o", "json")
+		c.says(r, 2, "Secret kube-system/cilium-ca", "DaemonSet kube-system/cilium")
+		r.decode(c.t, &plans[i])
+	}
+	if diff := cmp.Diff(plans[0].Charts, plans[1].Charts); diff != "" {
+		c.t.Error(diff)
+	}
+}
