@@ -23,7 +23,7 @@ func (in *Input) coredns() ([]runtime.Object, error) {
 	if in.Cluster.NoCoreDNS {
 		return nil, nil
 	}
-	corefile, err := in.corefile()
+	corefile, err := in.Corefile()
 	if err != nil {
 		return nil, err
 	}
@@ -42,9 +42,9 @@ func (in *Input) coredns() ([]runtime.Object, error) {
 	}, nil
 }
 
-// corefile renders CoreDNS's configuration. Names without a forward block go to the servers of forward ".", or else to
+// Corefile renders CoreDNS's configuration. Names without a forward block go to the servers of forward ".", or else to
 // the machine's resolvers.
-func (in *Input) corefile() ([]byte, error) {
+func (in *Input) Corefile() ([]byte, error) {
 	var domains []config.Forward
 	var upstreams []string
 	for _, f := range in.Cluster.Forwards {

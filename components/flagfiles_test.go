@@ -79,7 +79,7 @@ func TestAddonsThatAreOffAreRetired(t *testing.T) {
 func TestForwardOfAllOtherNames(t *testing.T) {
 	in := load(t, "node-local") // its machines have no resolvers
 	in.Cluster.Forwards = []config.Forward{{Domain: config.RootDomain, Servers: []string{"192.0.2.1", "192.0.2.2:5353"}}}
-	text, err := in.corefile()
+	text, err := in.Corefile()
 	if err != nil || !strings.Contains(string(text), "forward . 192.0.2.1 192.0.2.2:5353 {") || strings.Count(string(text), ".:53") != 1 {
 		t.Errorf("%v\n%s", err, text)
 	}

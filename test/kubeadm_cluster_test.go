@@ -21,7 +21,7 @@ import (
 func (c *cluster) kubeadmCluster(machines []string, endpoint string) {
 	c.t.Helper()
 	config := newKubeadmConfig(kubernetesVersion(), endpoint)
-	config.cluster, config.kubelet = "apiServer: {certSANs: [kube.example.com]}\n", "maxPods: 100\n"
+	c.customizeKubeadm(config, machines)
 	if err := config.learn(c.kubeadm("cp-1", "init --upload-certs", config.init(c))); err != nil {
 		c.t.Fatal(err)
 	}
@@ -132,8 +132,8 @@ func controlPlanesOf(c *cluster, machines []string) (out []string) {
 	return out
 }
 
-// exportKubeadm writes the cluster's file from the operator's machine, by the administrator's kubeconfig, and on a control
-// plane, and wants the same.
+// exportKubeadm writes the cluster's file from the operator's machine, by the administrator's kubeconfig. On a control
+// plane without SSH keys, export must read that node, and name the others.
 func (c *cluster) exportKubeadm(file string) {
 	c.t.Helper()
 	admin := filepath.Join(c.dir, "admin.conf")
@@ -141,17 +141,26 @@ func (c *cluster) exportKubeadm(file string) {
 		c.t.Fatal(err)
 	}
 	ssh := []string{"--private-key", c.dir + "/lab/id_ed25519", "--known-hosts", c.dir + "/lab/known_hosts"}
-	text := c.must(append([]string{"export", "--kubeconfig", admin}, ssh...)...)
+	c.must(append([]string{"export", "--kubeconfig", admin, "--out", file, "--overwrite"}, ssh...)...)
+	exported, err := os.ReadFile(file)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	text := string(exported)
 	if err := copyFile(c.binary, c.inside("cp-1", "opt/slipway")); err != nil {
 		c.t.Fatal(err)
 	}
 	c.exec("cp-1", append([]string{"/opt/slipway", "export", "--out", "/tmp/exported.hcl"}, ssh...)...)
-	if there := c.exec("cp-1", "cat", "/tmp/exported.hcl"); there != text {
-		c.t.Errorf("exported on the control plane:\n%s\nand from here:\n%s", there, text)
+	there := c.exec("cp-1", "cat", "/tmp/exported.hcl")
+	if !strings.Contains(there, "w-1 could not be read") || !strings.Contains(there, "serializeImagePulls") {
+		c.t.Errorf("exported on the control plane:\n%s", there)
+	}
+	if strings.Contains(text, "enabled = false") {
+		c.t.Error("kubeadm's own CoreDNS counts as changed")
 	}
 	c.t.Log(text)
-	bundle := fmt.Sprintf("{\n  bundle = %q\n", c.bundle())
-	if err := os.WriteFile(file, []byte(strings.Replace(text, "{\n", bundle, 1)), 0o600); err != nil {
+	bundle := fmt.Sprintf("\" {\n  bundle = %q\n", c.bundle())
+	if err := os.WriteFile(file, []byte(strings.Replace(text, "\" {\n", bundle, 1)), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
 }

@@ -36,6 +36,7 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 		endpoint := c.balance(controlPlanesOf(c, machines)...)
 		c.kubeadmCluster(machines, endpoint)
 		c.upstreamFlannel(machines, endpoint)
+		c.customizeNodes(machines)
 	})
 	timed("ready", func() {
 		c.kubectl("wait", "--for=condition=Ready", "node", "--all", "--timeout=120s")
@@ -58,6 +59,7 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 			t.Errorf("the refusal does not tell how:\n%s", out)
 		}
 	})
+	timed("losses are accepted by name", func() { c.acceptLosses(file) })
 	timed("a newer etcd converts its data", func() { c.convertEtcd(file) })
 	timed("plan", func() {
 		out := c.want(2, "plan", "-f", file, "--take-over")
@@ -83,7 +85,7 @@ func TestKubeadmIsTakenOver(t *testing.T) {
 	c.becomesReady(machines...)
 	life.asBefore()
 	c.sameObjects(before, c.everyObject(c.adminClient()))
-	timed("the CIS benchmark finds nothing", func() { c.benchmarked("control-plane", "cp-1") })
+	timed("the settings are kept", c.settingsAreKept)
 	timed("goes on", func() { c.goesOn(machines) })
 	timed("destroy", func() { c.takenDown(file, machines) })
 }

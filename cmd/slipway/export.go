@@ -36,9 +36,11 @@ For a cluster made by slipway init, run export on a control plane. The first pla
 cluster's keys from there. Nodes that joined by hand then get their certificates from apply.
 
 For a cluster made by kubeadm, run export anywhere with --kubeconfig, or as root on a control plane
-without flags. Comments in the file show what Slipway will change. Some things are not supported,
-such as another runtime than containerd or an external etcd: export lists them all and writes no
-file. Nothing changes in the cluster before slipway apply --take-over.`,
+without flags. It reads each node's settings over SSH, and writes all that the file can keep.
+Comments list the rest. With -f, it logs in as that cluster file says. With --out, it saves
+passwords and the files of flags in a folder beside the file, which only you can read. Some things
+are not supported, such as another runtime than containerd or an external etcd: export lists them
+all and writes no file. Nothing changes in the cluster before slipway apply --take-over.`,
 		Example: `  slipway export > cluster.hcl
   slipway export --ssh-user debian --private-key ~/.ssh/id_ed25519 --known-hosts known_hosts > cluster.hcl
   slipway export --kubeconfig admin.conf --ssh-user debian --out cluster.hcl`,
@@ -58,9 +60,21 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 				kubeconfig = layout.AdminConf
 			}
 			if kubeconfig != "" {
-				text, err := takeover.Export(cmd.Context(), kubeconfig)
+				o := takeover.ExportOptions{Kubeconfig: kubeconfig, Out: out,
+					SSH:       config.SSH{User: user, PrivateKey: key, KnownHosts: knownHosts},
+					Overwrite: overwrite, OnNode: kubeconfig == layout.AdminConf}
+				if cmd.Flags().Changed("file") {
+					var err error
+					if o.SSHFrom, _, err = flags.which(cmd); err != nil {
+						return err
+					}
+				}
+				text, warnings, err := takeover.Export(cmd.Context(), o)
 				if err != nil {
 					return coded(err)
+				}
+				for _, w := range warnings {
+					fmt.Fprintln(cmd.ErrOrStderr(), "Warning:", w)
 				}
 				return write(text)
 			}
@@ -86,7 +100,6 @@ file. Nothing changes in the cluster before slipway apply --take-over.`,
 	cmd.Flags().StringVar(&kubeconfig, "kubeconfig", "", "the administrator's kubeconfig of a cluster that kubeadm made")
 	cmd.Flags().StringVar(&out, "out", "-", "the file to write; - for standard output")
 	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "replace the file if it exists")
-	cmd.MarkFlagsMutuallyExclusive("kubeconfig", "file")
 	return cmd
 }
 

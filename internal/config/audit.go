@@ -24,9 +24,9 @@ type AuditWebhook struct {
 	CA  string // PEM certificates that verify the server
 }
 
-// plainPolicy validates an audit policy and returns it as YAML without comments. It rejects unknown fields, which an
+// ParseAuditPolicy validates an audit policy and returns it as YAML without comments. It rejects unknown fields, which an
 // API server would ignore.
-func plainPolicy(text []byte) (string, error) {
+func ParseAuditPolicy(text []byte) (string, error) {
 	if err := yaml.UnmarshalStrict(text, &auditv1.Policy{}); err != nil {
 		return "", err
 	}
@@ -49,7 +49,7 @@ func plainPolicy(text []byte) (string, error) {
 
 func readAudit(s hclfile.Section) (a Audit) {
 	if text, from, ok := s.Content("policy", "audit policy"); ok {
-		plain, err := plainPolicy([]byte(text))
+		plain, err := ParseAuditPolicy([]byte(text))
 		if err != nil {
 			s.Errorf(s.At("policy"), "Unusable audit policy", "%s is no policy that an API server takes: %s. Expected YAML of kind Policy, apiVersion audit.k8s.io/v1.", from, err)
 		}

@@ -66,6 +66,9 @@ type Cluster struct {
 	// TrustedBundles are digests of bundles and fingerprints of keys that the operator trusts. They are never part of a
 	// stored declaration: Write leaves them out, and ReadStored refuses them.
 	TrustedBundles []string
+
+	// AcceptLosses names the settings of a kubeadm cluster that a takeover may end. It is not stored either.
+	AcceptLosses []string
 }
 
 // Digest returns a "sha256:…" hash of all inputs of the cluster: the file, variables, variable files, and the results
@@ -125,6 +128,10 @@ func (d *draft) readCluster(top hclfile.Section) {
 		d.Bundle = path
 	}
 	d.TrustedBundles = readTrustedBundles(s)
+	losses, _ := s.List("accept_losses")
+	for _, name := range losses {
+		d.AcceptLosses = append(d.AcceptLosses, name.Value)
+	}
 	d.Manifests = readManifests(s)
 	d.StateDir = cmp.Or(d.opts.StateDir, d.StateDir)
 	d.Bundle = cmp.Or(d.opts.Bundle, d.Bundle)

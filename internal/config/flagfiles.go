@@ -107,7 +107,7 @@ func (d *draft) checkFlagFiles() {
 	}
 }
 
-// WriteWithPaths is like [Write], but names the files of flags by [FlagFile.Path]. The result is a cluster file for the
+// WriteWithPaths is like [Write], but names the files of flags and of registry passwords. The result is a cluster file for the
 // operator, and no stored declaration.
 func WriteWithPaths(c *Cluster) []byte { return render(c, true) }
 

@@ -144,9 +144,12 @@ func (d *draft) readLogin(s hclfile.Section, r *Registry) {
 	}
 }
 
-func (w writer) registry(r Registry) {
+func (w writer) registry(r Registry, withPaths bool) {
 	b := w.block("registry", r.Host)
 	b.texts("mirrors", r.Mirrors)
 	b.text("ca", r.CA)
 	b.text("user", r.User)
+	if withPaths {
+		b.text("password_file", r.PasswordFile)
+	}
 }

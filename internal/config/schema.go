@@ -35,6 +35,7 @@ func fileType() *hclfile.BlockType {
 			operatorOnly("state", cty.String),
 			operatorOnly("bundle", cty.String),
 			operatorOnly("trusted_bundles", cty.List(cty.String)),
+			operatorOnly("accept_losses", cty.List(cty.String)),
 			operatorOnly("manifests", cty.List(cty.String)),
 		}},
 		{Name: "load_balancer", Label: `its kind: "vip", "node_local" or "external"`, Kinds: lbKinds(), Once: true, Attrs: []hclfile.Attribute{

@@ -55,7 +55,7 @@ func render(c *Cluster, withPaths bool) []byte {
 	}
 	w.settings("metrics_server", func(b writer) { b.disabled(c.NoMetricsServer) })
 	for _, r := range c.Registries {
-		w.registry(r)
+		w.registry(r, withPaths)
 	}
 	w.proxy(c.Proxy)
 	for _, r := range c.Runtimes {

@@ -2,72 +2,169 @@ package kubeadm
 
 import (
 	"cmp"
-	"fmt"
+	"maps"
 	"net/netip"
+	"path"
+	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/check/preflight"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeversion"
+	"github.com/slipway/slipway/internal/kubeadm/effective"
+	"github.com/slipway/slipway/internal/node"
 )
 
-// Finding is a setting of the kubeadm cluster that a takeover changes or cannot support.
-type Finding struct {
-	What    string
-	Remedy  string // what the user must do; "" for nothing
-	Refused bool   // the setting prevents the takeover
+// Export is the cluster file for a kubeadm cluster.
+type Export struct {
+	Cluster  *config.Cluster   // without defaults
+	Files    map[string][]byte // the files that Cluster names, by their path from the cluster file; they may be secret
+	Findings []Finding         // what a takeover with this file changes or cannot support
 }
 
-// reading is a conversion in progress: the observed cluster, the result so far, and the findings.
+// reading is one pass over an observed cluster. It builds the cluster file that keeps the most, and compares the
+// cluster with a given file.
 type reading struct {
 	*Observed
+	given    *config.Cluster // nil in a pass that only builds
 	cluster  config.Cluster
+	base     *config.Cluster // cluster without workers and the programs' settings; nil if that is not valid
+	dir      string          // directory for files, from the cluster file; "" if none can be written
+	files    map[string][]byte
 	findings []Finding
-	asked    bool // cluster.OIDC has been set from one API server
+	index    map[string]int // positions in findings
+	asked    bool           // cluster.OIDC has been set from one API server
 }
 
-func (r *reading) refuse(remedy, what string, args ...any) {
-	r.add(Finding{What: fmt.Sprintf(what, args...), Remedy: remedy, Refused: true})
-}
-
-func (r *reading) tell(what string, args ...any) {
-	r.add(Finding{What: fmt.Sprintf(what, args...)})
-}
-
-// add records f, unless an equal finding exists.
-func (r *reading) add(f Finding) {
-	if !slices.Contains(r.findings, f) {
-		r.findings = append(r.findings, f)
+// Convert converts the kubeadm cluster to a Slipway cluster. dir is the directory for the files that the cluster file
+// names, from the cluster file. If it is "", settings that need such files are reported as losses. Convert does no I/O.
+func (f *Observed) Convert(dir string) Export {
+	built := f.read(nil, dir)
+	out := Export{Cluster: &built.cluster, Files: built.files, Findings: built.findings}
+	if in := built.target(); in != nil {
+		out.Findings = f.read(in.Cluster, dir).findings
 	}
+	return out
 }
 
-// Convert converts the kubeadm cluster to a Slipway cluster, without defaults. It also returns a finding for each setting
-// that changes or is unsupported, with the refusals first. It does no I/O.
-func (f *Observed) Convert() (*config.Cluster, []Finding) {
-	r := &reading{Observed: f}
-	r.cluster.Name = cmp.Or(f.config.ClusterName, "kubernetes")
+// Compare returns what a takeover with the cluster file would change or cannot support. It does no I/O.
+func (f *Observed) Compare(file *config.Cluster) []Finding { return f.read(file, ".").findings }
+
+func (f *Observed) read(given *config.Cluster, dir string) *reading {
+	r := &reading{Observed: f, given: given, dir: dir, files: map[string][]byte{}, index: map[string]int{}}
+	r.cluster.Name = strings.ToLower(strings.NewReplacer(".", "-", "_", "-").Replace(cmp.Or(f.config.ClusterName, "kubernetes")))
 	r.version()
 	r.readNodes()
 	r.endpoint()
 	r.ranges()
-	r.certificates()
-	r.flags()
-	r.readKubelet()
 	r.readProxy()
 	r.podNetwork()
+	base := r.cluster
+	base.Nodes = base.ControlPlanes()
+	if _, err := complete(&base); err == nil {
+		r.base = &base
+	}
+	r.compareConfiguration()
+	r.compareControlPlanes()
 	r.addons()
-	slices.SortStableFunc(r.findings, func(a, b Finding) int {
-		switch {
-		case a.Refused == b.Refused:
-			return 0
-		case a.Refused:
-			return -1
+	r.compareKubelets()
+	r.compareProxy()
+	r.compareContainerd()
+	return r
+}
+
+// file returns the cluster file with which the cluster is compared: the given one, or else the one built so far.
+func (r *reading) file() *config.Cluster { return cmp.Or(r.given, &r.cluster) }
+
+// target returns the input from which Slipway would render the programs' settings for [reading.file]. If that is no
+// valid file, it returns nil and makes sure that there is a refusal.
+func (r *reading) target() *components.Input {
+	in := &components.Input{Cluster: r.given, Facts: r.facts()}
+	if r.given != nil {
+		return in
+	}
+	c, err := complete(&r.cluster)
+	if err == nil {
+		in.Cluster, c.Files = c, r.cluster.Files
+		return in
+	}
+	if Refused(r.findings) == nil {
+		problem, _ := strings.CutPrefix(err.Error(), "it cannot be used: ")
+		r.refuse("change that in the cluster first", "the cluster is one that Slipway's file cannot say: %s", problem)
+	}
+	return nil
+}
+
+// complete returns c with its defaults, or an error if c is no valid cluster file.
+func complete(c *config.Cluster) (*config.Cluster, error) {
+	return config.ReadStored("it", config.Write(c), config.LoadOptions{Growing: true})
+}
+
+// isValid reports whether a cluster file can hold what add sets.
+func (r *reading) isValid(add func(*config.Cluster)) bool { return r.objection(add) == "" }
+
+// objection returns why plan would refuse a cluster file with what add sets, or "" if it would not. It has none if the
+// cluster is refused anyway.
+func (r *reading) objection(add func(*config.Cluster)) string {
+	if r.base == nil {
+		return ""
+	}
+	c := *r.base
+	add(&c)
+	key := effective.Format(c)
+	if _, known := r.objections[key]; !known {
+		r.objections[key] = "the cluster file cannot hold this value"
+		if valid, err := complete(&c); err == nil {
+			if refused, err := preflight.RefusedFlags(valid); len(refused) > 0 {
+				r.objections[key] = strings.TrimSuffix(strings.TrimSuffix(refused[0].Detail, " Remove it."), ".")
+			} else if err == nil {
+				r.objections[key] = ""
+			}
 		}
-		return 1
+	}
+	return r.objections[key]
+}
+
+// facts returns [Observed.Facts]. For a node that has none, it assumes what the node's kubelet suggests.
+func (f *Observed) facts() map[string]node.Facts {
+	out := map[string]node.Facts{}
+	for _, n := range f.live {
+		kubelet := f.kubeletOf(n.Name)
+		assumed := node.Facts{Cgroup: 2, Systemd: kubelet.Text("cgroupDriver") == "systemd", CapResource: true,
+			ResolvConf: "/etc/resolv.conf", Resolvers: []string{"assumed"}}
+		if resolved := "/run/systemd/resolve/resolv.conf"; kubelet.Text("resolvConf") == resolved {
+			assumed.ResolvConf = resolved
+		}
+		out[n.Name] = assumed
+	}
+	maps.Copy(out, f.Facts)
+	return out
+}
+
+// declared returns the nodes of in that are nodes of the kubeadm cluster.
+func (r *reading) declared(in *components.Input) []config.Node {
+	return slices.DeleteFunc(slices.Clone(in.Cluster.Nodes), func(n config.Node) bool {
+		return !slices.ContainsFunc(r.live, func(l kube.ExportedNode) bool { return l.Name == n.Name })
 	})
-	return &r.cluster, r.findings
+}
+
+var notInFileName = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
+
+// addFile adds a file to the export, and returns its path from the cluster file. It returns "" if no files are written.
+func (r *reading) addFile(name string, content []byte) string {
+	if r.dir == "" {
+		return ""
+	}
+	name = strings.TrimLeft(notInFileName.ReplaceAllString(name[:min(len(name), 100)], "_"), ".")
+	for r.files[path.Join(r.dir, name)] != nil || name == "" {
+		name = "_" + name
+	}
+	r.files[path.Join(r.dir, name)] = content
+	return path.Join(r.dir, name)
 }
 
 // version sets the cluster's version to the highest patch release that any of its parts runs, so that a takeover lowers
@@ -187,22 +284,4 @@ func (r *reading) oneRange(name, text string) netip.Prefix {
 		return p.Masked()
 	}
 	return netip.Prefix{}
-}
-
-func (r *reading) certificates() {
-	for _, san := range r.config.APIServer.CertSANs {
-		if host, _, _ := strings.Cut(r.config.ControlPlaneEndpoint, ":"); san != host {
-			r.cluster.PKI.ExtraSANs = append(r.cluster.PKI.ExtraSANs, san)
-		}
-	}
-	switch a := strings.ToLower(r.config.EncryptionAlgorithm); a {
-	case "", "rsa-2048": // kubeadm's default; Slipway's is another
-	case "rsa-3072", "rsa-4096", "ecdsa-p256":
-		r.cluster.PKI.Algorithm = a
-	default:
-		r.tell("new certificates have ECDSA P-256 keys: Slipway makes none of the cluster's algorithm %s", r.config.EncryptionAlgorithm)
-	}
-	if d := r.config.CertificatesDir; d != "" && strings.TrimSuffix(d, "/") != layout.PKI {
-		r.refuse("move it to "+layout.PKI+", which kubeadm's manifests name, too", "its certificates lie in %s", d)
-	}
 }

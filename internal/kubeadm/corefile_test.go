@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -41,20 +40,4 @@ func kubeadmCorefile(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return out.String()
-}
-
-func TestCorefileSettings(t *testing.T) {
-	want := corefileSettings(".:53 {\n a {\n  x 1\n }\n b\n}\n")
-	for text, same := range map[string]bool{
-		"# note\n.:53 {\nb # note\n\n\ta   {\nx 1\n}\n}": true,
-		".:53 {\n a {\n  x 2\n }\n b\n}\n":               false,
-		".:53 {\n a {\n }\n x 1\n b\n}\n":                false,
-		".:53 {\n a {\n  x 1\n }\n}\n":                   false,
-		".:53 {\n a {\n  x 1\n }\n b\n}\nc {\n}\n":       false,
-		"}\n{\n{\n{\n": false,
-	} {
-		if slices.Equal(corefileSettings(text), want) != same {
-			t.Errorf("%q: want the same settings: %t", text, same)
-		}
-	}
 }

@@ -1,171 +1,157 @@
 package kubeadm
 
 import (
+	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/config/flagfile"
 	"github.com/slipway/slipway/internal/config/kubeflags"
 )
 
-// hasKubeVIP reports whether the pod moves an address between the control planes.
-func hasKubeVIP(p corev1.Pod) bool {
-	return slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return strings.Contains(c.Image, "kube-vip") })
-}
+// essentialFlag matches the flags without which stored data, tokens or the cluster's addresses would be lost.
+var essentialFlag = regexp.MustCompile(`^(encryption-provider-config|etcd-prefix|etcd-servers-overrides|` +
+	`service-account-(issuer|key-file|signing-.*)|cluster-signing-.*-file|client-ca-file|cluster-cidr|` +
+	`service-cluster-ip-range|name|data-dir|wal-dir)$`)
 
-// defaultFlags returns the flags that kubeadm sets by default on component. Slipway sets its own values for them.
-func defaultFlags(component string) []string {
-	shared := []string{"kubeconfig", "authentication-kubeconfig", "authorization-kubeconfig", "bind-address", "leader-elect", "client-ca-file", "requestheader-client-ca-file", "profiling"}
-	switch component {
-	case layout.APIServer:
-		return append(shared, "advertise-address", "allow-privileged", "enable-bootstrap-token-auth", "etcd-cafile", "etcd-certfile", "etcd-keyfile",
-			"kubelet-client-certificate", "kubelet-client-key", "kubelet-preferred-address-types", "proxy-client-cert-file", "proxy-client-key-file",
-			"requestheader-allowed-names", "requestheader-extra-headers-prefix", "requestheader-group-headers", "requestheader-username-headers",
-			"tls-cert-file", "tls-private-key-file", "service-cluster-ip-range", "kubelet-certificate-authority")
-	case layout.ControllerManager:
-		return append(shared, "allocate-node-cidrs", "cluster-cidr", "cluster-name", "cluster-signing-cert-file", "cluster-signing-key-file",
-			"root-ca-file", "service-account-private-key-file", "service-cluster-ip-range", "use-service-account-credentials")
-	case "etcd":
-		return []string{"advertise-client-urls", "cert-file", "client-cert-auth", "initial-advertise-peer-urls", "initial-cluster", "initial-cluster-state",
-			"key-file", "listen-client-urls", "listen-metrics-urls", "listen-peer-urls", "peer-cert-file", "peer-client-cert-auth", "peer-key-file",
-			"peer-trusted-ca-file", "snapshot-count", "trusted-ca-file", "feature-gates", "experimental-initial-corrupt-check", "watch-progress-notify-interval",
-			"experimental-watch-progress-notify-interval"}
+// compareFlags judges each flag of p that differs from kubeadm's own. all is the same program on all control planes.
+func (r *reading) compareFlags(p program, all []program) {
+	stock := kubeadmFlags(r, p.name, p.node)
+	for _, flag := range slices.Sorted(maps.Keys(stock)) {
+		if _, has := p.flags[flag]; !has && flag[0] != '?' && !isReplacedByFile(p, flag) {
+			r.lose(p.node.Name, p.name+"."+flag, "Slipway sets it as kubeadm does", "this flag of kubeadm's was removed")
+		}
 	}
-	return shared
-}
-
-// essentialFlags returns the flags that a takeover must keep, because they affect stored data or access control. A
-// trailing * matches any suffix.
-func essentialFlags() []string {
-	return []string{"encryption-provider-config*", "etcd-prefix", "storage-backend", "feature-gates", "runtime-config", "authentication-*", "authorization-*", "token-auth-file",
-		"admission-control-config-file", "disable-admission-plugins", "service-account-*", "cloud-*", "cluster-signing-*", "config", "tracing-config-file", "egress-selector-config-file", "peer-*", "auth-token", "auto-tls"}
-}
-
-// flags looks at the control planes' pods as they run: what was set in kubeadm's configuration and what somebody wrote
-// into a manifest by hand is all there.
-func (r *reading) flags() {
-	if r.config.Etcd.External != nil {
-		r.refuse("Slipway's etcd runs on the control planes: move it there first", "its etcd is external, at %s", strings.Join(r.config.Etcd.External.Endpoints, ", "))
-	}
-	for _, p := range r.system {
-		component := p.Labels["component"]
-		if p.Labels["tier"] != "control-plane" || !slices.Contains([]string{"etcd", layout.APIServer, layout.ControllerManager, layout.Scheduler}, component) {
+	for _, flag := range slices.Sorted(maps.Keys(p.flags)) {
+		value := p.flags[flag]
+		own, isStock := stock[flag]
+		if !isStock {
+			own, isStock = stock["?"+flag]
+		}
+		if isStock && (own == "*" || sameItems(own, canonicalPath(value))) {
 			continue
 		}
-		login := loginFlags{}
-		for _, c := range p.Spec.Containers {
-			for _, word := range append(slices.Clone(c.Command), c.Args...) {
-				if name, value, ok := strings.Cut(strings.TrimPrefix(word, "--"), "="); strings.HasPrefix(word, "--") {
-					if !ok {
-						value = "true"
-					}
-					if option, ok := strings.CutPrefix(name, "oidc-"); ok && component == layout.APIServer {
-						login[option] = append(login[option], value)
-						continue
-					}
-					r.flag(component, p.Spec.NodeName, name, value)
-				}
-			}
-			for _, e := range c.Env {
-				r.tell("%s: the variable %s of the environment is not set by Slipway", component, e.Name)
-			}
+		agreed := !slices.ContainsFunc(all, func(o program) bool { return o.flags[flag] != value })
+		kept, remedy := r.keepFlag(p, all, flag, agreed)
+		if kept {
+			continue
 		}
-		if component == layout.APIServer {
-			r.login(p.Spec.NodeName, login)
+		if !agreed {
+			remedy = "the control planes differ, and a cluster file sets the same for all. " + remedy
 		}
+		if what := "it is " + showFlag(flag, value); essentialFlag.MatchString(flag) ||
+			p.name+" "+flag == layout.APIServer+" secure-port" || flag == "etcd-servers" && !isLocalEtcd(value, all) {
+			if isStock {
+				remedy = "set it back to " + own + ", as kubeadm does by itself"
+			}
+			r.add(p.node.Name, Finding{What: fmt.Sprintf("%s has --%s=%s, without which the cluster would not be the same",
+				p.name, flag, showFlag(flag, value)), Remedy: remedy, Refused: true})
+		} else {
+			r.lose(p.node.Name, p.name+"."+flag, remedy, "%s", what)
+		}
+	}
+	if p.name == layout.APIServer {
+		r.tell("the API servers answer requests without credentials only for their health and for cluster-info, " +
+			"write an audit log, and have the admission plugin NodeRestriction")
 	}
 }
 
-// flag judges one flag. Those whose value matters come first.
-func (r *reading) flag(component, node, name, value string) {
-	expect := func(want string) {
-		if value != want {
-			r.refuse("set it back, as kubeadm does by itself", "%s has --%s=%s, and Slipway's has %s", component, name, value, want)
+// isReplacedByFile reports whether p lacks a flag of kubeadm's because a file takes its place.
+func isReplacedByFile(p program, flag string) bool {
+	return flag == "authorization-mode" && p.flags[flagfile.Authorization] != ""
+}
+
+// isLocalEtcd reports whether each of the comma-separated URLs leads to a member on a control plane.
+func isLocalEtcd(urls string, all []program) bool {
+	return !slices.ContainsFunc(strings.Split(urls, ","), func(url string) bool {
+		return !strings.HasPrefix(url, "https://127.0.0.1:") && !slices.ContainsFunc(all, func(p program) bool {
+			return strings.HasPrefix(url, "https://"+p.node.Address.String()+":")
+		})
+	})
+}
+
+func showFlag(flag, value string) string {
+	if mayBeSecret(flag, value) {
+		return show(flag, value)
+	}
+	return value
+}
+
+// sameItems reports whether two comma-separated lists have the same items. True and true are the same.
+func sameItems(a, b string) bool {
+	if on, err := strconv.ParseBool(b); err == nil && a == strconv.FormatBool(on) {
+		return true
+	}
+	return hasItems(a, b) && hasItems(b, a)
+}
+
+// hasItems reports whether the comma-separated list has all items of part.
+func hasItems(list, part string) bool {
+	return kubeflags.MergeLists(list, part) == kubeflags.MergeLists(list, "")
+}
+
+// keepFlag writes a flag of p into the cluster file, if the file can say it and all control planes agree. It reports
+// whether [reading.file] has the flag, and otherwise what the operator can do.
+func (r *reading) keepFlag(p program, all []program, flag string, agreed bool) (kept bool, remedy string) {
+	value, file := p.flags[flag], r.file()
+	set := func(change func(*config.Cluster)) {
+		if agreed && r.isValid(change) {
+			change(&r.cluster)
 		}
 	}
-	switch component + " " + name {
-	case "kube-apiserver secure-port":
-		expect(strconv.Itoa(layout.APIServerPort))
-	case "kube-apiserver etcd-servers":
-		expect("https://" + layout.Loopback(layout.EtcdClientPort))
-	case "kube-apiserver authorization-mode":
-		expect("Node,RBAC")
-	case "kube-apiserver enable-admission-plugins":
-		const own = "NodeRestriction"
-		plugins := strings.Split(value, ",")
-		if !slices.Contains(plugins, own) {
-			r.tell("%s: the admission plugin %s becomes on", component, own)
+	switch p.name + " " + flag {
+	case layout.APIServer + " service-node-port-range":
+		set(func(c *config.Cluster) { c.Network.NodePorts = value })
+		return file.Network.NodePorts == value, "see network { node_ports }"
+	case layout.APIServer + " authorization-mode": // Slipway adds the modes whose files it is given
+		modes := "Node,RBAC"
+		for mode, fileFlag := range map[string]string{"Webhook": flagfile.AuthorizationWebhook, "ABAC": flagfile.AuthorizationPolicy} {
+			if p.flags[fileFlag] != "" {
+				modes += "," + mode
+			}
 		}
-		if more := slices.DeleteFunc(plugins, func(plugin string) bool { return plugin == own || plugin == "" }); len(more) > 0 {
-			r.keep(component, name, strings.Join(more, ","))
-		}
-	case "kube-apiserver service-account-issuer":
-		expect(r.cluster.ServiceAccountIssuer())
-	case "kube-apiserver service-account-key-file":
-		expect(layout.PKI + "/sa.pub")
-	case "kube-apiserver service-account-signing-key-file":
-		expect(layout.PKI + "/sa.key")
-	case "kube-apiserver service-node-port-range":
-		r.cluster.Network.NodePorts = value
-	case "kube-controller-manager cluster-cidr":
-		if r.config.Networking.PodSubnet == "" && value != "" { // new nodes would get no ranges any more
-			r.refuse("write it as networking.podSubnet into the ConfigMap kube-system/"+ConfigName, "%s has --%s=%s, but the cluster has no podSubnet", component, name, value)
-		}
-	case "kube-controller-manager controllers":
-		expect("*,bootstrapsigner,tokencleaner")
-	case "kube-controller-manager node-cidr-mask-size", "kube-controller-manager node-cidr-mask-size-ipv4":
-		expect("24")
-	case "etcd name":
-		expect(node)
-	case "etcd data-dir":
-		expect(layout.Etcd)
+		return sameItems(modes, value), "Node and RBAC authorize every request"
+	case layout.APIServer + " audit-policy-file":
+		return r.keepAuditPolicy(all)
 	case "etcd quota-backend-bytes":
-		r.quota(value)
-	default:
-		r.otherFlag(component, name, value)
+		n, err := strconv.ParseInt(value, 10, 64)
+		if err == nil && n%(1<<30) == 0 {
+			set(func(c *config.Cluster) { c.Etcd.QuotaBytes = n })
+		}
+		return file.Etcd.QuotaBytes == n, "see etcd { quota_gib }, which takes 2 to 8 whole GiB"
+	case "etcd listen-metrics-urls": // a machine's own address holds on no other machine
+		own := fmt.Sprintf("http://127.0.0.1:%[1]d,http://%[2]s:%[1]d", layout.EtcdMetricsPort, p.node.Address)
+		if hasItems(own, value) {
+			r.tell("etcd serves its metrics on the control planes' addresses, and will serve them on all addresses")
+			value, agreed = fmt.Sprint("http://0.0.0.0:", layout.EtcdMetricsPort), true
+		}
 	}
-}
-
-func (r *reading) otherFlag(component, name, value string) {
-	matches := func(pattern string) bool {
-		rest, open := strings.CutSuffix(pattern, "*")
-		return name == pattern || open && strings.HasPrefix(name, rest)
+	if slices.Contains(flagfile.Flags(p.name), flag) {
+		return r.keepFile(p, all, flag)
 	}
-	switch {
-	case slices.Contains(defaultFlags(component), name):
-	case slices.ContainsFunc(essentialFlags(), matches):
-		r.keep(component, name, value)
-	default:
-		r.tell("%s: --%s=%s is not set by Slipway", component, name, value)
+	if mayBeSecret(flag, value) {
+		return false, "every node can read the cluster's declaration, so it cannot hold this value"
 	}
-}
-
-// keep makes a flag part of the file, where it can be.
-func (r *reading) keep(component, name, value string) {
-	if refusal := kubeflags.Refusal(component, name, value); refusal != "" {
-		r.refuse("undo it in the cluster first, where that can be. "+refusal, "%s has --%s=%s, without which the cluster would not be the same", component, name, value)
-		return
+	flags := map[string]map[string]string{p.name: {flag: value}}
+	if remedy = r.objection(func(c *config.Cluster) { c.Flags, c.Files = flags, r.cluster.Files }); remedy != "" {
+		return false, remedy
 	}
-	if r.cluster.Flags == nil {
-		r.cluster.Flags = map[string]map[string]string{}
+	if agreed {
+		if r.cluster.Flags == nil {
+			r.cluster.Flags = map[string]map[string]string{}
+		}
+		maps.Copy(flags[p.name], r.cluster.Flags[p.name])
+		r.cluster.Flags[p.name] = flags[p.name]
 	}
-	if r.cluster.Flags[component] == nil {
-		r.cluster.Flags[component] = map[string]string{}
+	will, has := file.Flags[p.name][flag]
+	if flag == "enable-admission-plugins" {
+		will += ",NodeRestriction"
 	}
-	if other, set := r.cluster.Flags[component][name]; set && other != value {
-		r.refuse("set the same on all control planes", "%s has --%s=%s on one control plane, and %s on another", component, name, other, value)
-	}
-	r.cluster.Flags[component][name] = value
-}
-
-func (r *reading) quota(value string) {
-	n, err := strconv.ParseInt(value, 10, 64)
-	if gib := n >> 30; err == nil && gib<<30 == n && gib >= 2 && gib <= 8 {
-		r.cluster.Etcd.QuotaBytes = n
-		return
-	}
-	r.tell("etcd: --quota-backend-bytes=%s becomes 8 GiB: a quota is of 2 to 8 whole GiB", value)
+	return has && (will == value || kubeflags.IsAdditive(flag) && hasItems(will, value)),
+		fmt.Sprintf("keep it with component %q { flags = { %s = %q } }", p.name, flag, value)
 }

@@ -1,95 +1,140 @@
 package kubeadm
 
 import (
-	"encoding/json"
 	"fmt"
-	"maps"
-	"slices"
+	"path"
+	"strings"
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/kubeadm/effective"
 )
 
-// readKubelet takes over the settings that all kubelets share, of which kubeadm writes many empty.
-func (r *reading) readKubelet() {
-	var known struct {
-		MaxPods                     int               `json:"maxPods"`
-		EvictionHard                map[string]string `json:"evictionHard"`
-		ImageGCHighThresholdPercent int               `json:"imageGCHighThresholdPercent"`
-		ImageGCLowThresholdPercent  int               `json:"imageGCLowThresholdPercent"`
-		PodPidsLimit                int               `json:"podPidsLimit"`
-		StaticPodPath               string            `json:"staticPodPath"`
-		FailSwapOn                  *bool             `json:"failSwapOn"`
+// compareKubelets compares each node's kubelet with the one that Slipway would run there. For a node that was not read,
+// it takes the ConfigMap from which kubeadm wrote the node's file.
+func (r *reading) compareKubelets() {
+	r.cluster.Kubelet.Reserve = new(false) // what the nodes reserve today is exported as their fields
+	keep := map[string]effective.Fields{}
+	for _, n := range r.live {
+		keep[n.Name] = effective.Fields{}
 	}
-	if err := into(r.kubelet, &known); err != nil {
-		r.refuse("correct the ConfigMap kube-system/kubelet-config", "the kubelets' settings cannot be read: %v", err)
+	r.compareKubeletFields(keep)
+	if r.given == nil { // some fields change the defaults of others
+		r.compareKubeletFields(keep)
+	}
+}
+
+// compareKubeletFields adds the fields that differ to keep, by node, and writes the kubelet blocks for them.
+func (r *reading) compareKubeletFields(keep map[string]effective.Fields) {
+	in := r.target()
+	if in == nil {
 		return
 	}
-	r.cluster.Kubelet = config.Kubelet{
-		MaxPods: known.MaxPods, EvictionHard: known.EvictionHard,
-		ImageGCHighThresholdPercent: known.ImageGCHighThresholdPercent, ImageGCLowThresholdPercent: known.ImageGCLowThresholdPercent,
-		PodPidsLimit: max(0, known.PodPidsLimit), // kubeadm's -1 is none
-	}
-	if p := known.StaticPodPath; p != "" && p != layout.Manifests {
-		r.refuse("move the manifests to "+layout.Manifests, "the kubelets read static pods from %s", p)
-	}
-	if known.FailSwapOn != nil && !*known.FailSwapOn {
-		r.refuse("drain the nodes and switch swap off: Slipway does so on every machine", "the kubelets run with swap on (failSwapOn: false)")
-	}
-	said := []string{
-		"apiVersion", "kind", "maxPods", "evictionHard", "imageGCHighThresholdPercent", "imageGCLowThresholdPercent", "podPidsLimit", "staticPodPath", "failSwapOn",
-		"authentication", "authorization", "cgroupDriver", "clusterDNS", "clusterDomain", "containerRuntimeEndpoint", "failCgroupV1",
-		"healthzBindAddress", "healthzPort", "resolvConf", "rotateCertificates", "serverTLSBootstrap", "tlsMinVersion", "seccompDefault",
-	}
-	for _, key := range slices.Sorted(maps.Keys(r.kubelet)) {
-		if value := r.kubelet[key]; !slices.Contains(said, key) && !empty(value) {
-			if key == "featureGates" {
-				r.refuse("undo it in the cluster first", "the kubelets have feature gates: %s", shown(value))
+	schema := effective.KubeletSchema()
+	for _, n := range r.declared(in) {
+		rendered, err := in.KubeletConfig(n)
+		if err != nil {
+			r.refuse("correct the kubelet blocks", "the kubelet of %s cannot be compared: %v", n.Name, err)
+			continue
+		}
+		var changed []string
+		for _, d := range differences(n.Name, "kubelet", schema, r.kubeletOf(n.Name), schema.Resolve(rendered)) {
+			if d.essential = essentialKubeletFields()[d.path]; isSameKubeletValue(d) {
 				continue
 			}
-			r.tell("kubelet: %s: %s is not set by Slipway", key, shown(value))
-		}
-	}
-}
-
-func into(from map[string]any, to any) error {
-	text, err := json.Marshal(from)
-	if err != nil {
-		return err
-	}
-	return json.Unmarshal(text, to)
-}
-
-// empty reports whether a value says nothing: kubeadm writes every field there is.
-func empty(v any) bool {
-	switch v := v.(type) {
-	case nil:
-		return true
-	case string:
-		return v == "" || v == "0" || v == "0s"
-	case bool:
-		return !v
-	case float64:
-		return v == 0
-	case int64:
-		return v == 0
-	case []any:
-		return !slices.ContainsFunc(v, func(e any) bool { return !empty(e) })
-	case map[string]any:
-		for _, e := range v {
-			if !empty(e) {
-				return false
+			if isReplaced(d) {
+				if d.path == "rotateCertificates" {
+					r.tellOf(n.Name, "the kubelet no longer rotates its certificates: slipway apply renews them, so run it monthly")
+				}
+				changed = append(changed, d.path.String())
+			} else {
+				r.compareField(d, keep[n.Name])
 			}
 		}
+		if len(changed) > 0 {
+			r.tellOf(n.Name, "Slipway registers the node, issues and renews its certificates, and restricts the kubelet's "+
+				"own server, so these fields change: %s", strings.Join(changed, ", "))
+		}
+		if m := r.Machines[n.Name]; m != nil {
+			r.compareKubeletFlags(n, m.Kubelet, in.Cluster)
+			r.compareUnit(n.Name, "kubelet", m.Kubelet.Unit)
+		}
+	}
+	r.cluster.Kubelet.Overlays = r.overlays(keep)
+}
+
+// kubeletOf returns the fields of the named node's kubelet.
+func (f *Observed) kubeletOf(node string) effective.Fields {
+	if m := f.Machines[node]; m != nil {
+		return m.Kubelet.Config
+	}
+	return effective.KubeletSchema().Resolve(f.kubelet)
+}
+
+// essentialKubeletFields returns the remedies for the fields on which running pods depend.
+func essentialKubeletFields() map[effective.Path]string {
+	return map[effective.Path]string{
+		"cgroupDriver": "its pods could not be kept. Move it to the other driver first: drain it, change cgroupDriver " +
+			"of the kubelet and SystemdCgroup of containerd, restart both and uncordon it",
+		"staticPodPath": "move the manifests to " + layout.Manifests + ", and let the kubelet read them there",
+	}
+}
+
+// isSameKubeletValue reports whether the two values of d are names of the same thing.
+func isSameKubeletValue(d difference) bool {
+	is, _ := d.is.(string)
+	switch d.path {
+	case "containerRuntimeEndpoint":
+		return "unix://"+strings.TrimPrefix(strings.TrimPrefix(is, "unix://"), "/var") == d.will
+	case "mergeDefaultEvictionSettings": // the thresholds themselves are compared
+		return d.is == false
+	case "volumePluginDir", "staticPodPath":
+		return path.Clean(is) == path.Clean(fmt.Sprint(d.will))
+	}
+	return is != "" && canonicalPath(is) == d.will
+}
+
+// isReplaced reports whether Slipway has its own way to do what the field does, so that pods notice no change. That
+// holds for the kubelet's server only if the cluster has left the field at its default.
+func isReplaced(d difference) bool {
+	switch d.path {
+	case "rotateCertificates", "serverTLSBootstrap", "registerWithTaints":
 		return true
+	case "address", "tlsCertFile", "tlsPrivateKeyFile", "tlsMinVersion", "tlsCipherSuites", "enableProfilingHandler",
+		"failCgroupV1":
+		return effective.Equal(d.is, effective.KubeletSchema().Default(d.path))
 	}
 	return false
 }
 
-func shown(v any) string {
-	text, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Sprint(v)
+// compareKubeletFlags judges the flags that are no fields of the kubelet's configuration.
+func (r *reading) compareKubeletFlags(n config.Node, k effective.Kubelet, file *config.Cluster) {
+	same := map[string]string{
+		"hostname-override": n.Name, "node-ip": n.Address.String(), "kubeconfig": layout.KubeletConf,
+		"cert-dir": layout.KubeletPKI, "root-dir": layout.Kubelet, "cloud-provider": "",
 	}
-	return string(text)
+	for _, f := range k.Flags {
+		value, known := same[f.Name]
+		switch {
+		case known && strings.EqualFold(strings.TrimSuffix(f.Value, "/"), value):
+		case f.Name == "config" || f.Name == "config-dir": // their files were read
+		case f.Name == "node-labels" || f.Name == "register-with-taints" || f.Name == "bootstrap-kubeconfig":
+			// They apply only when a node registers. The file has the Node's labels and taints.
+		case f.Name == "pod-infra-container-image": // the kubelet asks containerd for it
+		case f.Name == "root-dir":
+			r.add(n.Name, Finding{What: "its kubelet has --root-dir=" + f.Value, Refused: true,
+				Remedy: "move the directory to " + layout.Kubelet + ", or mount it there"})
+		case f.Name == "cloud-provider":
+			if r.cluster.Cloud = config.ExternalCloud; file.Cloud != config.ExternalCloud {
+				r.add(n.Name, Finding{What: "its kubelet has --cloud-provider=" + f.Value, Refused: true,
+					Remedy: `keep the cluster's own cloud controller: write cloud { provider = "external" }`})
+			}
+		default:
+			r.lose(n.Name, "kubelet.--"+f.Name, "the cluster file takes fields of KubeletConfiguration, and no flags",
+				"it is %s", show(f.Name, f.Value))
+		}
+	}
+	for _, file := range k.Unused {
+		r.tellOf(n.Name, "%s holds flags, but the kubelet's unit does not read it: they have no effect", file)
+	}
 }

@@ -3,14 +3,12 @@ package kubeadm
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 
-	"github.com/slipway/slipway/internal/base/exit"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -70,18 +68,4 @@ func leftover(version, kind, namespace, name string, object map[string]any) Left
 	u.SetAPIVersion(version)
 	u.SetKind(kind)
 	return Leftover{kind, namespace, name, u}
-}
-
-// Refused returns an error that lists the refusals among findings, or nil if there are none.
-func Refused(findings []Finding) error {
-	var refused []string
-	for _, f := range findings {
-		if f.Refused {
-			refused = append(refused, f.What+" ("+f.Remedy+")")
-		}
-	}
-	if len(refused) == 0 {
-		return nil
-	}
-	return exit.Errorf(exit.Machine, "the cluster cannot be taken over as it is:\n- %s", strings.Join(refused, "\n- "))
 }

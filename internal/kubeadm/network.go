@@ -10,6 +10,7 @@ import (
 
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/kubeadm/effective"
 )
 
 // others are pod networks that Slipway does not run, by words in the names of their DaemonSets.
@@ -29,6 +30,19 @@ func (r *reading) podNetwork() {
 	r.cluster.Network.Plugin, r.cluster.Network.Backend = config.Flannel, backend
 	d := FlannelDaemonSet(r.daemons)
 	r.tell("flannel: Slipway's own DaemonSet kube-system/flannel takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
+	for _, c := range d.Spec.Template.Spec.Containers {
+		for _, f := range effective.ParseFlags(slices.Concat(c.Command, c.Args)) {
+			if strings.HasPrefix(f.Name, "iface") || f.Name == "public-ip" {
+				r.tell("flannel has --%s=%s, and Slipway's uses each node's address", f.Name, f.Value)
+			}
+		}
+	}
+	// flannel enforces no policies, unless its pod has a second container for that.
+	r.cluster.Network.IgnorePolicies = r.policies && len(d.Spec.Template.Spec.Containers) < 2
+	if r.cluster.Network.IgnorePolicies && r.file().Network.EnforcesPolicies() {
+		r.lose("", "network.policies", "keep that with network { policies = false }",
+			"the cluster's NetworkPolicies have no effect, and would be enforced")
+	}
 }
 
 // flannelBackend is the backend of a flannel like Slipway's. If the network is any other, other says which.
@@ -71,10 +85,10 @@ func unusualBackend(backend map[string]any) string {
 	usual := map[string]float64{"VNI": 1, "Port": layout.VXLANPort}
 	for _, key := range slices.Sorted(maps.Keys(backend)) {
 		value := backend[key]
-		if n, isNumber := value.(float64); key == "Type" || empty(value) || isNumber && n == usual[key] {
+		if n, isNumber := value.(float64); key == "Type" || effective.IsZero(value) || isNumber && n == usual[key] {
 			continue
 		}
-		return fmt.Sprintf("flannel with %s %s", key, shown(value))
+		return fmt.Sprintf("flannel with %s %s", key, show(key, value))
 	}
 	return ""
 }

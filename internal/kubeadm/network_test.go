@@ -19,14 +19,15 @@ func TestOtherNetworksStay(t *testing.T) {
 		edit        []string
 	}{
 		"Calico":             {"iptables", pods, []string{flannel, "name: calico-node"}},
-		"Cilium":             {"none", "", []string{flannel, "name: cilium", "name: kube-proxy}", "name: other}", "podSubnet: " + pods, "", "--cluster-cidr=" + pods, "--profiling=false"}},
+		"Cilium":             {"none", "", []string{flannel, "name: cilium", "name: kube-proxy}", "name: other}", "podSubnet: " + pods, "", "--cluster-cidr=" + pods, "--profiling=false", "--allocate-node-cidrs=true", "--profiling=false"}},
 		"runs on no node":    {"none", pods, []string{flannel, "name: calico-node", "Scheduled: 4", "Scheduled: 0"}},
 		"does not know":      {"iptables", pods, []string{flannel, "name: home-made"}},
 		"wireguard":          {"iptables", pods, []string{`"vxlan"`, `"wireguard"`}},
 		"VNI 7":              {"iptables", pods, []string{`"vxlan"`, `"vxlan", "VNI": 7`}},
 		"without kube-proxy": {"none", pods, []string{"name: kube-proxy}", "name: other}"}},
 	} {
-		c, findings := found(t, "cluster", test.edit...).Convert()
+		export := found(t, test.edit...).Convert("")
+		c, findings := export.Cluster, export.Findings
 		if Refused(findings) != nil || !strings.Contains(fmt.Sprint(findings), told) {
 			t.Errorf("%s: %+v", told, findings)
 		}
@@ -41,7 +42,7 @@ func TestOtherNetworksStay(t *testing.T) {
 }
 
 func TestTheUsersFlannelIsNoLeftover(t *testing.T) {
-	client := &kube.Client{Typed: fake.NewClientset(FlannelDaemonSet(found(t, "cluster").daemons))}
+	client := &kube.Client{Typed: fake.NewClientset(FlannelDaemonSet(found(t).daemons))}
 	for plugin, want := range map[string]int{config.Flannel: 1, config.None: 0} {
 		if gone, err := FindLeftovers(t.Context(), client, config.Network{Plugin: plugin}); err != nil || len(gone) != want {
 			t.Errorf("%s: %v, %v", plugin, gone, err)

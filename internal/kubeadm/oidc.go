@@ -2,7 +2,9 @@ package kubeadm
 
 import (
 	"cmp"
-	"reflect"
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/internal/config"
@@ -43,17 +45,48 @@ func (f loginFlags) provider() config.OIDC {
 	return p
 }
 
-// login takes over how people log in to the API server of that node, which must be as on the others.
-func (r *reading) login(node string, f loginFlags) {
+// login takes over how people log in to the API server p, which must be as on the others.
+func (r *reading) login(p program) {
 	var providers []config.OIDC
-	if f.last("issuer-url") != "" {
-		providers = append(providers, f.provider())
+	if p.login.last("issuer-url") != "" {
+		providers = append(providers, p.login.provider())
 	}
-	if r.asked && !reflect.DeepEqual(r.cluster.OIDC, providers) {
-		r.refuse("set the same --oidc-* flags on all control planes", "people log in to the API server of %s otherwise than to another", node)
+	for _, option := range slices.Sorted(maps.Keys(p.login)) {
+		if !convertedOption.MatchString(option) {
+			r.lose(p.node.Name, p.name+".oidc-"+option, "the oidc block cannot say it", "it is %s", p.login.last(option))
+		}
+	}
+	if file := p.login.last("ca-file"); file != "" && providers != nil {
+		providers[0].CA = ""
+		if p.machine != nil {
+			providers[0].CA = string(p.machine.Files[file].Content)
+		}
+		if providers[0].CA == "" || !r.isValid(func(c *config.Cluster) { c.OIDC = providers }) {
+			providers[0].CA = ""
+			r.tell("the login provider is checked against %s on the control planes: name a copy as ca in the oidc block", file)
+		}
+	}
+	if r.asked && logins(r.cluster.OIDC) != logins(providers) {
+		r.refuse("set the same --oidc-* flags on all control planes",
+			"people log in to the API server of %s otherwise than to another", p.node.Name)
 	}
 	r.cluster.OIDC, r.asked = providers, true
-	if file := f.last("ca-file"); file != "" {
-		r.tell("the certificate of the provider by which people log in is checked against %s on the control planes: copy it to where this file is, and name it there as ca in the oidc block", file)
+	if will := r.file().OIDC; providers != nil && !slices.ContainsFunc(will, func(o config.OIDC) bool {
+		return logins([]config.OIDC{o}) == logins(providers) && (o.CA != "" || p.login.last("ca-file") == "")
+	}) {
+		r.lose("", p.name+".oidc", "write the oidc block as slipway export does, with the provider's CA if it has its own",
+			"people log in by %s, and would have other names and rights, or none", providers[0].Issuer)
 	}
+}
+
+// convertedOption matches the --oidc-* flags that [loginFlags.provider] converts.
+var convertedOption = regexp.MustCompile(`^(issuer-url|client-id|ca-file|(username|groups)-(claim|prefix)|required-claim)$`)
+
+// logins returns the names and groups that users get from the providers, for comparison.
+func logins(providers []config.OIDC) string {
+	providers = slices.Clone(providers)
+	for i := range providers {
+		providers[i].Name, providers[i].CA = "oidc", ""
+	}
+	return string(config.Write(&config.Cluster{OIDC: providers}))
 }

@@ -14,6 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/kubeadm/effective"
+	"github.com/slipway/slipway/internal/node"
 )
 
 const (
@@ -27,6 +29,16 @@ const (
 
 // Observed is the configuration, nodes and system workloads of a kubeadm cluster, as [Read] got them from its API.
 type Observed struct {
+	// Machines holds the settings that were read from the nodes, by name. The caller sets it. For a node without an entry,
+	// only what the API knows is compared.
+	Machines map[string]*effective.Machine
+	// Facts holds the facts of the nodes by name, if the caller has them.
+	Facts map[string]node.Facts
+
+	objections  map[string]string // cached results of [reading.objection]
+	settings    effective.Fields  // all of ClusterConfiguration
+	dnsAddress  string            // of the Service kube-dns
+	policies    bool              // there are NetworkPolicies
 	config      configuration
 	kubelet     map[string]any
 	proxy       map[string]any
@@ -65,7 +77,7 @@ type configuration struct {
 // Read fetches the configuration, nodes and system workloads of a kubeadm cluster from its API. It returns nil and no
 // error if the cluster has no kubeadm configuration.
 func Read(ctx context.Context, client *kube.Client) (*Observed, error) {
-	f := &Observed{kubelet: map[string]any{}, proxy: map[string]any{}}
+	f := &Observed{objections: map[string]string{}}
 	text, err := configMap(ctx, client, metav1.NamespaceSystem, ConfigName, "ClusterConfiguration")
 	if err != nil || text == "" {
 		return nil, err
@@ -73,18 +85,20 @@ func Read(ctx context.Context, client *kube.Client) (*Observed, error) {
 	if err := yaml.Unmarshal([]byte(text), &f.config); err != nil {
 		return nil, fmt.Errorf("ConfigMap %s: %w", ConfigName, err)
 	}
+	var settings map[string]any
 	for _, part := range []struct {
 		name, key string
-		into      any
-	}{{kubeletConfigName, "kubelet", &f.kubelet}, {proxyName, "config.conf", &f.proxy}} {
+		into      *map[string]any
+	}{{ConfigName, "ClusterConfiguration", &settings}, {kubeletConfigName, "kubelet", &f.kubelet}, {proxyName, "config.conf", &f.proxy}} {
 		text, err := configMap(ctx, client, metav1.NamespaceSystem, part.name, part.key)
 		if err != nil {
 			return nil, err
 		}
-		if err := yaml.Unmarshal([]byte(text), part.into); err != nil {
+		if *part.into, err = effective.ParseYAML([]byte(text)); err != nil {
 			return nil, fmt.Errorf("ConfigMap %s: %w", part.name, err)
 		}
 	}
+	f.settings = effective.Flatten(settings)
 	if f.corefile, err = configMap(ctx, client, metav1.NamespaceSystem, dnsName, "Corefile"); err != nil {
 		return nil, err
 	}
@@ -111,11 +125,23 @@ func (f *Observed) list(ctx context.Context, client *kube.Client) error {
 	if err != nil {
 		return fmt.Errorf("list Deployments: %w", err)
 	}
+	policies, err := client.Typed.NetworkingV1().NetworkPolicies("").List(ctx, metav1.ListOptions{Limit: 1})
+	if err != nil {
+		return fmt.Errorf("list NetworkPolicies: %w", err)
+	}
+	dns, err := client.Typed.CoreV1().Services(metav1.NamespaceSystem).Get(ctx, "kube-dns", metav1.GetOptions{})
+	if err == nil {
+		f.dnsAddress = dns.Spec.ClusterIP
+	} else if !apierrors.IsNotFound(err) {
+		return fmt.Errorf("read Service kube-dns: %w", err)
+	}
+	f.policies = len(policies.Items) > 0
 	f.nodes, f.system, f.daemons, f.deployments = nodes.Items, pods.Items, daemons.Items, deployments.Items
 	if d := FlannelDaemonSet(f.daemons); d != nil {
 		f.flannelConf, err = configMap(ctx, client, d.Namespace, "kube-flannel-cfg", "net-conf.json")
+		return err
 	}
-	return err
+	return nil
 }
 
 // configMap is one key of a ConfigMap, "" where there is none.
@@ -137,4 +163,12 @@ func FlannelDaemonSet(daemons []appsv1.DaemonSet) *appsv1.DaemonSet {
 		return nil
 	}
 	return &daemons[i]
+}
+
+// NodeNames returns the names of the cluster's nodes.
+func (f *Observed) NodeNames() (names []string) {
+	for _, n := range f.live {
+		names = append(names, n.Name)
+	}
+	return names
 }

@@ -2,11 +2,21 @@ package takeover
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/safefile"
 	"github.com/slipway/slipway/internal/base/sanitize"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
@@ -14,9 +24,51 @@ import (
 	"github.com/slipway/slipway/internal/kubeadm"
 )
 
-// Export returns a cluster file for the kubeadm cluster that the kubeconfig file at the given path leads to. Comments
-// in it say what a takeover would change. If Slipway cannot take over the cluster, the error lists all reasons.
-func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
+// ExportOptions are the options of [Export].
+type ExportOptions struct {
+	Kubeconfig string          // path of the administrator's kubeconfig
+	SSH        config.SSH      // user, key and known hosts for the nodes; relative paths start at Out's directory
+	SSHFrom    *config.Cluster // a cluster file whose SSH settings take the place of SSH; may be nil
+	OnNode     bool            // this machine may be one of the nodes, and is then read without SSH
+	Out        string          // path at which the caller saves the cluster file; "-" for none
+	Overwrite  bool            // files beside Out may be replaced
+}
+
+// Export returns a cluster file for a kubeadm cluster, without the ssh block. Comments in it say what a takeover would
+// change. It saves the files that the cluster file names in a directory beside o.Out, and changes nothing else. A node
+// that cannot be read causes a warning. If Slipway cannot take over the cluster, the error lists all reasons.
+func Export(ctx context.Context, o ExportOptions) (text []byte, warnings []string, err error) {
+	found, err := readCluster(ctx, o.Kubeconfig)
+	if err != nil {
+		return nil, nil, err
+	}
+	warnings = readNodes(ctx, o, found)
+	if err := ctx.Err(); err != nil {
+		return nil, nil, err
+	}
+	dir := ""
+	if o.Out != "-" {
+		dir = strings.TrimSuffix(filepath.Base(o.Out), ".hcl") + ".files"
+	}
+	export := found.Convert(dir)
+	if err := kubeadm.Refused(export.Findings); err != nil {
+		return nil, nil, err
+	}
+	if err := saveFiles(filepath.Dir(o.Out), dir, export.Files, o.Overwrite); err != nil {
+		return nil, nil, err
+	}
+	text = append(preamble(export, warnings), config.WriteWithPaths(export.Cluster)...)
+	if kubeadm.AcceptLine(export.Findings) != "" {
+		warnings = append(warnings, "some settings cannot be kept: the comments at the top of the file list them")
+	}
+	if len(export.Files) > 0 {
+		warnings = append(warnings, filepath.Join(filepath.Dir(o.Out), dir)+" may hold secrets: do not commit it")
+	}
+	return text, warnings, nil
+}
+
+// readCluster reads a kubeadm cluster from its API.
+func readCluster(ctx context.Context, kubeconfig string) (*kubeadm.Observed, error) {
 	client, err := kube.ConnectWithKubeconfig(kubeconfig)
 	if err != nil {
 		return nil, err
@@ -26,10 +78,9 @@ func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
 		return nil, err
 	}
 	ours, err := client.ManagedNodes(ctx)
-	if err != nil {
-		return nil, err
-	}
 	switch {
+	case err != nil:
+		return nil, err
 	case len(ours) > 0:
 		return nil, errors.New("this cluster is Slipway's already: use the file that it was applied with, " +
 			"or slipway export without --kubeconfig on one of its control planes")
@@ -37,43 +88,129 @@ func Export(ctx context.Context, kubeconfig string) ([]byte, error) {
 		return nil, fmt.Errorf("this cluster was made neither by Slipway nor by kubeadm: "+
 			"it has no ConfigMap kube-system/%s", kubeadm.ConfigName)
 	}
-	c, findings := found.Convert()
-	if err := kubeadm.Refused(findings); err != nil {
-		return nil, err
-	}
-	text := append(preamble(c, findings), config.Write(c)...)
-	if _, err := config.ReadStored("the file", config.Write(withoutAuthorities(c)), config.LoadOptions{}); err != nil {
-		// without its remedy, which does not apply here
-		return nil, errors.New("the cluster is one that Slipway's file cannot say: " + err.Error())
-	}
-	return text, nil
+	return found, nil
 }
 
-// withoutAuthorities returns c without the certificate authorities of login providers: their files are still on the
-// control planes.
-func withoutAuthorities(c *config.Cluster) *config.Cluster {
-	out := *c
-	out.OIDC = slices.Clone(c.OIDC)
-	for i := range out.OIDC {
-		out.OIDC[i].CA = ""
+// readNodes reads the settings of the nodes that it can reach into found, and returns warnings about the others.
+func readNodes(ctx context.Context, o ExportOptions, found *kubeadm.Observed) (warnings []string) {
+	const consequence = "The file may lack their own settings, which plan --take-over will list. To export them, " +
+		"correct the SSH flags, or give export a cluster file with a working ssh block: -f FILE"
+	c, err := sshTargets(o, found)
+	if err != nil {
+		return []string{"No node was read: " + sanitize.Line(err.Error()), consequence}
 	}
-	return &out
+	f, err := fleet.New(c, event.Discard, fleet.Options{LocalNode: localNode(c, o.OnNode)})
+	if err != nil {
+		return []string{"No node was read: " + sanitize.Line(err.Error()), consequence}
+	}
+	defer f.Close()
+	var machines []*fleet.Machine
+	for _, n := range c.Nodes {
+		if n.Role != config.LoadBalancer {
+			machines = append(machines, f.NewMachine(n))
+		}
+	}
+	failed := readMachines(ctx, f, machines, found)
+	var unread []string
+	for _, name := range found.NodeNames() {
+		if found.Machines[name] == nil {
+			unread, err = append(unread, name), cmp.Or(err, failed[name], errors.New("the file does not declare it"))
+		}
+	}
+	if len(unread) == 0 {
+		return nil
+	}
+	return []string{sanitize.Line(fmt.Sprintf("%s could not be read: %.400v", strings.Join(unread, ", "), err)), consequence}
+}
+
+// sshTargets returns a cluster whose nodes say how to log in to the machines.
+func sshTargets(o ExportOptions, found *kubeadm.Observed) (*config.Cluster, error) {
+	if o.SSHFrom != nil {
+		return o.SSHFrom, nil
+	}
+	c, err := config.ReadStored("the cluster", config.Write(found.Convert("").Cluster), config.LoadOptions{Growing: true})
+	if err != nil {
+		return nil, err
+	}
+	resolve := func(file string) string {
+		if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(file, "~/") {
+			return filepath.Join(home, file[2:])
+		} else if file == "" || filepath.IsAbs(file) {
+			return file
+		}
+		return filepath.Join(filepath.Dir(o.Out), file)
+	}
+	for i := range c.Nodes {
+		ssh := &c.Nodes[i].SSH
+		ssh.User, ssh.PrivateKey, ssh.KnownHosts = o.SSH.User, resolve(o.SSH.PrivateKey), resolve(o.SSH.KnownHosts)
+	}
+	return c, nil
+}
+
+// localNode returns the name of the node that has an address of this machine, or "" if there is none or onNode is false.
+func localNode(c *config.Cluster, onNode bool) string {
+	addresses, err := net.InterfaceAddrs()
+	if !onNode || err != nil {
+		return "" // it is then read over SSH
+	}
+	for _, n := range c.Nodes {
+		if slices.ContainsFunc(addresses, func(a net.Addr) bool { return strings.HasPrefix(a.String(), n.Address.String()+"/") }) {
+			return n.Name
+		}
+	}
+	return ""
+}
+
+// saveFiles writes files, whose paths start at base and lie in dir, so that only the user can read them. Unless overwrite
+// is set, it replaces no file that has another content.
+func saveFiles(base, dir string, files map[string][]byte, overwrite bool) error {
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if !filepath.IsLocal(name) || !strings.HasPrefix(filepath.Clean(name), dir+string(filepath.Separator)) {
+			return fmt.Errorf("a machine names the file %.200q, which would lie outside of %s", name, dir)
+		}
+		file := filepath.Join(base, name)
+		if old, err := os.ReadFile(file); err == nil && !overwrite && !bytes.Equal(old, files[name]) {
+			return exit.New(exit.Input, file+" exists already, with another content", "move it away, or add --overwrite")
+		}
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return err
+		}
+		if err := safefile.WriteSecret(file, files[name], 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // preamble is the comment at the head of the file: what to do with it, and what will change.
-func preamble(c *config.Cluster, findings []kubeadm.Finding) []byte {
+func preamble(export kubeadm.Export, warnings []string) []byte {
 	var out bytes.Buffer
+	c := export.Cluster
 	fmt.Fprintf(&out, "# The cluster %q that kubeadm made, of Kubernetes %s, written by slipway export.\n", c.Name,
 		c.Kubernetes)
 	fmt.Fprintf(&out, "# It can be taken over with a bundle of that version, or of a later patch release of %s.\n",
 		kubeversion.MinorOf(c.Kubernetes))
 	out.WriteString("# Complete the ssh block, then let slipway plan -f FILE --take-over show what would change on " +
 		"which machine.\n")
-	if len(findings) > 0 {
-		out.WriteString("#\n# With Slipway these become otherwise than they are:\n")
+	var notes, losses []string
+	for _, f := range export.Findings {
+		if f.Loss != "" {
+			losses = append(losses, f.String())
+		} else {
+			notes = append(notes, f.String())
+		}
 	}
-	for _, f := range findings {
-		out.WriteString("# - " + sanitize.Line(f.What) + "\n")
+	section := func(title string, lines []string) {
+		if len(lines) > 0 {
+			fmt.Fprintf(&out, "#\n# %s\n# - %s\n", title, strings.Join(lines, "\n# - "))
+		}
+	}
+	section("This file may be incomplete:", warnings)
+	section("With Slipway these become otherwise than they are:", notes)
+	section("These settings cannot be kept:", losses)
+	if len(losses) > 0 {
+		out.WriteString("# The takeover stops until you accept that, with this line in the cluster block:\n#   " +
+			kubeadm.AcceptLine(export.Findings) + "\n")
 	}
 	out.WriteString("\n")
 	return out.Bytes()

@@ -1,48 +1,44 @@
 package takeover
 
 import (
-	"fmt"
-	"maps"
+	"cmp"
+	"context"
+	"errors"
 	"slices"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
-	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/internal/kubeadm"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
 )
 
-// guardSettings refuses a cluster file that lacks settings of the running API servers, as slipway export writes them:
-// users could be locked out, or rules could end, without any warning.
-func guardSettings(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
-	at := f.Cluster.Places.Cluster
-	if logins(f.Cluster) != logins(live) {
-		out = append(out, config.Objection{At: at, Summary: "Changed login",
-			Detail: "People log in to the cluster by a provider, " +
-				"and would have other names and rights by this file, or none. " +
-				"Write the oidc block as slipway export does, with the provider's authority if it has its own, " +
-				"and change it when all is taken over."})
-	}
-	for _, program := range slices.Sorted(maps.Keys(live.Flags)) {
-		set := live.Flags[program]
-		for _, flag := range slices.Sorted(maps.Keys(set)) {
-			if now, there := f.Cluster.Flags[program][flag]; !there || now != set[flag] {
-				out = append(out, config.Objection{At: at, Summary: "Changed flag",
-					Detail: fmt.Sprintf("%s of the cluster has --%s=%s, without which it would not be the same. "+
-						"Write it into a component block, as slipway export does, "+
-						"and change it when all is taken over.", program, flag, set[flag])})
-			}
+// guardSettings reads the settings of all machines and compares them with the cluster file. It refuses a takeover that
+// would end a setting which the file does not accept by name. It adds all other changes to p as warnings.
+func guardSettings(ctx context.Context, f *fleet.Fleet, found *kubeadm.Observed, p *plan.Plan) error {
+	machines := slices.DeleteFunc(slices.Clone(f.Machines), func(m *fleet.Machine) bool { return !m.FromKubeadm })
+	failed := readMachines(ctx, f, machines, found)
+	found.Facts = map[string]node.Facts{}
+	var errs []error
+	for _, m := range f.Machines {
+		found.Facts[m.Node.Name] = m.Facts
+		if err := failed[m.Node.Name]; err != nil {
+			errs = append(errs, fleet.UnfitError(m.Node.Name, "its settings cannot be read: "+sanitize.Line(err.Error()),
+				"correct that on the machine: a takeover must know all that it would replace"))
 		}
 	}
-	return out
-}
-
-// logins is how users log in to c, for comparison. Of a provider's certificate authority only its presence counts: the
-// running cluster tells only its path.
-func logins(c *config.Cluster) string {
-	providers := slices.Clone(c.OIDC)
-	for i := range providers {
-		providers[i].Name = "oidc"
-		if providers[i].CA != "" {
-			providers[i].CA = "FILE"
-		}
+	if err := errors.Join(errs...); err != nil {
+		return err
 	}
-	return string(config.Write(&config.Cluster{OIDC: providers}))
+	findings := found.Compare(f.Cluster)
+	if err := cmp.Or(kubeadm.Refused(findings), kubeadm.Unaccepted(findings, f.Cluster.AcceptLosses)); err != nil {
+		return err
+	}
+	for _, finding := range findings {
+		if finding.Loss != "" {
+			finding.Remedy = "this ends, as accept_losses allows"
+		}
+		p.Warnings = append(p.Warnings, finding.String())
+	}
+	return nil
 }

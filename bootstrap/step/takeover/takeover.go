@@ -82,27 +82,17 @@ func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 		return fmt.Errorf("the cluster on these machines was not made by kubeadm: "+
 			"it has no ConfigMap kube-system/%s; only kubeadm's clusters can be taken over", kubeadm.ConfigName)
 	}
-	live, findings := found.Convert()
+	live := found.Convert("").Cluster
 	if err := f.Cluster.Refuse(guardLive(f, live)...); err != nil {
 		return err
 	}
-	if refused := kubeadm.Refused(findings); refused != nil {
-		return refused
+	if err := guardSettings(ctx, f, found, p); err != nil {
+		return err
 	}
 	if live.Kubernetes != f.Cluster.Kubernetes {
 		p.Warnings = append(p.Warnings,
 			fmt.Sprintf("Kubernetes goes from %s to %s with the takeover; slipway rollback cannot undo that",
 				live.Kubernetes, f.Cluster.Kubernetes))
-	}
-	for _, finding := range findings {
-		p.Warnings = append(p.Warnings, finding.What)
-	}
-	for _, m := range f.Machines {
-		if m.FromKubeadm {
-			if err := guardMachine(ctx, m, f.Cluster, p); err != nil {
-				return fleet.NodeError(m.Node.Name, err)
-			}
-		}
 	}
 	for _, m := range f.ControlPlanes() {
 		if err := guardEtcd(ctx, m, f.Bundle.Manifest().Versions["etcd"]); err != nil {
@@ -134,7 +124,6 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 		out = append(out, config.Objection{At: at.Cluster, Summary: "Another cloud controller",
 			Detail: `The cluster has a cloud controller of its own, and keeps it. Write cloud { provider = "external" }.`})
 	}
-	out = append(out, guardSettings(f, live)...)
 	if f.Cluster.LoadBalancer.Kind == config.VIP {
 		out = append(out, config.Objection{At: at.Cluster, Summary: "Shared address",
 			Detail: "A cluster is taken over with the balancer that it has: two would fight over the address. " +
@@ -155,19 +144,20 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 	return append(out, guardSharedAddress(f)...)
 }
 
-// guardSharedAddress refuses an endpoint whose address a control plane holds itself, without a proxy: Slipway's API
-// servers do not listen on it.
+// guardSharedAddress refuses an endpoint whose address a control plane holds itself, without a proxy, unless
+// the API servers listen on all addresses.
 func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
 	c := f.Cluster
-	if c.LoadBalancer.Kind != config.External || c.EndpointName != "" || c.Endpoint.Port() != layout.APIServerPort {
+	if c.LoadBalancer.Kind != config.External || c.EndpointName != "" || c.Endpoint.Port() != layout.APIServerPort ||
+ c.ListensEverywhere(layout.APIServer) {
 		return nil
 	}
 	for _, m := range f.ControlPlanes() {
 		if _, holds := m.Facts.Addresses[c.Endpoint.Addr().String()]; holds && c.Endpoint.Addr() != m.Node.Address {
 			out = append(out, config.Objection{At: c.Places.Cluster, Summary: "Shared address without a proxy",
 				Detail: fmt.Sprintf("%s holds the endpoint %s itself, "+
-					"and Slipway's API servers listen on each machine's own address only: "+
-					"nothing would answer there. Put a proxy before them, at another port or on other machines, first.",
+					"and nothing would answer there: by default, Slipway's API servers listen on the node's address only. "+
+					`Write component "kube-apiserver" { flags = { bind-address = "0.0.0.0" } }.`,
 					m.Node.Name, c.Endpoint)})
 		}
 	}

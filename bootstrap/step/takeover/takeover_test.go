@@ -13,11 +13,8 @@ import (
 	"github.com/slipway/slipway/bootstrap/state/desired"
 	"github.com/slipway/slipway/bootstrap/state/journal"
 	"github.com/slipway/slipway/internal/base/exit"
-	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
-	"github.com/slipway/slipway/internal/node"
-	"github.com/slipway/slipway/internal/plan"
 	"github.com/slipway/slipway/pki"
 )
 
@@ -104,12 +101,6 @@ func TestGuardLive(t *testing.T) {
 		"Undeclared node": func(_ *fleet.Fleet, live *config.Cluster) {
 			live.Nodes = append(live.Nodes, fleettest.NewNode("w-9", config.Worker, "10.0.0.29"))
 		},
-		"Changed login": func(_ *fleet.Fleet, live *config.Cluster) {
-			live.OIDC = []config.OIDC{{Issuer: "https://x", ClientIDs: []string{"a"}, UsernameClaim: "sub"}}
-		},
-		"Changed flag": func(_ *fleet.Fleet, live *config.Cluster) {
-			live.Flags = map[string]map[string]string{"kube-apiserver": {"runtime-config": "api/alpha=true"}}
-		},
 		"Another node":           func(_ *fleet.Fleet, live *config.Cluster) { live.Nodes[1].Address = netip.MustParseAddr("10.0.0.99") },
 		"Shared address without": func(r *fleet.Fleet, _ *config.Cluster) { r.Machines[0].Facts.Addresses["10.0.0.100"] = "eth0" },
 	} {
@@ -121,40 +112,6 @@ func TestGuardLive(t *testing.T) {
 		if want == "" && len(got) > 0 || want != "" && (len(got) != 1 || !strings.HasPrefix(got[0].Summary, want)) {
 			t.Errorf("%s: %+v", want, got)
 		}
-	}
-}
-
-// TestGuardMachine: containers that could not be kept are a reason to refuse, flags that end are told.
-func TestGuardMachine(t *testing.T) {
-	for want, files := range map[string]map[string]string{
-		"":                       {layout.KubeletConfig: "cgroupDriver: systemd"},
-		"makes cgroups by":       {layout.KubeletConfig: "cgroupDriver: cgroupfs"},
-		"has the runtime nvidia": {layout.KubeletConfig: "cgroupDriver: systemd", layout.ContainerdConf: "[plugins.'x'.containerd.runtimes.nvidia]\n"},
-		"its data in /data":      {layout.KubeletConfig: "cgroupDriver: systemd", layout.ContainerdConf: "version = 2\nroot = \"/data\"\n"},
-		"has --cloud-provider":   {layout.KubeletConfig: "cgroupDriver: systemd", "/etc/default/kubelet": `KUBELET_EXTRA_ARGS=--cloud-provider=external`},
-		"has --root-dir=/data":   {layout.KubeletConfig: "cgroupDriver: systemd", "/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--root-dir=/data"`},
-	} {
-		r := onKubeadm(t)
-		m := r.Machines[0]
-		m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("cgroupDriver: systemd")}}}
-		m.Host.(fleettest.DirHost).Write(t, files)
-		err := guardMachine(context.Background(), m, &config.Cluster{}, &plan.Plan{})
-		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%s: %v", want, err)
-		}
-		if want != "" && (!errors.Is(err, fleet.ErrUnfit) || exit.Remedy(err) == "") {
-			t.Errorf("%s: without a remedy: %v", want, err)
-		}
-	}
-	r, p := onKubeadm(t), &plan.Plan{}
-	m := r.Machines[0]
-	m.State.Resources = []node.Resource{{File: &node.File{Path: layout.KubeletConfig, Content: []byte("{}")}}}
-	m.Host.(fleettest.DirHost).Write(t, map[string]string{
-		"/var/lib/kubelet/kubeadm-flags.env": `KUBELET_KUBEADM_ARGS="--node-ip=10.0.0.11 --pod-infra-container-image=x"`,
-		"/etc/default/kubelet":               "# --commented=1\nKUBELET_EXTRA_ARGS=--v=4 --max-pods=7\n",
-	})
-	if err := guardMachine(context.Background(), m, &config.Cluster{}, p); err != nil || len(p.Warnings) != 2 || !strings.Contains(p.Warnings[0], "--v=4") || !strings.Contains(p.Warnings[1], "--max-pods=7") {
-		t.Errorf("%v: %q", err, p.Warnings)
 	}
 }
 

@@ -28,8 +28,13 @@ var clusterCertificate = regexp.MustCompile(`^` + layout.PKI +
 // reference starts at the referring file's directory. An absolute one stands for the file of the same base name in that
 // directory, unless it names one of the cluster's own certificates.
 func Read(program, flag, name string) (File, error) {
-	r := reader{program: program, flag: flag}
-	content, err := hclfile.ReadFile(name)
+	return ReadWith(program, flag, name, hclfile.ReadFile)
+}
+
+// ReadWith is like [Read], but gets the content of each file from readFile.
+func ReadWith(program, flag, name string, readFile func(name string) ([]byte, error)) (File, error) {
+	r := reader{program: program, flag: flag, readFile: readFile}
+	content, err := readFile(name)
 	if err != nil {
 		return File{}, errors.New(hclfile.Reason(err))
 	}
@@ -57,6 +62,7 @@ func Parse(content []byte) (doc map[string]any, err error) {
 // reader collects the parts of one flag's file.
 type reader struct {
 	program, flag string
+	readFile      func(name string) ([]byte, error)
 	parts         [][]byte
 	count         int // of the files that were read
 }
@@ -96,7 +102,7 @@ func (r *reader) follow(object map[string]any, key, value, dir string) error {
 	if path.IsAbs(value) {
 		name = filepath.Join(dir, path.Base(value))
 	}
-	content, err := hclfile.ReadFile(name)
+	content, err := r.readFile(name)
 	if err != nil {
 		return fmt.Errorf("%s names a file that is expected at %s: %s", key, name, hclfile.Reason(err))
 	}

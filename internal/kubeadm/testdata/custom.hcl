@@ -1,8 +1,8 @@
 # api.example.com:6443 stays as it is: whatever holds it is yours to look after. When all is taken over, the endpoint can be given to Slipway: free the address, and write load_balancer "vip" {}
-# kube-apiserver: --audit-log-maxage=3 is not set by Slipway
-# kubelet: kubeAPIQPS: 90 is not set by Slipway
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
-# CoreDNS: its Corefile (ConfigMap kube-system/coredns) is not the one that kubeadm writes, and Slipway's takes its place: what was added to it, such as zones of your own, ends
+# the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
+# kube-apiserver.pod.resources: cp-1, cp-2, cp-3: resources.requests.cpu is "900m" (Slipway's pod takes the place of this one)
+# cp-1, cp-2, cp-3, w-1: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, tlsCertFile, tlsCipherSuites, tlsMinVersion, tlsPrivateKeyFile
 cluster "kubernetes" {
   kubernetes = "${DEFAULT_VERSION}"
   endpoint   = "api.example.com:6443"
@@ -27,8 +27,35 @@ pki {
   extra_sans = ["kube.example.com"]
 }
 
+component "kube-apiserver" {
+  flags = {
+    audit-log-maxage                        = "3"
+    bind-address                            = "0.0.0.0"
+    service-account-extend-token-expiration = "true"
+  }
+}
+
+component "kube-proxy" {
+  config = {
+    conntrack = {
+      maxPerCore            = 32768
+      min                   = 131072
+      tcpCloseWaitTimeout   = "1h"
+      tcpEstablishedTimeout = "24h"
+    }
+  }
+}
+
 kubelet {
-  max_pods = 200
+  reserve = false
+  config = {
+    maxPods                         = 200
+    podPidsLimit                    = -1
+    seccompDefault                  = false
+    serializeImagePulls             = false
+    shutdownGracePeriod             = "0s"
+    shutdownGracePeriodCriticalPods = "0s"
+  }
 }
 
 cloud {

@@ -1,5 +1,8 @@
 # api.example.com:6443 stays as it is: whatever holds it is yours to look after. When all is taken over, the endpoint can be given to Slipway: free the address, and write load_balancer "vip" {}
 # flannel: Slipway's own DaemonSet kube-system/flannel takes the place of kube-flannel/kube-flannel-ds, over the same device and with the same ranges
+# the API servers answer requests without credentials only for their health and for cluster-info, write an audit log, and have the admission plugin NodeRestriction
+# cp-1, cp-2, cp-3, w-1: the kubelet no longer rotates its certificates: slipway apply renews them, so run it monthly
+# cp-1, cp-2, cp-3, w-1: Slipway registers the node, issues and renews its certificates, and restricts the kubelet's own server, so these fields change: address, enableProfilingHandler, failCgroupV1, registerWithTaints, rotateCertificates, tlsCertFile, tlsCipherSuites, tlsMinVersion, tlsPrivateKeyFile
 cluster "kubernetes" {
   kubernetes = "${DEFAULT_VERSION}"
   endpoint   = "api.example.com:6443"
@@ -24,8 +27,21 @@ pki {
 
 component "kube-apiserver" {
   flags = {
-    enable-admission-plugins = "AlwaysPullImages"
-    runtime-config           = "api/alpha=true"
+    bind-address                            = "0.0.0.0"
+    enable-admission-plugins                = "AlwaysPullImages,NodeRestriction"
+    runtime-config                          = "api/alpha=true"
+    service-account-extend-token-expiration = "true"
+  }
+}
+
+component "kube-proxy" {
+  config = {
+    conntrack = {
+      maxPerCore            = 32768
+      min                   = 131072
+      tcpCloseWaitTimeout   = "1h"
+      tcpEstablishedTimeout = "24h"
+    }
   }
 }
 
@@ -39,6 +55,16 @@ oidc "oidc" {
   required_claims = {
     a  = "b"
     hd = "example.com"
+  }
+}
+
+kubelet {
+  reserve = false
+  config = {
+    podPidsLimit                    = -1
+    seccompDefault                  = false
+    shutdownGracePeriod             = "0s"
+    shutdownGracePeriodCriticalPods = "0s"
   }
 }
 
