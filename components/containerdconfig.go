@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/pelletier/go-toml/v2"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/config/kubeflags"
@@ -21,7 +22,25 @@ func (in *Input) ContainerdConfig(n config.Node) (map[string]any, error) {
 	if err := toml.Unmarshal(own, &fields); err != nil {
 		return nil, fmt.Errorf("parse the settings of containerd: %w", err)
 	}
-	return withOverlay(kubeflags.Containerd, fields, in.Cluster.Containerd.For(n))
+	if fields, err = withOverlay(kubeflags.Containerd, fields, in.Cluster.Containerd.For(n)); err != nil {
+		return nil, err
+	}
+	setCgroupDriver(fields, systemdCgroup(in.Facts[n.Name]))
+	return fields, nil
+}
+
+// setCgroupDriver sets SystemdCgroup for each runtime of runc's shim that lacks it. The kubelet takes its cgroup driver
+// from the default runtime, and the other runtimes must have the same one.
+func setCgroupDriver(fields map[string]any, systemd bool) {
+	found, _, _ := unstructured.NestedFieldNoCopy(fields, "plugins", "io.containerd.cri.v1.runtime", "containerd", "runtimes")
+	runtimes, _ := found.(map[string]any)
+	for _, r := range runtimes {
+		runtime, _ := r.(map[string]any)
+		options, _ := runtime["options"].(map[string]any)
+		if runtime["runtime_type"] == "io.containerd.runc.v2" && options["SystemdCgroup"] == nil {
+			config.Merge(runtime, map[string]any{"options": map[string]any{"SystemdCgroup": systemd}})
+		}
+	}
 }
 
 // containerdFile returns the text of config.toml. Without an overlay, it keeps the comments of the template.

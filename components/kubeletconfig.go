@@ -29,7 +29,8 @@ func (in *Input) KubeletConfig(n config.Node) (map[string]any, error) {
 		own.MergeDefaultEvictionSettings = ptr.To(true)
 	}
 	gates, _ := overlay["featureGates"].(map[string]any)
-	if overlay["shutdownGracePeriodByPodPriority"] != nil || gates["GracefulNodeShutdown"] == false {
+	byPriority, _ := overlay["shutdownGracePeriodByPodPriority"].([]any)
+	if len(byPriority) > 0 || gates["GracefulNodeShutdown"] == false {
 		own.ShutdownGracePeriod, own.ShutdownGracePeriodCriticalPods = metav1.Duration{}, metav1.Duration{}
 	}
 	if grace, err := time.ParseDuration(fmt.Sprint(overlay["shutdownGracePeriod"])); err == nil && grace < shutdownGrace {

@@ -77,11 +77,20 @@ func (in *Input) kubeProxy() ([]runtime.Object, error) {
 // KubeProxyConfig returns the fields of the KubeProxyConfiguration: Slipway's, with those of the cluster file merged over
 // them. It returns an error if the cluster file sets a protected field.
 func (in *Input) KubeProxyConfig() (map[string]any, error) {
-	u, err := toUnstructured(in.ownKubeProxyConfig())
+	own, overlay := in.ownKubeProxyConfig(), in.Cluster.KubeProxy.For(config.Node{})
+	if conntrack, _ := overlay["conntrack"].(map[string]any); isPositive(conntrack["maxPerCore"]) || isPositive(conntrack["min"]) {
+		own.Conntrack.MaxPerCore, own.Conntrack.Min = nil, nil // each works only with upstream's default of the other
+	}
+	u, err := toUnstructured(own)
 	if err != nil {
 		return nil, err
 	}
-	return withOverlay(kubeflags.KubeProxy, u.Object, in.Cluster.KubeProxy.For(config.Node{}))
+	return withOverlay(kubeflags.KubeProxy, u.Object, overlay)
+}
+
+func isPositive(value any) bool {
+	number, _ := value.(int64)
+	return number > 0
 }
 
 func (in *Input) ownKubeProxyConfig() *proxyv1.KubeProxyConfiguration {

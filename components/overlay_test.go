@@ -33,6 +33,8 @@ func TestKubeletOverlay(t *testing.T) {
 		"eviction is merged":   {overlay: "{evictionHard: {memory.available: 1Gi}}", want: "{mergeDefaultEvictionSettings: true}"},
 		"reservation":          {overlay: "{}", reserve: true, want: "{systemReserved: {cpu: 130m, memory: 2048Mi}}"},
 		"reserved by the file": {overlay: "{kubeReserved: {memory: 1Gi}}", reserve: true, want: "{systemReserved: {cpu: 130m}}"},
+		"a limited cgroup":     {overlay: "{systemReservedCgroup: /system.slice}", reserve: true, want: "{systemReserved: null}"},
+		"no priorities":        {overlay: "{shutdownGracePeriodByPodPriority: []}", want: "{shutdownGracePeriod: 1m0s}"},
 		"a short shutdown":     {overlay: "{shutdownGracePeriod: 15s}", want: "{shutdownGracePeriodCriticalPods: 5s}"},
 		"shutdown by priority": {overlay: "{shutdownGracePeriodByPodPriority: [{priority: 0}]}", want: "{shutdownGracePeriod: 0s}"},
 	} {
@@ -79,6 +81,34 @@ func TestContainerdOverlayKeepsTheRest(t *testing.T) {
 	}
 	if change.Before = change.After + "# edited by hand"; ChangesOverlay(change) {
 		t.Error("a repair counts as a change of the overlay")
+	}
+}
+
+func TestAddedRuntimeHasTheCgroupDriver(t *testing.T) {
+	in := load(t, "vip")
+	in.Cluster.Containerd = overlayOf(t,
+		"{plugins: {io.containerd.cri.v1.runtime: {containerd: {runtimes: {crun: {runtime_type: io.containerd.runc.v2}}}}}}")
+	if text := string(in.file(t, "w-1", layout.ContainerdConf)); strings.Count(text, "SystemdCgroup") != 2 {
+		t.Errorf("runc and crun must both have SystemdCgroup:\n%s", text)
+	}
+}
+
+// kube-proxy ignores conntrack.min while maxPerCore is 0.
+func TestConntrackMinimumHasAnEffect(t *testing.T) {
+	in := load(t, "vip")
+	in.Cluster.KubeProxy = overlayOf(t, "{conntrack: {min: 524288}}")
+	fields, err := in.KubeProxyConfig()
+	if conntrack, _ := fields["conntrack"].(map[string]any); err != nil || conntrack["maxPerCore"] != nil {
+		t.Errorf("got %v, %v", conntrack, err)
+	}
+}
+
+// Without the resource, apply would restore the kernel's value after kube-proxy has set its own.
+func TestConntrackTimeoutStaysAResource(t *testing.T) {
+	in := load(t, "vip")
+	in.Cluster.KubeProxy = overlayOf(t, "{conntrack: {tcpEstablishedTimeout: 2h, tcpCloseWaitTimeout: 0s}}")
+	if got := in.conntrackTimeouts(in.declared(t, "w-1")); len(got) != 1 || got[0].Value != "7200" {
+		t.Errorf("got %+v", got)
 	}
 }
 

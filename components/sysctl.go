@@ -1,7 +1,9 @@
 package components
 
 import (
+	"fmt"
 	"strconv"
+	"time"
 
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
@@ -25,14 +27,7 @@ func (in *Input) sysctls(n config.Node) []node.Sysctl {
 		node.Sysctl{Key: "net.bridge.bridge-nf-call-iptables", Value: "1"},
 		node.Sysctl{Key: "net.bridge.bridge-nf-call-ip6tables", Value: "1", Optional: true},
 	)
-	// What kube-proxy would set itself; it cannot inside a container, and only once per machine is enough.
-	conntrack, _ := in.Cluster.KubeProxy.For(n)["conntrack"].(map[string]any)
-	if conntrack["tcpEstablishedTimeout"] == nil {
-		out = append(out, node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_established", Value: "86400", Optional: true})
-	}
-	if conntrack["tcpCloseWaitTimeout"] == nil {
-		out = append(out, node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_close_wait", Value: "3600", Optional: true})
-	}
+	out = append(out, in.conntrackTimeouts(n)...)
 	if in.Facts[n.Name].Container != "" {
 		return out // the rest belongs to the kernel as a whole, which is not this machine's own
 	}
@@ -52,4 +47,21 @@ func (in *Input) sysctls(n config.Node) []node.Sysctl {
 		node.Sysctl{Key: "fs.inotify.max_user_instances", Value: strconv.Itoa(config.InotifyInstances), Optional: true},
 		node.Sysctl{Key: "fs.inotify.max_user_watches", Value: strconv.Itoa(config.InotifyWatches), Optional: true},
 	)
+}
+
+// conntrackTimeouts returns the timeouts that kube-proxy would set itself, which it cannot inside a container. They
+// have the values of kube-proxy's config, so that the two do not overwrite each other. There, 0 leaves a timeout alone.
+func (in *Input) conntrackTimeouts(n config.Node) (out []node.Sysctl) {
+	conntrack, _ := in.Cluster.KubeProxy.For(n)["conntrack"].(map[string]any)
+	add := func(name, field string, timeout time.Duration) {
+		if given, err := time.ParseDuration(fmt.Sprint(conntrack[field])); err == nil {
+			timeout = given
+		}
+		if seconds := int(timeout.Seconds()); seconds > 0 {
+			out = append(out, node.Sysctl{Key: "net.netfilter.nf_conntrack_tcp_timeout_" + name, Value: strconv.Itoa(seconds), Optional: true})
+		}
+	}
+	add("established", "tcpEstablishedTimeout", 24*time.Hour)
+	add("close_wait", "tcpCloseWaitTimeout", time.Hour)
+	return out
 }

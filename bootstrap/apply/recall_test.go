@@ -120,3 +120,17 @@ func TestManifested(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+func TestRecallReservation(t *testing.T) {
+	m := &fleet.Machine{Node: config.Node{Role: config.ControlPlane}}
+	m.Facts.CPUs, m.Facts.MemoryBytes = 2, 4<<30
+	for text, want := range map[string]bool{
+		"systemReserved: {cpu: 70m, memory: 256Mi}": true,
+		"systemReserved: {memory: 256Mi}":           false,
+		"maxPods: 110":                              false,
+	} {
+		if got := hasDefaultReservation(config.Kubelet{}, m, []byte(text)); got != want {
+			t.Errorf("%s: got %t", text, got)
+		}
+	}
+}

@@ -5,7 +5,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 	"strings"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/bootstrap/fleet"
 	"github.com/slipway/slipway/bootstrap/state/journal"
@@ -26,13 +29,16 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		if m.Host == nil {
 			continue
 		}
-		files, err := fleet.ReadFiles(ctx, m, []string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network})
+		files, err := fleet.ReadFiles(ctx, m,
+			[]string{fleet.APIServerManifest, fleet.ControllerManifest, layout.Network, layout.KubeletConfig})
 		if err != nil {
 			return fleet.NodeError(m.Node.Name, err)
 		}
 		was, err := appliedFromManifests(files)
 		if m.FromKubeadm {
 			was.Plugin = journal.UnknownPlugin
+		} else {
+			was.Reserve = hasDefaultReservation(f.Cluster.Kubelet, m, files[layout.KubeletConfig])
 		}
 		if err == nil {
 			return f.Dir.Put(journal.AppliedFile, was)
@@ -43,6 +49,17 @@ func recallApplied(ctx context.Context, f *fleet.Fleet) error {
 		Message: "the version, ranges and domain that the cluster was made with are not known, " +
 			"so a file that says others is not refused: " + strings.Join(reasons, "; ")})
 	return nil
+}
+
+// hasDefaultReservation reports whether text, the configuration of m's kubelet, reserves what the default adds to k.
+func hasDefaultReservation(k config.Kubelet, m *fleet.Machine, text []byte) bool {
+	reserved := func(byDefault bool) any {
+		k.Reserve = &byDefault
+		return k.OverlayFor(m.Node, m.Facts.CPUs, m.Facts.MemoryBytes)["systemReserved"]
+	}
+	var live struct{ SystemReserved any }
+	return yaml.Unmarshal(text, &live) == nil && reflect.DeepEqual(live.SystemReserved, reserved(true)) &&
+		!reflect.DeepEqual(live.SystemReserved, reserved(false))
 }
 
 // appliedFromManifests returns the cluster's settings as the static pod manifests of a control plane have them.

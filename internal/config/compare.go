@@ -61,9 +61,7 @@ func (s settings) addBody(prefix string, body *hclsyntax.Body) {
 	for name, a := range body.Attributes {
 		switch e := a.Expr.(type) {
 		case *hclsyntax.ObjectConsExpr:
-			for _, item := range e.Items {
-				s.values[prefix+name+"["+s.source(item.KeyExpr.Range())+"]"] = s.source(item.ValueExpr.Range())
-			}
+			s.addObject(prefix+name, e)
 		case *hclsyntax.TupleConsExpr:
 			for _, element := range e.Exprs {
 				s.values[prefix+name+"["+s.source(element.Range())+"]"] = "true"
@@ -74,5 +72,17 @@ func (s settings) addBody(prefix string, body *hclsyntax.Body) {
 	}
 	for _, b := range body.Blocks {
 		s.addBlock(prefix, b)
+	}
+}
+
+// addObject adds each entry of an object as a setting, and likewise those of the objects in it.
+func (s settings) addObject(path string, object *hclsyntax.ObjectConsExpr) {
+	for _, item := range object.Items {
+		key := path + "[" + s.source(item.KeyExpr.Range()) + "]"
+		if inner, ok := item.ValueExpr.(*hclsyntax.ObjectConsExpr); ok && len(inner.Items) > 0 {
+			s.addObject(key, inner)
+		} else {
+			s.values[key] = s.source(item.ValueExpr.Range())
+		}
 	}
 }

@@ -21,7 +21,8 @@ func (k Kubelet) OverlayFor(n Node, cpus int, memory int64) map[string]any {
 	system, _ := fields["systemReserved"].(map[string]any)
 	kube, _ := fields["kubeReserved"].(map[string]any)
 	reserved := map[string]any{}
-	if system["cpu"] == nil && kube["cpu"] == nil && fields["reservedSystemCPUs"] == nil {
+	cpuList, _ := fields["reservedSystemCPUs"].(string)
+	if system["cpu"] == nil && kube["cpu"] == nil && cpuList == "" {
 		reserved["cpu"] = fmt.Sprintf("%dm", min(50+10*cpus, 500))
 	}
 	if system["memory"] == nil && kube["memory"] == nil && fields["reservedMemory"] == nil {
@@ -29,7 +30,9 @@ func (k Kubelet) OverlayFor(n Node, cpus int, memory int64) map[string]any {
 		gib := (memory + 1<<30 - 1) >> 30
 		reserved["memory"] = fmt.Sprintf("%dMi", min(max(64*gib, 256), 4096))
 	}
-	if k.Reserves() && len(reserved) > 0 {
+	// The kubelet may turn the reservation into a limit for this cgroup, and the default is too small for that.
+	cgroup, _ := fields["systemReservedCgroup"].(string)
+	if k.Reserves() && len(reserved) > 0 && cgroup == "" {
 		Merge(fields, map[string]any{"systemReserved": reserved})
 	}
 	return fields

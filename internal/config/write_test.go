@@ -319,3 +319,12 @@ func TestNothingOfTheClusterIsLeftOut(t *testing.T) {
 		}
 	})
 }
+
+// An old checkout that changes one nested field must not undo another one unnoticed.
+func TestNestedFieldsAreSettingsOfTheirOwn(t *testing.T) {
+	fields := map[string]any{"systemReserved": map[string]any{"cpu": "1", "memory": "1Gi"}}
+	got, err := Settings(&Cluster{Kubelet: Kubelet{Overlays: Overlays{{Config: fields}}}})
+	if err != nil || got["kubelet.config[systemReserved][cpu]"] != `"1"` {
+		t.Errorf("got %q, %v", got, err)
+	}
+}

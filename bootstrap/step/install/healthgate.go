@@ -84,6 +84,9 @@ func NewStrictHealthGate(f *fleet.Fleet, m *fleet.Machine) *HealthGate {
 	return &HealthGate{fleet: f, machine: m}
 }
 
+// WasReady reports whether the node was Ready before its change.
+func (g *HealthGate) WasReady() bool { return !g.notReady }
+
 // Pass waits at most for timeout until the node is as healthy as before its change, and has the declared version.
 // Set kubeletRestarted if the kubelet has restarted without a new version: Pass then also waits until it has renewed
 // its lease and its pods are Ready again.

@@ -1,4 +1,4 @@
-// Package podnetwork changes kube-proxy's mode and the settings of the pod network in a serving cluster. It changes
+// Package podnetwork changes the settings of kube-proxy and of the pod network in a serving cluster. It changes
 // one node at a time, and stops at a node that fails its checks.
 package podnetwork
 
@@ -16,7 +16,7 @@ const (
 	kubeProxy = "kube-proxy"
 )
 
-// Change is a change of kube-proxy's mode, or of the pod network's backend, MTU or enforcement of NetworkPolicies.
+// Change is a change of kube-proxy's settings, or of the pod network's backend, MTU or enforcement of NetworkPolicies.
 type Change struct {
 	from, to   settings
 	unfinished bool     // an earlier run has begun one

@@ -44,3 +44,14 @@ func TestFind(t *testing.T) {
 		}
 	}
 }
+
+// A DaemonSet alone would roll a kube-proxy that crashes soon after its start over all nodes.
+func TestSettingsOfKubeProxyPassTheGate(t *testing.T) {
+	change, err := Find(&config.Cluster{}, &plan.Plan{Objects: []plan.Object{{
+		ID: "ConfigMap kube-system/kube-proxy", Action: node.Update,
+		Before: `data: {config.conf: "{mode: ipvs}"}`, After: `data: {config.conf: "{mode: ipvs, ipvs: {scheduler: lc}}"}`,
+	}}})
+	if err != nil || change == nil || len(change.Risks()) > 0 {
+		t.Errorf("got %+v, %v; want a change without risks", change, err)
+	}
+}

@@ -3,6 +3,7 @@ package podnetwork
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -17,6 +18,7 @@ import (
 // settings are the network's settings as the objects in a plan have them. The fields of an unchanged object are empty.
 type settings struct {
 	proxy, backend, mtu string
+	proxyConfig         string // kube-proxy's configuration apart from its mode
 	policies            bool
 }
 
@@ -48,10 +50,12 @@ func (c *Change) read(o plan.Object) error {
 }
 
 func (s *settings) readProxy(object string) error {
-	var config struct{ Mode string }
+	var config map[string]any
 	ok, err := readFile(object, "config.conf", &config)
 	if s.proxy = unknown; ok {
-		s.proxy = cmp.Or(config.Mode, "iptables") // upstream's default
+		mode, _ := config["mode"].(string)
+		delete(config, "mode")
+		s.proxy, s.proxyConfig = cmp.Or(mode, "iptables"), fmt.Sprint(config) // iptables is upstream's default
 	}
 	return err
 }

@@ -33,7 +33,7 @@ func (r *Rollout) RollControlPlane(ctx context.Context, m *fleet.Machine, sink e
 	if err != nil {
 		return err
 	}
-	return r.whileDrained(ctx, m, sink, func() error {
+	return r.whileDrained(ctx, m, gate, sink, func() error {
 		if err := r.handOver(ctx, m, sink); err != nil {
 			return err
 		}

@@ -12,25 +12,52 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
 )
 
-// drains reports whether m is drained before its change. A worker is drained for a change of version, because a kubelet
-// of another minor version may not take over running pods:
-// https://kubernetes.io/releases/version-skew-policy/#kubelet
-//
-// Any node is drained if the cluster file changes the settings of its kubelet or containerd, unless it is the only node.
+// drains reports whether m is drained before its change.
 func (r *Rollout) drains(m *fleet.Machine) bool {
+	return r.drainsForVersion(m) || r.drainsForSettings(m)
+}
+
+// drainsForVersion reports whether m is a worker that gets another version. A kubelet of another minor version may not
+// take over running pods: https://kubernetes.io/releases/version-skew-policy/#kubelet
+func (r *Rollout) drainsForVersion(m *fleet.Machine) bool {
+	return m.Node.Role == config.Worker && r.Change != nil && install.RestartsWorkloads(m.Changes)
+}
+
+// drainsForSettings reports whether m is drained because the cluster file changes the settings of its kubelet or
+// containerd. The only node of a cluster is not. Nor is a node on which one of the two is down: its pods could not end,
+// and the change may be the repair.
+func (r *Rollout) drainsForSettings(m *fleet.Machine) bool {
 	c := r.Fleet.Cluster
-	if m.Node.Role == config.Worker && r.Change != nil && install.RestartsWorkloads(m.Changes) {
-		return true
-	}
-	return m.Node.Role != config.LoadBalancer && len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1 &&
+	down := install.StartsUnit(m.Changes, node.KubeletUnitID) || install.StartsUnit(m.Changes, node.ContainerdUnitID)
+	return m.Node.Role != config.LoadBalancer && len(c.ControlPlanes())+len(c.Workers())-len(r.Joining) > 1 && !down &&
 		slices.ContainsFunc(m.Changes, components.ChangesOverlay)
 }
 
-// whileDrained drains m if [Rollout.drains] says so, calls change, and uncordons m. A node that could not be reverted
-// stays cordoned. So does one whose change was interrupted: the next run uncordons it.
-func (r *Rollout) whileDrained(ctx context.Context, m *fleet.Machine, sink event.Sink, change func() error) error {
+// checkSettingsDrains refuses to drain nodes for new settings if that would delete pods without a controller.
+func (r *Rollout) checkSettingsDrains(ctx context.Context) error {
+	nodes := map[string]bool{}
+	for _, m := range r.Fleet.Machines {
+		if r.drainsForSettings(m) {
+			nodes[m.Node.Name] = true
+		}
+	}
+	if len(nodes) == 0 || r.Fleet.Cluster.Upgrade.DeleteBarePods || !fleet.HasServed(r.Fleet) {
+		return nil
+	}
+	return RunChecks(ctx, r.Fleet, func(ctx context.Context, client *kube.Client, refuse func(name, what, remedy string)) error {
+		return refuseBarePods(ctx, client, nodes, refuse)
+	})
+}
+
+// whileDrained drains m if [Rollout.drains] says so, calls change, and uncordons m. New settings do not drain a node that
+// is not Ready, since they may be its repair. A node that could not be reverted stays cordoned. So does one whose change
+// was interrupted: the next run uncordons it.
+func (r *Rollout) whileDrained(
+	ctx context.Context, m *fleet.Machine, gate *install.HealthGate, sink event.Sink, change func() error,
+) error {
 	uncordon := func(ctx context.Context) error {
 		client, err := r.Fleet.AnyAPI(ctx)
 		if err != nil {
@@ -38,7 +65,8 @@ func (r *Rollout) whileDrained(ctx context.Context, m *fleet.Machine, sink event
 		}
 		return client.Uncordon(ctx, m.Node.Name)
 	}
-	if r.drains(m) {
+	drained := r.drainsForVersion(m) || r.drainsForSettings(m) && gate.WasReady()
+	if drained {
 		client, err := r.Fleet.AnyAPI(ctx)
 		if err != nil {
 			return err
@@ -54,7 +82,7 @@ func (r *Rollout) whileDrained(ctx context.Context, m *fleet.Machine, sink event
 	if failed, ok := errors.AsType[*NodeError](err); ctx.Err() != nil || ok && !failed.Reverted() {
 		return err
 	}
-	if m.Node.Role != config.Worker && !r.drains(m) { // a control plane may be changed while no API server answers
+	if m.Node.Role != config.Worker && !drained { // a control plane may be changed while no API server answers
 		return err
 	}
 	return errors.Join(err, uncordon(ctx))

@@ -20,9 +20,14 @@ import (
 // minCertificateLifetime is how long certificates must still be valid. The rollout of a large cluster may take hours.
 const minCertificateLifetime = 24 * time.Hour
 
-// Preflight returns an error if a change of version or a rollback must not begin. It lets an unfinished upgrade
-// continue, because this run may be the repair. down is the result of [FindOutage].
+// Preflight returns an error if a change of version, a rollback or the drains for new settings must not begin. It lets an
+// unfinished upgrade continue, because this run may be the repair. down is the result of [FindOutage].
 func (r *Rollout) Preflight(ctx context.Context, down error) error {
+	if down == nil {
+		if err := r.checkSettingsDrains(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
 	case r.IsRollback():
 		return r.checkRollback(ctx)
@@ -143,7 +148,12 @@ func (r *Rollout) CheckBarePods(ctx context.Context, client *kube.Client, refuse
 	if err != nil {
 		return err
 	}
-	bare, err := client.BarePods(ctx, workers)
+	return refuseBarePods(ctx, client, workers, refuse)
+}
+
+// refuseBarePods calls refuse for each pod without a controller on the nodes.
+func refuseBarePods(ctx context.Context, client *kube.Client, nodes map[string]bool, refuse func(name, what, remedy string)) error {
+	bare, err := client.BarePods(ctx, nodes)
 	for _, p := range bare {
 		refuse("", "pod "+p+" has no controller, so that draining would delete it for good",
 			"let a Deployment or a Job make it, delete it, or allow it by upgrade { delete_bare_pods = true }")

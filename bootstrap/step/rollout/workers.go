@@ -42,7 +42,7 @@ func (r *Rollout) RollWorker(ctx context.Context, m *fleet.Machine, sink event.S
 	if err != nil {
 		return err
 	}
-	return r.whileDrained(ctx, m, sink, func() error {
+	return r.whileDrained(ctx, m, gate, sink, func() error {
 		err := m.Agent.Converge(ctx, install.Partial(m.State), sink)
 		if err == nil {
 			err = r.pass(ctx, gate, m, sink)

@@ -37,6 +37,9 @@ func valueProblem(c *config.Cluster, program string, o config.Overlay, path []st
 }
 
 func kubeletValueProblem(c *config.Cluster, path []string, value any) string {
+	if len(path) == 1 && value == "" { // the kubelet's default
+		return ""
+	}
 	text, _ := value.(string)
 	key := path[len(path)-1]
 	switch path[0] {
@@ -51,10 +54,12 @@ func kubeletValueProblem(c *config.Cluster, path []string, value any) string {
 	case "containerLogMaxSize":
 		return amountProblem(text)
 	case "evictionHard", "evictionSoft", "evictionMinimumReclaim":
-		if problem := config.ThresholdProblem(text); problem != "" && text != "100%" { // 100% turns a signal off
-			return fmt.Sprintf("%q %s", text, problem)
+		return cmp.Or(evictionProblem(path[0], text), choiceProblem(key, config.EvictionSignals()...))
+	case "qosReserved":
+		if !strings.HasSuffix(text, "%") {
+			return fmt.Sprintf(`%q is no share, such as "50%%"`, text)
 		}
-		return choiceProblem(key, config.EvictionSignals()...)
+		return choiceProblem(key, "memory")
 	case "evictionSoftGracePeriod":
 		return cmp.Or(choiceProblem(key, config.EvictionSignals()...), durationProblem(text))
 	case "reservedSystemCPUs":
@@ -77,6 +82,10 @@ func kubeletValueProblem(c *config.Cluster, path []string, value any) string {
 				return fmt.Sprintf("%q is no cipher suite.%s", item, hclfile.Suggest(item.(string), names))
 			}
 		}
+		forHTTP2 := func(item any) bool { return strings.HasSuffix(item.(string), "_WITH_AES_128_GCM_SHA256") }
+		if suites := value.([]any); len(suites) > 0 && !slices.ContainsFunc(suites, forHTTP2) {
+			return `the kubelet serves HTTP/2, which needs "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256". Add it`
+		}
 	case "providerID":
 		if c.Cloud == config.OwnCloud {
 			return `Slipway's cloud controller sets it. Remove it, or write cloud { provider = "external" }`
@@ -88,6 +97,7 @@ func kubeletValueProblem(c *config.Cluster, path []string, value any) string {
 func containerdValueProblem(c *config.Cluster, o config.Overlay, path []string, value any) string {
 	text, isText := value.(string)
 	switch key := path[len(path)-1]; {
+	case isText && text == "" && path[0] != "timeouts" && key != "default_runtime_name": // containerd's default
 	case isText && (path[0] == "timeouts" || strings.HasSuffix(key, "_timeout") || strings.HasSuffix(key, "_period")):
 		return durationProblem(text)
 	case kubeflags.FieldName(path) == "debug.level":
@@ -100,6 +110,21 @@ func containerdValueProblem(c *config.Cluster, o config.Overlay, path []string, 
 				return fmt.Sprintf("%s has no runtime %q. Give this block the same nodes as the runtime block", n.Name, text)
 			}
 		}
+	}
+	return ""
+}
+
+// evictionProblem returns why the kubelet refuses text as a value in field, or "".
+func evictionProblem(field, text string) string {
+	if problem := config.ThresholdProblem(text); problem != "" && text != "100%" { // 100% turns a signal off
+		return fmt.Sprintf("%q %s", text, problem)
+	}
+	isZero, isShare := total(100, text) == 0, strings.HasSuffix(text, "%")
+	switch isReclaim := field == "evictionMinimumReclaim"; {
+	case isZero && isShare && isReclaim:
+		return `a share must be more than 0. Write "0"`
+	case isZero && !isShare && !isReclaim:
+		return `an amount must be more than 0. "0%" turns the signal off`
 	}
 	return ""
 }

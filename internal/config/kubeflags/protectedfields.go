@@ -24,13 +24,14 @@ type protectedField struct {
 // protectedFields returns the table of program. The first row that matches a field decides.
 func protectedFields(program string) []protectedField {
 	const (
-		wired = "the rest of the cluster depends on it, so Slipway sets it"
-		cri   = "plugins/io.containerd.cri.v1."
-		runc  = cri + "runtime/containerd/runtimes/runc/"
+		wired  = "the rest of the cluster depends on it, so Slipway sets it"
+		cri    = "plugins/io.containerd.cri.v1."
+		runc   = cri + "runtime/containerd/runtimes/runc/"
+		socket = "/run/containerd/containerd.sock"
 	)
 	values := func(v ...any) []any { return v }
 	local := func(port int) []any {
-		return values(layout.Loopback(port), fmt.Sprint("0.0.0.0:", port), "0.0.0.0", "127.0.0.1")
+		return values(layout.Loopback(port), fmt.Sprint("0.0.0.0:", port), "0.0.0.0", "127.0.0.1", "")
 	}
 	return map[string][]protectedField{
 		Kubelet: {
@@ -41,8 +42,10 @@ func protectedFields(program string) []protectedField {
 			{"authorization/mode", values("Webhook"), "every service account could run commands in all pods", ""},
 			{"readOnlyPort", values(int64(0)), "that port shows all pods to strangers", "Read the metrics on port 10250, with a token."},
 			{"tlsMinVersion", values("VersionTLS12", "VersionTLS13"), "older versions are insecure", ""},
-			{"tlsCertFile tlsPrivateKeyFile rotateCertificates serverTLSBootstrap featureGates/RotateKubeletServerCertificate", nil,
+			{"tlsCertFile tlsPrivateKeyFile rotateCertificates serverTLSBootstrap", nil,
 				"the kubelet's certificates are signed by the cluster's CA, and Slipway sees to their renewal", ""},
+			{"featureGates/RotateKubeletServerCertificate featureGates/AllBeta", values(true),
+				"a worker that joined by hand could not get its serving certificate", ""},
 			{"staticPodURL staticPodURLHeader", nil, "whoever answers at that URL would be root on the node", "Use a DaemonSet."},
 			{"staticPodPath", values(layout.Manifests), wired, ""},
 			{"address", values("0.0.0.0"), "it differs from node to node", ""},
@@ -54,7 +57,9 @@ func protectedFields(program string) []protectedField {
 			{"podCIDR", nil, wired, "Use network { pods = … }."},
 			{"registerWithTaints", nil, "it would apply only when the Node is created", "Use taints in the node block."},
 			{"cgroupDriver", nil, "it must match containerd's, and Slipway chooses both by the machine", ""},
-			{"cgroupRoot containerRuntimeEndpoint imageServiceEndpoint runOnce", nil, wired, ""},
+			{"cgroupRoot", values("", "/"), wired, ""},
+			{"containerRuntimeEndpoint", values("unix://" + socket), wired, ""},
+			{"imageServiceEndpoint runOnce", nil, wired, ""},
 		},
 		KubeProxy: {
 			{"apiVersion kind", values("kubeproxy.config.k8s.io/v1alpha1", "KubeProxyConfiguration"), "it is the format of the file", ""},
@@ -70,16 +75,21 @@ func protectedFields(program string) []protectedField {
 			{"version", values(int64(3)), "it is the format of the file", "containerd config migrate converts an older file."},
 			{"root state", nil, wired, "Use data_directory to put the data on another disk."},
 			{"grpc/max_* debug/level debug/format debug/log_trace_id plugins/io.containerd.server.v1.metrics", nil, "", ""},
+			{"grpc/address", values(socket), wired, ""},
+			{"plugins/io.containerd.shim.v1.manager/env", nil, "it can load code into every shim, and may hold a secret", ""},
 			{"grpc ttrpc debug plugins/io.containerd.server.v1.*", nil, "whoever reaches containerd's sockets is root on the node", ""},
 			{"plugins/io.containerd.grpc.v1.cri/stream_server_address", values("127.0.0.1"), "its streams have no authentication", ""},
 			{"plugins/io.containerd.grpc.v1.cri/disable_tcp_service", values(true), "whoever reaches that service is root on the node", ""},
 			{"stream_processors", nil, "it runs commands as root on the nodes", "Put it into a file of a host block, and name that file in imports."},
+			{cri + "images/registry/config_path", values(layout.Registries), wired, "Use a registry block."},
 			{cri + "images/registry plugins/io.containerd.transfer.v1.local/config_path", nil,
 				"Slipway writes the settings of registries, and keeps their passwords out of the cluster", "Use a registry block."},
 			{"plugins/io.containerd.tracing.*/headers", nil, "it may hold a secret, and every node can read these settings", ""},
 			{cri + "images/pinned_images/sandbox", nil, "that image comes from the bundle", ""},
 			{cri + "runtime/cni/bin_dir* " + cri + "runtime/cni/conf_dir", nil, wired, ""},
-			{runc + "runtime_type " + runc + "options/BinaryName " + runc + "options/SystemdCgroup", nil, wired, "A runtime block adds another runtime."},
+			{runc + "runtime_type", values("io.containerd.runc.v2"), wired, "A runtime block adds another runtime."},
+			{runc + "runtime_path " + runc + "options/BinaryName", nil, wired, "A runtime block adds another runtime."},
+			{runc + "options/SystemdCgroup", nil, "it must match the kubelet's cgroup driver, and Slipway chooses both by the machine", ""},
 			{"plugins/io.containerd.snapshotter.v1.overlayfs/root_path plugins/io.containerd.snapshotter.v1.overlayfs/upperdir_label", nil,
 				"Slipway installs its programs from that snapshotter", ""},
 		},

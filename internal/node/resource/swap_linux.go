@@ -83,7 +83,7 @@ func (s swap) apply(ctx context.Context, p *Pass) error {
 	})
 }
 
-// releaseSwap turns on again what was on.
+// releaseSwap turns on again what was on, unless its file or device has been removed since.
 func (p *Pass) releaseSwap(e *inventory.Entry) error {
 	err := p.editFstab(func(line string) string { return strings.TrimPrefix(line, fstabMark) })
 	if err != nil {
@@ -96,6 +96,9 @@ func (p *Pass) releaseSwap(e *inventory.Entry) error {
 	var errs []error
 	for _, device := range strings.Fields(e.Before) {
 		if strings.Contains(" "+strings.Join(on, " ")+" ", " "+device+" ") {
+			continue
+		}
+		if _, err := os.Stat(p.Path(device)); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		_, err := machine.Output(context.Background(), nil, "swapon", "--", device)
