@@ -65,6 +65,11 @@ func TestUpstreamSettings(t *testing.T) {
 			t.Errorf("kube-proxy has:\n%s", proxy)
 		}
 	})
+	c.step("a node on which no new pod starts is reverted", func(*testing.T) {
+		broken := strings.Replace(upstreamSettings, "serializeImagePulls = false", `resolvConf = "/absent"`, 1)
+		c.says(c.run("apply", "-f", c.writeSingle(nodes+broken+`upgrade { gate_timeout = "40s" }`)), 6, "w-1", "a new pod starts", "/absent")
+		c.must("plan", "-f", with("", ""))
+	})
 	c.step("the CPU manager starts with other CPUs, and with no policy", func(*testing.T) {
 		c.must("apply", "-f", with("serializeImagePulls = false", `reservedSystemCPUs = "1"`))
 		c.must("apply", "-f", c.writeSingle(nodes))

@@ -104,7 +104,10 @@ func (g *HealthGate) Pass(ctx context.Context, timeout time.Duration, kubeletRes
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	return wait.Wait(ctx, sink, conditions...)
+	if err := wait.Wait(ctx, sink, conditions...); err != nil {
+		return err
+	}
+	return g.waitNewPodStarts(ctx, sink)
 }
 
 // Conditions returns the checks of the gate: the node is Ready at the declared version, kube-system runs on it, and
