@@ -57,6 +57,7 @@ func assemble(r *hclfile.Reader, path string, opts LoadOptions) *Cluster {
 	d.readGroups(top, "containerd", func(g NodeGroup, s hclfile.Section) { d.Containerd = append(d.Containerd, readOverlay(g, s)...) })
 	d.readRuntimes(top)
 	d.readNetwork(top.Sub("network"))
+	d.dropRepeatedFields()
 	d.readFirewall(top.Sub("firewall"))
 	d.readAddressPools(top)
 	d.Forwards = readForwards(top.Sub("dns"), d.Network)

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"slices"
 
 	"k8s.io/apimachinery/pkg/runtime"
@@ -53,6 +54,16 @@ func readOverlay(g NodeGroup, s hclfile.Section) Overlays {
 		s.Errorf(s.At("config"), "Bad value", "config holds a null in a list, or a text with a line break or an invisible character. Remove it.")
 	}
 	return Overlays{{NodeGroup: g, Config: config, Positions: positions}}
+}
+
+// dropRepeatedFields removes the fields from the overlays that repeat a setting of the network block. They are protected,
+// and files that come from other tools often have them.
+func (d *draft) dropRepeatedFields() {
+	n := d.Network
+	own := map[string]string{"clusterDomain": n.DNS, "mode": n.Proxy, "clusterCIDR": n.PodRange()}
+	for _, o := range slices.Concat(d.Kubelet.Overlays, d.KubeProxy) {
+		maps.DeleteFunc(o.Config, func(name string, value any) bool { return own[name] != "" && value == own[name] })
+	}
 }
 
 // normalize removes the nulls from all maps in value, since null means "not set" in HCL. It reports whether the rest

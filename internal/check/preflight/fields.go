@@ -55,20 +55,18 @@ func (j *fieldJudge) check(c *config.Cluster) error {
 	if err != nil {
 		return err
 	}
+	if shape == nil || j.now < 0 {
+		j.add(nil, warned("the fields of %s are not checked: this slipway does not know Kubernetes %s", j.program, c.Kubernetes))
+	} else {
+		j.checkShape(nil, j.overlay.Config, shape, newest)
+	}
+	wellTyped := len(j.findings) == 0
 	for path, value := range kubeflags.Leaves(j.overlay.Config) {
 		if refusal := kubeflags.FieldRefusal(j.program, path, value); refusal != "" {
 			j.add(path, refused("Protected field", "%s", refusal))
-		}
-	}
-	if shape == nil || j.now < 0 {
-		j.add(nil, warned("the fields of %s are not checked: this slipway does not know Kubernetes %s", j.program, c.Kubernetes))
-		return nil
-	}
-	if j.checkShape(nil, j.overlay.Config, shape, newest); len(j.findings) > 0 {
-		return nil // the other checks rely on the types
-	}
-	for path, value := range kubeflags.Leaves(j.overlay.Config) {
-		if path[0] == "featureGates" {
+		} else if !wellTyped { // the other checks rely on the types
+			continue
+		} else if path[0] == "featureGates" {
 			j.add(path, j.gate(kubeflags.GateSetting{Gate: path[1], Value: fmt.Sprint(value)}, false))
 		} else if problem := valueProblem(c, j.program, j.overlay, path, value); problem != "" {
 			j.add(path, refused("Bad value", "%s of %s: %s", kubeflags.FieldName(path), j.program, hclfile.EndSentence(problem)))

@@ -74,6 +74,8 @@ func TestFields(t *testing.T) {
 		{"kubelet", `providerID = "x"`, "cloud controller"},
 		{proxy, `ipvs = { strictARP = true }, metricsBindAddress = "0.0.0.0:10249"`, ""},
 		{proxy, `ipvs = { strictArp = true }`, `Did you mean "strictARP"?`},
+		{"kubelet", `clusterDomain = "cluster.local"`, ""},
+		{"kubelet", `staticPodPath = ""`, `cannot be ""`},
 		{proxy, `mode = "ipvs"`, "network { proxy"},
 		{"containerd", runtime + `{ enable_unprivileged_ports = false } }, debug = { level = "warn" }`, ""},
 		{"containerd", runtime + `{ containerd = { default_runtime_name = "a", runtimes = { a = { options = { B = 1 } } } } } }`, ""},

@@ -118,7 +118,7 @@ func FieldRefusal(program string, path []string, value any) string {
 		case p.why == "" || slices.ContainsFunc(p.allowed, func(v any) bool { return reflect.DeepEqual(v, value) }):
 			return ""
 		case p.allowed != nil:
-			return fmt.Sprintf("%s cannot be %v: %s. %s", about, value, p.why, cmp.Or(p.instead, "Remove it."))
+			return fmt.Sprintf("%s cannot be %#v: %s. %s", about, value, p.why, cmp.Or(p.instead, "Remove it."))
 		default:
 			return fmt.Sprintf("%s cannot be set: %s. %s", about, p.why, cmp.Or(p.instead, "Remove it."))
 		}
