@@ -2,6 +2,7 @@ package kubeadm
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"path"
 	"regexp"
@@ -31,6 +32,10 @@ type program struct {
 func (r *reading) compareControlPlanes() {
 	byName := map[string][]program{}
 	for _, n := range r.cluster.Nodes {
+		if r.TakenOver[n.Name] {
+			continue
+		}
+		r.checkManifestCopies(n.Name)
 		for _, pod := range r.staticPods(n.Name) {
 			name := pod.Labels["component"]
 			if n.Role == config.ControlPlane && pod.Labels["tier"] == "control-plane" && kubeadmFlags(r, name, n) != nil {
@@ -44,13 +49,30 @@ func (r *reading) compareControlPlanes() {
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		for _, p := range byName[name] {
 			r.compareFlags(p, byName[name])
-			r.comparePod(p.node.Name, name, "Slipway's pod takes the place of this one", p.withoutFlagVolumes())
+			r.comparePod(p.node.Name, name, "Slipway's pod takes the place of this one",
+				p.withoutFlagVolumes(r.cluster.Flags[name]))
 			if name == layout.APIServer {
 				r.login(p)
 			}
 		}
 	}
 	r.checkKubeVIP()
+}
+
+// checkManifestCopies refuses a manifest of the control plane under another name than kubeadm's, such as a backup. The
+// kubelet reads it, too, and could run it in place of Slipway's.
+func (r *reading) checkManifestCopies(node string) {
+	m := r.Machines[node]
+	if m == nil {
+		return
+	}
+	for _, file := range slices.Sorted(maps.Keys(m.StaticPods)) {
+		name := m.StaticPods[file].Name
+		if kubeadmFlags(r, name, config.Node{}) != nil && path.Base(file) != name+".yaml" {
+			r.add(node, Finding{What: fmt.Sprintf("%s would compete with Slipway's pod %s", file, name), Refused: true,
+				Remedy: "keep only " + name + ".yaml in that directory"})
+		}
+	}
 }
 
 // staticPods returns the static pods of the named node: from its manifests if it was read, and otherwise from the API.
@@ -96,11 +118,16 @@ var repeatable = regexp.MustCompile(`^(feature-gates|runtime-config|controllers|
 	`service-account-(issuer|key-file)|tls-sni-cert-key|authorization-mode|etcd-servers.*|requestheader-.*s)$`)
 
 // withoutFlagVolumes returns the pod without the volumes that hold what its flags name. Those are kept or lost with
-// their flags.
-func (p program) withoutFlagVolumes() corev1.PodTemplateSpec {
+// their flags. declared are the flags that a cluster file can keep: they get no volume, except for the audit log.
+func (p program) withoutFlagVolumes(declared map[string]string) corev1.PodTemplateSpec {
 	pod := *p.pod.Spec.DeepCopy()
 	c := &pod.Containers[0]
-	values := slices.Concat(slices.Collect(maps.Values(p.flags)), p.login["ca-file"])
+	values := slices.Clone(p.login["ca-file"])
+	for flag, value := range p.flags {
+		if declared[flag] == "" || flag == "audit-log-path" && effective.HostPath(p.pod, value) == value {
+			values = append(values, value)
+		}
+	}
 	c.VolumeMounts = slices.DeleteFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool {
 		dir := path.Clean(m.MountPath)
 		used := dir != layout.Etcd && dir != layout.PKI && dir != layout.EtcdPKI &&

@@ -65,7 +65,7 @@ func (f *Observed) read(given *config.Cluster, dir string) *reading {
 	r.podNetwork()
 	base := r.cluster
 	base.Nodes = base.ControlPlanes()
-	if _, err := complete(&base); err == nil {
+	if _, err := f.complete(&base); err == nil {
 		r.base = &base
 	}
 	r.compareConfiguration()
@@ -87,7 +87,7 @@ func (r *reading) target() *components.Input {
 	if r.given != nil {
 		return in
 	}
-	c, err := complete(&r.cluster)
+	c, err := r.complete(&r.cluster)
 	if err == nil {
 		in.Cluster, c.Files = c, r.cluster.Files
 		return in
@@ -100,8 +100,16 @@ func (r *reading) target() *components.Input {
 }
 
 // complete returns c with its defaults, or an error if c is no valid cluster file.
-func complete(c *config.Cluster) (*config.Cluster, error) {
-	return config.ReadStored("it", config.Write(c), config.LoadOptions{Growing: true})
+func (f *Observed) complete(c *config.Cluster) (*config.Cluster, error) {
+	key := effective.Format(c)
+	if f.completed[key] == nil {
+		valid, err := config.ReadStored("it", config.Write(c), config.LoadOptions{Growing: true})
+		if err != nil {
+			return nil, err
+		}
+		f.completed[key] = valid
+	}
+	return new(*f.completed[key]), nil
 }
 
 // isValid reports whether a cluster file can hold what add sets.
@@ -118,7 +126,7 @@ func (r *reading) objection(add func(*config.Cluster)) string {
 	key := effective.Format(c)
 	if _, known := r.objections[key]; !known {
 		r.objections[key] = "the cluster file cannot hold this value"
-		if valid, err := complete(&c); err == nil {
+		if valid, err := r.complete(&c); err == nil {
 			if refused, err := preflight.RefusedFlags(valid); len(refused) > 0 {
 				r.objections[key] = strings.TrimSuffix(strings.TrimSuffix(refused[0].Detail, " Remove it."), ".")
 			} else if err == nil {
@@ -145,10 +153,11 @@ func (f *Observed) facts() map[string]node.Facts {
 	return out
 }
 
-// declared returns the nodes of in that are nodes of the kubeadm cluster.
+// declared returns the nodes of in that are nodes of the kubeadm cluster, and not yet taken over.
 func (r *reading) declared(in *components.Input) []config.Node {
 	return slices.DeleteFunc(slices.Clone(in.Cluster.Nodes), func(n config.Node) bool {
-		return !slices.ContainsFunc(r.live, func(l kube.ExportedNode) bool { return l.Name == n.Name })
+		return r.TakenOver[n.Name] ||
+			!slices.ContainsFunc(r.live, func(l kube.ExportedNode) bool { return l.Name == n.Name })
 	})
 }
 
@@ -214,7 +223,8 @@ func (r *reading) readNodes() {
 			r.refuse("move the node to containerd first", "%s runs its containers with %s, and Slipway with containerd", n.Name, info.ContainerRuntimeVersion)
 		}
 		// Kubelets with --cloud-provider=external and --node-ip set the annotation.
-		if n.Annotations["alpha.kubernetes.io/provided-node-ip"] != "" || n.Spec.ProviderID != "" && r.runsCloudController() {
+		if n.Annotations["alpha.kubernetes.io/provided-node-ip"] != "" || r.hasCloudFlag(n.Name) ||
+			n.Spec.ProviderID != "" && r.runsCloudController() {
 			r.cluster.Cloud = config.ExternalCloud
 		}
 		if len(n.Spec.PodCIDRs) > 1 {

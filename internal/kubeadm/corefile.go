@@ -95,6 +95,9 @@ func (d directive) isKeptBy(other directive) bool {
 	if d.zone == "." && len(d.words) > 2 && d.words[0] == "forward" && d.words[1] != "." { // the same as a server block
 		d.zone, d.words = d.words[1], slices.Concat([]string{"forward", "."}, d.words[2:])
 	}
+	if slices.Contains(other.block, "pods insecure") && !slices.Contains(d.block, "pods insecure") {
+		return false // kubeadm has always written it, so the owner has removed it
+	}
 	return strings.TrimSuffix(d.zone, ".") == strings.TrimSuffix(other.zone, ".") && slices.Equal(d.words, other.words) &&
 		!slices.ContainsFunc(d.block, func(line string) bool { return !slices.Contains(other.block, line) })
 }

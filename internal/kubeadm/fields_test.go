@@ -136,7 +136,7 @@ func outcomeOf(t *testing.T, f *Observed, program string, schema effective.Schem
 			return "reported"
 		}
 	}
-	c, err := complete(export.Cluster)
+	c, err := f.complete(export.Cluster)
 	if err != nil {
 		t.Fatal(err)
 	}

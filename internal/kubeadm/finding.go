@@ -26,7 +26,12 @@ type Finding struct {
 func (f Finding) String() string {
 	text := f.What
 	if len(f.Nodes) > 0 {
-		text = strings.Join(sanitize.Lines(f.Nodes, 5), ", ") + ": " + text
+		shown := sanitize.Lines(f.Nodes, 5)
+		nodes := strings.Join(shown, ", ")
+		if more := len(f.Nodes) - len(shown); more > 0 {
+			nodes += fmt.Sprintf(" and %d more", more)
+		}
+		text = nodes + ": " + text
 	}
 	if f.Remedy != "" {
 		text += " (" + f.Remedy + ")"
@@ -115,7 +120,7 @@ func AcceptLine(findings []Finding) string {
 
 // secretText matches a URL with a login or a query, and names under which programs keep credentials.
 var secretText = regexp.MustCompile(
-	`://[^/]*@|://\S*\?|(?i)(passw(or)?d|secret|token|[._-]key|\.auth|\.env|\.args)("|=|$)|(?i:\.headers?\b|URLHeader)`)
+	`://[^/]*@|://\S*\?|(?i)(passw(or)?d|secret|token|[._-]key|\.auth|\.env|\.args)("|=|$)|(?i:\.headers?\b|url-?header)`)
 
 // mayBeSecret reports whether the value of the named setting must stay out of the cluster file and of messages.
 func mayBeSecret(name string, value any) bool {

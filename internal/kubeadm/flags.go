@@ -45,7 +45,8 @@ func (r *reading) compareFlags(p program, all []program) {
 			remedy = "the control planes differ, and a cluster file sets the same for all. " + remedy
 		}
 		if what := "it is " + showFlag(flag, value); essentialFlag.MatchString(flag) ||
-			p.name+" "+flag == layout.APIServer+" secure-port" || flag == "etcd-servers" && !isLocalEtcd(value, all) {
+			p.name+" "+flag == layout.APIServer+" secure-port" ||
+			flag == "etcd-servers" && !isLocalEtcd(value, r.cluster.ControlPlanes()) {
 			if isStock {
 				remedy = "set it back to " + own + ", as kubeadm does by itself"
 			}
@@ -67,10 +68,10 @@ func isReplacedByFile(p program, flag string) bool {
 }
 
 // isLocalEtcd reports whether each of the comma-separated URLs leads to a member on a control plane.
-func isLocalEtcd(urls string, all []program) bool {
+func isLocalEtcd(urls string, planes []config.Node) bool {
 	return !slices.ContainsFunc(strings.Split(urls, ","), func(url string) bool {
-		return !strings.HasPrefix(url, "https://127.0.0.1:") && !slices.ContainsFunc(all, func(p program) bool {
-			return strings.HasPrefix(url, "https://"+p.node.Address.String()+":")
+		return !strings.HasPrefix(url, "https://127.0.0.1:") && !slices.ContainsFunc(planes, func(n config.Node) bool {
+			return strings.HasPrefix(url, "https://"+n.Address.String()+":")
 		})
 	})
 }

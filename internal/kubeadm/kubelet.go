@@ -3,6 +3,7 @@ package kubeadm
 import (
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/slipway/slipway/internal/base/layout"
@@ -63,6 +64,14 @@ func (r *reading) compareKubeletFields(keep map[string]effective.Fields) {
 	r.cluster.Kubelet.Overlays = r.overlays(keep)
 }
 
+// hasCloudFlag reports whether the named node was read, and its kubelet leaves the Node to a cloud controller.
+func (f *Observed) hasCloudFlag(node string) bool {
+	m := f.Machines[node]
+	return m != nil && slices.ContainsFunc(m.Kubelet.Flags, func(f effective.Flag) bool {
+		return f.Name == "cloud-provider" && f.Value != ""
+	})
+}
+
 // kubeletOf returns the fields of the named node's kubelet.
 func (f *Observed) kubeletOf(node string) effective.Fields {
 	if m := f.Machines[node]; m != nil {
@@ -100,6 +109,8 @@ func isReplaced(d difference) bool {
 	switch d.path {
 	case "rotateCertificates", "serverTLSBootstrap", "registerWithTaints":
 		return true
+	case effective.PathOf("featureGates", "RotateKubeletServerCertificate"): // on by default; hardening guides set it
+		return d.is == true
 	case "address", "tlsCertFile", "tlsPrivateKeyFile", "tlsMinVersion", "tlsCipherSuites", "enableProfilingHandler",
 		"failCgroupV1":
 		return effective.Equal(d.is, effective.KubeletSchema().Default(d.path))
@@ -125,7 +136,7 @@ func (r *reading) compareKubeletFlags(n config.Node, k effective.Kubelet, file *
 			r.add(n.Name, Finding{What: "its kubelet has --root-dir=" + f.Value, Refused: true,
 				Remedy: "move the directory to " + layout.Kubelet + ", or mount it there"})
 		case f.Name == "cloud-provider":
-			if r.cluster.Cloud = config.ExternalCloud; file.Cloud != config.ExternalCloud {
+			if file.Cloud != config.ExternalCloud {
 				r.add(n.Name, Finding{What: "its kubelet has --cloud-provider=" + f.Value, Refused: true,
 					Remedy: `keep the cluster's own cloud controller: write cloud { provider = "external" }`})
 			}

@@ -32,8 +32,10 @@ func (r *reading) podNetwork() {
 	r.tell("flannel: Slipway's own DaemonSet kube-system/flannel takes the place of %s/%s, over the same device and with the same ranges", d.Namespace, d.Name)
 	for _, c := range d.Spec.Template.Spec.Containers {
 		for _, f := range effective.ParseFlags(slices.Concat(c.Command, c.Args)) {
-			if strings.HasPrefix(f.Name, "iface") || f.Name == "public-ip" {
-				r.tell("flannel has --%s=%s, and Slipway's uses each node's address", f.Name, f.Value)
+			usual := f.Value == "true" && (f.Name == "ip-masq" || f.Name == "kube-subnet-mgr")
+			if c.Name == "kube-flannel" && !usual || strings.HasPrefix(f.Name, "iface") || f.Name == "public-ip" {
+				r.lose("", "flannel.--"+f.Name, "Slipway's flannel uses each node's address, and takes no flags",
+					"it is %s", showFlag(f.Name, f.Value))
 			}
 		}
 	}

@@ -53,7 +53,8 @@ func (r *reading) login(p program) {
 	}
 	for _, option := range slices.Sorted(maps.Keys(p.login)) {
 		if !convertedOption.MatchString(option) {
-			r.lose(p.node.Name, p.name+".oidc-"+option, "the oidc block cannot say it", "it is %s", p.login.last(option))
+			r.lose(p.node.Name, p.name+".oidc-"+option, "the oidc block cannot say it", "it is %s",
+				showFlag(option, p.login.last(option)))
 		}
 	}
 	if file := p.login.last("ca-file"); file != "" && providers != nil {

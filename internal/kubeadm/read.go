@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/slipway/slipway/internal/client/kube"
+	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/kubeadm/effective"
 	"github.com/slipway/slipway/internal/node"
 )
@@ -34,11 +35,14 @@ type Observed struct {
 	Machines map[string]*effective.Machine
 	// Facts holds the facts of the nodes by name, if the caller has them.
 	Facts map[string]node.Facts
+	// TakenOver holds the names of the nodes that an interrupted takeover has changed already. They are not compared.
+	TakenOver map[string]bool
 
-	objections  map[string]string // cached results of [reading.objection]
-	settings    effective.Fields  // all of ClusterConfiguration
-	dnsAddress  string            // of the Service kube-dns
-	policies    bool              // there are NetworkPolicies
+	objections  map[string]string          // cached results of [reading.objection]
+	completed   map[string]*config.Cluster // cached results of [Observed.complete]
+	settings    effective.Fields           // all of ClusterConfiguration
+	dnsAddress  string                     // of the Service kube-dns
+	policies    bool                       // there are NetworkPolicies
 	config      configuration
 	kubelet     map[string]any
 	proxy       map[string]any
@@ -77,7 +81,7 @@ type configuration struct {
 // Read fetches the configuration, nodes and system workloads of a kubeadm cluster from its API. It returns nil and no
 // error if the cluster has no kubeadm configuration.
 func Read(ctx context.Context, client *kube.Client) (*Observed, error) {
-	f := &Observed{objections: map[string]string{}}
+	f := &Observed{objections: map[string]string{}, completed: map[string]*config.Cluster{}}
 	text, err := configMap(ctx, client, metav1.NamespaceSystem, ConfigName, "ClusterConfiguration")
 	if err != nil || text == "" {
 		return nil, err

@@ -199,7 +199,7 @@ func (g *registry) readHosts(text []byte) {
 	if err == nil {
 		tree, err = toml.LoadBytes(text)
 	}
-	if err != nil {
+	if err != nil || len(fields) > 100 { // each field could become a finding
 		g.other = append(g.other, "hosts.toml")
 		return
 	}

@@ -146,6 +146,17 @@ func TestCustomClusters(t *testing.T) {
 			has:  []string{`cluster "cluster-local"`, "verbosity = 2", "169.254.25.10", "dns { enabled = false"},
 			lost: "kubelet.--runtime-cgroups", missed: "coredns.service kube-apiserver.event-ttl kubelet.clusterDNS kubelet.logging.verbosity",
 		},
+		"secrets in flags": {edit: apiFlags("oidc-client-secret=" + secretValue),
+			files: map[string]disk{"w-1": {extraArgs: "KUBELET_EXTRA_ARGS=--manifest-url-header=Authorization:" + secretValue}},
+			lost:  "kube-apiserver.oidc-client-secret kubelet.--manifest-url-header"},
+		"settings that are easy to miss": {
+			edit: []string{"           pods insecure\n", "", "image: x}", "image: x, args: [--ip-masq, --kube-subnet-mgr, --iface=eth1]}",
+				"- --snapshot-count=10000", "- --log-outputs=/log/etcd", "    - mountPath: /var/lib/etcd\n",
+				"    - {mountPath: /log, name: log}\n    - mountPath: /var/lib/etcd\n"},
+			files: map[string]disk{"*": {"/etc/docker/certs.d/r.example.com/ca.crt": "x",
+				layout.KubeletConfig: "featureGates: {RotateKubeletServerCertificate: true}"}},
+			has:  []string{"dns { enabled = false"},
+			lost: "containerd.registry.r.example.com.ca.crt etcd.pod.volumeMounts.log flannel.--iface", missed: "coredns.kubernetes etcd.log-outputs"},
 		"hostile node": {
 			files: map[string]disk{"w-1": {layout.KubeletConfig: `kubeletCgroups: "${file(\"/etc/passwd\")}"` + "\n" +
 				`"a\"]\nnode \"x\" {": 1` + "\nsystemCgroups: \"a\\nb\"\nstaticPodURLHeader: {a: [" + secretValue + "]}"}},

@@ -206,7 +206,7 @@ func preamble(export kubeadm.Export, warnings []string) []byte {
 		}
 	}
 	section("This file may be incomplete:", warnings)
-	section("With Slipway these become otherwise than they are:", notes)
+	section("What a takeover changes, and what it leaves to you:", notes)
 	section("These settings cannot be kept:", losses)
 	if len(losses) > 0 {
 		out.WriteString("# The takeover stops until you accept that, with this line in the cluster block:\n#   " +

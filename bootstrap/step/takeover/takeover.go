@@ -68,7 +68,7 @@ func NotBegun(f *fleet.Fleet) bool {
 // over, and adds warnings to p for what will change.
 func Guard(ctx context.Context, f *fleet.Fleet, p *plan.Plan) error {
 	if !NotBegun(f) {
-		return nil
+		return guardRemaining(ctx, f, p)
 	}
 	client, err := f.AnyAPI(ctx)
 	if err != nil {
@@ -149,7 +149,7 @@ func guardLive(f *fleet.Fleet, live *config.Cluster) (out []config.Objection) {
 func guardSharedAddress(f *fleet.Fleet) (out []config.Objection) {
 	c := f.Cluster
 	if c.LoadBalancer.Kind != config.External || c.EndpointName != "" || c.Endpoint.Port() != layout.APIServerPort ||
- c.ListensEverywhere(layout.APIServer) {
+		c.ListensEverywhere(layout.APIServer) {
 		return nil
 	}
 	for _, m := range f.ControlPlanes() {

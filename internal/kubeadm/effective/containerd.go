@@ -56,8 +56,13 @@ func readContainerd(ctx context.Context, source Source) (c Containerd, err error
 		return c, fmt.Errorf("the output of containerd config default: %w", err)
 	}
 	main := cmp.Or(flagValue(ParseFlags(c.Unit.Command), "config", "c"), layout.ContainerdConf)
-	if c.Config, err = readImports(ctx, source, main, defaults["imports"]); err != nil {
+	if c.Config, err = readImports(ctx, source, main); err != nil {
 		return c, err
+	}
+	for p, now := range changedDefaults() {
+		if old, ok := defaults[p]; ok {
+			c.Config[p], defaults[p] = cmp.Or(c.Config[p], old), now
+		}
 	}
 	legacy := legacyDefaults()
 	maps.DeleteFunc(c.Config, func(p Path, value any) bool {
@@ -78,18 +83,19 @@ func readContainerd(ctx context.Context, source Source) (c Containerd, err error
 
 // RegistryDirs returns the directories in which containerd looks for the settings of registries.
 func (c Containerd) RegistryDirs() []string {
-	return strings.Split(cmp.Or(c.Config.Text("plugins", ImagesPlugin, "registry", "config_path"), layout.Registries), ":")
+	const byDefault = layout.Registries + ":/etc/docker/certs.d"
+	return strings.Split(cmp.Or(c.Config.Text("plugins", ImagesPlugin, "registry", "config_path"), byDefault), ":")
 }
 
-// readImports merges the file main and all that it imports. implied are the imports of a file that names none.
-func readImports(ctx context.Context, source Source, main string, implied any) (Fields, error) {
+// readImports merges the file main and all that it imports.
+func readImports(ctx context.Context, source Source, main string) (Fields, error) {
 	merged, loaded := Fields{}, map[string]bool{}
 	for pending, rounds := []string{main}, 0; len(pending) > 0; pending, rounds = pending[1:], rounds+1 {
 		files, err := source.Glob(ctx, pending[0])
 		if err != nil {
 			return nil, err
 		}
-		if rounds+len(files) > maxImports {
+		if max(rounds, len(loaded))+len(files) > maxImports {
 			return nil, fmt.Errorf("%q imports more than %d files", main, maxImports)
 		}
 		for _, file := range slices.Sorted(maps.Keys(files)) {
@@ -100,9 +106,6 @@ func readImports(ctx context.Context, source Source, main string, implied any) (
 			fields, err := parseContainerd(files[file])
 			if err != nil {
 				return nil, fmt.Errorf("%q: %w", file, err)
-			}
-			if fields["imports"] == nil && file == main {
-				fields["imports"] = implied
 			}
 			imports, _ := fields["imports"].([]any)
 			for _, item := range imports {
@@ -121,7 +124,8 @@ func readImports(ctx context.Context, source Source, main string, implied any) (
 
 // ParseTOML returns the values in a TOML file. Its error does not quote the text, which may be secret.
 func ParseTOML(text []byte) (Fields, error) {
-	if bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > 10000 { // the parser recurses without a limit
+	count := func(sign byte) int { return bytes.Count(text, []byte{sign}) }
+	if count('[')+count('{')+count('.') > 10000 { // the parser recurses without a limit
 		return nil, errors.New("it has too many tables and lists")
 	}
 	tree, err := toml.LoadBytes(text)
@@ -188,6 +192,14 @@ func migrate(keys []string) []string {
 		}
 	}
 	return append([]string{"plugins", plugin}, rest...)
+}
+
+// changedDefaults returns the defaults of Slipway's containerd that containerd 1 does not share. A machine's value is a
+// setting if it differs from these, also if no file has it.
+func changedDefaults() Fields {
+	return builtIn(`plugins: {
+io.containerd.cri.v1.runtime: {enable_unprivileged_ports: true, enable_unprivileged_icmp: true},
+io.containerd.nri.v1.nri: {disable: false}}`)
 }
 
 // legacyDefaults returns former defaults of settings that containerd no longer has. Files that were made with

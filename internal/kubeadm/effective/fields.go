@@ -115,10 +115,29 @@ func ParseYAML(text []byte) (map[string]any, error) {
 	if err := utilyaml.Unmarshal(text, &tree); err != nil {
 		return nil, errors.New("expected an object in YAML")
 	}
+	if flatSize(tree, 0) > maxFlatSize {
+		return nil, errors.New("it has too many settings, or their names are too long")
+	}
 	if tree == nil {
 		tree = map[string]any{}
 	}
 	return tree, nil
+}
+
+// maxFlatSize limits the [flatSize] of one file. Each path repeats the keys above it, so a file of 1 MiB could otherwise
+// take many GiB.
+const maxFlatSize = 1 << 18
+
+// flatSize estimates the bytes that [Flatten] needs for value, whose path has pathLength bytes.
+func flatSize(value any, pathLength int) (size int) {
+	inner, ok := value.(map[string]any)
+	if !ok {
+		return pathLength + 64
+	}
+	for key, v := range inner {
+		size += flatSize(v, pathLength+len(key)+1)
+	}
+	return size
 }
 
 // builtIn parses YAML that is part of this program.

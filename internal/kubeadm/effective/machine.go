@@ -56,7 +56,7 @@ func Read(ctx context.Context, source Source, controlPlane bool) (m *Machine, er
 	if m.Containerd, err = readContainerd(ctx, source); err != nil {
 		return nil, err
 	}
-	if len(m.Kubelet.Config)+len(m.Kubelet.Flags)+len(m.Containerd.Config) > maxSettings {
+	if len(m.Kubelet.Config)+len(m.Kubelet.Flags)+len(m.Containerd.Config)+len(m.Containerd.RegistryFiles) > maxSettings {
 		return nil, fmt.Errorf("the kubelet and containerd have more than %d settings", maxSettings)
 	}
 	manifests, err := source.Glob(ctx, layout.Manifests+"/*")
@@ -81,7 +81,7 @@ func Read(ctx context.Context, source Source, controlPlane bool) (m *Machine, er
 // readFlagFiles adds the files that the pod's flags name to m.Files. It reads none of the cluster's own keys.
 func (m *Machine) readFlagFiles(ctx context.Context, source Source, pod corev1.Pod) error {
 	read := func(inside string) ([]byte, error) {
-		file := hostPath(pod, inside)
+		file := HostPath(pod, inside)
 		if file == "" || authorityKey.MatchString(file) {
 			return nil, nil
 		}
@@ -140,9 +140,9 @@ func (f File) readParts(read func(string) ([]byte, error), content []byte, dir, 
 	return nil
 }
 
-// hostPath returns where the machine has the file that the pod's first container sees at inside, or "" if it is not
+// HostPath returns where the machine has the file that the pod's first container sees at inside, or "" if it is not
 // mounted.
-func hostPath(pod corev1.Pod, inside string) (file string) {
+func HostPath(pod corev1.Pod, inside string) (file string) {
 	longest := 0
 	for _, mount := range pod.Spec.Containers[0].VolumeMounts {
 		at := path.Clean(mount.MountPath)

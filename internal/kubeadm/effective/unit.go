@@ -2,6 +2,7 @@ package effective
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"os"
 	"path"
@@ -30,6 +31,12 @@ type Directive struct {
 var unitDirs = [...]string{layout.Units, "/run/systemd/system", "/usr/local/lib/systemd/system",
 	"/usr/lib/systemd/system", "/lib/systemd/system"}
 
+// These limits keep a compromised node from exhausting the memory.
+const (
+	maxUnitLines    = 500
+	maxCommandBytes = 1 << 16 // of ExecStart and the values of its variables
+)
+
 // readUnit reads the service with that name, its drop-ins and its environment files.
 // https://www.freedesktop.org/software/systemd/man/latest/systemd.service.html#Command%20lines
 func readUnit(ctx context.Context, source Source, name string) (Unit, error) {
@@ -51,7 +58,11 @@ func readUnit(ctx context.Context, source Source, name string) (Unit, error) {
 			u.Directives = append(u.Directives, d)
 		}
 	}
-	for _, d := range directives(files, name) {
+	lines, tooLarge := directives(files, name), fmt.Errorf("the unit %s has too many settings", name)
+	if len(lines) > maxUnitLines {
+		return Unit{}, tooLarge
+	}
+	for _, d := range lines {
 		switch d.Name {
 		case "ExecStart":
 			start = d.Value
@@ -80,17 +91,23 @@ func readUnit(ctx context.Context, source Source, name string) (Unit, error) {
 			for _, assignment := range parseEnvironmentFile(string(files[file])) {
 				declare(Directive{File: file, Stays: d.Stays}, assignment)
 			}
+			if len(u.Directives) > maxSettings {
+				return Unit{}, tooLarge
+			}
 		}
 	}
-	u.expand(start, variables)
+	if len(u.Directives) > maxSettings || !u.expand(start, variables) {
+		return Unit{}, tooLarge
+	}
 	return u, nil
 }
 
-// expand sets u.Command to the words of start, and removes the variables that it uses from u.Directives.
-func (u *Unit) expand(start string, variables map[string]string) {
-	used := map[string]bool{}
+// expand sets u.Command to the words of start, and removes the variables that it uses from u.Directives. It
+// returns false if the command is too long.
+func (u *Unit) expand(start string, variables map[string]string) bool {
+	used, size := map[string]bool{}, len(start)
 	lookup := func(name string) string {
-		if used[name] && len(variables[name]) > 4096 { // repeating a large value must not exhaust the memory
+		if size += len(variables[name]); size > maxCommandBytes {
 			return ""
 		}
 		used[name] = true
@@ -106,6 +123,7 @@ func (u *Unit) expand(start string, variables map[string]string) {
 	u.Directives = slices.DeleteFunc(u.Directives, func(d Directive) bool {
 		return d.Name == "Environment" && (used[d.Value] || variables[d.Value] == "")
 	})
+	return size <= maxCommandBytes
 }
 
 // directives returns the lines of the section Service: first the unit's, then those of its drop-ins by name.
