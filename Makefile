@@ -188,7 +188,7 @@ bench: bundles
 # FILE is its cluster file. FOCUS and SKIP choose tests by regular expressions. docs/manual/conformance.md says more.
 PROCESSES ?= 8
 conformance: CLUSTER = $(if $(filter command,$(origin KUBECONFIG)),--kubeconfig '$(KUBECONFIG)' --file '$(FILE)',--kubeconfig build/lab/kubeconfig --file examples/ha.hcl)
-conformance: deps
+conformance: deps $(SLIPWAY)
 	$(ROOMY) go build -buildvcs=$(VCS) -o build/tools/conformance ./cmd/conformance
 	build/tools/conformance $(CLUSTER) --processes $(PROCESSES) --focus '$(FOCUS)' --skip '$(SKIP)'
 

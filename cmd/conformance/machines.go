@@ -16,6 +16,7 @@ import (
 	"github.com/slipway/slipway/internal/base/event"
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/bundle"
+	"github.com/slipway/slipway/internal/client/agent"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/config"
 )
@@ -64,6 +65,10 @@ func (s *suite) withImages(ctx context.Context, path, tests string, do func(vari
 		return err
 	}
 	defer f.Close()
+	// Where sshd forbids forwarding, the agent opens the connections. This program is no agent.
+	if f.Binary, err = agent.BinaryFromFile(filepath.Join("bin", "slipway")); err != nil {
+		return err
+	}
 	if err := f.Connect(ctx); err != nil {
 		return err
 	}
