@@ -52,9 +52,6 @@ func (ch *change) compareCRDs(ctx context.Context, client *kube.Client, r *relea
 func (c *Charts) createCRDs(
 	ctx context.Context, client *kube.Client, sink event.Sink, crds []*unstructured.Unstructured,
 ) error {
-	if len(crds) == 0 {
-		return nil
-	}
 	if err := client.Apply(ctx, crds); err != nil {
 		return err
 	}

@@ -101,6 +101,27 @@ func describeLosses(ctx context.Context, client *kube.Client, deleted []*unstruc
 	return losses, nil
 }
 
+// describeScaleDowns returns a loss for each StatefulSet that has fewer replicas in after than in before, and that
+// deletes the claims of the pods that it no longer needs.
+func describeScaleDowns(before, after []*unstructured.Unstructured) (losses []loss) {
+	replicas := func(o *unstructured.Unstructured) int64 {
+		if n, found, _ := unstructured.NestedInt64(o.Object, "spec", "replicas"); found {
+			return n
+		}
+		return 1
+	}
+	earlier := byKey(before)
+	for _, o := range after {
+		policy, _, _ := unstructured.NestedString(o.Object, "spec", "persistentVolumeClaimRetentionPolicy", "whenScaled")
+		if old := earlier[usermanifest.Key(o)]; policy == "Delete" && old != nil && replicas(o) < replicas(old) {
+			text := fmt.Sprintf("the claims of %s, as it shrinks from %d to %d replicas",
+				sanitize.Line(kube.ID(o)), replicas(old), replicas(o))
+			losses = append(losses, loss{key: fmt.Sprint("claims of ", o.GetName(), " beyond ", replicas(o)), text: text})
+		}
+	}
+	return losses
+}
+
 // listContents names the custom objects of a CRD, and the claims of a namespace or of a StatefulSet.
 func listContents(ctx context.Context, client *kube.Client, o *unstructured.Unstructured) (ids []string, err error) {
 	kind := schema.GroupKind{Kind: "PersistentVolumeClaim"}
@@ -139,25 +160,30 @@ func (ch *change) findLosses(ctx context.Context, client *kube.Client) error {
 	anyObject := func(*unstructured.Unstructured) bool { return true }
 	switch removed := without(ch.before.Objects, ch.after.Objects); ch.action {
 	case uninstall: // here Helm looks for its annotation in the manifest, and otherwise in the live object
-		ch.deleted, err = selectLive(ctx, client, slices.DeleteFunc(removed, helm.IsKept), anyObject)
+		ch.deleted, err = selectLive(ctx, client, without(removed, ch.before.Kept), anyObject)
 	case upgrade, rollback:
 		ch.deleted, err = selectLive(ctx, client, removed, func(o *unstructured.Unstructured) bool { return !helm.IsKept(o) })
 	}
 	if err != nil {
 		return err
 	}
-	// Helm deletes the object of a hook before or after it runs the hook.
-	replaced, err := selectLive(ctx, client, ch.hooks(), holdsData)
+	// Helm deletes the object of a hook before or after it runs the hook, unless it is a CRD.
+	isLost := func(o *unstructured.Unstructured) bool { return holdsData(o) && !isCRD(o) }
+	replaced, err := selectLive(ctx, client, ch.hooks(), isLost)
 	if err != nil {
 		return err
 	}
-	if ch.losses, err = describeLosses(ctx, client, slices.Concat(ch.deleted, replaced)); err != nil || !ch.canRollBack() {
+	if ch.losses, err = describeLosses(ctx, client, slices.Concat(ch.deleted, replaced)); err != nil {
 		return err
 	}
-	if replaced, err = selectLive(ctx, client, ch.before.HooksOf(rollback.hookEvent()), holdsData); err != nil {
+	if ch.losses = append(ch.losses, describeScaleDowns(ch.before.Objects, ch.after.Objects)...); !ch.canRollBack() {
+		return nil
+	}
+	if replaced, err = selectLive(ctx, client, ch.before.HooksOf(rollback.hookEvent()), isLost); err != nil {
 		return err
 	}
 	added := slices.DeleteFunc(without(ch.after.Objects, ch.before.Objects), helm.IsKept)
 	ch.rollbackLosses, err = describeLosses(ctx, client, slices.Concat(added, replaced))
+	ch.rollbackLosses = append(ch.rollbackLosses, describeScaleDowns(ch.after.Objects, ch.before.Objects)...)
 	return err
 }

@@ -22,20 +22,26 @@ func (c *Charts) applyRelease(ctx context.Context, client *kube.Client, sink eve
 	if !r.isPending() {
 		return nil
 	}
-	if err := c.compare(ctx, client, r); err != nil || !r.isPending() {
+	if err := c.recheck(ctx, client, r); err != nil || !r.isPending() {
 		return err
 	}
+	if crds := r.change.missingCRDs; len(crds) > 0 {
+		if err := c.createCRDs(ctx, client, sink, crds); err != nil {
+			return fmt.Errorf("create the CRDs of release %s: %w", r.id(), err)
+		}
+		// With its CRDs, the chart may render other objects, and its lookups work.
+		if err := c.recheck(ctx, client, r); err != nil || !r.isPending() {
+			return err
+		}
+	}
 	ch := r.change
-	if risk := c.unagreed(ch.consents(r)); risk != "" {
-		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because the plan did not show this: "+risk,
-			"run slipway apply again")
+	if ch.action == upgrade && ch.refused != "" { // it was rendered without lookups, so its deletions are unknown
+		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because its dry run failed: "+ch.refused,
+			"correct the chart or its values, and run slipway apply again")
 	}
 	subject := fmt.Sprintf("%s %s", ch.action, r.id())
 	sink.Emit(event.Event{Kind: event.Started, Subject: subject})
-	err := c.createCRDs(ctx, client, sink, ch.missingCRDs)
-	if err == nil {
-		err = c.runHelm(ctx, client, r, ch.action, ch.history)
-	}
+	err := c.runHelm(ctx, client, r, ch.action, ch.history)
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -44,6 +50,18 @@ func (c *Charts) applyRelease(ctx context.Context, client *kube.Client, sink eve
 	}
 	sink.Emit(event.Event{Kind: event.Done, Subject: subject})
 	ch.action = keep
+	return nil
+}
+
+// recheck compares r again. It returns an error if the change has a risk that the plan did not show.
+func (c *Charts) recheck(ctx context.Context, client *kube.Client, r *release) error {
+	if err := c.compare(ctx, client, r); err != nil || !r.isPending() {
+		return err
+	}
+	if risk := c.unagreed(r.change.consents(r)); risk != "" {
+		return exit.New(exit.Failed, "release "+r.id()+" was not changed, because the plan did not show this: "+risk,
+			"run slipway apply again")
+	}
 	return nil
 }
 
@@ -177,7 +195,12 @@ func (c *Charts) rollBack(ctx context.Context, client *kube.Client, sink event.S
 	if last := history.Last(); !last.IsSlipways() {
 		return "", fmt.Errorf("somebody else has made revision %d", last.Number)
 	}
-	if risk := c.unagreed(r.change.rollbackConsents(r)); risk != "" {
+	// The failed revision may have other objects than the plan's rendering had.
+	back := &change{action: rollback, history: history}
+	if err := back.compareRevisions(ctx, client, r); err != nil {
+		return "", err
+	}
+	if risk := c.unagreed(consentToLosses(r, "the rollback deletes these for good", back.losses)); risk != "" {
 		return "", errors.New("the plan did not show this: " + risk)
 	}
 	subject := fmt.Sprintf("%s %s", rollback, r.id())

@@ -29,11 +29,17 @@ func (c *Charts) render(
 		args = append(args, "--is-upgrade")
 	}
 	var out []byte
+	rendered := false
 	if client != nil {
 		cmd.Args, cmd.API = slices.Concat(args, []string{"--dry-run=server"}), client
 		out, refused = c.helm.Run(ctx, cmd)
+		if rendered = refused == nil; !rendered && strings.Contains(refused.Error(), "cannot be imported") {
+			cmd.Args = append(cmd.Args, "--take-ownership") // a dry run takes nothing, and the lookups still work
+			out, err = c.helm.Run(ctx, cmd)
+			rendered = err == nil
+		}
 	}
-	if client == nil || refused != nil {
+	if !rendered {
 		versions, err := c.listAPIVersions(client)
 		if err != nil {
 			return helm.Rendering{}, nil, err
@@ -43,12 +49,19 @@ func (c *Charts) render(
 			return helm.Rendering{}, nil, err
 		}
 	}
-	rendering, err := helm.ParseRendering(string(out))
+	rendering, err := r.archive.ParseOutput(string(out))
 	if err != nil {
 		return rendering, nil, err
 	}
-	if refused != nil && strings.Contains(refused.Error(), "no matches for kind") {
+	isNamed := func(crd *unstructured.Unstructured) bool {
+		return strings.Contains(refused.Error(), fmt.Sprintf("install: %s %q in namespace", crd.GetKind(), crd.GetName()))
+	}
+	switch {
+	case refused == nil:
+	case strings.Contains(refused.Error(), "no matches for kind"):
 		refused = c.checkKinds(client, rendering)
+	case slices.ContainsFunc(rendering.CRDs, isNamed): // only --include-crds makes Helm ask who owns those
+		refused = nil
 	}
 	return rendering, refused, setNamespaces(client, r.Namespace, rendering)
 }

@@ -73,16 +73,73 @@ func TestParseRendering(t *testing.T) {
 ---
 # Source: web/templates/hook.yaml
 {kind: Job, metadata: {name: e, annotations: {helm.sh/hook: "pre-install, post-upgrade"}}}`)
-	var got []string
-	for _, objects := range [][]*unstructured.Unstructured{r.CRDs, r.Objects, r.HooksOf("upgrade"), r.HooksOf("delete")} {
-		names := ""
-		for _, o := range objects {
-			names += o.GetName()
-		}
-		got = append(got, names)
+	if got := joinNames(r.CRDs, r.Objects, r.HooksOf("upgrade"), r.HooksOf("delete")); err != nil || got != "ab cd e " {
+		t.Error(got, err)
 	}
-	if diff := cmp.Diff([]string{"ab", "cd", "e", ""}, got); err != nil || diff != "" {
-		t.Error(err, diff)
+}
+
+func TestListsAreSortedAsAWhole(t *testing.T) {
+	r, err := ParseRendering(`
+kind: List
+items:
+- {kind: A, metadata: {name: a, annotations: {helm.sh/resource-policy: keep}}}
+- {kind: A, metadata: {name: b, annotations: {helm.sh/hook: pre-upgrade}}}
+---
+{kind: List, metadata: {annotations: {helm.sh/hook: Pre-Upgrade}}, items: [{kind: A, metadata: {name: c}}]}
+---
+{kind: A, metadata: {name: d, annotations: {helm.sh/resource-policy: keep}}}
+---
+{kind: A, metadata: {name: e, annotations: {helm.sh/resource-policy: Keep}}}`)
+	if got := joinNames(r.Objects, r.HooksOf("upgrade"), r.Kept); err != nil || got != "abde c d" {
+		t.Error(got, err)
+	}
+}
+
+func TestCRDFileWithSourceComments(t *testing.T) {
+	file := "---\n# Source: other/templates/crds.yaml\n{kind: CustomResourceDefinition, metadata: {name: a}}\n"
+	r, err := pack(t, "crds/all.yaml", file).ParseOutput("---\n# Source: web/crds/all.yaml\n" + file +
+		"\n---\n# Source: web/templates/b.yaml\n{kind: Service, metadata: {name: b}}")
+	if got := joinNames(r.CRDs, r.Objects); err != nil || got != "a b" {
+		t.Error(got, err)
+	}
+}
+
+// joinNames returns one word for each list, made of the names of its objects.
+func joinNames(lists ...[]*unstructured.Unstructured) string {
+	words := make([]string, len(lists))
+	for i, objects := range lists {
+		for _, o := range objects {
+			words[i] += o.GetName()
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+func TestMessageHidesPiecesOfValues(t *testing.T) {
+	r := NewRedactor(nil, Values{"a": "*hunter2", "b": "salt&pepper", "c": `it's-"a"`}, nil)
+	for text, want := range map[string]string{
+		"yaml: unknown anchor 'hunter2' referenced": "yaml: unknown anchor '(hidden)' referenced",
+		`Invalid value: "salt\u0026pepper"`:         `Invalid value: "(hidden)"`,
+		`'it\'s-"a"' does not match`:                "'(hidden)' does not match",
+		"CustomResourceDefinition dXNlcjpwYXNz":     "CustomResourceDefinition (hidden)",
+	} {
+		if got := r.Message(text); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestSecretDefaultsAreHidden(t *testing.T) {
+	for defaults, shown := range map[string]bool{
+		"secrets: {db: hunter2}":                     false,
+		"env: [{name: DB_PASSWORD, value: hunter2}]": false,
+		"url: postgres://app:hunter2@db":             false,
+		"env: [{name: MODE, value: hunter2}]":        true,
+		"tolerations: [{key: hunter2}]":              true,
+	} {
+		if got := NewRedactor(pack(t, "values.yaml", defaults), nil, nil).hideText("hunter2"); (got != hidden) != shown {
+			t.Errorf("%s: got %s", defaults, got)
+		}
 	}
 }
 

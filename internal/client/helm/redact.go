@@ -36,6 +36,7 @@ const (
 type Redactor struct {
 	words   map[string]bool // may be shown
 	short   map[string]bool // words of values shorter than minSubstring
+	pieces  map[string]bool // longer words of values; a parser may quote one alone
 	secrets []string        // texts from the values, longest first
 	public  []string
 }
@@ -43,7 +44,8 @@ type Redactor struct {
 // NewRedactor returns a redactor for a release with that chart, values and history. The chart may be nil. The texts in
 // public, such as the release's name, are never hidden.
 func NewRedactor(chart *Archive, values Values, history History, public ...string) *Redactor {
-	r := &Redactor{words: map[string]bool{}, short: map[string]bool{}, public: append(public, "Helm", "true", "false")}
+	r := &Redactor{words: map[string]bool{}, short: map[string]bool{}, pieces: map[string]bool{}}
+	r.public = append(public, "Helm", "true", "false")
 	r.allow("namespace") // Slipway adds this key
 	r.allow(strings.Join(r.public, " "))
 	if chart != nil {
@@ -55,7 +57,7 @@ func NewRedactor(chart *Archive, values Values, history History, public ...strin
 			}
 			var defaults map[string]any
 			if yaml.Unmarshal(content, &defaults) == nil { // Helm reports a mistake
-				r.addDefaults("", defaults)
+				r.addDefaults(defaults, false)
 			}
 		}
 	}
@@ -66,7 +68,7 @@ func NewRedactor(chart *Archive, values Values, history History, public ...strin
 	for _, revision := range []*Revision{history.Find(Deployed), history.Last()} {
 		if revision != nil {
 			r.allow(revision.Chart.Metadata.String())
-			r.addDefaults("", revision.Chart.Defaults)
+			r.addDefaults(revision.Chart.Defaults, false)
 			for _, f := range slices.Concat(revision.Chart.Templates, revision.Chart.Files) {
 				r.allow(string(f.Data))
 			}
@@ -87,22 +89,28 @@ func (r *Redactor) allow(text string) {
 	}
 }
 
-// addDefaults allows the words of a chart's default values, unless their key suggests a secret.
-func (r *Redactor) addDefaults(key string, value any) {
+var (
+	suggestsSecret = regexp.MustCompile(`(?i)(pass(word|wd|phrase)?|pwd|secret|token|credential|dsn|.key)s?$`).MatchString
+	urlLogin       = regexp.MustCompile(`://[^/\s]*@`)
+)
+
+// addDefaults allows the words of a chart's default values. An operator's own chart may have secrets there. So it leaves
+// out the logins in URLs, and the values below a key or beside a name that suggests a secret.
+func (r *Redactor) addDefaults(value any, isSecret bool) {
 	switch v := value.(type) {
 	case map[string]any:
+		name, _ := v["name"].(string) // as in a list of environment variables
 		for key, inner := range v {
 			r.allow(key)
-			r.addDefaults(key, inner)
+			r.addDefaults(inner, isSecret || suggestsSecret(key) || key == "value" && suggestsSecret(name))
 		}
 	case []any:
 		for _, item := range v {
-			r.addDefaults(key, item)
+			r.addDefaults(item, isSecret)
 		}
 	default:
-		suggests := func(suffix string) bool { return strings.HasSuffix(strings.ToLower(key), suffix) }
-		if key == "key" || !slices.ContainsFunc([]string{"password", "passphrase", "secret", "token", "key"}, suggests) {
-			r.allow(fmt.Sprint(v))
+		if !isSecret {
+			r.allow(urlLogin.ReplaceAllString(fmt.Sprint(v), " "))
 		}
 	}
 }
@@ -124,17 +132,29 @@ func (r *Redactor) addValues(value any) {
 			r.secrets = append(r.secrets, digits, fmt.Sprint(v))
 		}
 	case string:
+		for _, word := range splitWords(v) {
+			r.pieces[word] = len(word) >= minSubstring
+		}
 		for _, text := range append(strings.Split(v, "\n"), v) { // templates indent the lines
 			switch text = strings.TrimSpace(text); {
 			case slices.Contains(r.public, text):
 			case len(text) < minSubstring:
 				r.short[text] = true
 			default:
-				quoted := strconv.Quote(text)
-				r.secrets = append(r.secrets, text, quoted[1:len(quoted)-1], url.QueryEscape(text),
-					base64.StdEncoding.EncodeToString([]byte(text)))
+				r.secrets = append(r.secrets, listSpellings(text)...)
 			}
 		}
+	}
+}
+
+// listSpellings returns text, and the forms in which templates and error messages commonly write it.
+func listSpellings(text string) []string {
+	quoted := strconv.Quote(text)
+	quoted = quoted[1 : len(quoted)-1]
+	return []string{
+		text, quoted, url.QueryEscape(text), base64.StdEncoding.EncodeToString([]byte(text)),
+		strings.NewReplacer("&", `\u0026`, "<", `\u003c`, ">", `\u003e`).Replace(quoted), // JSON
+		strings.NewReplacer(`\"`, `"`, "'", `\'`).Replace(quoted),                        // errors of values.schema.json
 	}
 }
 
@@ -234,14 +254,26 @@ func (r *Redactor) Object(o, old *unstructured.Unstructured) (string, error) {
 	return string(out), err
 }
 
+// isIdentifier reports whether word looks like the name of a kind or a field, and not like random letters or base64.
+func isIdentifier(word string) bool {
+	capitals := len(regexp.MustCompile(`[A-Z]`).FindAllString(word, -1))
+	return len(word) < 40 && !strings.ContainsAny(word, "0123456789+=") && capitals*3 < len(word)
+}
+
 // Message returns a message of Helm or of the API as one line. It hides the values, and anything that looks like a key
 // or a hash.
 func (r *Redactor) Message(text string) string {
 	text = regexp.MustCompile(`[A-Za-z0-9+]{12,}=*`).ReplaceAllStringFunc(r.markValues(text), func(word string) string {
-		if r.words[word] || len(word) < 40 && !strings.ContainsAny(word, "0123456789+=") {
+		if r.words[word] || isIdentifier(word) {
 			return word
 		}
 		return marker
+	})
+	text = regexp.MustCompile(`[\pL\pN]+`).ReplaceAllStringFunc(text, func(word string) string {
+		if r.pieces[word] && !r.words[word] {
+			return marker
+		}
+		return word
 	})
 	text = regexp.MustCompile(`"[^"\s]{1,3}"|'[^'\s]{1,3}'`).ReplaceAllStringFunc(text, func(quoted string) string {
 		if r.short[quoted[1:len(quoted)-1]] {

@@ -1,0 +1,47 @@
+package charts
+
+import (
+	"fmt"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/slipway/slipway/internal/client/helm"
+)
+
+func parseObjects(t *testing.T, text string) []*unstructured.Unstructured {
+	t.Helper()
+	r, err := helm.ParseRendering(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.Objects
+}
+
+func TestScaleDownIsALoss(t *testing.T) {
+	const set = "{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, " +
+		"spec: {replicas: %s, persistentVolumeClaimRetentionPolicy: {whenScaled: %s}}}"
+	before := parseObjects(t, fmt.Sprintf(set, "3", "Retain"))
+	for _, c := range []struct {
+		replicas, policy string
+		losses           int
+	}{{"2", "Delete", 1}, {"null", "Delete", 1}, {"3", "Delete", 0}, {"0", "Retain", 0}} {
+		if got := describeScaleDowns(before, parseObjects(t, fmt.Sprintf(set, c.replicas, c.policy))); len(got) != c.losses {
+			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+// holdsData depends on client-go's global scheme, to which any imported package could add groups.
+func TestHoldsData(t *testing.T) {
+	for text, want := range map[string]bool{
+		"{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition}": true,
+		"{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot}":        true,
+		"{apiVersion: v1, kind: PersistentVolumeClaim}":                         true,
+		"{apiVersion: apps/v1, kind: StatefulSet}":                              false,
+	} {
+		if holdsData(parseObjects(t, text)[0]) != want {
+			t.Errorf("%s: want %t", text, want)
+		}
+	}
+}
