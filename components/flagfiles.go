@@ -69,8 +69,8 @@ func withFileFlag(command []string, flag, path string) []string {
 	var out []string
 	for _, arg := range command {
 		switch isMode := strings.HasPrefix(arg, mode); {
-		case strings.HasPrefix(arg, "--"+flag+"="), isMode &&
-			flag == flagfile.Authorization: // the API server refuses both
+		case strings.HasPrefix(arg, "--"+flag+"="): // replaced below
+		case isMode && flag == flagfile.Authorization: // the API server refuses both together
 		case isMode && flag == flagfile.AuthorizationWebhook:
 			out = append(out, arg+",Webhook")
 		case isMode && flag == flagfile.AuthorizationPolicy:

@@ -79,7 +79,7 @@ func checkpoints(k *kubeletv1.KubeletConfiguration, facts node.Facts) map[string
 	if k.MemoryManagerPolicy == kubeletv1.StaticMemoryManagerPolicy {
 		memory = digest(k.ReservedMemory, facts.MemoryBytes)
 	}
-	return map[string]string{layout.Kubelet + "/cpu_manager_state": cpu, layout.Kubelet + "/memory_manager_state": memory}
+	return map[string]string{layout.Kubelet + "/cpu_manager_state": cpu, node.MemoryManagerState: memory}
 }
 
 // program gives the multi-call binary the name of one of its programs, by which it is called, and by which its process is found.

@@ -178,7 +178,7 @@ func (m *machine) make(r node.Resource) {
 	if id == node.KubeletUnitID {
 		m.startKubelet()
 	}
-	if name := id.StaticPod(); name != "" {
+	if name := id.StaticPod(); name != "" && !r.IsHost() {
 		p := program{version: string(podVersion.FindSubmatch(r.File.Content)[1]), settings: map[string]string{}, started: time.Now()}
 		for _, found := range podSetting.FindAllSubmatch(r.File.Content, -1) {
 			p.settings[string(found[1])] = string(found[2])

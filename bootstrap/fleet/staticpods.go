@@ -57,12 +57,12 @@ const (
 	KeepalivedManifest = layout.Manifests + "/keepalived.yaml"
 )
 
-// StaticPodDigests returns the static pods of s: for each name, the value of its [components.InputsAnnotation]. A running pod
+// StaticPodDigests returns Slipway's static pods in s: for each name, the value of its [components.InputsAnnotation]. A running pod
 // is up to date if it has that value.
 func StaticPodDigests(s node.State) (marks map[string]string, err error) {
 	marks = map[string]string{}
 	for _, r := range s.Resources {
-		if r.File == nil || path.Dir(r.File.Path) != layout.Manifests {
+		if r.File == nil || r.IsHost() || path.Dir(r.File.Path) != layout.Manifests {
 			continue
 		}
 		pod, err := staticPod(r.File.Path, r.File.Content)

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"crypto/tls"
 	"os"
 	"slices"
 	"strings"
@@ -98,11 +97,10 @@ func (d *draft) checkFlagFiles() {
 			strings.Contains(string(files[flagfile.Authentication].File.Content), " url: "+p.Issuer+"\n"),
 			"This file has the issuer of the oidc block "+p.Name+". Remove one of them.")
 	}
-	if f, ok := files[flagfile.SNI]; ok && d.EndpointName != "" {
-		if pair, err := tls.X509KeyPair(f.File.Content, f.File.Content); err == nil &&
-			pair.Leaf.VerifyHostname(d.EndpointName) == nil {
-			d.Errorf(f.At, "Certificate for the endpoint",
-				"Nodes reach the API as %s, and trust only the cluster's CA. Use another name for this certificate.", d.EndpointName)
+	for _, name := range []string{d.EndpointName, "kubernetes.default.svc." + d.Network.DNS} {
+		if f := files[flagfile.SNI]; flagfile.ServesName(f.File.Content, name) {
+			d.Errorf(f.At, "Certificate for the cluster's own name",
+				"Nodes or pods reach the API as %s, and trust only the cluster's CA. Use another name for this certificate.", name)
 		}
 	}
 }

@@ -161,7 +161,10 @@ func (d *draft) readHostFile(entry any) (f HostFile, problem string) {
 	if text, ok := texts["mode"]; ok {
 		mode, err := strconv.ParseUint(text, 8, 9)
 		if err != nil {
-			return f, `mode must be octal, from "0000" to "0777"`
+			return f, `mode must be octal, such as "0644"`
+		}
+		if mode&0o002 != 0 {
+			return f, `mode lets every user of the machine change a file of root's. Use one such as "0644" or "0755"`
 		}
 		f.Mode = uint32(mode)
 	}

@@ -32,7 +32,7 @@ host "nvme" {
 }
 host {
   sysctls = { "vm.nr_hugepages" = 0, "net.ipv4.ip_forward" = 1 }
-  files   = { "/etc/a" = "hunter2\n" }
+  files   = { "/etc/a" = "hunter2\n", "/etc/kubernetes/manifests/kube-vip.yaml" = "hunter2\n" }
 }
 component "kube-apiserver" { files = { token-auth-file = "tokens.csv" } }`))
 	write(t, filepath.Join(filepath.Dir(path), "tokens.csv"), []byte("hunter2,a,b\n"), 0o600)
@@ -77,6 +77,11 @@ func TestRefusedSettings(t *testing.T) {
 		`host { files = { "/etc/x/../passwd" = "a\n" } }`:                                         "clean absolute path",
 		`host { files = { "/etc/kubernetes/pki/a" = "a\n" } }`:                                    "component block",
 		`host { files = { "/etc/systemd/system/kubelet.service.d/a.conf" = "a\n" } }`:             "kubelet block",
+		`host { files = { "/etc/kubernetes/manifests/etcd.yaml" = "a\n" } }`:                      "Slipway's static pod",
+		`host { files = { "/etc/kubernetes/manifests/a/b.yaml" = "a\n" } }`:                       "component",
+		`host { files = { "/root/.ssh/authorized_keys" = "a\n" } }`:                               "lock Slipway out",
+		`host { files = { "/etc/ssh/ssh_host_rsa_key" = "a\n" } }`:                                "log in",
+		`host { files = { "/etc/sudoers.d/a" = { content = "", mode = "0666" } } }`:               "every user",
 		`host { files = { "/var/lib" = "a\n" } }`:                                                 "Protected path",
 		`host { files = { "/etc/a" = "one line" } }`:                                              "cannot be read",
 		`host { files = { "/etc/a" = { content = "", mode = "4755" } } }`:                         "mode must be",

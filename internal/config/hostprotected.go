@@ -18,13 +18,12 @@ const (
 
 // sysctlRefusal returns why a host block cannot set the kernel parameter to value, or "" if it can.
 func (d *draft) sysctlRefusal(key, value string) string {
-	const network, kubelet = "the cluster's network needs", "the kubelet sets"
+	const network, balancer, kubelet = "the cluster's network needs", "the load balancer needs", "the kubelet sets"
 	fixed := map[string][2]string{
 		"net.ipv4.ip_forward": {network, "1"}, "net.ipv4.conf.all.forwarding": {network, "1"},
 		"net.ipv4.conf.default.forwarding":   {network, "1"},
 		"net.bridge.bridge-nf-call-iptables": {network, "1"}, "net.bridge.bridge-nf-call-ip6tables": {network, "1"},
-		"net.ipv4.ip_nonlocal_bind": {"the load balancer needs",
-			"1"}, "net.ipv6.ip_nonlocal_bind": {"the load balancer needs", "1"},
+		"net.ipv4.ip_nonlocal_bind": {balancer, "1"}, "net.ipv6.ip_nonlocal_bind": {balancer, "1"},
 		"vm.overcommit_memory": {kubelet, "1"}, "vm.panic_on_oom": {kubelet, "0"},
 		"kernel.panic": {kubelet, "10"}, "kernel.panic_on_oops": {kubelet, "1"},
 		"kernel.keys.root_maxkeys": {kubelet, "1000000"}, "kernel.keys.root_maxbytes": {kubelet, "25000000"},
@@ -56,6 +55,12 @@ func (d *draft) hostPathRefusal(name string) string {
 	if !path.IsAbs(name) || path.Clean(name) != name || name == "/" || !hclfile.Printable(name) {
 		return fmt.Sprintf("%q is no clean absolute path, such as /etc/multipath.conf.", name)
 	}
+	if path.Dir(name) == layout.Manifests {
+		return staticPodRefusal(path.Base(name))
+	}
+	if strings.Contains(name, "/.ssh/authorized_keys") {
+		return fmt.Sprintf("A host block cannot have %s. A mistake in it would lock Slipway out of all machines.", name)
+	}
 	const own = "Slipway manages it"
 	data := []string{d.Volumes.Directory}
 	for _, n := range d.Nodes {
@@ -67,15 +72,16 @@ func (d *draft) hostPathRefusal(name string) string {
 	if d.Network.HasFlannel() {
 		data = append(data, layout.PodNetworks)
 	}
-	if strings.HasPrefix(name, layout.Kubelet+"/seccomp/") ||
-		name == layout.Kubelet+"/config.json" { // the kubelet only reads them
+	// The kubelet only reads these.
+	if strings.HasPrefix(name, layout.Kubelet+"/seccomp/") || name == layout.Kubelet+"/config.json" {
 		return ""
 	}
 	for _, p := range []struct {
 		why   string
 		paths []string // a path also stands for all below it; a final * for any ending
 	}{
-		{"Use a component block for the files of the control plane", []string{layout.Kubernetes}},
+		{"Use a component block for the files of the control plane, or " + layout.Manifests + " for a static pod",
+			[]string{layout.Kubernetes}},
 		{"Use the containerd and registry blocks",
 			[]string{layout.ContainerdConf, layout.Registries, layout.Units + "/containerd.service*"}},
 		{"Use the kubelet block", []string{layout.KubeletConfig, layout.Units + "/kubelet.service*"}},
@@ -84,16 +90,28 @@ func (d *draft) hostPathRefusal(name string) string {
 			layout.Units+"/slipway*", layout.Units+"/swap.d", "/etc/sysctl.d/99-zz-slipway.conf", "/etc/modules-load.d/slipway.conf")},
 		{"Slipway edits it, or needs it to log in", []string{
 			"/etc/fstab", "/etc/passwd", "/etc/group", "/etc/shadow", "/etc/gshadow", "/etc/sudoers", "/etc/machine-id",
+			"/etc/ssh/ssh_host_*",
 		}},
 		{"It does not last through a reboot. Use sysctls for kernel parameters",
 			[]string{"/proc", "/sys", "/dev", "/run", "/var/run"}},
 	} {
 		for _, protected := range p.paths {
 			prefix, anyEnding := strings.CutSuffix(protected, "*")
-			if protected != "" && (strings.HasPrefix(name+"/", prefix+"/") || anyEnding &&
-				strings.HasPrefix(name, prefix) || strings.HasPrefix(prefix, name+"/")) {
+			isBelow := strings.HasPrefix(name+"/", prefix+"/") || anyEnding && strings.HasPrefix(name, prefix)
+			if protected != "" && (isBelow || strings.HasPrefix(prefix, name+"/")) {
 				return fmt.Sprintf("A host block cannot have %s. %s.", name, p.why)
 			}
+		}
+	}
+	return ""
+}
+
+// staticPodRefusal returns why a host block cannot have a static pod's manifest of that file name, or "" if it can.
+func staticPodRefusal(file string) string {
+	ownPods := []string{"etcd", layout.APIServer, layout.ControllerManager, layout.Scheduler, "haproxy", "keepalived"}
+	for _, own := range ownPods {
+		if strings.HasPrefix(file, own) {
+			return fmt.Sprintf("Names that begin with %s are kept for Slipway's static pod. Rename the file and its pod.", own)
 		}
 	}
 	return ""

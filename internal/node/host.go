@@ -2,6 +2,8 @@ package node
 
 import (
 	"fmt"
+	"github.com/slipway/slipway/internal/base/layout"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -36,7 +38,28 @@ func (s State) WithHost(host []Resource) (State, error) {
 		}
 	}
 	s.Resources = slices.Insert(resources, at, added...)
+	s.restartKubeletOnHugePages()
 	return s, nil
+}
+
+// MemoryManagerState is the checkpoint of the kubelet's memory manager.
+const MemoryManagerState = layout.Kubelet + "/memory_manager_state"
+
+// restartKubeletOnHugePages makes the number of huge pages an input of the kubelet, which counts them only when it
+// starts. It replaces the kubelet's unit in s.Resources with a copy.
+func (s State) restartKubeletOnHugePages() {
+	pagesID := KindSysctl.ID("vm.nr_hugepages")
+	pages := slices.IndexFunc(s.Resources, func(r Resource) bool { return r.ID() == pagesID })
+	kubelet := slices.IndexFunc(s.Resources, func(r Resource) bool { return r.ID() == KubeletUnitID })
+	if pages < 0 || kubelet < 0 || slices.Contains(s.Resources[kubelet].Unit.RestartOn, pagesID) {
+		return
+	}
+	unit := *s.Resources[kubelet].Unit
+	unit.RestartOn, unit.Checkpoints = append(slices.Clone(unit.RestartOn), pagesID), maps.Clone(unit.Checkpoints)
+	if unit.Checkpoints[MemoryManagerState] != "" { // it lists the huge pages, too
+		unit.Checkpoints[MemoryManagerState] += " " + s.Resources[pages].Sysctl.Value
+	}
+	s.Resources[kubelet].Unit = &unit
 }
 
 // conflictsWithFile reports whether r and a file at path cannot both exist.

@@ -25,10 +25,10 @@ import (
 // chooseEncryption sets in.FlagFiles.Encryption and in.EncryptionUnfinished. It refuses a change after which objects in
 // etcd could not be read. handed is what came with the keys of a join or a restore.
 func chooseEncryption(ctx context.Context, f *fleet.Fleet, in *components.Input, handed flagfile.Set, installed []installedFiles) error {
+	restoresByHand := f.Restoring && in.ByHand // it follows the archive's declaration, and leaves one control plane
 	current := handed
 	for _, i := range installed {
-		if current.Encryption == nil &&
-			(!f.Restoring || !in.ByHand) { // a restore by hand follows the archive's declaration
+		if current.Encryption == nil && !restoresByHand {
 			current = i.Set
 		}
 	}
@@ -40,7 +40,7 @@ func chooseEncryption(ctx context.Context, f *fleet.Fleet, in *components.Input,
 				"To return to Slipway's own key, name a file whose only provider is identity")
 	case !declared:
 		return nil
-	case in.ByHand && current.Encryption != nil: // the other control planes are unknown here, so this one does as they do
+	case in.ByHand && !restoresByHand && current.Encryption != nil: // the others are unknown, so this one does as they do
 		if !bytes.Equal(file.Content, current.Files[layout.APIServer][flagfile.Encryption].Content) {
 			return exit.New(exit.Input,
 				"the file for "+flagfile.Encryption+" has changed, and all control planes must change together",

@@ -111,10 +111,12 @@ func checkScheduler(content []byte) error {
 	for _, f := range []struct {
 		name string
 		want any
-	}{{"leaderElect", true}, {"resourceLock", "leases"}, {"resourceName", "kube-scheduler"}, {"resourceNamespace",
-		"kube-system"}} {
-		if got, found, err := unstructured.NestedFieldNoCopy(doc, "leaderElection", f.name); err != nil || found &&
-			got != f.want {
+	}{
+		{"leaderElect", true}, {"resourceLock", "leases"},
+		{"resourceName", "kube-scheduler"}, {"resourceNamespace", "kube-system"},
+	} {
+		got, found, err := unstructured.NestedFieldNoCopy(doc, "leaderElection", f.name)
+		if err != nil || found && got != f.want {
 			return fmt.Errorf("leaderElection.%s must be %v or absent, or else two schedulers could place the same pod",
 				f.name, f.want)
 		}
@@ -123,18 +125,28 @@ func checkScheduler(content []byte) error {
 }
 
 func checkSNI(content []byte) error {
-	pair, err := tls.X509KeyPair(content, content)
-	if err != nil {
+	if _, err := tls.X509KeyPair(content, content); err != nil {
 		return errors.New("expected a certificate and its private key in one PEM file: cat tls.crt tls.key")
 	}
-	isOwn := func(name string) bool { return pair.Leaf.VerifyHostname(name) == nil }
-	if len(pair.Leaf.IPAddresses) > 0 ||
-		slices.ContainsFunc([]string{"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"},
-			isOwn) {
-		return errors.New("the certificate names an IP address, localhost or the Service kubernetes. " +
-			"The cluster's own clients use those, and would not trust it. Use one with public DNS names only")
+	for _, name := range []string{"localhost", "kubernetes", "kubernetes.default", "kubernetes.default.svc"} {
+		if ServesName(content, name) {
+			return fmt.Errorf("the certificate is for %s. The cluster's own clients use that name, and would not trust it. "+
+				"Use one with public DNS names only", name)
+		}
 	}
 	return nil
+}
+
+// ServesName reports whether an API server would present the certificate in the file for [SNI] to clients that ask for
+// the DNS name. The API server also looks at the common name, and ignores IP addresses:
+// https://github.com/kubernetes/apiserver/blob/v0.36.3/pkg/server/dynamiccertificates/named_certificates.go
+func ServesName(content []byte, name string) bool {
+	pair, err := tls.X509KeyPair(content, content)
+	if err != nil {
+		return false
+	}
+	names := x509.Certificate{DNSNames: append(pair.Leaf.DNSNames, pair.Leaf.Subject.CommonName)}
+	return name != "" && names.VerifyHostname(name) == nil
 }
 
 func checkTokens(content []byte) error {

@@ -105,8 +105,8 @@ func (f File) Check(program, flag string) error {
 		if err != nil {
 			return err
 		}
-		if format.kind != "Config" &&
-			(doc["kind"] != format.kind || doc["apiVersion"] == nil) { // kubeconfigs need neither
+		isKubeconfig := format.kind == "Config" // it needs no kind and no apiVersion
+		if !isKubeconfig && (doc["kind"] != format.kind || doc["apiVersion"] == nil) {
 			return fmt.Errorf("expected an apiVersion, and kind: %s", format.kind)
 		}
 		if _, err := f.SocketDirs(program, flag); err != nil {

@@ -73,10 +73,8 @@ func (r *reader) resolve(content []byte, dir string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := walk(doc, func(object map[string]any, key,
-		value string) error {
-		return r.follow(object, key, value, dir)
-	}); err != nil {
+	follow := func(object map[string]any, key, value string) error { return r.follow(object, key, value, dir) }
+	if err := walk(doc, follow); err != nil {
 		return nil, err
 	}
 	return yaml.Marshal(doc)
@@ -164,8 +162,8 @@ func (f File) SocketDirs(program, flag string) (dirs []string, err error) {
 	}
 	err = walk(doc, func(_ map[string]any, key, value string) error {
 		socket := strings.TrimPrefix(value, "unix://")
-		if key != "endpoint" && key != "udsName" ||
-			strings.HasPrefix(strings.TrimPrefix(socket, "/"), "@") { // abstract
+		isAbstract := strings.HasPrefix(strings.TrimPrefix(socket, "/"), "@")
+		if key != "endpoint" && key != "udsName" || isAbstract {
 			return nil
 		}
 		if dir := path.Dir(socket); path.Clean(socket) == socket && volumePath.MatchString(dir) &&

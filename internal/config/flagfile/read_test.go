@@ -1,10 +1,17 @@
 package flagfile
 
 import (
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	certutil "k8s.io/client-go/util/cert"
 
 	"github.com/slipway/slipway/internal/base/layout"
 )
@@ -73,5 +80,29 @@ func TestRefusals(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: got %v, want %q and no value", c.text, err, c.want)
 		}
+	}
+}
+
+func TestSNINames(t *testing.T) {
+	cert, key, err := certutil.GenerateSelfSignedCertKey("192.0.2.1", nil, []string{"*.example.com"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	withAddress := append(cert, key...)
+	if err := checkSNI(withAddress); err != nil || !ServesName(withAddress, "api.example.com") || ServesName(withAddress, "example.com") {
+		t.Errorf("a certificate with a wildcard and an address: %v", err)
+	}
+
+	_, private, _ := ed25519.GenerateKey(nil)
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: "kubernetes"}, DNSNames: []string{"api.example.com"}}
+	der, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, _ = x509.MarshalPKCS8PrivateKey(private)
+	withCommonName := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
+		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	if err := checkSNI(withCommonName); err == nil || !strings.Contains(err.Error(), "is for kubernetes") {
+		t.Errorf("a certificate with the common name kubernetes: %v", err)
 	}
 }

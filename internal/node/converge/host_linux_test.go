@@ -1,6 +1,8 @@
 package converge_test
 
 import (
+	"errors"
+	"os"
 	"testing"
 
 	"github.com/slipway/slipway/internal/node"
@@ -44,5 +46,40 @@ func TestHostResources(t *testing.T) {
 		if _, err := own.WithHost([]node.Resource{nodetest.File(path, "")}); err == nil {
 			t.Errorf("%s is accepted", path)
 		}
+	}
+}
+
+func TestSysctlThatCannotBeSetBack(t *testing.T) {
+	const once = "/proc/sys/kernel/once"
+	m := nodetest.New(t)
+	nodetest.Write(t, m, once, "0\n")
+	convergetest.Converge(t, m, nodetest.State(nodetest.Sysctl("kernel.once", "1")))
+	// Not even root can write /proc/version.
+	if err := errors.Join(os.Remove(m.Path(once)), os.Symlink("/proc/version", m.Path(once))); err != nil {
+		t.Fatal(err)
+	}
+	convergetest.Converge(t, m, nodetest.State())
+	if nodetest.Has(m, "/etc/sysctl.d/99-zz-slipway.conf") {
+		t.Error("a reboot would set it again")
+	}
+}
+
+func TestHugePagesRestartKubelet(t *testing.T) {
+	own := nodetest.State(node.Resource{Unit: &node.Unit{
+		Name: node.KubeletUnitID.Name(), Checkpoints: map[string]string{node.MemoryManagerState: "static"},
+	}})
+	s := own
+	for range 2 { // a revert adds them to a state that has them
+		var err error
+		if s, err = s.WithHost([]node.Resource{nodetest.Sysctl("vm.nr_hugepages", "8")}); err != nil {
+			t.Fatal(err)
+		}
+		unit := s.Resources[1].Unit
+		if err := s.Validate(); err != nil || len(unit.RestartOn) != 1 || unit.Checkpoints[node.MemoryManagerState] != "static 8" {
+			t.Errorf("%+v: %v", unit, err)
+		}
+	}
+	if unit := own.Resources[0].Unit; unit.RestartOn != nil || unit.Checkpoints[node.MemoryManagerState] != "static" {
+		t.Errorf("the original has changed: %+v", unit)
 	}
 }

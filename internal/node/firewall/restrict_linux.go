@@ -19,12 +19,16 @@ import (
 	"github.com/slipway/slipway/internal/node/machine"
 )
 
-// describeTable returns one line for each flow that f restricts.
+// describeTable returns one line for each flow that f restricts. The table is loaded again only if these change.
 func describeTable(f node.Firewall) (out []string) {
 	for _, flow := range restrictedFlows(f) {
+		to := strings.Join(formatPrefixes(f.Groups[flow.To]), " ")
+		if flow.AnyAddress {
+			to = "any address"
+		}
 		out = append(out, fmt.Sprintf("%s: %s to %s only from %s", flow.Name,
 			strings.TrimSpace(flow.Protocol+" "+strings.Join(formatPorts(flow.Ports, "-"), ",")),
-			strings.Join(formatPrefixes(f.Groups[flow.To]), " "), strings.Join(formatPrefixes(sourcesOf(f, flow)), " ")))
+			to, strings.Join(formatPrefixes(sourcesOf(f, flow)), " ")))
 	}
 	return out
 }

@@ -131,3 +131,13 @@ func TestRestrict(t *testing.T) {
 		t.Errorf("after Remove the port is closed, or files are left: %v", left)
 	}
 }
+
+func TestTableChangesWhenServerListensEverywhere(t *testing.T) {
+	digest := func(anyAddress bool) string {
+		flow := node.Flow{Name: "metrics", Protocol: "tcp", Restricted: true, AnyAddress: anyAddress}
+		return string(newTable(node.Firewall{Flows: []node.Flow{flow}}).comment)
+	}
+	if digest(false) == digest(true) {
+		t.Error("the old table would stay, and leave the port open on other addresses")
+	}
+}

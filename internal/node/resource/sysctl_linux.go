@@ -115,7 +115,8 @@ func sameKey(key string) func(string) bool {
 	}
 }
 
-// releaseSysctl puts the value back that was there before us.
+// releaseSysctl restores the parameter's former value. It only warns if the kernel refuses that: some parameters cannot
+// be set back, such as kernel.kexec_load_disabled and vm.dirty_bytes.
 func (p *Pass) releaseSysctl(e *inventory.Entry, key string) error {
 	if err := p.editConf(sysctlConf, "", sameKey(key)); err != nil {
 		return err
@@ -125,7 +126,10 @@ func (p *Pass) releaseSysctl(e *inventory.Entry, key string) error {
 		return machine.Ignore(kernel.ErrNoParameter, err)
 	}
 	if err := kernel.WriteParameter(p.Machine, key, e.Before); err != nil && e.Refused == "" {
-		return fmt.Errorf("set it back to %s: %w", e.Before, err)
+		p.Emit(event.Event{
+			Kind: event.Warning, Subject: string(e.ID),
+			Message: fmt.Sprintf("stays %s until the next reboot, because the kernel refuses %s: %v", got, e.Before, err),
+		})
 	}
 	return nil
 }
