@@ -38,6 +38,10 @@ upgrade {
   gate_timeout    = "3m"
 }
 
+kubelet {
+  reserve = true
+}
+
 volumes {
   directory = "/var/lib/volumes"
 }
