@@ -20,13 +20,13 @@ func (c *cluster) findings() []status.Finding {
 }
 
 // doctorFindsNothing waits until all that is left is true of any lab: earlier steps have restarted programs, and there is no nameserver.
-// Most labs also have no Pod Security level.
+// Most labs also have no Pod Security level, and their shared disk is slow while others write.
 func (c *cluster) doctorFindsNothing() {
 	c.t.Helper()
 	eventually(c.t, 4*time.Minute, "doctor finds nothing", func() error {
 		for _, f := range c.findings() {
 			if !strings.Contains(f.What, "has restarted") && !strings.Contains(f.What, "names outside the cluster") &&
-				!strings.Contains(f.What, "no Pod Security level") {
+				!strings.Contains(f.What, "no Pod Security level") && !strings.Contains(f.What, "disk is slow") {
 				return fmt.Errorf("%+v", f)
 			}
 		}
