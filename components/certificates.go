@@ -13,10 +13,15 @@ import (
 // certificates are the node's files of the PKI, in kubeadm's layout. Those that live inside a
 // kubeconfig belong to the component that uses it.
 func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
-	out := []node.Resource{dir(layout.PKI, 0o755), in.caFile()}
+	out := []node.Resource{dir(layout.PKI, 0o755)}
+	if n.Role == config.ControlPlane {
+		out = append(out, in.KeyringFile()...) // first: it counts if a run is killed among the other files
+	}
+	out = append(out, in.caFile())
 	if n.Role == config.ControlPlane {
 		out = append(out, dir(layout.EtcdPKI, 0o755))
 		out = append(out, in.authorityFiles()...)
+		out = append(out, in.signingCAFile()...)
 	}
 	if in.Joined {
 		return out, nil
@@ -44,7 +49,7 @@ func (in *Input) certificates(n config.Node) ([]node.Resource, error) {
 
 // caFile is the cluster's authority, which every node trusts.
 func (in *Input) caFile() node.Resource {
-	return textFile(layout.PKI+"/ca.crt", 0o644, in.Certs.CA(pki.KubernetesCA).Cert)
+	return textFile(layout.PKI+"/ca.crt", 0o644, in.Certs.TrustBundle(pki.KubernetesCA))
 }
 
 // authorityFiles are the authorities with their keys and the service accounts' key pair, for control planes.
@@ -53,12 +58,12 @@ func (in *Input) authorityFiles() []node.Resource {
 	for _, a := range pki.Authorities() {
 		pair := in.Certs.CA(a.Name)
 		if a.Name != pki.KubernetesCA {
-			out = append(out, textFile(a.Path+".crt", 0o644, pair.Cert))
+			out = append(out, textFile(a.Path+".crt", 0o644, in.Certs.TrustBundle(a.Name)))
 		}
 		out = append(out, secretFile(a.Path+".key", pair.Key))
 	}
 	return append(out,
-		textFile(pki.ServiceAccountPath+".pub", 0o644, in.Certs.ServiceAccount.Cert),
+		textFile(pki.ServiceAccountPath+".pub", 0o644, in.Certs.ServiceAccountBundle()),
 		secretFile(pki.ServiceAccountPath+".key", in.Certs.ServiceAccount.Key))
 }
 
@@ -91,7 +96,7 @@ func (in *Input) kubeconfig(n config.Node, name string) (node.Resource, error) {
 			return node.Resource{}, fmt.Errorf("no certificate %q was issued", name)
 		}
 		user := path.Base(leaf.Kubeconfig)
-		text, err := pki.Kubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.CA(pki.KubernetesCA).Cert, user[:len(user)-len(".conf")], pair)
+		text, err := pki.Kubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), user[:len(user)-len(".conf")], pair)
 		if err != nil {
 			return node.Resource{}, fmt.Errorf("kubeconfig %s: %w", name, err)
 		}
@@ -106,7 +111,7 @@ func (in *Input) kubeletSecrets(n config.Node) ([]node.Resource, error) {
 		return nil, nil
 	}
 	if in.Joined {
-		text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.CA(pki.KubernetesCA).Cert, KubeletClientCurrent)
+		text, err := pki.RenewingKubeconfig(in.Cluster.Name, in.ServerURL(n), in.Certs.TrustBundle(pki.KubernetesCA), KubeletClientCurrent)
 		return []node.Resource{textFile(layout.KubeletConf, 0o600, text)}, err
 	}
 	kubeconfig, err := in.kubeconfig(n, pki.Kubelet)

@@ -35,7 +35,7 @@ func (in *Input) controllerManager(n config.Node) ([]node.Resource, error) {
 			"--requestheader-client-ca-file=" + layout.PKI + "/front-proxy-ca.crt",
 			"--root-ca-file=" + layout.PKI + "/ca.crt",
 			"--service-account-private-key-file=" + layout.PKI + "/sa.key",
-			"--cluster-signing-cert-file=" + layout.PKI + "/ca.crt",
+			"--cluster-signing-cert-file=" + in.signingCertificate(),
 			"--cluster-signing-key-file=" + layout.PKI + "/ca.key",
 			"--cluster-name=" + c.Name,
 			"--cluster-cidr=" + c.Network.PodRange(),

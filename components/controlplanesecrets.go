@@ -2,6 +2,7 @@ package components
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/slipway/slipway/pki"
 )
@@ -14,7 +15,7 @@ func (in *Input) ControlPlaneSecrets() (map[string][]byte, error) {
 		return nil, fmt.Errorf("%s: %w", pki.EncryptionPath, err)
 	}
 	out := map[string][]byte{pki.EncryptionPath: encryption}
-	for _, r := range append(in.authorityFiles(), in.caFile()) {
+	for _, r := range append(slices.Concat(in.KeyringFile(), in.authorityFiles()), in.caFile()) {
 		out[r.File.Path] = r.File.Content
 	}
 	return out, nil

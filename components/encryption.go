@@ -13,9 +13,12 @@ func (in *Input) EncryptionFile() ([]byte, error) { return encode(in.encryption(
 
 // encryption seals Secrets in etcd. identity comes last, so that objects written before can still be read.
 func (in *Input) encryption() *apiserverv1.EncryptionConfiguration {
-	key := apiserverv1.Key{Name: "key1", Secret: base64.StdEncoding.EncodeToString(in.Certs.EncryptionKey)}
+	var keys []apiserverv1.Key
+	for _, key := range in.Certs.EncryptionKeys() {
+		keys = append(keys, apiserverv1.Key{Name: key.Name, Secret: base64.StdEncoding.EncodeToString(key.Secret)})
+	}
 	providers := []apiserverv1.ProviderConfiguration{
-		{Secretbox: &apiserverv1.SecretboxConfiguration{Keys: []apiserverv1.Key{key}}},
+		{Secretbox: &apiserverv1.SecretboxConfiguration{Keys: keys}},
 		{Identity: &apiserverv1.IdentityConfiguration{}},
 	}
 	if in.WritesPlaintext { // the first writes, all read

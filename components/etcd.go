@@ -99,7 +99,7 @@ func (in *Input) token(n config.Node) string {
 // etcdKeys are copies of what the member of n proves itself with, and checks others by, for the user that it runs as.
 func (in *Input) etcdKeys(n config.Node, user node.Account) []node.Resource {
 	leaves := in.Certs.NodeLeaves(n.Name)
-	out := []node.Resource{textFile(layout.EtcdKeys+"/ca.crt", 0o644, in.Certs.CA(pki.EtcdCA).Cert)}
+	out := []node.Resource{textFile(layout.EtcdKeys+"/ca.crt", 0o644, in.Certs.TrustBundle(pki.EtcdCA))}
 	out = append(out, pairFiles(layout.EtcdKeys+"/server", leaves[pki.EtcdServer])...)
 	out = append(out, pairFiles(layout.EtcdKeys+"/peer", leaves[pki.EtcdPeer])...)
 	for i := range out {

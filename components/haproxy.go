@@ -40,7 +40,8 @@ func (in *Input) haproxy(n config.Node) ([]node.Resource, error) {
 		name: "haproxy", node: n.Name, image: in.Payload.Images["loadbalancer"], cpu: "50m",
 		command: []string{"/usr/sbin/haproxy", "-W", "-db", "-f", config.File.Path},
 		mounts:  []mount{{path: layout.Balancer}, {path: layout.PKI + "/ca.crt", file: true}},
-		inputs:  []node.Resource{config, in.caFile()},
+		// A restart cuts connections, so a rotation causes only one.
+		inputs: []node.Resource{config, textFile(layout.PKI+"/ca.crt", 0o644, in.Certs.SettledCA())},
 		// Of the balancer alone: one without an API server to offer must not be killed for it.
 		liveness: httpGet(corev1.URISchemeHTTP, "127.0.0.1", layout.HAProxyHealthPort, "/livez"),
 	}

@@ -16,7 +16,7 @@ func (in *Input) State(n config.Node) (node.State, error) {
 	s := node.State{Version: node.StateVersion, Cluster: in.Certs.ClusterID(), ClusterName: in.Cluster.Name, Node: n.Name}
 	if len(in.Certs.EncryptionKey) > 0 { // a worker that joined by itself has none
 		// One key for each role: plans can group equal changes, and a worker cannot test guesses about a control plane's files.
-		s.DigestKey = in.Certs.MAC("file digests", fmt.Append(nil, n.Role))
+		s.DigestKey = in.Certs.Digest("file digests", fmt.Append(nil, n.Role))
 	}
 	if err := in.refuseFlags(n); err != nil {
 		return s, fmt.Errorf("%s: %w", n.Name, err)

@@ -106,8 +106,9 @@ func (s *Set) put(node, name string, kp KeyPair) {
 }
 
 type authoritySigner struct {
-	cert *x509.Certificate
-	key  crypto.Signer
+	cert  *x509.Certificate
+	key   crypto.Signer
+	chain []byte // what servers send after their own certificate, in PEM
 }
 
 // signers opens the authorities, and checks on the way that nothing irreplaceable is lost.
@@ -122,10 +123,10 @@ func (s *Set) signers(now time.Time) (map[string]authoritySigner, error) {
 			return nil, fmt.Errorf("the %s authority: %w", name, err)
 		}
 		if now.After(cert.NotAfter) {
-			return nil, fmt.Errorf("the %s authority expired on %s: it cannot sign any more and must be replaced, with all that it signed",
+			return nil, fmt.Errorf("the %s authority expired on %s: sign it again with slipway certs extend",
 				name, cert.NotAfter.Format(time.DateOnly))
 		}
-		out[name] = authoritySigner{cert, key}
+		out[name] = authoritySigner{cert, key, s.chain(name)}
 	}
 	return out, nil
 }
@@ -170,6 +171,9 @@ func (p place) issue(cluster *config.Cluster, ca authoritySigner, now time.Time)
 	}, cluster.PKI.Lifetime, now)
 	if err != nil {
 		return KeyPair{}, fmt.Errorf("issue %s: %w", p, err)
+	}
+	if p.Usage&Server != 0 {
+		kp.Cert = slices.Concat(kp.Cert, ca.chain)
 	}
 	return kp, nil
 }

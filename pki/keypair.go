@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	certutil "k8s.io/client-go/util/cert"
 	"log/slog"
 	"net/netip"
 
@@ -72,8 +73,14 @@ func (k KeyPair) parse() (*x509.Certificate, error) {
 	return pair.Leaf, nil
 }
 
-// certificate returns the certificate alone: of an authority whose key is elsewhere.
-func (k KeyPair) certificate() (*x509.Certificate, error) { return helpers.ParseCertificatePEM(k.Cert) }
+// certificate returns the first certificate in Cert. It does not need Key.
+func (k KeyPair) certificate() (*x509.Certificate, error) {
+	certs, err := certutil.ParseCertsPEM(k.Cert)
+	if err != nil {
+		return nil, err
+	}
+	return certs[0], nil
+}
 
 // Address returns the first IP address in the certificate that is not a loopback address. It returns an error if there
 // is none.

@@ -20,7 +20,7 @@ import (
 func RebuildPaths(role config.Role) []string {
 	var out []string
 	if role == config.ControlPlane {
-		out = IrreplaceablePaths()
+		out = append(IrreplaceablePaths(), KeyringPath)
 	}
 	for _, l := range Leaves() {
 		switch {
@@ -44,13 +44,13 @@ func IrreplaceablePaths() []string {
 	return append(out, ServiceAccountPath+".pub", ServiceAccountPath+".key", EncryptionPath)
 }
 
-// ArchivedPaths returns the paths of the files that an archive keeps encrypted: [IrreplaceablePaths], and [FlagFilesPath],
-// which may not exist.
-func ArchivedPaths() []string { return append(IrreplaceablePaths(), FlagFilesPath) }
+// ArchivedPaths returns the paths of the files that an archive keeps encrypted: [IrreplaceablePaths], and [FlagFilesPath]
+// and [KeyringPath], which may not exist.
+func ArchivedPaths() []string { return append(IrreplaceablePaths(), FlagFilesPath, KeyringPath) }
 
 // Rebuild recovers a Set from files that were read from nodes, keyed by node name and path. It returns an error unless
 // the CAs, the service account key and the encryption key are each on at least one node, and equal on all nodes that
-// have them. It keeps the leaves that are valid key pairs signed by those CAs. [Set.Ensure] issues the others.
+// have them. If a node has a keyring, the newest keyring counts instead. It keeps the leaves that are valid key pairs signed by those CAs. [Set.Ensure] issues the others.
 func Rebuild(nodes map[string]map[string][]byte) (*Set, error) {
 	return rebuild(nodes, agreedEncryptionKey)
 }
@@ -62,6 +62,21 @@ func FromKubeadm(nodes map[string]map[string][]byte) (*Set, error) {
 }
 
 func rebuild(nodes map[string]map[string][]byte, key func(map[string]map[string][]byte) (Secret, error)) (*Set, error) {
+	s, err := newestKeyring(nodes)
+	if s == nil && err == nil {
+		s, err = agreedKeys(nodes, key)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("rebuild from %s: %w", strings.Join(slices.Sorted(maps.Keys(nodes)), ", "), err)
+	}
+	for _, node := range slices.Sorted(maps.Keys(nodes)) {
+		s.adopt(node, nodes[node])
+	}
+	return s, nil
+}
+
+// agreedKeys returns a Set of the keys in kubeadm's files, which must be the same on all nodes.
+func agreedKeys(nodes map[string]map[string][]byte, key func(map[string]map[string][]byte) (Secret, error)) (*Set, error) {
 	s := newSet()
 	var errs []error
 	for _, a := range Authorities() {
@@ -81,13 +96,7 @@ func rebuild(nodes map[string]map[string][]byte, key func(map[string]map[string]
 	if len(errs) == 0 {
 		errs = append(errs, s.check())
 	}
-	if err := errors.Join(errs...); err != nil {
-		return nil, fmt.Errorf("rebuild from %s: %w", strings.Join(slices.Sorted(maps.Keys(nodes)), ", "), err)
-	}
-	for _, node := range slices.Sorted(maps.Keys(nodes)) {
-		s.adopt(node, nodes[node])
-	}
-	return s, nil
+	return s, errors.Join(errs...)
 }
 
 // agreed returns the pair that every node having both files has.

@@ -29,11 +29,13 @@ type Set struct {
 
 	id          string
 	authorities map[string]KeyPair
+	numbers     map[Key]int // of the versions in use; 0 means 1
+	history     history
 	leaves      map[string]map[string]KeyPair // by node ("" for the shared ones) and name
 }
 
 func newSet() *Set {
-	return &Set{authorities: map[string]KeyPair{}, leaves: map[string]map[string]KeyPair{}}
+	return &Set{authorities: map[string]KeyPair{}, numbers: map[Key]int{}, leaves: map[string]map[string]KeyPair{}}
 }
 
 // Create returns a new Set for cluster, with a random cluster ID, new CAs and keys, and all leaf certificates. The
@@ -71,6 +73,7 @@ func newEncryptionKey() (Secret, error) {
 }
 
 // CA returns the certificate and key of the named CA, such as [KubernetesCA], or the zero KeyPair if the Set has none.
+// It is the CA that signs. Verifiers need [Set.TrustBundle].
 func (s *Set) CA(name string) KeyPair { return s.authorities[name] }
 
 // NodeLeaves returns a new map with the leaf certificates and keys of the named node, keyed by leaf name. For a control plane
@@ -103,7 +106,11 @@ func (s *Set) CAHash() string {
 	if s == nil {
 		return ""
 	}
-	cert, err := s.authorities[KubernetesCA].certificate()
+	return caHash(s.authorities[KubernetesCA].Cert)
+}
+
+func caHash(ca []byte) string {
+	cert, err := KeyPair{Cert: ca}.certificate()
 	if err != nil {
 		return ""
 	}

@@ -15,6 +15,7 @@ import (
 const (
 	sharedDir      = "pki"
 	nodesDir       = "nodes"
+	keyringName    = sharedDir + "/keyring.json"
 	encryptionFile = sharedDir + "/encryption.key"
 )
 
@@ -32,6 +33,9 @@ func (s *Set) Files() map[string][]byte {
 	}
 	pair(sharedDir+"/sa", ".pub", s.ServiceAccount)
 	out[encryptionFile] = []byte(base64.StdEncoding.EncodeToString(s.EncryptionKey) + "\n")
+	if keyring := s.Keyring(); keyring != nil {
+		out[keyringName] = keyring
+	}
 	for node, leaves := range s.leaves {
 		for name, kp := range leaves {
 			pair(leafFile(node, name), ".crt", kp)
@@ -44,6 +48,14 @@ func (s *Set) Files() map[string][]byte {
 // encryption key is missing or invalid. It skips a leaf whose certificate and key do not match, so that [Set.Ensure]
 // issues it again.
 func FromFiles(files map[string][]byte) (*Set, error) {
+	if text := files[keyringName]; text != nil {
+		s, err := FromKeyring(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", keyringName, err)
+		}
+		s.putLeaves(files)
+		return s, nil
+	}
 	s := newSet()
 	for _, a := range Authorities() {
 		at := authorityFile(a)

@@ -28,7 +28,7 @@ func (d *drilling) findEndpoint(ctx context.Context, about *report.Report) error
 	}
 	admin := d.fleet.Certs.SharedLeaf(pki.Admin)
 	d.access = traffic.Access{
-		Server: server, CA: d.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: admin.Cert, Key: admin.Key,
+		Server: server, CA: d.fleet.Certs.TrustBundle(pki.KubernetesCA), Cert: admin.Cert, Key: admin.Key,
 		Dial: traffic.Dialer(),
 	}
 	about.Cluster, about.Endpoint, about.Via = d.fleet.Cluster.Name, at.Host, "this machine"

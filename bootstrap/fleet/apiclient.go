@@ -46,7 +46,7 @@ func NewAPIClient(f *Fleet, address netip.Addr) (*kube.Client, error) {
 
 func adminAccess(f *Fleet, address netip.Addr) kube.Access {
 	admin := f.Certs.SharedLeaf(pki.SuperAdmin)
-	return kube.Access{Server: APIURL(address), CA: f.Certs.CA(pki.KubernetesCA).Cert, Cert: admin.Cert, Key: admin.Key}
+	return kube.Access{Server: APIURL(address), CA: f.Certs.TrustBundle(pki.KubernetesCA), Cert: admin.Cert, Key: admin.Key}
 }
 
 // APIURL returns the URL of the API server on the control plane with address a.

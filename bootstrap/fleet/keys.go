@@ -117,7 +117,7 @@ func EnsureKeys(ctx context.Context, f *Fleet, takeOver bool) (err error) {
 func (f *Fleet) CertPool(authorities ...string) *x509.CertPool {
 	pool := x509.NewCertPool()
 	for _, a := range authorities {
-		pool.AppendCertsFromPEM(f.Certs.CA(a).Cert)
+		pool.AppendCertsFromPEM(f.Certs.TrustBundle(a))
 	}
 	return pool
 }

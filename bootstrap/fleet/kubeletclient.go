@@ -21,7 +21,7 @@ func (m *Machine) KubeletClient() (*kube.Client, error) {
 		return nil, err
 	}
 	in := components.Input{Cluster: m.fleet.Cluster, Certs: m.fleet.Certs}
-	ca := in.Certs.CA(pki.KubernetesCA).Cert
+	ca := in.Certs.TrustBundle(pki.KubernetesCA)
 	return kube.Connect(kube.Access{Server: in.ServerURL(m.Node), CA: ca, Cert: pair, Key: pair})
 }
 

@@ -17,7 +17,7 @@ func ForAdmin(f *fleet.Fleet) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, "admin", certs.SharedLeaf(pki.Admin))
+	return pki.Kubeconfig(f.Cluster.Name, server, certs.TrustBundle(pki.KubernetesCA), "admin", certs.SharedLeaf(pki.Admin))
 }
 
 // Issued is a kubeconfig that [Issue] created for one user.
@@ -39,7 +39,7 @@ func Issue(f *fleet.Fleet, p pki.User, lifetime time.Duration) (*Issued, error) 
 	if err != nil {
 		return nil, err
 	}
-	text, err := pki.Kubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, p.Name, pair)
+	text, err := pki.Kubeconfig(f.Cluster.Name, server, certs.TrustBundle(pki.KubernetesCA), p.Name, pair)
 	// Certificates know whole seconds.
 	return &Issued{Kubeconfig: text, Expires: ends, Shortened: ends.Before(now.Add(lifetime).Truncate(time.Second))}, err
 }

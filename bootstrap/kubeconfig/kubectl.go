@@ -65,7 +65,7 @@ func writeAdminKubeconfig(f *fleet.Fleet) (string, error) {
 	}
 	// It names the administrator's key in the state directory. So no second copy of the key is written, and none is
 	// left when kubectl ends, however it ends.
-	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.CA(pki.KubernetesCA).Cert, f.Dir.Path())
+	text, err := pki.AdminKubeconfig(f.Cluster.Name, server, certs.TrustBundle(pki.KubernetesCA), f.Dir.Path())
 	if err != nil {
 		return "", err
 	}

@@ -119,6 +119,7 @@ Environment:
 		newKubeconfig(),
 		newKubectl(),
 		newHelm(),
+		group(newCerts()),
 		group(newEtcd()),
 		group(newImage()),
 		group(newNode()),

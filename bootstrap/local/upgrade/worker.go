@@ -86,7 +86,7 @@ func (u *Upgrade) guardControlPlanes(ctx context.Context) error {
 	behind := map[string]error{}
 	for _, n := range u.fleet.Cluster.ControlPlanes() {
 		client, err := kube.Connect(kube.Access{
-			Server: fleet.APIURL(n.Address), CA: u.fleet.Certs.CA(pki.KubernetesCA).Cert, Cert: pair, Key: pair,
+			Server: fleet.APIURL(n.Address), CA: u.fleet.Certs.TrustBundle(pki.KubernetesCA), Cert: pair, Key: pair,
 		})
 		if err != nil {
 			return err

@@ -4,7 +4,6 @@ package record
 
 import (
 	"cmp"
-	"crypto/hmac"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -88,7 +87,7 @@ func decode(text []byte, keys *pki.Set) (*Record, error) {
 	if err := json.Unmarshal(text, &e); err != nil {
 		return nil, fmt.Errorf("it is damaged: %w", err)
 	}
-	if !hmac.Equal(e.MAC, keys.MAC(macPurpose, e.Record)) {
+	if !keys.CheckMAC(macPurpose, e.Record, e.MAC) {
 		return nil, errors.New("it was not written with the keys of this cluster")
 	}
 	r := new(Record)

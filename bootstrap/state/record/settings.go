@@ -64,7 +64,7 @@ func newSettings(f *fleet.Fleet) (Inputs, error) {
 }
 
 func (in Inputs) add(keys *pki.Set, key string, text []byte) {
-	in.values[key] = hex.EncodeToString(keys.MAC("setting "+key, text)[:6])
+	in.values[key] = hex.EncodeToString(keys.Digest("setting "+key, text)[:6])
 }
 
 // changed returns the keys whose values differ between in and r, sorted.

@@ -1,0 +1,45 @@
+package pki
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+)
+
+// Extend signs the three CAs again with their own keys, so that they are valid for lifetime from now. All certificates
+// that they have signed stay valid. It also works for a CA that has expired, and never shortens one. It reports whether
+// a CA has changed, and refuses while a rotation is unfinished. On error the Set is unchanged.
+func (s *Set) Extend(lifetime time.Duration, now time.Time) (bool, error) {
+	if s.history.Phase != NotRotating {
+		return false, errors.New("a rotation is unfinished")
+	}
+	extended := map[string]KeyPair{}
+	for _, a := range Authorities() {
+		cert, key, err := s.authorities[a.Name].signer()
+		if err != nil {
+			return false, fmt.Errorf("the %s CA: %w", a.Name, err)
+		}
+		// Less than a hundredth is not worth a restart. So a command that was killed does not extend twice.
+		if now.Add(lifetime - lifetime/100).Before(cert.NotAfter) {
+			continue
+		}
+		if !bytes.Equal(cert.RawIssuer, cert.RawSubject) {
+			return false, fmt.Errorf("the %s CA is signed by %q, whose key Slipway does not have: replace it with "+
+				"slipway certs rotate %s", a.Name, cert.Issuer.CommonName, a.Key())
+		}
+		cert.NotAfter = now.Add(lifetime)
+		text, err := signCA(cert, cert, key)
+		if err != nil {
+			return false, err
+		}
+		extended[a.Name] = KeyPair{Cert: text, Key: s.authorities[a.Name].Key}
+	}
+	if len(extended) == 0 {
+		return false, nil
+	}
+	s.enter(NotRotating, now)
+	maps.Copy(s.authorities, extended)
+	return true, nil
+}
