@@ -43,3 +43,13 @@ func (s *Set) Extend(lifetime time.Duration, now time.Time) (bool, error) {
 	maps.Copy(s.authorities, extended)
 	return true, nil
 }
+
+// CAsEnd returns the time at which the first of the three CAs expires.
+func (s *Set) CAsEnd() (end time.Time) {
+	for _, kp := range s.authorities {
+		if cert, err := kp.certificate(); err == nil && (end.IsZero() || cert.NotAfter.Before(end)) {
+			end = cert.NotAfter
+		}
+	}
+	return end
+}

@@ -65,9 +65,9 @@ type history struct {
 	Since     time.Time        `json:"since,omitzero"`    // when Phase began
 	Standby   map[Key]version  `json:"standby,omitempty"` // trusted, but not used to sign or encrypt
 	Retired   []retiredVersion `json:"retired,omitempty"` // oldest first
-	// Cross is the certificate of the Kubernetes CA, signed by its predecessor. Servers send it, so that a client which
-	// knows only the predecessor keeps working. It gives the predecessor no rights.
-	Cross []byte `json:"cross,omitempty"`
+	// Cross holds the certificates of the latest Kubernetes CAs, newest first, each signed by its predecessor. Servers
+	// send them, so that a client which knows only a former CA keeps working. They give a former CA no rights.
+	Cross [][]byte `json:"cross,omitempty"`
 }
 
 type keyringFile struct {

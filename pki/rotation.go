@@ -24,6 +24,9 @@ const (
 	Issuing     Phase = "issue" // the new keys sign and encrypt
 )
 
+// maxCross is for how many former CAs servers send a cross-signed certificate.
+const maxCross = 3
+
 // Rotation describes the unfinished rotation of a Set.
 type Rotation struct {
 	Phase Phase
@@ -88,7 +91,7 @@ func (s *Set) SwitchKeys(now time.Time) error {
 		if err != nil {
 			return err
 		}
-		s.history.Cross = cross
+		s.history.Cross = append([][]byte{cross}, s.history.Cross[:min(len(s.history.Cross), maxCross-1)]...)
 	}
 	s.enter(Issuing, now)
 	standby := map[Key]version{}

@@ -95,5 +95,5 @@ func (s *Set) chain(name string) []byte {
 	if name != KubernetesCA {
 		return nil
 	}
-	return s.history.Cross
+	return slices.Concat(s.history.Cross...)
 }

@@ -39,6 +39,8 @@ type Options struct {
 	Overrule string
 	// Leaves are the certificates of a saved plan: see [Apply.SealLeaves].
 	Leaves []byte
+	// Keys is set for a run that extends or rotates the keys.
+	Keys *KeyChange
 	// Manifests also applies the user's manifests and charts. The caller must ask the operator to confirm [plan.Plan.Risks].
 	Manifests       bool
 	SkipUnreachable bool // continue without unreachable machines; the caller must check [Apply.Incomplete]
@@ -52,19 +54,20 @@ type Apply struct {
 	mode    mode
 
 	// Plan sets the other fields. The steps get what they need from them when they are made.
-	change      *journal.VersionChange // nil if the Kubernetes version stays
-	takingOver  bool                   // a takeover from kubeadm begins, or is unfinished
-	down        error                  // why no API server answers; nil if one does, or if none ever has
-	desired     *components.Input
-	members     *membership.Changes
-	removal     *membership.Removal
-	network     *podnetwork.Change   // nil if the network stays
-	manifests   *manifests.Manifests // nil if they are left alone
-	charts      *charts.Charts       // nil if the manifests are
-	chartRisks  []string
-	reuse       keys.ReuseGuard
-	policyRisks []string // NetworkPolicies that gain or lose their effect, and Services that an admission policy limits
-	history     history
+	change          *journal.VersionChange // nil if the Kubernetes version stays
+	takingOver      bool                   // a takeover from kubeadm begins, or is unfinished
+	down            error                  // why no API server answers; nil if one does, or if none ever has
+	desired         *components.Input
+	members         *membership.Changes
+	removal         *membership.Removal
+	network         *podnetwork.Change   // nil if the network stays
+	manifests       *manifests.Manifests // nil if they are left alone
+	charts          *charts.Charts       // nil if the manifests are
+	chartRisks      []string
+	reuse           keys.ReuseGuard
+	policyRisks     []string // NetworkPolicies that gain or lose their effect, and Services that an admission policy limits
+	history         history
+	unpublishedKeys bool // the keys have changed, and no control plane has them yet
 }
 
 // New returns an apply on f's cluster. It does no I/O.
@@ -127,8 +130,10 @@ func (a *Apply) finishUnchanged(ctx context.Context) error {
 
 // saveApplied saves in the state directory what is being applied, so that the next run knows of an interrupted one.
 func (a *Apply) saveApplied() error {
-	if err := a.fleet.Dir.Save(a.fleet.Certs); err != nil {
-		return err
+	if !a.unpublishedKeys {
+		if err := a.fleet.Dir.Save(a.fleet.Certs); err != nil {
+			return err
+		}
 	}
 	if err := a.removal.SaveApplied(a.rollout().Applied()); err != nil {
 		return err

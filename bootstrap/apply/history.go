@@ -57,7 +57,11 @@ func (a *Apply) compareRecord(p *plan.Plan) (err error) {
 		}
 		maps.Copy(objects, releases)
 	}
-	if h.inputs, err = record.NewInputs(a.fleet, p.Spec, objects); err != nil {
+	digest := p.Spec
+	if a.options.Keys != nil { // it applies no new file
+		digest = ""
+	}
+	if h.inputs, err = record.NewInputs(a.fleet, digest, objects); err != nil {
 		return err
 	}
 	p.Serial = h.log.Last().Serial
@@ -163,6 +167,9 @@ func (a *Apply) beginRecord(ctx context.Context) error {
 func (a *Apply) command() string {
 	if a.options.Rollback {
 		return "rollback"
+	}
+	if a.options.Keys != nil {
+		return a.options.Keys.Command
 	}
 	return a.mode.command()
 }

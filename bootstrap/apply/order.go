@@ -9,6 +9,7 @@ import (
 	"github.com/slipway/slipway/bootstrap/step"
 	"github.com/slipway/slipway/bootstrap/step/connectivity"
 	"github.com/slipway/slipway/bootstrap/step/install"
+	"github.com/slipway/slipway/bootstrap/step/rekey"
 	"github.com/slipway/slipway/bootstrap/step/takeover"
 	"github.com/slipway/slipway/components"
 	"github.com/slipway/slipway/internal/config"
@@ -49,6 +50,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		step.If(a.takingOver, takeover.BeginStep(f, interim)),
 		step.If(!a.snapshotWaits(), a.rollout().SnapshotStep(a.members.ChangesMembers())),
 		step.New("record", "the apply is recorded in the cluster, for other operators", a.beginRecord),
+		rekey.PublishStep(f, a.desired),
 		a.members.RemoveDeadSteps(),
 		machines,
 		step.If(a.removal.AppliedUnknown,
@@ -61,6 +63,7 @@ func (a *Apply) steps(ctx context.Context, p *plan.Plan) ([]plan.Step, error) {
 		ready,
 		step.If(a.takingOver, takeover.FinishSteps(f, a.desired)),
 		a.encryptionStep(),
+		rekey.FormerCAsStep(f, a.desired),
 		step.New("finish", "cordoned nodes are uncordoned, and the result is saved", a.finish),
 		a.chartsStep(), // the user's steps are late, because they may fail without harm to the cluster
 		a.manifestsStep(p),

@@ -33,6 +33,9 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 	if err := a.readRecord(ctx); err != nil {
 		return nil, err
 	}
+	if err := a.changeKeys(); err != nil {
+		return nil, err
+	}
 	if err := a.guardFile(); err != nil {
 		return nil, err
 	}
@@ -78,6 +81,9 @@ func (a *Apply) Plan(ctx context.Context) (_ *plan.Plan, err error) {
 		plan.SummarizePrograms(p)
 	}
 	p.Risks = a.risks(p)
+	if err := a.guardOnlyKeys(p); err != nil {
+		return nil, err
+	}
 	if p.Steps, err = a.steps(ctx, p); err != nil {
 		return nil, err
 	}

@@ -21,7 +21,8 @@ import (
 func (f *Fleet) Connect(ctx context.Context) error {
 	return f.RunStage("connect", func(event.Sink) error {
 		f.Declare(f.Cluster.Nodes)
-		return f.connectAll(ctx)
+		unreached := f.connectAll(ctx)
+		return cmp.Or(FollowKeys(f), unreached)
 	})
 }
 
@@ -59,7 +60,7 @@ func (f *Fleet) connectAll(ctx context.Context) error {
 }
 
 // ReachControlPlanes makes the declared control planes the fleet's machines, connects to them, and sets f.Certs.
-// The keys come from the state directory, or else from the control planes. Nothing is saved.
+// The keys come from the state directory, or else from the control planes. Only [FollowKeys] saves any.
 //
 // A control plane that cannot be reached is no error: see [Machine.ConnectErr]. One that belongs to another cluster
 // gives [node.ErrForeign], unless its name is in lost. The error is [statedir.ErrEmpty] if nobody has keys.
@@ -79,8 +80,11 @@ func ReachControlPlanes(ctx context.Context, f *Fleet, lost ...string) error {
 			m.disconnect(err)
 		}
 	}
-	if err := GuardOwners(f.Machines); err != nil || f.Certs != nil {
+	if err := GuardOwners(f.Machines); err != nil {
 		return err
+	}
+	if f.Certs != nil {
+		return FollowKeys(f)
 	}
 	certs, err := FetchKeys(ctx, f, false)
 	if err != nil || certs == nil {

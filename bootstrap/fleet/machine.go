@@ -10,6 +10,7 @@ import (
 	"github.com/slipway/slipway/internal/client/kube"
 	"github.com/slipway/slipway/internal/config"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // Machine is one node of the cluster, the connection to it, and what the command has seen there.
@@ -22,6 +23,7 @@ type Machine struct {
 	Agent      *agent.Agent // sends requests over Host; nil until the machine is connected
 	ConnectErr error        // why the connection failed; nil if it succeeded or was not tried
 	Kube       *kube.Client // the client that [Machine.API] has cached; nil makes it connect again
+	keyring    pki.Secret   // the content of pki.KeyringPath when the owner was read
 	kubeMu     sync.Mutex   // guards Kube
 
 	Facts     node.Facts

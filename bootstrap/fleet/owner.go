@@ -14,6 +14,7 @@ import (
 	"github.com/slipway/slipway/internal/base/layout"
 	"github.com/slipway/slipway/internal/client/host"
 	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/pki"
 )
 
 // expectedOwner returns the cluster and the node that requests to m name.
@@ -38,7 +39,7 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 	timeout := min(ownerTimeout, m.fleet.WaitTimeout())
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy})
+	files, err := ReadFiles(within, m, []string{node.InventoryFile, layout.Copy, pki.KeyringPath})
 	if err != nil && within.Err() != nil && ctx.Err() == nil {
 		return &host.UnreachableError{Host: m.Host.String(), Phase: host.PhaseCommand,
 			Err: fmt.Errorf("no progress for %s", timeout)}
@@ -53,7 +54,7 @@ func (m *Machine) ReadOwner(ctx context.Context) error {
 				node.InventoryFile, err)
 		}
 	}
-	m.Facts.Copy = files[layout.Copy] != nil
+	m.Facts.Copy, m.keyring = files[layout.Copy] != nil, files[pki.KeyringPath]
 	if o.Cluster != "" && o.ClusterName == "" { // early releases did not store it
 		if files, err = ReadFiles(ctx, m, []string{layout.AdminConf}); err != nil {
 			return err

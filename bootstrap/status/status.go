@@ -74,6 +74,9 @@ func Begin(ctx context.Context, f *fleet.Fleet) *Reading {
 		r.mode = local
 	}
 	reachAll(ctx, f, r.found)
+	if err := fleet.FollowKeys(f); err != nil {
+		r.found.Problems = append(r.found.Problems, check.Problem{Topic: check.TopicMachine, What: err.Error(), Remedy: exit.Remedy(err)})
+	}
 	fleet.PinAPI(ctx, f)
 	r.Overview = sync.OnceValues(func() (*kube.Overview, error) {
 		ctx, cancel := context.WithTimeout(ctx, cmp.Or(f.Timeout, apiTimeout))

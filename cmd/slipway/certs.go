@@ -25,6 +25,6 @@ The machines renew their certificates by themselves.`,
 
 	// revoke
 
-	// rotate
+	cmd.AddCommand(newCertsExtend(), newCertsRotate())
 	return cmd
 }

@@ -93,6 +93,11 @@ var kinds = []kind{
 	{line: "drill node-loss --agree random --rate 5 --calm 2s --for 10s", weight: 1, actors: team, changes: true},
 	{line: "drill watch --agree random --rate 5 --for 5s", weight: 1, actors: team, changes: true},
 
+	{line: "certs extend --yes", weight: 1, changes: true},
+	{line: "certs rotate --yes", weight: 2, changes: true, takes: 3 * time.Minute},
+	{line: "certs rotate encryption --yes", weight: 1, changes: true, takes: time.Minute},
+	{line: "certs rotate --finish --yes", weight: 3, changes: true, takes: 2 * time.Minute},
+
 	{line: "destroy", weight: 1, changes: true},
 	{line: "destroy --purge --yes", weight: 6, mistaken: true},
 	{line: "apply --yes", weight: 10, changes: true, takes: 5 * time.Second},

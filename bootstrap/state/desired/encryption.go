@@ -173,7 +173,7 @@ func guardDroppedKMS(ctx context.Context, f *fleet.Fleet, dropped map[string]boo
 	for _, name := range slices.Sorted(maps.Keys(dropped)) {
 		problem := "objects may be encrypted with it"
 		if !dropped[name] && !f.Restoring {
-			key, err := findEncrypted(ctx, f, "kms:v2:"+name+":")
+			key, err := FindEncrypted(ctx, f, "kms:v2:"+name+":")
 			if err != nil {
 				return fmt.Errorf("look for objects of the KMS provider %q: %w", name, err)
 			}
@@ -190,8 +190,8 @@ func guardDroppedKMS(ctx context.Context, f *fleet.Fleet, dropped map[string]boo
 	return nil
 }
 
-// findEncrypted returns the key of an object in etcd that provider has encrypted, or "" if there is none.
-func findEncrypted(ctx context.Context, f *fleet.Fleet, provider string) (string, error) {
+// FindEncrypted returns the key of an object in etcd that provider has encrypted, or "" if there is none.
+func FindEncrypted(ctx context.Context, f *fleet.Fleet, provider string) (string, error) {
 	errs := []error{errors.New("no member of etcd answers")}
 	for _, m := range f.ControlPlanes() {
 		if m.Host == nil || m.CheckEtcdHealthy(ctx) != nil {

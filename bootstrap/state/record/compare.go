@@ -42,6 +42,10 @@ func (l *Log) Matches(in Inputs) bool {
 	return l.HasState() && !l.last.Unfinished && len(in.changed(l.last)) == 0
 }
 
+// ChangedSettings returns the keys of the settings in which in differs from the last apply, sorted. The record must
+// exist: see [Log.HasState].
+func (l *Log) ChangedSettings(in Inputs) []string { return in.changed(l.last) }
+
 // DescribeReverts returns, as sentences, what applying in would undo of the entries of [Log.UnseenEntries]. It does not compare the
 // Kubernetes version if rollback is set.
 //

@@ -17,8 +17,9 @@ import (
 )
 
 // inventoryVersion is the format version that this binary writes. It reads older ones. Version 2 added etcd's marker
-// and stored operations, and version 3 the record of what was applied. Older programs must refuse such a machine.
-const inventoryVersion = 3
+// and stored operations, version 3 the record of what was applied, and version 4 the keyring. Older programs must refuse
+// such a machine.
+const inventoryVersion = 4
 
 // Inventory is the machine's list of the resources that Slipway manages, with their former state and cached digests. A
 // resource is entered before its first change, so a crash leaves nothing untracked.

@@ -1,0 +1,102 @@
+package rotate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/event"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/wait"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+// tokenReload is how long a pod may keep using a token after the kubelet has replaced the file. client-go reads it once a
+// minute.
+const tokenReload = 70 * time.Second
+
+// tokenLifetime is how long after the switch of keys kubelets have replaced the usual tokens by themselves.
+const tokenLifetime = 2 * time.Hour
+
+// ErrDependents matches the error of a [Finish] that found something which needs the old keys.
+var ErrDependents = errors.New("the old keys are still needed, so they stay valid")
+
+// Finish runs the last phase of a rotation: the machines stop accepting the old keys. It first completes the phase
+// before, and returns [ErrDependents] if something still needs them, unless o.Force is set. If no rotation is unfinished,
+// it completes a last phase that was interrupted. f needs no connections, and gets none.
+func Finish(ctx context.Context, f *fleet.Fleet, o Options) error {
+	var issuing *pki.Set
+	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return guardFinish(keys, f.Cluster) },
+		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+			if err := a.Run(ctx, p); err != nil {
+				return err
+			}
+			if f.Certs.Rotation().Phase == pki.NotRotating {
+				return a.Incomplete()
+			}
+			issuing = f.Certs
+			if err := replaceUses(ctx, f); err != nil || o.Force {
+				return err
+			}
+			return waitUnused(ctx, f, o.Wait)
+		})
+	if err != nil || issuing == nil {
+		return err
+	}
+	return withApply(ctx, f, rotateCommand, after(issuing, func(keys *pki.Set) error { return keys.FinishRotation(time.Now()) }),
+		func(_ *fleet.Fleet, a *apply.Apply, p *plan.Plan) error { return runWhole(ctx, a, p) })
+}
+
+// runWhole runs p, and returns an error if a machine was skipped.
+func runWhole(ctx context.Context, a *apply.Apply, p *plan.Plan) error {
+	if err := a.Run(ctx, p); err != nil {
+		return err
+	}
+	return a.Incomplete()
+}
+
+// guardFinish returns an error unless the last phase of a rotation is the next, or may have been interrupted.
+func guardFinish(keys *pki.Set, c *config.Cluster) error {
+	remedy := "run slipway certs rotate -f " + c.File + " first"
+	switch phase := keys.Rotation().Phase; {
+	case phase == pki.Trusting:
+		return exit.New(exit.Input, "the new keys are not in use yet, so nothing was changed", remedy)
+	case phase == pki.NotRotating && len(keys.Retired()) == 0:
+		return exit.New(exit.Input, "there is no rotation to finish", remedy)
+	}
+	return nil
+}
+
+// waitUnused returns [ErrDependents] if something needs the old keys: at once, or if patient is set, at the end of the
+// fleet's timeout. It then gives pods the time to read their new tokens.
+func waitUnused(ctx context.Context, f *fleet.Fleet, patient bool) error {
+	check := func(ctx context.Context) error {
+		found, err := findDependents(ctx, f)
+		return cmp.Or(err, found.Err())
+	}
+	return f.RunStage("dependents", func(sink event.Sink) error {
+		err := check(ctx)
+		if patient && err != nil {
+			within, cancel := f.WithTimeout(ctx)
+			defer cancel()
+			err = wait.Wait(within, sink, wait.Condition{Name: "nothing needs the old keys", Test: check})
+		}
+		r := f.Certs.Rotation()
+		if err != nil || !slices.Contains(r.Keys, pki.KeyServiceAccount) || time.Since(r.Since) > tokenLifetime {
+			return err
+		}
+		sink.Emit(event.Event{Kind: event.Waiting, Subject: "tokens", Message: "pods get " + tokenReload.String() + " to read their new tokens"})
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(tokenReload):
+			return nil
+		}
+	})
+}

@@ -1,0 +1,158 @@
+// Package rotate replaces the keys of a cluster, and extends its CAs. Each phase changes the keyring and then runs an
+// ordinary apply. See docs/decisions/0083-a-rotation-is-three-applies.md.
+package rotate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/slipway/slipway/bootstrap/apply"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/bootstrap/state/lock"
+	"github.com/slipway/slipway/bootstrap/step/rekey"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/config"
+	"github.com/slipway/slipway/internal/node"
+	"github.com/slipway/slipway/internal/plan"
+	"github.com/slipway/slipway/pki"
+)
+
+// Options are the settings of a rotation that come from the command line.
+type Options struct {
+	// Keys are the keys to replace. None means all, or those of the unfinished rotation.
+	Keys []pki.Key
+	// Wait makes [Finish] wait until nothing needs the old keys, as long as the fleet's timeout.
+	Wait bool
+	// Force makes [Finish] drop the old keys although something needs them.
+	Force bool
+}
+
+// Plan describes what [Run] would do.
+type Plan struct {
+	Keys     []pki.Key `json:"keys"`
+	Resumes  pki.Phase `json:"resumes,omitempty"` // the phase of an unfinished rotation
+	Phases   []Phase   `json:"phases"`
+	Warnings []string  `json:"warnings,omitempty"`
+}
+
+// Phase is one part of a [Plan].
+type Phase struct {
+	Name string `json:"name"`
+	Does string `json:"does"`
+	// Steps are those of the phase's apply. Only the first phase has them: each later one is planned when its turn comes.
+	Steps []plan.Step `json:"steps,omitempty"`
+}
+
+// NewPlan checks that the keys can be rotated, and describes how. It changes nothing. f needs no connections, and gets none.
+func NewPlan(ctx context.Context, f *fleet.Fleet, o Options) (*Plan, error) {
+	p := new(Plan)
+	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error {
+		p.Resumes = keys.Rotation().Phase
+		return begin(keys, f.Cluster, o.Keys)
+	}, func(f *fleet.Fleet, _ *apply.Apply, first *plan.Plan) error {
+		p.Keys, p.Phases = f.Certs.Rotation().Keys, remainingPhases(f.Certs.Rotation())
+		p.Phases[0].Steps = first.Steps
+		if !slices.Contains(p.Keys, pki.KeyKubernetesCA) && !slices.Contains(p.Keys, pki.KeyServiceAccount) {
+			return nil
+		}
+		nodes, err := findUnmanagedNodes(ctx, f)
+		for _, d := range nodes {
+			p.Warnings = append(p.Warnings, d.String())
+		}
+		return err
+	})
+	return p, err
+}
+
+func remainingPhases(r pki.Rotation) []Phase {
+	phases := []Phase{
+		{Name: "trust", Does: "all machines accept the old and the new keys"},
+		{Name: "issue", Does: "the new keys sign and encrypt; the same programs restart once more"},
+	}
+	if r.Phase == pki.Issuing {
+		phases = phases[1:]
+	}
+	if slices.Contains(r.Keys, pki.KeyEncryption) {
+		phases = append(phases, Phase{Name: "encrypt", Does: "every Secret is encrypted with the new key"})
+	}
+	if slices.Contains(r.Keys, pki.KeyServiceAccount) {
+		phases = append(phases, Phase{Name: "tokens", Does: "kubelets restart if their pods still have tokens of the old key"})
+	}
+	return phases
+}
+
+// begin begins a rotation of wanted, unless one is unfinished. That one must have the same keys, if any are named.
+func begin(keys *pki.Set, c *config.Cluster, wanted []pki.Key) error {
+	r := keys.Rotation()
+	if r.Phase == pki.NotRotating {
+		if len(wanted) == 0 {
+			wanted = pki.Keys()
+		}
+		return keys.BeginRotation(wanted, c.PKI, time.Now())
+	}
+	if slices.ContainsFunc(wanted, func(key pki.Key) bool { return !slices.Contains(r.Keys, key) }) {
+		return unfinishedError(r, c)
+	}
+	return nil
+}
+
+func unfinishedError(r pki.Rotation, c *config.Cluster) error {
+	return exit.New(exit.Input, fmt.Sprintf("the rotation of %s is unfinished, so nothing was changed", JoinKeys(r.Keys)),
+		fmt.Sprintf("end it first: slipway certs rotate -f %s && slipway certs rotate --finish -f %[1]s", c.File))
+}
+
+// JoinKeys returns the names of keys as a phrase.
+func JoinKeys(keys []pki.Key) string {
+	var names []string
+	for _, key := range keys {
+		names = append(names, string(key))
+	}
+	return fleet.JoinWithAnd(names)
+}
+
+// Run replaces keys up to the last phase: afterwards the new keys are in use, and the old ones are still accepted. It
+// continues an unfinished rotation. Each phase takes the cluster's lock. Workers that do not answer are skipped, and
+// catch up with a later apply. f needs no connections, and gets none.
+func Run(ctx context.Context, f *fleet.Fleet, o Options) error {
+	var trusted *pki.Set
+	err := withApply(ctx, f, rotateCommand, func(keys *pki.Set) error { return begin(keys, f.Cluster, o.Keys) },
+		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+			if err := a.Run(ctx, p); err != nil {
+				return err
+			}
+			if f.Certs.Rotation().Phase == pki.Issuing {
+				return replaceUses(ctx, f)
+			}
+			trusted = f.Certs
+			return nil
+		})
+	if err != nil || trusted == nil {
+		return err
+	}
+	return withApply(ctx, f, rotateCommand, after(trusted, func(keys *pki.Set) error { return keys.SwitchKeys(time.Now()) }),
+		func(f *fleet.Fleet, a *apply.Apply, p *plan.Plan) error {
+			if err := a.Run(ctx, p); err != nil {
+				return err
+			}
+			return replaceUses(ctx, f)
+		})
+}
+
+// replaceUses replaces what the old keys have encrypted and signed, as far as Slipway can. All machines must have the
+// phase [pki.Issuing].
+func replaceUses(ctx context.Context, f *fleet.Fleet) error {
+	return lock.WithCluster(ctx, f, node.ApplyCommand, func(ctx context.Context) error {
+		keys := f.Certs.Rotation().Keys
+		if slices.Contains(keys, pki.KeyEncryption) {
+			if err := rekey.Reencrypt(ctx, f); err != nil {
+				return err
+			}
+		}
+		if slices.Contains(keys, pki.KeyServiceAccount) {
+			return refreshTokens(ctx, f)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/slipway/slipway/bootstrap/certs/rotate"
+	"github.com/slipway/slipway/bootstrap/fleet"
+	"github.com/slipway/slipway/internal/base/exit"
+	"github.com/slipway/slipway/internal/base/sanitize"
+	"github.com/slipway/slipway/pki"
+)
+
+func newCertsRotate() *cobra.Command {
+	var flags clusterFlags
+	var options rotate.Options
+	var finish, dryRun, yes bool
+	var names []string
+	for _, key := range pki.Keys() {
+		names = append(names, string(key))
+	}
+	cmd := &cobra.Command{
+		Use:   "rotate [KEY...]",
+		Short: "Replace the CAs, the service-account key and the encryption key",
+		Long: `Rotate replaces the named keys, or all five: kubernetes-ca, etcd-ca, front-proxy-ca, service-account
+and encryption. It shows a plan and asks. All machines first learn to trust the new keys, and then
+use them. Control planes restart one at a time. Your pods keep running.
+
+The old keys stay valid until you run it with --finish. That shows what still depends on them, and
+refuses while something would stop working.
+
+You can interrupt it at any moment; run it again to continue. Every control plane must answer.
+Workers that do not are skipped, and get the new keys with a later apply.
+
+New keys travel only over SSH. For a cluster made by hand, slipway export writes the cluster file.`,
+		Example: `  slipway certs rotate -f cluster.hcl                      replace all keys
+  slipway certs rotate encryption -f cluster.hcl           replace one
+  slipway certs rotate --finish --dry-run -f cluster.hcl   show what still uses the old keys
+  slipway certs rotate --finish -f cluster.hcl             drop the old keys`,
+		Args:      cobra.ArbitraryArgs,
+		ValidArgs: names,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			for _, name := range args {
+				if !slices.Contains(names, name) {
+					return exit.Errorf(exit.Input, "the cluster has no key %q: expected one of %s", name, strings.Join(names, ", "))
+				}
+				options.Keys = append(options.Keys, pki.Key(name))
+			}
+			switch {
+			case finish && len(args) > 0:
+				return exit.New(exit.Input, "--finish drops all old keys of the rotation", "name no key")
+			case !finish && (options.Force || options.Wait):
+				return exit.New(exit.Input, "--force and --wait belong to the last phase", "add --finish")
+			}
+			o, err := output(cmd)
+			if err != nil {
+				return err
+			}
+			c, here, err := flags.which(cmd)
+			if err != nil {
+				return err
+			}
+			if here != "" {
+				return exit.New(exit.Input, "new keys must not pass through the cluster, where a thief of the old ones could read them",
+					"rotate over SSH: slipway export > cluster.hcl, check its ssh block, slipway apply -f cluster.hcl, "+
+						"and slipway certs rotate -f cluster.hcl")
+			}
+			k := keysCommand{cmd: cmd, out: o, cluster: c, flags: &flags, dryRun: dryRun, yes: yes}
+			if finish {
+				return k.finishRotation(options)
+			}
+			return k.rotate(options)
+		},
+	}
+	flags.add(cmd)
+	flags.addKeysInMemory(cmd)
+	breakLockFlag(cmd, &flags.breakLock)
+	yesFlag(cmd, &yes)
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show the plan, or with --finish what depends on the old keys")
+	cmd.Flags().BoolVar(&finish, "finish", false, "run the last phase: stop accepting the old keys")
+	cmd.Flags().BoolVar(&options.Wait, "wait", false, "with --finish: wait until nothing needs the old keys, at most for --timeout")
+	cmd.Flags().BoolVar(&options.Force, "force", false, "with --finish: drop the old keys although something needs them")
+	return cmd
+}
+
+func (k keysCommand) rotate(options rotate.Options) error {
+	ctx := k.cmd.Context()
+	if k.showsPlan() {
+		var p *rotate.Plan
+		if err := k.query(func(f *fleet.Fleet) (err error) {
+			p, err = rotate.NewPlan(ctx, f, options)
+			return err
+		}); err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, phase := range p.Phases {
+			rows = append(append(rows, []string{phase.Name, "", phase.Does}), stepRows(phase.Steps, "")...)
+		}
+		if err := k.out.Table(p, []string{"PHASE", "STEP", "DOES"}, rows); err != nil {
+			return err
+		}
+		for _, text := range p.Warnings {
+			k.out.Warn("%s", text)
+		}
+		if k.dryRun {
+			return nil
+		}
+		if err := k.ask("This replaces " + rotate.JoinKeys(p.Keys)); err != nil {
+			return err
+		}
+	}
+	if err := k.change(func(f *fleet.Fleet) error { return rotate.Run(ctx, f, options) }); err != nil {
+		return err
+	}
+	if _, _, err := k.showDependents(); err != nil {
+		return err
+	}
+	k.out.Note("The new keys are in use, and the old ones are still valid. To drop them: slipway certs rotate --finish -f %s", k.flags.file)
+	return nil
+}
+
+func (k keysCommand) finishRotation(options rotate.Options) error {
+	if k.showsPlan() {
+		r, found, err := k.showDependents()
+		if err != nil {
+			return err
+		}
+		if k.dryRun {
+			return found.Err()
+		}
+		if r.Phase == pki.Issuing {
+			if err := k.ask("This drops the old " + rotate.JoinKeys(r.Keys)); err != nil {
+				return err
+			}
+		}
+	}
+	if err := k.change(func(f *fleet.Fleet) error { return rotate.Finish(k.cmd.Context(), f, options) }); err != nil {
+		return err
+	}
+	k.out.Note("The old keys are no longer accepted. Make a new archive, and store its CA hash: slipway etcd backup -f %s", k.flags.file)
+	return nil
+}
+
+// showDependents prints and returns what still uses the old keys.
+func (k keysCommand) showDependents() (r pki.Rotation, found rotate.Dependents, err error) {
+	if err = k.query(func(f *fleet.Fleet) (err error) {
+		r, found, err = rotate.FindDependents(k.cmd.Context(), f)
+		return err
+	}); err != nil {
+		return r, nil, err
+	}
+	if r.Phase != pki.Issuing {
+		k.out.Note("No rotation is waiting for its last phase.")
+		return r, nil, nil
+	}
+	var rows [][]string
+	for _, d := range found {
+		effect := map[bool]string{true: "stops working", false: "keeps working"}[d.Breaks]
+		rows = append(rows, []string{effect, sanitize.Line(d.What + " " + d.Why), sanitize.Line(d.Remedy)})
+	}
+	if len(rows) > 0 || k.out.Events() != nil {
+		err = k.out.Table(append(rotate.Dependents{}, found...), []string{"WITHOUT THE OLD KEYS", "WHAT", "REMEDY"}, rows)
+	} else {
+		k.out.Note("Nothing in the cluster uses the old keys.")
+	}
+	k.out.Note("Slipway cannot see what is outside the cluster. Tokens and certificates of the old keys stop working there, too.")
+	return r, found, err
+}
