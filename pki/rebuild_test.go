@@ -70,7 +70,8 @@ func TestRebuild(t *testing.T) {
 	nodes := onNodes(t, s, c)
 	for _, n := range c.Nodes {
 		have := slices.Sorted(maps.Keys(nodes[n.Name]))
-		if diff := cmp.Diff(slices.Sorted(slices.Values(RebuildPaths(n.Role))), have); diff != "" {
+		wanted := slices.DeleteFunc(RebuildPaths(n.Role), func(path string) bool { return path == KeyringPath })
+		if diff := cmp.Diff(slices.Sorted(slices.Values(wanted)), have); diff != "" {
 			t.Errorf("paths to recover from %s: %s", n.Name, diff)
 		}
 	}

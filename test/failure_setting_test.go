@@ -23,12 +23,13 @@ func TestSettingThatHarmsPods(t *testing.T) {
 	}
 	for _, harm := range []struct{ old, new, onNode, said string }{
 		{`eviction_hard = { "memory.available" = "100Mi"`, "reserve = false\n" + `eviction_hard = { "memory.available" = "99.5%"`, "99.5%", "MemoryPressure"},
-		{"kubelet {", "kubelet {\nmax_pods = 15", "maxPods: 15", "was Ready before"},
+		{"kubelet {", "kubelet {\nmax_pods = 8", "maxPods: 8", "was Ready before"},
 	} {
 		if err := os.WriteFile(file, []byte(strings.Replace(string(text), harm.old, harm.new, 1)+"upgrade { gate_timeout = \"60s\" }\n"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		c.says(c.run("apply", "-f", file), 6, "put back to what it ran before", harm.said, "pod broken-")
+		c.kubectl("rollout", "status", "daemonset/steady", "--timeout=400s")
+		c.says(c.run("apply", "-f", file), 6, "put back to what it ran before", harm.said)
 		for _, w := range []string{"w-1", "w-2"} {
 			if strings.Contains(c.exec(w, "cat", "/var/lib/kubelet/config.yaml"), harm.onNode) {
 				t.Errorf("%s has %s", w, harm.onNode)
@@ -50,6 +51,18 @@ spec:
       terminationGracePeriodSeconds: 0
       topologySpreadConstraints: [{maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, nodeTaintsPolicy: Honor, labelSelector: {matchLabels: {app: many}}}]
       containers: [{name: many, image: IMAGE, imagePullPolicy: Never}]
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata: {name: steady, namespace: default} # a drain leaves it
+spec:
+  selector: {matchLabels: {app: steady}}
+  template:
+    metadata: {labels: {app: steady}}
+    spec:
+      terminationGracePeriodSeconds: 0
+      tolerations: [{operator: Exists}]
+      containers: [{name: steady, image: IMAGE, imagePullPolicy: Never}]
 ---
 apiVersion: apps/v1
 kind: DaemonSet

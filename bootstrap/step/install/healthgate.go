@@ -37,7 +37,7 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 	g := &HealthGate{fleet: f, machine: m}
 	short, cancel := context.WithTimeout(ctx, baselineTimeout)
 	defer cancel()
-	var workloads []string
+	var workloads, dead []string
 	tests := []func(context.Context) error{
 		func(ctx context.Context) error { return m.CheckNodeReady(ctx) },
 		func(ctx context.Context) error {
@@ -52,6 +52,11 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 			if g.pods, err = c.RecordReadyPods(ctx, m.Node.Name); err == nil {
 				g.pressures, err = c.Pressures(ctx, m.Node.Name)
 			}
+			return err
+		}),
+		// Such a DaemonSet may be between two pods on this node.
+		withAPI(f, func(ctx context.Context, c *kube.Client) (err error) {
+			dead, err = c.DeadDaemonSets(ctx)
 			return err
 		}),
 	}
@@ -70,7 +75,7 @@ func NewHealthGate(ctx context.Context, f *fleet.Fleet, m *fleet.Machine, sink e
 	if _, err := f.AnyAPI(ctx); err != nil && m.Node.Role == config.Worker { // its health could not be measured
 		return nil, err
 	}
-	g.notReady, g.brokenWorkloads, g.brokenServices = broken[0] != nil, workloads, broken[2] != nil
+	g.notReady, g.brokenWorkloads, g.brokenServices = broken[0] != nil, append(workloads, dead...), broken[2] != nil
 	if err := errors.Join(broken...); err != nil {
 		sink.Emit(event.Event{Kind: event.Warning,
 			Message: "was in trouble before the change, which is not judged by that: " + err.Error()})

@@ -85,6 +85,20 @@ func (c *Client) CheckSystemPodsOn(ctx context.Context, node string, excused ...
 	return workloads, fmt.Errorf("kube-system: %s", summarize(notReadyPods(troubled)))
 }
 
+// DeadDaemonSets returns the names of the DaemonSets in kube-system that should have pods, and have no Ready one.
+func (c *Client) DeadDaemonSets(ctx context.Context) (names []string, err error) {
+	list, err := c.Typed.AppsV1().DaemonSets(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for _, d := range list.Items {
+		if d.Status.DesiredNumberScheduled > 0 && d.Status.NumberReady == 0 {
+			names = append(names, d.Name)
+		}
+	}
+	return names, nil
+}
+
 // WorkloadName returns the name of the workload that p belongs to: the pod's name without its random suffix and
 // template hash.
 func WorkloadName(p *corev1.Pod) string {

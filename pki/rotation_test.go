@@ -1,0 +1,171 @@
+package pki
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/slipway/slipway/internal/base/layout"
+	"github.com/slipway/slipway/internal/config"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// accepts reports whether a verifier with the CA file bundle accepts the chain of kp at that time.
+func accepts(bundle []byte, kp KeyPair, at time.Time) bool {
+	roots, more := x509.NewCertPool(), x509.NewCertPool()
+	roots.AppendCertsFromPEM(bundle)
+	more.AppendCertsFromPEM(kp.Cert)
+	_, err := FindCertificates(kp.Cert)[0].Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: more, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
+	})
+	return err == nil
+}
+
+// rotateAll returns s before a rotation of all keys, and after each of its three phases.
+func rotateAll(t *testing.T, s *Set, c *config.Cluster) []*Set {
+	t.Helper()
+	sets := []*Set{s}
+	for _, change := range []func(*Set) error{
+		func(s *Set) error { return s.BeginRotation(Keys(), c.PKI, testNow) },
+		func(s *Set) error { return s.SwitchKeys(testNow) },
+		func(s *Set) error { return s.FinishRotation(testNow) },
+	} {
+		s = s.Clone()
+		must(t, change(s))
+		ensure(t, s, c, testNow)
+		sets = append(sets, copyOf(t, s))
+	}
+	return sets
+}
+
+// During a rollout, machines of two neighbouring phases talk to each other.
+func TestNeighbouringPhasesAcceptEachOther(t *testing.T) {
+	c := testCluster()
+	sets := rotateAll(t, create(t, c), c)
+	for i := 1; i < len(sets); i++ {
+		for _, pair := range [][2]*Set{{sets[i-1], sets[i]}, {sets[i], sets[i-1]}} {
+			sender, verifier := pair[0], pair[1]
+			for _, l := range Leaves() {
+				kp, held := sender.NodeLeaves("cp-1")[l.Name]
+				if held && l.Name != Admin && !accepts(verifier.TrustBundle(l.CA), kp, testNow) {
+					t.Errorf("serial %d refuses %s of serial %d", verifier.Serial(), l.Name, sender.Serial())
+				}
+			}
+			if !bytes.Contains(verifier.ServiceAccountBundle(), bytes.TrimSpace(sender.ServiceAccount.Cert)) {
+				t.Errorf("serial %d refuses the tokens of serial %d", verifier.Serial(), sender.Serial())
+			}
+			if !verifier.CheckMAC("record", nil, sender.MAC("record", nil)) {
+				t.Errorf("serial %d lacks the encryption key of serial %d", verifier.Serial(), sender.Serial())
+			}
+		}
+	}
+}
+
+func TestOldKeysAreUselessAfterARotation(t *testing.T) {
+	c := testCluster()
+	old := create(t, c)
+	now := rotateAll(t, old, c)[3]
+	for _, l := range Leaves() {
+		if kp, held := old.NodeLeaves("cp-1")[l.Name]; held && accepts(now.TrustBundle(l.CA), kp, testNow) {
+			t.Errorf("the old %s is accepted", l.Name)
+		}
+	}
+	if now.CheckMAC("record", nil, old.MAC("record", nil)) || bytes.Contains(now.ServiceAccountBundle(), old.ServiceAccount.Cert) {
+		t.Error("the old encryption key or service account key is accepted")
+	}
+	if bytes.Contains(now.Keyring(), base64.StdEncoding.AppendEncode(nil, old.CA(KubernetesCA).Key)) {
+		t.Error("the keyring has the key of a retired CA")
+	}
+	if now.KeyedDigest("file") != old.KeyedDigest("file") {
+		t.Error("digests have changed, so the record cannot recognise an old file")
+	}
+	if later := rotateAll(t, now, c)[3]; !accepts(old.TrustBundle(KubernetesCA), later.NodeLeaves("cp-1")[APIServer], testNow) {
+		t.Error("after two rotations, a client with the first CA refuses the API server")
+	}
+}
+
+func TestFollow(t *testing.T) {
+	c := testCluster()
+	first := create(t, c)
+	honest := rotateAll(t, first, c)
+	thief := rotateAll(t, rotateAll(t, first, c)[3], c)[3] // knows only the first keys, and has the highest serial
+	for name, tc := range map[string]struct {
+		own, other, want *Set
+	}{
+		"an old state directory":    {first, honest[3], honest[3]},
+		"a machine that was off":    {honest[3], honest[1], honest[3]},
+		"the same keys":             {honest[2], honest[2], honest[2]},
+		"a thief of the first keys": {honest[1], thief, nil},
+		"another cluster":           {create(t, c), honest[3], nil},
+	} {
+		s := tc.own.Clone()
+		_, err := s.Follow(tc.other)
+		if tc.want == nil != errors.Is(err, ErrDiverged) || !bytes.Equal(s.Keyring(), cmp.Or(tc.want, tc.own).Keyring()) {
+			t.Errorf("%s: serial %d, error %v", name, s.Serial(), err)
+		}
+		if s.ClusterID() != tc.own.ClusterID() {
+			t.Errorf("%s: the cluster ID has changed", name)
+		}
+	}
+}
+
+func TestNewestKeyringCounts(t *testing.T) {
+	c := testCluster()
+	sets := rotateAll(t, create(t, c), c)
+	s, err := Rebuild(map[string]map[string][]byte{
+		"cp-1": {KeyringPath: sets[1].Keyring(), layout.PKI + "/ca.crt": []byte("half written")},
+		"cp-2": {KeyringPath: sets[2].Keyring()},
+		"cp-3": {KeyringPath: []byte("damaged")},
+	})
+	if err != nil || !bytes.Equal(s.Keyring(), sets[2].Keyring()) {
+		t.Errorf("serial %d, error %v", s.Serial(), err)
+	}
+}
+
+func TestExtendKeepsCertificatesValid(t *testing.T) {
+	c := testCluster()
+	old := create(t, c)
+	must(t, old.SetClusterID("")) // as early releases had it
+	for name, at := range map[string]time.Time{"in time": testNow.Add(year / 2), "expired": testNow.Add(11 * year)} {
+		s := old.Clone()
+		if changed, err := s.Extend(10*year, at); !changed || err != nil || !s.CAsEnd().Equal(at.Add(10*year)) {
+			t.Fatalf("%s: changed %v, until %s, error %v", name, changed, s.CAsEnd(), err)
+		}
+		if s.CAHash() != old.CAHash() || s.ClusterID() != old.ClusterID() {
+			t.Errorf("%s: it counts as another cluster", name)
+		}
+		if !accepts(s.TrustBundle(EtcdCA), old.NodeLeaves("cp-1")[EtcdPeer], testNow) {
+			t.Errorf("%s: an existing certificate is refused", name)
+		}
+		if changed, err := s.Extend(10*year, at.Add(time.Hour)); changed || err != nil {
+			t.Errorf("%s: a second run has changed %v, error %v", name, changed, err)
+		}
+		ensure(t, s, c, at)
+	}
+}
+
+func FuzzFromKeyring(f *testing.F) {
+	c := testCluster()
+	s, err := Create(c, testNow)
+	if err != nil || s.BeginRotation(Keys(), c.PKI, testNow) != nil {
+		f.Fatal(err)
+	}
+	f.Add([]byte(s.Keyring()))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		if s, err := FromKeyring(text); err == nil {
+			if _, err := FromKeyring(s.Keyring()); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+}

@@ -1,0 +1,106 @@
+//go:build torture
+
+package test
+
+import (
+	"encoding/base64"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// TestRotate replaces all keys while a worker is off and a colleague keeps an old state directory, and then extends the CAs.
+func TestRotate(t *testing.T) {
+	c := newCluster(t, "rotate", "10.171.0", "cp-1=11", "w-1=21", "w-2=22")
+	file := c.writeSingle(nodeBlock("cp-1", "control-plane", "11") + nodeBlock("w-1", "worker", "21") + nodeBlock("w-2", "worker", "22"))
+	c.must("apply", "-f", file)
+	c.kubectlInShell("create secret generic kept --from-literal=word=swordfish")
+	c.kubectlInShell(`apply -f - <<'END'
+{apiVersion: v1, kind: Secret, type: kubernetes.io/service-account-token,
+ metadata: {name: lasting, annotations: {kubernetes.io/service-account.name: default}}}
+END`)
+	colleague := c.checkout("colleague", true)
+	c.exec("cp-1", "cp", "-r", "/etc/kubernetes/pki", "/root/stolen")
+
+	c.part("other changes are refused", func(*testing.T) {
+		edited := c.checkout("edited", true)
+		c.replaceIn(edited, `role = "worker"`, `role = "worker"`+"\nlabels = { a = \"b\" }")
+		c.says(c.run("certs", "rotate", "--yes", "-f", edited), 3, "more than its keys", `node "w-1"`)
+		c.says(c.run("certs", "rotate", "--finish", "--yes", "-f", file), 3, "no rotation to finish")
+		c.says(c.run("certs", "rotate", "--dry-run", "-f", file), 0, "trust", "issue", "kube-apiserver")
+	})
+	c.lab("kill", "w-2")
+	c.step("the new keys are used", func(*testing.T) {
+		c.says(c.run("certs", "rotate", "--yes", "-f", file), 0, "Secret default/lasting", "node w-2")
+	})
+	c.part("the last phase waits for what needs the old keys", func(*testing.T) {
+		c.says(c.run("certs", "rotate", "--finish", "--yes", "-f", file), 1, "Secret default/lasting", "node w-2")
+	})
+	c.kubectlInShell(`patch secret lasting -p '{"data":{"token":null}}'`)
+	c.step("the old keys go", func(*testing.T) { c.want(8, "certs", "rotate", "--finish", "--force", "--yes", "-f", file) })
+	c.part("a colleague follows, and the worker catches up", func(*testing.T) {
+		c.lab("start", "w-2")
+		c.must("apply", "-f", colleague)
+		c.want(0, "plan", "-f", file)
+		c.want(0, "status", "-f", file)
+	})
+	c.part("the data is there, and the old keys are useless", func(t *testing.T) {
+		if got := c.kubectlInShell("get secret kept -o jsonpath={.data.word}"); got != base64.StdEncoding.EncodeToString([]byte("swordfish")) {
+			t.Errorf("the Secret has %q", got)
+		}
+		// The token was signed again, and a client that knows only the old CA still recognises the server.
+		c.kubectlInShell("--kubeconfig=/dev/null --certificate-authority=/root/stolen/ca.crt --server=https://" + c.at("cp-1") +
+			`:6443 --token="$(kubectl get secret lasting -o jsonpath={.data.token} | base64 -d)" auth whoami`)
+		trusted := c.kubectlInShell("-n kube-system get configmap extension-apiserver-authentication -o jsonpath={.data}")
+		for _, name := range []string{"ca.crt", "front-proxy-ca.crt"} {
+			old, err := os.ReadFile(filepath.Join(c.inside("cp-1", "/root/stolen"), name))
+			if err != nil || strings.Contains(trusted, strings.Split(string(old), "\n")[1]) {
+				t.Errorf("aggregated API servers still trust the old %s (%v)", name, err)
+			}
+		}
+	})
+	c.part("the CAs are extended", func(*testing.T) {
+		c.replaceIn(file, `node "cp-1"`, "pki { ca_lifetime = \"175200h\" }\n"+`node "cp-1"`)
+		c.says(c.run("certs", "extend", "--yes", "-f", file), 0, time.Now().Add(175200*time.Hour).UTC().Format(time.DateOnly))
+		c.want(0, "plan", "-f", file)
+		c.want(0, "status", "-f", file)
+	})
+}
+
+// TestKilledRotations kills a rotation of all keys at ten random moments. Each time the same command continues it.
+func TestKilledRotations(t *testing.T) {
+	c := newCluster(t, "killrot", "10.172.0", highlyAvailableMachines()...)
+	file := c.write(highlyAvailable())
+	c.must("apply", "-f", file)
+	before := c.loaded()
+	left := killsOf(t, "KILLS", 10)
+	for left > 0 {
+		for _, command := range [][]string{{"certs", "rotate"}, {"certs", "rotate", "--finish", "--wait"}} {
+			args := append(command, "--yes", "-f", file)
+			for range min(left, 5) {
+				after := 5*time.Second + rand.N(55*time.Second)
+				if len(command) > 2 { // it first waits for pods to read their tokens
+					after += rand.N(100 * time.Second)
+				}
+				doing := c.killed(after, args...)
+				if doing == finished {
+					break
+				}
+				left--
+				t.Logf("%s: killed after %.1f s (%s)", strings.Join(command, " "), after.Seconds(), doing)
+			}
+			c.must(args...)
+		}
+		c.unlost(before)
+		c.want(0, "plan", "-f", file)
+		c.want(0, "status", "-f", file)
+	}
+}
+
+// kubectlInShell runs kubectl on cp-1, with arguments for the shell, and returns what it printed.
+func (c *cluster) kubectlInShell(args string) string {
+	return strings.TrimSpace(c.exec("cp-1", "sh", "-c", "export KUBECONFIG=/etc/kubernetes/admin.conf; kubectl "+args))
+}
